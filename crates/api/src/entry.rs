@@ -98,6 +98,10 @@ pub struct EntryPage {
     pub entries: Vec<Entry>,
     /// Pass this as `after` for the next page.
     pub next: String,
+    /// In order of arrival: like `next`, but refused with `start_over` after a restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cursor: Option<String>,
     /// Whether nothing follows now.
     pub done: bool,
 }

@@ -1,6 +1,6 @@
 //! The messages of a topic's stream.
 
-use osier::{CompletionDetail, NodeId, Position, SyncEvent, TopicState};
+use osier::{CompletionDetail, Cursor, NodeId, SyncEvent, TopicState};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -14,8 +14,13 @@ use crate::{
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Message {
     pub topic: Hex,
-    /// The resume point, for `Last-Event-ID`.
+    /// The place in this node's log. A restore gives it another meaning.
     pub position: String,
+    /// The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+    /// `start_over`.
+    #[serde(default)]
+    #[schema(required)]
+    pub cursor: String,
     /// The event in words; empty for entries.
     #[serde(default)]
     #[schema(required)]
@@ -28,12 +33,20 @@ pub struct Message {
 }
 
 impl Message {
-    /// Describes an event of a watch on the node `me`, given that watch's position and completion.
+    /// The best point to resume from. An older node sends no cursor.
+    pub fn resume_point(&self) -> &str {
+        if self.cursor.is_empty() {
+            return &self.position;
+        }
+        &self.cursor
+    }
+
+    /// Describes an event of a watch on the node `me`, given that watch's cursor and completion.
     /// A failure also says how far the history is proven, and what the user can do.
     pub async fn read(
         topic: &osier::Topic,
         me: NodeId,
-        at: Position,
+        at: Cursor,
         detail: &CompletionDetail,
         event: &osier::Event,
     ) -> Self {
@@ -52,11 +65,12 @@ impl Message {
         message
     }
 
-    pub fn new(context: &TopicContext, at: Position, event: &osier::Event) -> Self {
+    pub fn new(context: &TopicContext, at: Cursor, event: &osier::Event) -> Self {
         let event = Event::new(context, event);
         Self {
             topic: hex(context.topic),
-            position: at.to_string(),
+            position: at.position().to_string(),
+            cursor: at.to_string(),
             text: event.to_string(),
             tone: event.tone(),
             event,

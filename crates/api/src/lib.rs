@@ -51,7 +51,7 @@ pub use self::{
     status::*,
     topic::*,
     trust::*,
-    wording::{completion::DUPLICATE_KEY, time},
+    wording::{completion::DUPLICATE_KEY, entries, time},
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.
@@ -88,7 +88,7 @@ pub struct ErrorBody {
     pub error: String,
     /// What to do next; may be empty.
     pub hint: String,
-    /// Set for the errors that a program may want to tell apart: `recovering`.
+    /// Set for the errors that a program may want to tell apart: `recovering` and `start_over`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub code: Option<String>,
@@ -97,4 +97,6 @@ pub struct ErrorBody {
 impl ErrorBody {
     /// The code of a write that was refused because it might fork this node's chain.
     pub const RECOVERING: &str = "recovering";
+    /// The code of a resume point that belongs to a log which this node no longer has.
+    pub const START_OVER: &str = "start_over";
 }

@@ -7,7 +7,7 @@ use utoipa::IntoParams;
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct PageQuery {
-    /// The previous page's `next`. Default: the beginning.
+    /// The previous page's `cursor` or `next`. Default: the beginning.
     pub after: Option<String>,
     /// 1 to 1000. Default: 100.
     pub limit: Option<usize>,
@@ -32,7 +32,8 @@ pub struct PublishQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct StreamQuery {
-    /// `start` (default), `now`, or a message's `position`. `Last-Event-ID` overrides it.
+    /// `start` (default), `now`, or a message's `cursor` or `position`. `Last-Event-ID` overrides
+    /// it.
     pub from: Option<String>,
     /// Instead of `from`: start with at most this many of the newest entries.
     pub tail: Option<u64>,

@@ -5,6 +5,7 @@
 
 pub(crate) mod completion;
 mod event;
+mod network;
 pub(crate) mod provider;
 pub(crate) mod space;
 pub(crate) mod topic;
@@ -20,7 +21,8 @@ pub fn time(ms: u64) -> String {
     }
 }
 
-fn entries(count: u64) -> String {
+/// A number of entries, in words.
+pub fn entries(count: u64) -> String {
     format!("{count} {}", if count == 1 { "entry" } else { "entries" })
 }
 

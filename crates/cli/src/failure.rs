@@ -65,7 +65,11 @@ impl From<osier::Error> for Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.", self.message.trim_end_matches('.'))?;
+        write!(
+            f,
+            "{}.",
+            without_secrets(&self.message).trim_end_matches('.')
+        )?;
         match self.hint.trim_end_matches('.') {
             "" => Ok(()),
             question if question.ends_with('?') => write!(f, " {question}"),
@@ -74,9 +78,30 @@ impl fmt::Display for Failure {
     }
 }
 
+/// Errors quote what was typed, and are pasted into reports. A Nostr secret key must not be.
+fn without_secrets(text: &str) -> String {
+    const PREFIX: &str = "nsec1";
+    let (mut shown, mut rest) = (String::new(), text);
+    while let Some(at) = rest.to_ascii_lowercase().find(PREFIX) {
+        shown.push_str(&rest[..at]);
+        shown.push_str("nsec1...");
+        rest = rest[at..].trim_start_matches(|it: char| it.is_ascii_alphanumeric());
+    }
+    shown + rest
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_key_is_not_repeated() {
+        let failure = Failure::usage(r#"relay.admins is ["nsec1qqqsyqcy", "NSEC1QQQ", "é"]"#);
+        assert_eq!(
+            failure.to_string(),
+            r#"relay.admins is ["nsec1...", "nsec1...", "é"]."#
+        );
+    }
 
     #[test]
     fn reads_as_one_paragraph() {

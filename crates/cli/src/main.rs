@@ -32,7 +32,11 @@ mod table;
 mod tests;
 mod text;
 
-use std::{io, process::ExitCode};
+use std::{
+    io,
+    process::ExitCode,
+    time::{Duration, SystemTime},
+};
 
 use clap::{CommandFactory, FromArgMatches};
 
@@ -85,37 +89,45 @@ fn run(out: Output, cli: Cli) -> Result {
     }
     let config = Config::from_layers(&layers)?;
     log_to_stderr(out, &command, &config.log, cli.global.verbose);
+    // File times lag behind the clock, by up to two seconds on some file systems.
+    let started = SystemTime::now() - Duration::from_secs(2);
     let context = Context { out, config };
+    let ended = dispatch(&context, layers, command);
+    osier_fs::hand_to_owner(&context.config.data_dir, started);
+    ended
+}
+
+fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {
     match command {
-        Command::Run(args) if args.print_config => command::print_config::run(&context, &layers),
-        Command::Run(_) => command::run::run(&context, layers),
-        Command::Reload => command::reload::run(&context),
-        Command::Member(member) => command::member::run(&context, member),
-        Command::Demo => command::demo::run(&context),
-        Command::Topic(topic) => command::topic::run(&context, topic),
-        Command::Publish(args) => command::publish::run(&context, &args),
-        Command::Import(args) => command::import::run(&context, &args),
-        Command::Export { topic } => command::export::run(&context, &topic),
-        Command::Watch(args) => command::watch::run(&context, &args),
-        Command::Log(args) => command::log::run(&context, &args),
-        Command::Status { topic } => command::status::run(&context, topic.as_deref()),
-        Command::Trust(trust) => command::trust::run(&context, trust),
-        Command::Grant(args) => command::trust::grant(&context, &args),
+        Command::Run(args) if args.print_config => command::print_config::run(context, &layers),
+        Command::Run(_) => command::run::run(context, layers),
+        Command::Reload => command::reload::run(context),
+        Command::Member(member) => command::member::run(context, member),
+        Command::Demo => command::demo::run(context),
+        Command::Topic(topic) => command::topic::run(context, topic),
+        Command::Publish(args) => command::publish::run(context, &args),
+        Command::Import(args) => command::import::run(context, &args),
+        Command::Export { topic } => command::export::run(context, &topic),
+        Command::Watch(args) => command::watch::run(context, &args),
+        Command::Log(args) => command::log::run(context, &args),
+        Command::Status { topic } => command::status::run(context, topic.as_deref()),
+        Command::Trust(trust) => command::trust::run(context, trust),
+        Command::Grant(args) => command::trust::grant(context, &args),
         Command::Revoke { topic, node, after } => {
-            command::trust::revoke(&context, &topic, &node, after.as_deref())
+            command::trust::revoke(context, &topic, &node, after.as_deref())
         }
-        Command::Space(space) => command::space::run(&context, space),
-        Command::Nostr(nostr) => command::nostr::run(&context, nostr),
-        Command::Moderate(moderate) => command::moderate::run(&context, moderate),
-        Command::Check => command::store::check(&context),
-        Command::Dashboard => command::dashboard::run(&context),
-        Command::Doctor => command::doctor::run(&context),
-        Command::Backup { file } => command::store::backup(&context, &file),
-        Command::Archive(args) => command::archive::run(&context, &args),
+        Command::Space(space) => command::space::run(context, space),
+        Command::Nostr(nostr) => command::nostr::run(context, nostr),
+        Command::Moderate(moderate) => command::moderate::run(context, moderate),
+        Command::Check => command::store::check(context),
+        Command::Dashboard => command::dashboard::run(context),
+        Command::Doctor => command::doctor::run(context),
+        Command::Backup { file } => command::store::backup(context, &file),
+        Command::Archive(args) => command::archive::run(context, &args),
         Command::Restore { file, key, replace } => {
-            command::store::restore(&context, &file, key.as_deref(), replace)
+            command::store::restore(context, &file, key.as_deref(), replace)
         }
-        Command::Compact => command::store::compact(&context),
+        Command::Compact => command::store::compact(context),
     }
 }
 

@@ -57,9 +57,11 @@ fn preview(item: &Item) -> String {
     }
 }
 
-/// Blanks control characters, so that text from peers cannot drive the terminal.
+/// Blanks control characters, so that text from peers cannot drive the terminal, and the overrides
+/// of direction, which would reorder the rest of the line.
 pub(crate) fn one_line(text: &str) -> String {
-    text.replace(char::is_control, " ")
+    let sets_direction = |it| matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    text.replace(|it: char| it.is_control() || sets_direction(it), " ")
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {

@@ -4,20 +4,23 @@
 
 mod archive;
 mod choice;
+pub(crate) mod lookups;
 mod members;
-pub(crate) mod offload;
+mod offload;
 mod restore;
+mod rounds;
 mod schedule;
+mod upload;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, TryStreamExt, future::BoxFuture};
-use osier_bucket::{Archive, Bucket, BucketError, Credentials, Location, Segment};
-use osier_core::{NodeId, Role, Ticket, TopicId};
-use osier_node::{BucketContents, BucketSource};
-use osier_proto::BucketFault;
+use osier_bucket::{Archive, Bucket, BucketError, Credentials, Location, Segment, Tier};
+use osier_core::{NodeId, NodeSecret, Role, Ticket, TopicId};
+use osier_node::{BucketContents, BucketSource, wall_clock};
+use osier_proto::{BucketFault, ReadGoal};
 use parking_lot::Mutex;
-use tokio::task::JoinHandle;
+use tokio::{sync::Notify, task::JoinHandle};
 
 pub use self::{
     archive::ArchiveReport,
@@ -26,9 +29,12 @@ pub use self::{
 };
 use crate::{error::Result, home::Home};
 
-/// Clients and archives kept open, each. A topic's owner can name ever new URLs, so a full cache
-/// is cleared.
-const OPEN_MAX: usize = 1024;
+/// Archives kept open: more than a node has topics. A topic's owner can name ever
+/// new URLs, so a full cache is cleared.
+const ARCHIVES_MAX: usize = 32_768;
+
+/// Clients kept open. Each has its own connections.
+const CLIENTS_MAX: usize = 1024;
 
 /// How a node uses object storage. Credentials and endpoints come from the environment variables
 /// of each service, such as `AWS_ACCESS_KEY_ID`.
@@ -61,6 +67,14 @@ impl Default for BucketSettings {
 }
 
 impl BucketSettings {
+    pub(crate) fn check_environment(&self) -> Result<()> {
+        let own = self.destination.iter().map(|it| &it.url);
+        for url in own.chain(&self.allow) {
+            Bucket::check_environment(&url.0)?;
+        }
+        Ok(())
+    }
+
     fn credentials(&self) -> Credentials {
         if self.instance_credentials {
             Credentials::Instance
@@ -77,28 +91,43 @@ type Access = (Location, Credentials);
 pub(crate) struct Buckets {
     home: Home,
     me: NodeId,
+    secret: NodeSecret,
     settings: BucketSettings,
     /// An offline node uploads only when told to.
     is_online: bool,
     clients: Mutex<BTreeMap<Access, Bucket>>,
     archives: Mutex<BTreeMap<(TopicId, NodeId, Access), Archive>>,
-    uploads: Mutex<BTreeMap<TopicId, Arc<archive::Uploads>>>,
-    /// Locked during a step of offloading, which holds the store.
-    pub(crate) offloading: tokio::sync::Mutex<()>,
+    uploads: Mutex<BTreeMap<TopicId, Arc<upload::Uploads>>>,
+    /// Where each topic that offloads has its older entries.
+    tiers: Mutex<BTreeMap<TopicId, Arc<Tier>>>,
+    /// Locked while offloading uses the store.
+    pub(crate) offloading: Arc<tokio::sync::Mutex<()>>,
+    /// Signalled when a topic has many entries to offload.
+    backlog: Arc<Notify>,
+    offloader: Mutex<Option<JoinHandle<()>>>,
     schedule: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Buckets {
-    pub(crate) fn new(home: Home, me: NodeId, settings: BucketSettings, is_online: bool) -> Self {
+    pub(crate) fn new(
+        home: Home,
+        secret: NodeSecret,
+        settings: BucketSettings,
+        is_online: bool,
+    ) -> Self {
         Self {
             home,
-            me,
+            me: secret.node_id(),
+            secret,
             settings,
             is_online,
             clients: Mutex::default(),
             archives: Mutex::default(),
             uploads: Mutex::default(),
-            offloading: tokio::sync::Mutex::default(),
+            tiers: Mutex::default(),
+            offloading: Arc::default(),
+            backlog: Arc::default(),
+            offloader: Mutex::default(),
             schedule: Mutex::default(),
         }
     }
@@ -106,6 +135,7 @@ impl Buckets {
     /// Forgets a topic that is being left.
     pub(crate) fn forget(&self, topic: TopicId) -> Result<()> {
         self.uploads.lock().remove(&topic);
+        self.tiers.lock().remove(&topic);
         self.home.forget_buckets(topic)
     }
 
@@ -176,21 +206,21 @@ impl Buckets {
         access: &Access,
     ) -> Result<Archive, BucketError> {
         cached(
-            &self.archives,
+            (&self.archives, ARCHIVES_MAX),
             (ticket.topic(), writer, access.clone()),
             || Ok(Archive::new(&self.client(access)?, ticket, writer)),
         )
     }
 
     fn client(&self, access: &Access) -> Result<Bucket, BucketError> {
-        cached(&self.clients, access.clone(), || {
+        cached((&self.clients, CLIENTS_MAX), access.clone(), || {
             Bucket::open(&access.0, access.1)
         })
     }
 }
 
 fn cached<K: Ord, V: Clone>(
-    cache: &Mutex<BTreeMap<K, V>>,
+    (cache, max): (&Mutex<BTreeMap<K, V>>, usize),
     key: K,
     open: impl FnOnce() -> Result<V, BucketError>,
 ) -> Result<V, BucketError> {
@@ -198,7 +228,7 @@ fn cached<K: Ord, V: Clone>(
     if let Some(found) = cache.get(&key) {
         return Ok(found.clone());
     }
-    if cache.len() >= OPEN_MAX {
+    if cache.len() >= max {
         cache.clear();
     }
     Ok(cache.entry(key).or_insert(open()?).clone())
@@ -214,11 +244,14 @@ impl BucketSource for Reader {
         ticket: &Ticket,
         writer: NodeId,
         url: &str,
+        goal: &ReadGoal,
     ) -> BoxFuture<'static, Result<BucketContents, BucketFault>> {
         let (buckets, ticket, url) = (Arc::clone(&self.0), ticket.clone(), url.to_owned());
+        let is_own = writer == buckets.me && matches!(goal, ReadGoal::Entries { .. });
+        let secret = is_own.then(|| buckets.secret.clone());
         async move {
             let open = move || buckets.open_named(&ticket, writer, &url);
-            contents(tokio::task::spawn_blocking(open).await??).await
+            contents(tokio::task::spawn_blocking(open).await??, secret).await
         }
         .map(|opened| opened.map_err(with_advice))
         .boxed()
@@ -231,15 +264,26 @@ impl BucketSource for Reader {
     }
 }
 
-async fn contents(archive: Archive) -> Result<BucketContents, BucketError> {
-    let (manifest, checkpoint) = futures_util::join!(archive.manifest(), archive.checkpoint());
-    let manifest = manifest?;
+/// With the writer's `secret`, it also finds the segments that no head lists.
+async fn contents(
+    archive: Archive,
+    secret: Option<NodeSecret>,
+) -> Result<BucketContents, BucketError> {
+    let listing = async {
+        if let Some(secret) = &secret {
+            return archive.own_contents(secret, wall_clock()).await;
+        }
+        let manifest = archive.manifest().await?;
+        Ok((manifest.signed_marker().clone(), manifest.segments))
+    };
+    let (listing, checkpoint) = futures_util::join!(listing, archive.checkpoint());
+    let (marker, segments) = listing?;
     Ok(BucketContents {
         checkpoint: checkpoint?,
-        marker: manifest.signed_marker().clone(),
-        parts: manifest.segments.iter().map(Segment::part).collect(),
+        marker,
+        parts: segments.iter().map(Segment::part).collect(),
         read: Box::new(move |wanted| {
-            let segments = wanted.iter().filter_map(|at| manifest.segments.get(*at));
+            let segments = wanted.iter().filter_map(|at| segments.get(*at));
             archive
                 .entries(segments.cloned().collect())
                 .err_into()

@@ -7,7 +7,7 @@ use osier_proto::StoreId;
 use osier_store::{Projection, StoreOptions};
 
 use crate::{
-    bucket::{BucketSettings, Buckets, offload::Lookups},
+    bucket::{BucketSettings, Buckets, lookups::Lookups},
     error::Result,
     feature,
     home::Home,
@@ -29,6 +29,7 @@ pub struct Builder {
     announce: Vec<SocketAddr>,
     discovery: Discovery,
     offline: bool,
+    is_isolated: bool,
     pub(crate) replay_entries: u64,
 }
 
@@ -43,6 +44,7 @@ impl Default for Builder {
             announce: Vec::new(),
             discovery: Discovery::default(),
             offline: false,
+            is_isolated: false,
             replay_entries: REPLAY_ENTRIES,
         }
     }
@@ -136,14 +138,26 @@ impl Builder {
         self
     }
 
+    /// Like [`Builder::offline`], but a write does not make the node dial its peers either. For
+    /// programs that end at once.
+    #[must_use]
+    pub fn isolated(mut self) -> Self {
+        self.is_isolated = true;
+        self.offline()
+    }
+
     /// Creates directory, key and store if necessary, and resumes all known topics. Needs a
     /// multi-threaded tokio runtime.
     ///
     /// # Errors
     /// If the directory is unusable, the store is damaged, in use or without its key, the
-    /// address cannot be bound, or a setting needs a cargo feature that this build lacks.
+    /// address cannot be bound, a setting needs a cargo feature that this build lacks, or an
+    /// environment variable for the configured bucket is malformed.
     pub async fn open(self) -> Result<Osier> {
         self.require_features()?;
+        if !self.offline {
+            self.buckets.check_environment()?;
+        }
         let home = Home::at(&self.data_dir);
         let (opened, options) = (home.clone(), self.store);
         let (secret, store) = page::blocking(move || {
@@ -161,7 +175,7 @@ impl Builder {
             Ok((secret, store))
         })
         .await?;
-        let buckets = Buckets::new(home.clone(), secret.node_id(), self.buckets, !self.offline);
+        let buckets = Buckets::new(home.clone(), secret.clone(), self.buckets, !self.offline);
         let mut listen = self.listen;
         if self.keeps_port {
             listen = port::with_last(listen, &home, &store)?;
@@ -169,7 +183,8 @@ impl Builder {
         let config = NodeConfig::new(secret)
             .listen(listen)
             .announce(self.announce)
-            .discovery(self.discovery);
+            .discovery(self.discovery)
+            .isolated(self.is_isolated);
         let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
         Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
         if !self.offline {

@@ -154,6 +154,18 @@ pub enum Error {
         /// What was asked for.
         needed_for: &'static str,
     },
+    /// A cursor comes from a log that this node no longer has.
+    #[error("the cursor {0} belongs to another log: this node was restored, or has joined again")]
+    OtherLog(crate::Cursor),
+    /// The node has [`TOPICS_MAX`](crate::TOPICS_MAX) topics.
+    #[error(
+        "cannot add the topic {name:?}: a node has at most {} topics",
+        crate::TOPICS_MAX
+    )]
+    TooManyTopics {
+        /// The topic that was refused.
+        name: String,
+    },
 }
 
 /// Who can fix an error.
@@ -189,6 +201,8 @@ impl Error {
             Self::Ticket(_)
             | Self::Offline
             | Self::PositionBeyond { .. }
+            | Self::OtherLog(_)
+            | Self::TooManyTopics { .. }
             | Self::Causal(_)
             | Self::NotOwner { .. }
             | Self::NotItsEntry { .. }
@@ -239,6 +253,12 @@ impl Error {
         )
     }
 
+    /// Whether a cursor or position is of no use any more, so that the reader must discard what it
+    /// has read, and begin at the start.
+    pub fn must_start_over(&self) -> bool {
+        matches!(self, Self::OtherLog(_) | Self::PositionBeyond { .. })
+    }
+
     /// Whether another process has the data directory open.
     pub fn is_locked(&self) -> bool {
         matches!(self, Self::Store(error) if error.is_locked())
@@ -257,11 +277,11 @@ impl Error {
             Self::Read(_) => "`osier check` reports what is damaged",
             Self::UnknownTopic(_) => "`osier topic ls` lists the topics",
             Self::Offline => "start the node with `osier run`",
-            Self::Ticket(_) => {
-                "copy the ticket whole from `osier topic ticket`; a topic's name \
-                                has 1 to 128 bytes"
-            }
+            // The other faults of a ticket say what to do themselves.
+            Self::Ticket(TicketInvalid::Malformed(_)) => "a topic's name has 1 to 128 bytes",
             Self::PositionBeyond { .. } => "it comes from another store; begin at the start",
+            Self::OtherLog(_) => "begin at the start, and skip the hashes that you have",
+            Self::TooManyTopics { .. } => "leave another topic first, or run a second node",
             Self::NotOwner { .. } => {
                 "ask its owner, or use this node's own list: `osier trust add`"
             }

@@ -17,6 +17,9 @@ use crate::error::{Error, Result};
 /// Read limit for key, token and run file.
 const SMALL_FILE_BYTES_MAX: u64 = 64 * 1024;
 
+/// The permission bits of users outside a file's group.
+const OTHERS: u32 = 0o007;
+
 /// A directory that belongs to one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
@@ -229,6 +232,14 @@ fn read_private(path: &Path) -> Result<String> {
     let unreadable = |cause| Error::file("read", path, cause);
     match osier_fs::exposure(path).map_err(unreadable)? {
         None => read_small(path).map_err(unreadable),
+        // Kubernetes gives the pod's group access to a volume's files at every mount.
+        Some(Exposure::Mode(mode))
+            if mode & OTHERS == 0 && osier_fs::make_private(path).is_ok() =>
+        {
+            let (path_text, mode) = (path.display(), format!("{mode:o}"));
+            tracing::warn!(path = %path_text, mode, "its group had access; the mode is 600 now");
+            read_small(path).map_err(unreadable)
+        }
         Some(Exposure::Mode(mode)) => Err(Error::TooOpen {
             path: path.to_owned(),
             mode,
@@ -284,6 +295,17 @@ mod tests {
             "{error}"
         );
         assert!(error.to_string().contains("chmod 600"));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_key_that_only_its_group_can_read_is_made_private() {
+        use std::os::unix::fs::PermissionsExt;
+        let (_dir, home) = home();
+        home.key(fresh).unwrap();
+        fs::set_permissions(home.key_path(), fs::Permissions::from_mode(0o660)).unwrap();
+        home.key(|| unreachable!()).unwrap();
+        assert_eq!(osier_fs::exposure(&home.key_path()).unwrap(), None);
     }
 
     #[test]

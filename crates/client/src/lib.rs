@@ -48,6 +48,7 @@
 mod bucket;
 mod builder;
 mod causal;
+mod cursor;
 mod error;
 mod event;
 mod feature;
@@ -58,6 +59,7 @@ mod owner;
 mod page;
 mod port;
 mod position;
+mod problem;
 mod record;
 mod resolve;
 mod space;
@@ -87,12 +89,14 @@ pub use self::{
     bucket::{ArchiveReport, BucketSettings, BucketUrl, Destination, RestoredTopic},
     builder::Builder,
     causal::{CausalMark, CausalMarkTextInvalid},
+    cursor::{Cursor, CursorTextInvalid},
     error::{Error, Fault},
     event::Event,
     home::{Home, RunFile},
-    node::{CheckReport, Osier},
+    node::{CheckReport, Osier, TOPICS_MAX},
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
+    problem::{Health, Problem},
     resolve::{TopicLabel, Unresolved},
     space::{
         IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceState, SpaceWatch,

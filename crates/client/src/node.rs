@@ -16,10 +16,15 @@ use crate::{
     error::{Error, Result},
     home::Home,
     page::{self, blocking},
+    problem::Problems,
     record,
     resolve::LabelCache,
     topic::Topic,
 };
+
+/// The most topics that a node has: 10,000, and the one that it makes at its first start. Each costs
+/// some memory and traffic even while it is idle.
+pub const TOPICS_MAX: u64 = 10_001;
 
 /// A handle to an open node, cheap to clone.
 ///
@@ -40,6 +45,7 @@ pub(crate) struct Inner {
     node: OnceCell<Node>,
     topic_changes: watch::Sender<u64>,
     pub(crate) labels: LabelCache,
+    pub(crate) problems: Problems,
     checks: Mutex<Vec<IndexCheck>>,
     /// Serialises the read-modify-write of space manifests.
     pub(crate) manifest_lock: tokio::sync::Mutex<()>,
@@ -100,6 +106,7 @@ impl Osier {
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
             labels: LabelCache::default(),
+            problems: Problems::default(),
             checks: Mutex::default(),
             manifest_lock: tokio::sync::Mutex::default(),
             topic_locks: Default::default(),
@@ -162,7 +169,7 @@ impl Osier {
     /// Joins a topic as a peer. A known topic keeps its role and takes the new addresses.
     ///
     /// # Errors
-    /// If the store cannot be written.
+    /// If the store cannot be written, or the node has [`TOPICS_MAX`] topics.
     pub async fn join(&self, ticket: &Ticket) -> Result<Topic> {
         self.join_with(ticket, JoinOptions::default()).await
     }
@@ -192,6 +199,10 @@ impl Osier {
 
     async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
         let known = self.inner.store()?.topic(ticket.topic())?;
+        if known.is_none() && self.inner.store()?.topic_count()? >= TOPICS_MAX {
+            let name = ticket.name().to_owned();
+            return Err(Error::TooManyTopics { name });
+        }
         let record = self.record(ticket, options, known.as_ref())?;
         let topic = Topic::new(&self.inner, &record)?;
         if options.is_new {
@@ -303,6 +314,7 @@ impl Osier {
                 Ok(store.remove_topic(id)?)
             };
             blocking(remove).await?;
+            inner.problems.forget(id, None);
             inner.topics_changed();
             Ok(())
         };
@@ -422,6 +434,7 @@ impl Osier {
     /// is then free, unless a check or backup is running. Later calls fail with [`Error::Stopped`].
     pub async fn shutdown(&self) {
         if let Some(node) = self.inner.running() {
+            self.stop_offloading().await;
             self.finish_uploads().await;
             node.shutdown().await;
         }

@@ -1,14 +1,16 @@
 //! Reading history in pages: in order of arrival, by the authors' clocks, or causally.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, sync::Arc};
 
 use osier_core::{Entry, EntryHash, NodeId, Seq, SignedEntry, TopicId, Verified, WireEntry};
-use osier_proto::{Source, View};
+use osier_proto::{LogRow, Offloaded, RowPage, Source, View};
 use osier_store::Store;
 
 use crate::{
+    bucket::Buckets,
     causal::{self, CausalMark},
     error::{Error, Result},
+    node::Inner,
     position::Position,
 };
 
@@ -91,36 +93,115 @@ pub(crate) fn view(store: &Store, topic: TopicId) -> Result<Box<dyn View>> {
     store.view(topic).map_err(Error::read)
 }
 
-/// The entries after a position, and whether they reach the end of the log.
-pub(crate) fn arrival(
-    view: &dyn View,
-    after: Position,
-    limit: usize,
-) -> Result<(Vec<LogEntry>, bool)> {
-    let page = view
-        .log(after.lsn(), limit, PAGE_BYTES_MAX)
-        .map_err(Error::read)?;
-    let mut entries = Vec::new();
-    for (lsn, wire) in page.entries {
-        entries.push((Position::new(lsn), stored(wire)?));
-    }
-    Ok((entries, page.done))
+/// Reads one page of a topic's log. Its snapshot is gone before offloaded entries are fetched.
+pub(crate) struct LogReader {
+    store: Store,
+    topic: TopicId,
+    buckets: Arc<Buckets>,
 }
 
-pub(crate) fn read(view: &dyn View, order: Order, limit: usize) -> Result<Page> {
-    let after = match order {
-        Order::Time { after } => return by_time(view, after, limit),
-        Order::Causal { after } => return causal::page(view, after, limit),
-        Order::Arrival { after } => after,
-    };
-    within_log(view, after)?;
-    let (entries, done) = arrival(view, after, limit)?;
-    let after = entries.last().map_or(after, |(position, _)| *position);
-    Ok(Page {
-        entries: entries.into_iter().map(|(at, it)| (Some(at), it)).collect(),
-        next: Order::Arrival { after },
-        done,
-    })
+impl LogReader {
+    pub(crate) fn of(node: &Inner, topic: TopicId) -> Result<Self> {
+        Ok(Self {
+            store: node.store()?,
+            topic,
+            buckets: Arc::clone(&node.buckets),
+        })
+    }
+
+    pub(crate) async fn page(self, order: Order, limit: usize) -> Result<Page> {
+        let after = match order {
+            Order::Time { after } => return self.by_time(after, limit).await,
+            Order::Causal { after } => {
+                let Self { store, topic, .. } = self;
+                return blocking(move || causal::page(&*view(&store, topic)?, after, limit)).await;
+            }
+            Order::Arrival { after } => after,
+        };
+        let (entries, done) = self.arrival(after, limit).await?;
+        let after = entries.last().map_or(after, |(position, _)| *position);
+        Ok(Page {
+            entries: entries.into_iter().map(|(at, it)| (Some(at), it)).collect(),
+            next: Order::Arrival { after },
+            done,
+        })
+    }
+
+    /// The entries after a position, and whether they reach the end of the log.
+    pub(crate) async fn arrival(
+        self,
+        after: Position,
+        limit: usize,
+    ) -> Result<(Vec<LogEntry>, bool)> {
+        self.read(move |view| {
+            within_log(view, after)?;
+            let page = view.rows(after.lsn(), limit, PAGE_BYTES_MAX);
+            let RowPage { rows, done } = page.map_err(Error::read)?;
+            let rows = rows.into_iter().map(|(lsn, row)| (Position::new(lsn), row));
+            Ok((rows.collect(), done))
+        })
+        .await
+    }
+
+    async fn by_time(self, after: TimeMark, limit: usize) -> Result<Page> {
+        let (entries, done) = self
+            .read(move |view| rows_by_time(view, after, limit))
+            .await?;
+        let after = entries.last().map_or(after, |(mark, _)| *mark);
+        Ok(Page {
+            entries: entries.into_iter().map(|(_, it)| (None, it)).collect(),
+            next: Order::Time { after },
+            done,
+        })
+    }
+
+    /// Resolves the rows that `select` returns, as many as fit a page.
+    async fn read<M: Send + 'static>(
+        self,
+        select: impl FnOnce(&dyn View) -> Result<(Vec<(M, LogRow)>, bool)> + Send + 'static,
+    ) -> Result<(Vec<(M, Verified<Entry>)>, bool)> {
+        let Self {
+            store,
+            topic,
+            buckets,
+        } = self;
+        let (rows, done) = blocking(move || {
+            let (rows, done) = select(&*view(&store, topic)?)?;
+            let mut parsed = Vec::new();
+            for (mark, row) in rows {
+                parsed.push((mark, Row::parse(row)?));
+            }
+            Ok((parsed, done))
+        })
+        .await?;
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        for (mark, row) in rows {
+            let entry = match row {
+                Row::Local(entry) => entry,
+                Row::Offloaded(stub) => stored(buckets.fetch(topic, &stub).await?)?,
+            };
+            bytes += entry.size();
+            if bytes > PAGE_BYTES_MAX && !entries.is_empty() {
+                return Ok((entries, false));
+            }
+            entries.push((mark, entry));
+        }
+        Ok((entries, done))
+    }
+}
+
+enum Row {
+    Local(Verified<Entry>),
+    Offloaded(Offloaded),
+}
+
+impl Row {
+    fn parse(row: LogRow) -> Result<Self> {
+        match row {
+            LogRow::Local(wire) => stored(wire).map(Self::Local),
+            LogRow::Offloaded(stub) => Ok(Self::Offloaded(stub)),
+        }
+    }
 }
 
 /// Rejects a position beyond the log, which must come from another store.
@@ -132,7 +213,12 @@ pub(crate) fn within_log(view: &dyn View, at: Position) -> Result<()> {
     Ok(())
 }
 
-fn by_time(view: &dyn View, after: TimeMark, limit: usize) -> Result<Page> {
+/// The rows after a mark, and whether they reach the end.
+fn rows_by_time(
+    view: &dyn View,
+    after: TimeMark,
+    limit: usize,
+) -> Result<(Vec<(TimeMark, LogRow)>, bool)> {
     let total = view.order().len().map_err(Error::read)?;
     let first = rank_after(view, after, total)?;
     let last = total.min(first.saturating_add(limit as u64));
@@ -145,23 +231,20 @@ fn by_time(view: &dyn View, after: TimeMark, limit: usize) -> Result<Page> {
         .order()
         .items(first..last, &mut |item| take(item.time, item.id));
     items.map_err(Error::read)?;
-    let (mut entries, mut next, mut bytes) = (Vec::new(), after, 0);
+    let (mut rows, mut bytes) = (Vec::new(), 0);
     for mark in marks {
-        let found = view.entry(&mark.hash).map_err(Error::read)?;
-        let wire = found.ok_or_else(|| Error::read("the order names an entry that is not held"))?;
-        bytes += wire.size();
-        if bytes > PAGE_BYTES_MAX && !entries.is_empty() {
+        let found = view.row(&mark.hash).map_err(Error::read)?;
+        let row = found.ok_or_else(|| Error::read("the order names an entry that is not held"))?;
+        if let LogRow::Local(wire) = &row {
+            bytes += wire.size();
+        }
+        if bytes > PAGE_BYTES_MAX && !rows.is_empty() {
             break;
         }
-        entries.push((None, stored(wire)?));
-        next = mark;
+        rows.push((mark, row));
     }
-    let done = first + entries.len() as u64 >= total;
-    Ok(Page {
-        entries,
-        next: Order::Time { after: next },
-        done,
-    })
+    let done = first + rows.len() as u64 >= total;
+    Ok((rows, done))
 }
 
 /// Binary search for the rank of the first entry after a mark.

@@ -1,5 +1,6 @@
 //! Which topic a name means: one rule for the command line, the local API and the relay's settings.
 
+use icu_normalizer::ComposingNormalizerBorrowed;
 use osier_core::TopicId;
 use parking_lot::Mutex;
 
@@ -34,7 +35,7 @@ pub(crate) type LabelCache = Mutex<Option<(u64, Vec<TopicLabel>)>>;
 
 impl TopicLabel {
     /// The topic with this id, or else with this name, or else whose id starts with these digits, if
-    /// they are at least `digits_min`.
+    /// they are at least `digits_min`, or else with this name in another case or Unicode form.
     ///
     /// # Errors
     /// If none fits, or several do.
@@ -44,11 +45,14 @@ impl TopicLabel {
         digits_min: usize,
     ) -> std::result::Result<&'a Self, Unresolved<'a>> {
         let (id, digits) = (named.parse::<TopicId>().ok(), named.to_lowercase());
-        let rules: [&dyn Fn(&&Self) -> bool; 4] = [
+        let loose = loosely(named);
+        let rules: [&dyn Fn(&&Self) -> bool; 6] = [
             &|it| Some(it.id) == id,
             &|it| it.name == named && !it.yields,
             &|it| it.name == named,
             &|it| digits.len() >= digits_min && it.id.to_string().starts_with(&digits),
+            &|it| !it.yields && loosely(&it.name) == loose,
+            &|it| loosely(&it.name) == loose,
         ];
         for fits in rules {
             let found: Vec<&Self> = topics.iter().filter(fits).collect();
@@ -60,6 +64,12 @@ impl TopicLabel {
         }
         Err(Unresolved::Unknown)
     }
+}
+
+/// A name without what people cannot see or do not type alike: case, and how accents are composed.
+fn loosely(name: &str) -> String {
+    let composed = ComposingNormalizerBorrowed::new_nfc().normalize(name.trim());
+    composed.to_lowercase()
 }
 
 impl Osier {
@@ -142,6 +152,16 @@ mod tests {
         assert_eq!(resolve("fff"), Err(Unresolved::Unknown));
         let both = vec![&topics[0], &topics[1]];
         assert_eq!(resolve("abcd"), Err(Unresolved::Ambiguous(both)));
+    }
+
+    #[test]
+    fn case_and_composition_matter_only_between_namesakes() {
+        let mut topics = topics();
+        (topics[1].name, topics[2].name) = ("Caf\u{e9}".to_owned(), "Lobby".to_owned());
+        let resolve = |named: &str| TopicLabel::resolve(&topics, named, 4);
+        assert_eq!(resolve("cafe\u{301}"), Ok(&topics[1]));
+        assert_eq!(resolve("Lobby"), Ok(&topics[2]));
+        assert!(matches!(resolve("LOBBY"), Err(Unresolved::Ambiguous(_))));
     }
 
     #[test]

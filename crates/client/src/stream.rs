@@ -17,10 +17,11 @@ use osier_node::EventStream;
 use osier_proto::Lsn;
 
 use crate::{
+    cursor::Cursor,
     error::{Error, Result},
     event::Event,
     node::Inner,
-    page::{self, LogEntry},
+    page::{LogEntry, LogReader},
     position::Position,
 };
 
@@ -35,7 +36,7 @@ const RANGES_MAX: usize = 1024;
 /// Ends when the topic is left or the node is shut down. Dropping it stops watching.
 pub struct Watch {
     events: Pin<Box<dyn Stream<Item = Step> + Send>>,
-    position: Position,
+    cursor: Cursor,
     completion: Arc<CompletionDetail>,
 }
 
@@ -50,10 +51,11 @@ impl Watch {
     pub(crate) fn new(
         node: &Arc<Inner>,
         topic: TopicId,
-        from: Position,
+        cursor: Cursor,
         events: EventStream,
         entries: bool,
     ) -> Self {
+        let from = cursor.position();
         let completion = Arc::clone(events.completion());
         let reader = Reader {
             node: Arc::downgrade(node),
@@ -84,7 +86,7 @@ impl Watch {
         });
         Self {
             events: Box::pin(events),
-            position: from,
+            cursor,
             completion,
         }
     }
@@ -96,7 +98,13 @@ impl Watch {
 
     /// The resume point: a watch from here neither repeats nor misses an entry.
     pub fn position(&self) -> Position {
-        self.position
+        self.cursor.position()
+    }
+
+    /// Like [`Watch::position`], for a watch after this node has stopped and may have been
+    /// restored. Pass it to [`Topic::resume`](crate::Topic::resume).
+    pub fn cursor(&self) -> Cursor {
+        self.cursor
     }
 
     /// The evidence behind the last event that reported a phase.
@@ -113,7 +121,11 @@ impl Stream for Watch {
         let Some(step) = item else {
             return Poll::Ready(None);
         };
-        self.position = step.position;
+        let entry = match &step.event {
+            Event::Entry { entry, .. } => Some(entry.hash()),
+            _ => None,
+        };
+        self.cursor = self.cursor.advanced(step.position, entry);
         if let Some(completion) = step.completion {
             self.completion = completion;
         }
@@ -123,7 +135,7 @@ impl Stream for Watch {
 
 impl std::fmt::Debug for Watch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Watch(at {})", self.position)
+        write!(f, "Watch(at {})", self.position())
     }
 }
 
@@ -225,10 +237,10 @@ impl Reader {
     }
 
     async fn read_page(&mut self) -> Result<()> {
-        let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
-        let (topic, after) = (self.topic, self.read);
-        let read = move || page::arrival(&*page::view(&store, topic)?, after, PAGE_ENTRIES);
-        let (mut entries, done) = page::blocking(read).await?;
+        let node = self.node.upgrade().ok_or(Error::Stopped)?;
+        let log = LogReader::of(&node, self.topic)?;
+        drop(node);
+        let (mut entries, done) = log.arrival(self.read, PAGE_ENTRIES).await?;
         self.read = match entries.last() {
             Some((last, _)) if !done => self.upto.min(*last),
             // Anything between the last entry and `upto` was pruned.

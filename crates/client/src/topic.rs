@@ -4,8 +4,8 @@ use std::{cmp::Reverse, sync::Arc};
 
 use bytes::Bytes;
 use osier_core::{
-    Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId, Writing,
-    limit::TICKET_ADDRESSES_MAX,
+    Coverage, DropReason, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId,
+    Writing, limit::TICKET_ADDRESSES_MAX,
 };
 use osier_engine::{AccessList, CompletionDetail, PassedOn, Rule, TopicState};
 use osier_node::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
@@ -16,7 +16,7 @@ use osier_store::{Store, TopicRecord};
 use crate::{
     error::{Error, Result},
     node::Inner,
-    page::{self, Order, Page, blocking},
+    page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
     stream::Watch,
@@ -288,10 +288,7 @@ impl Topic {
     /// If the node is offline, the position is beyond the log, or there are too many watchers.
     pub async fn watch(&self, from: Position) -> Result<Watch> {
         let node = self.inner.running().ok_or(Error::Offline)?;
-        let end = self.info().await?.end;
-        if from > end {
-            return Err(Error::PositionBeyond { at: from, end });
-        }
+        let from = self.cursor(from).await?;
         let events = node.events(self.id).await?;
         Ok(Watch::new(&self.inner, self.id, from, events, true))
     }
@@ -302,7 +299,7 @@ impl Topic {
     /// If the node is offline, or there are too many watchers.
     pub async fn watch_events(&self) -> Result<Watch> {
         let node = self.inner.running().ok_or(Error::Offline)?;
-        let end = self.info().await?.end;
+        let end = self.cursor(self.before_last(0).await?).await?;
         let events = node.events(self.id).await?;
         Ok(Watch::new(&self.inner, self.id, end, events, false))
     }
@@ -331,7 +328,8 @@ impl Topic {
     /// # Errors
     /// If the cursor is beyond the log, or the store cannot be read.
     pub async fn page(&self, order: Order, limit: usize) -> Result<Page> {
-        self.read(move |view| page::read(view, order, limit)).await
+        let log = LogReader::of(&self.inner, self.id)?;
+        log.page(order, limit).await
     }
 
     /// The effective trust list: local rows, then the owner's grants, then the owner.
@@ -378,6 +376,16 @@ impl Topic {
     pub async fn allow_writes(&self) -> Result<()> {
         let node = self.inner.node().await?;
         Ok(node.allow_writes(self.id).await?)
+    }
+
+    /// Asks the archives again for the items that this node has dropped for `reason`, by mistake.
+    ///
+    /// # Errors
+    /// If the disk fails, or the node cannot start.
+    #[doc(hidden)]
+    pub async fn want_text(&self, reason: DropReason) -> Result<()> {
+        let node = self.inner.node().await?;
+        Ok(node.want_text(self.id, reason).await?)
     }
 
     /// Sets and stores the completion rule.

@@ -53,8 +53,13 @@ impl From<osier::Error> for ApiError {
             osier::Fault::Busy => StatusCode::SERVICE_UNAVAILABLE,
             osier::Fault::Local => StatusCode::INTERNAL_SERVER_ERROR,
         };
+        let code = if error.is_recovering() {
+            Some(ErrorBody::RECOVERING)
+        } else {
+            error.must_start_over().then_some(ErrorBody::START_OVER)
+        };
         Self {
-            code: error.is_recovering().then_some(ErrorBody::RECOVERING),
+            code,
             ..Self::new(status, error.to_string(), error.hint())
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicU64;
 
-use osier::NodeMetrics;
+use osier::{NodeMetrics, Problem};
 use osier_api::{RelayNumbers, Topic};
 use prometheus_client::{
     encoding::text,
@@ -24,6 +24,7 @@ pub(crate) struct Metrics {
 /// The values sampled for one request.
 pub(crate) struct Scrape<'a> {
     pub(crate) topics: &'a [Topic],
+    pub(crate) problems: &'a [Problem],
     pub(crate) streams: usize,
     pub(crate) node: Option<NodeMetrics>,
     pub(crate) relay: Option<RelayNumbers>,
@@ -41,6 +42,7 @@ impl Metrics {
         let requests = self.requests.clone();
         registry.register("api_requests", "Answers of the local API", requests);
         register_topics(&mut registry, scrape.topics);
+        register_problems(&mut registry, scrape.problems);
         let streams = u64::try_from(scrape.streams).unwrap_or(u64::MAX);
         register(&mut registry, "api_streams", "Event streams open", streams);
         for figure in scrape.node.iter().flat_map(NodeMetrics::all) {
@@ -94,6 +96,18 @@ fn register_topics(registry: &mut Registry, topics: &[Topic]) {
             }
         }
     }
+}
+
+fn register_problems(registry: &mut Registry, problems: &[Problem]) {
+    let family = Family::<Labels, Count>::default();
+    for problem in problems {
+        let labels = vec![
+            ("part", problem.part.to_owned()),
+            ("serious", problem.is_serious.to_string()),
+        ];
+        family.get_or_create(&labels).inc();
+    }
+    registry.register("problems", "Background jobs that keep failing", family);
 }
 
 fn register(registry: &mut Registry, name: &str, help: &str, value: u64) {
@@ -163,6 +177,7 @@ mod tests {
         };
         let page = metrics.render(&Scrape {
             topics: &[],
+            problems: &[],
             streams: 2,
             node: Some(NodeMetrics {
                 gossip_dropped: 5,

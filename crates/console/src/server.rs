@@ -17,7 +17,7 @@ use serde_json::Value;
 use tokio::{
     net::TcpListener,
     sync::{RwLock, Semaphore},
-    task::JoinHandle,
+    task::JoinSet,
     time::timeout,
 };
 use tokio_util::sync::CancellationToken;
@@ -183,7 +183,7 @@ pub struct Console {
     address: SocketAddr,
     login_links: LoginLinks,
     shutdown: CancellationToken,
-    task: JoinHandle<std::io::Result<()>>,
+    task: JoinSet<std::io::Result<()>>,
 }
 
 impl Console {
@@ -204,7 +204,8 @@ impl Console {
         let app = router(shared, guard, &settings);
         let stop = shutdown.clone().cancelled_owned();
         let serve = axum::serve(listener, app).with_graceful_shutdown(stop);
-        let task = tokio::spawn(serve.into_future());
+        let mut task = JoinSet::new();
+        task.spawn(serve.into_future());
         Ok(Self {
             address,
             login_links,
@@ -222,11 +223,21 @@ impl Console {
         self.login_links.link()
     }
 
+    /// Waits until the server ends by itself, and says why. Cancel-safe.
+    pub async fn failed(&mut self) -> String {
+        match self.task.join_next().await {
+            Some(Ok(Err(error))) => error.to_string(),
+            Some(Err(error)) => error.to_string(),
+            Some(Ok(Ok(()))) | None => "its listener has closed".to_owned(),
+        }
+    }
+
     /// Ends the streams, and gives other requests [`limit::SHUTDOWN_GRACE_S`] to finish.
-    pub async fn shutdown(self) {
+    pub async fn shutdown(mut self) {
         self.shutdown.cancel();
-        match timeout(Duration::from_secs(limit::SHUTDOWN_GRACE_S), self.task).await {
-            Ok(Ok(Err(error))) => tracing::warn!(%error, "the local API ended with an error"),
+        let grace = Duration::from_secs(limit::SHUTDOWN_GRACE_S);
+        match timeout(grace, self.task.join_next()).await {
+            Ok(Some(Ok(Err(error)))) => tracing::warn!(%error, "the local API ended with an error"),
             Ok(_) => {}
             Err(_) => tracing::warn!("requests to the local API were left unfinished"),
         }

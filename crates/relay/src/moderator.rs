@@ -144,6 +144,7 @@ impl Moderator {
     /// Erases removed events in the background. Has no timer while nothing is removed.
     pub async fn run(self) {
         let changed = changes(&self.index);
+        let health = self.osier.health("purge", "erase");
         let (mut delays, mut next) = (RESCRUB_AFTER_S.iter(), None);
         loop {
             let has_removals = self.index.take_removal_flag();
@@ -152,8 +153,9 @@ impl Moderator {
             }
             if has_removals || next.is_some_and(|next| next <= Instant::now()) {
                 let started = Instant::now();
-                if let Err(error) = self.erase() {
-                    tracing::error!(%error, "removed events are hidden but still on disk; will retry");
+                let erased = self.erase();
+                health.record("removed events are hidden but still on disk", &erased);
+                if erased.is_err() {
                     delays = RESCRUB_AFTER_S[1..].iter();
                 }
                 next = delays

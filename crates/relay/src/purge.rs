@@ -1,14 +1,18 @@
 //! Reclaims the space of expired and deleted events, which queries already hide.
 
+mod time;
+
 use std::{mem::take, time::Duration};
 
 use osier::Osier;
-use osier_eventdb::EventIndex;
+use osier_eventdb::{EventDbError, EventIndex};
+use osier_nostr::Seconds;
 use tokio::{
-    task::block_in_place,
+    task::{block_in_place, spawn_blocking},
     time::{Instant, MissedTickBehavior, interval},
 };
 
+use self::time::PurgeClock;
 use crate::{clock::Clock, limit, propagate};
 
 /// Purges the index periodically and, with `drop_hidden`, the bodies in the log.
@@ -16,44 +20,51 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
     let mut ticks = interval(limit::PURGE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut scrubs = ScrubSchedule::default();
+    let mut clock = PurgeClock::new(&osier, &index, clock);
+    let health = |job| osier.health("purge", job);
     loop {
         ticks.tick().await;
         // First, because a body can only leave a topic that holds what hides it.
-        if let Err(error) = propagate::drain_outbox(&osier, &index).await {
-            tracing::error!(%error, "cannot pass removals on to other topics; will retry");
-        }
-        let (store, index, now) = (index.store(), index.clone(), clock.now().wall);
+        let drained = propagate::drain_outbox(&osier, &index).await;
+        health("outbox").record("cannot pass removals on to other topics", &drained);
+        let now = clock.read().await;
+        let (store, index, review) = (index.store(), index.clone(), health("review"));
         let work = move || {
-            let purged = index.purge(now)?;
+            index.purge(now)?;
             // An outage of the bucket must not keep bodies on the disk.
-            if let Err(error) = index.review_offloaded(now) {
-                tracing::warn!(%error, "hidden events are not yet dropped; will retry");
+            match index.review_offloaded(now) {
+                Ok(_) => review.succeed(),
+                Err(error) => {
+                    review.warn(format_args!("hidden events are not yet dropped: {error}"))
+                }
             }
-            let dropped = if drop_hidden {
-                index.end_grace(now)?;
-                index.drop_hidden()?
-            } else {
-                0
-            };
-            Ok::<_, osier_eventdb::EventDbError>((purged, dropped))
+            if drop_hidden {
+                drop_bodies(&index, now)?;
+            }
+            Ok::<_, EventDbError>(())
         };
-        match tokio::task::spawn_blocking(work).await {
-            Ok(Ok((0, 0))) => {}
-            Ok(Ok((purged, dropped))) => tracing::debug!(purged, dropped, "purged events"),
-            Ok(Err(error)) => tracing::error!(%error, "hidden events cannot be removed"),
-            // The panic hook has printed it. The next tick retries.
-            Err(error) if error.is_panic() => {}
+        let what = "hidden events cannot be removed";
+        match spawn_blocking(work).await {
+            Ok(result) => health("").record(what, &result),
+            Err(error) if error.is_panic() => health("").fail(format_args!("{what}: {error}")),
             Err(_) => return,
         }
         let begun = Instant::now();
         if scrubs.is_due(store.take_scrub_flag(), begun) {
             let result = block_in_place(|| store.scrub());
-            if let Err(error) = &result {
-                tracing::error!(%error, "deleted events are still in free pages; will retry");
-            }
+            health("scrub").record("deleted events are still in free pages", &result);
             scrubs.ran(begun, begun.elapsed(), result.is_ok());
         }
     }
+}
+
+fn drop_bodies(index: &EventIndex, now: Seconds) -> Result<(), EventDbError> {
+    index.end_grace(now)?;
+    let dropped = index.drop_hidden()?;
+    if dropped > 0 {
+        tracing::debug!(dropped, "purged events");
+    }
+    Ok(())
 }
 
 /// When to clear the free pages that hold the text of deleted events (`STO-25`). Anybody can delete,

@@ -1,10 +1,25 @@
 //! Starts the search index, or deletes it while search is off.
 
-use std::path::PathBuf;
+use std::{path::PathBuf, time::Duration};
 
-use osier_search::Indexer;
+use osier::Health;
+use osier_search::{Indexer, SearchIndex};
 
 use crate::{error::RelayError, server::Attached};
+
+/// Longer than the indexer's pause after a fault, so that two reports mean two attempts.
+const REPORT_EVERY: Duration = Duration::from_secs(15);
+
+/// Lists a failing indexer among the node's problems.
+pub(crate) async fn report_faults(index: SearchIndex, health: Health) {
+    loop {
+        tokio::time::sleep(REPORT_EVERY).await;
+        match index.fault() {
+            Some(cause) => health.fail(format_args!("the search index is not updated: {cause}")),
+            None => health.succeed(),
+        }
+    }
+}
 
 impl Attached {
     pub(crate) fn start_search(&self) -> Result<Option<Indexer>, RelayError> {

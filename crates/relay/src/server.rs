@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use osier::{Osier, Projection};
+use osier::{Health, Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
 use osier_nostr::{
     PublicKey,
@@ -37,6 +37,7 @@ use crate::{
     purge,
     relay::{Relay, cores},
     running_imports::RunningImports,
+    search,
     settings::Settings,
     target::Target,
     topics::{Completion, Feed, TopicWatcher},
@@ -179,6 +180,11 @@ impl Attached {
         self.settings = settings;
     }
 
+    /// See [`Osier::health`].
+    pub fn health(&self, part: &'static str, job: &str) -> Health {
+        self.osier.health(part, job)
+    }
+
     pub fn importer(&self) -> Importer {
         Importer::new(
             self.index.clone(),
@@ -224,6 +230,10 @@ impl Attached {
         let completion = watcher.completion();
         let indexer = self.start_search()?;
         let search = indexer.as_ref().map(Indexer::index);
+        let mut tasks = JoinSet::new();
+        if let Some(search) = search.clone() {
+            tasks.spawn(search::report_faults(search, self.health("search", "")));
+        }
         let relay = Relay::start(
             self,
             target,
@@ -265,7 +275,6 @@ impl Attached {
             replays: Replays::default(),
             completion: watcher.completion(),
         });
-        let mut tasks = JoinSet::new();
         if let Some(host) = GroupHost::new(&relay, watcher.completion()) {
             tasks.spawn(host.run());
         }
@@ -316,6 +325,14 @@ impl Server {
 
     pub fn figures(&self) -> Metrics {
         Metrics::of(&self.frontend.relay)
+    }
+
+    /// Waits until one of the relay's tasks ends, which none should, and says why. Cancel-safe.
+    pub async fn failed(&mut self) -> String {
+        match self.tasks.join_next().await {
+            Some(Err(error)) => error.to_string(),
+            Some(Ok(())) | None => "one of its tasks has ended".to_owned(),
+        }
     }
 
     /// Closes all connections and releases the store, within a few seconds.

@@ -18,7 +18,7 @@ pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (B
         SpaceVerdict::ControlPending => (
             BadgeKind::Syncing,
             "syncing",
-            "Waiting for the list of topics.",
+            "Waiting for the list of topics, from the owner or an archive.",
         ),
         SpaceVerdict::ControlDegraded => (
             BadgeKind::Failed,

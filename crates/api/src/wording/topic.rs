@@ -5,7 +5,7 @@ use osier::{
     ProviderState, Role, Synced, TopicId, TopicPhase, TopicState,
 };
 
-use super::{behind, completion, entries, join, provider, time};
+use super::{behind, completion, entries, join, network, provider, time};
 use crate::{Badge, BadgeKind, Progress, Status, TopicContext};
 
 impl Status {
@@ -72,6 +72,16 @@ fn advice(context: &TopicContext, state: &TopicState) -> impl Iterator<Item = St
     warnings
         .chain(completion::next_step(context))
         .chain(trust_advice(context.topic, state))
+        .chain(network_advice(context, state))
+}
+
+/// The likely obstacle for a newcomer that has never reached a provider.
+fn network_advice(context: &TopicContext, state: &TopicState) -> Option<String> {
+    let has_met_one = context.detail.complete_until.is_some();
+    if state.phase != TopicPhase::Failed || has_met_one || trusted(state).any(|it| it.connected) {
+        return None;
+    }
+    trusted(state).find_map(|it| network::obstacle(&it.addresses))
 }
 
 /// A status's badge, brief and sentences.
@@ -162,7 +172,7 @@ fn diverged(state: &TopicState) -> Wording {
 }
 
 fn failed(state: &TopicState) -> Wording {
-    let reasons = join(trusted(state).map(|it| report(state, it)), "; ");
+    let reasons = join(trusted(state).map(|it| clause(state, it)), "; ");
     let mut sentences = vec![if reasons.is_empty() {
         "No trusted provider is known, so nobody can vouch for this history.".to_owned()
     } else {
@@ -248,4 +258,10 @@ fn name(state: &TopicState, node: NodeId) -> String {
 fn report(state: &TopicState, provider: &ProviderState) -> String {
     let (_, why) = provider::describe(provider, state.phase);
     format!("{}: {why}", provider::name(provider))
+}
+
+/// Like [`report`], for a place after a colon.
+fn clause(state: &TopicState, provider: &ProviderState) -> String {
+    let (_, why) = provider::describe(provider, state.phase);
+    why.replacen("it", &provider::name(provider), 1)
 }

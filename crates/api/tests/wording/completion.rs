@@ -154,7 +154,11 @@ fn warnings_are_shown_whether_or_not_the_history_is_complete() {
 fn every_event_that_reports_a_phase_carries_the_evidence() {
     let mut carriers = Vec::new();
     for event in every_event() {
-        let sent = json!(Message::new(&full_context(), Position::START, &event));
+        let sent = json!(Message::new(
+            &full_context(),
+            "0-0000000000000000".parse().unwrap(),
+            &event
+        ));
         let message = json!(serde_json::from_value::<Message>(sent.clone()).unwrap());
         assert_eq!(message, sent);
         let evidence = message.get("status").unwrap_or(&message);

@@ -202,7 +202,11 @@ fn events_read_as_sentences() {
     .map(Event::Sync);
     let mut lines = Vec::new();
     for event in every_event().into_iter().chain(variations) {
-        let json = json!(Message::new(&context(), Position::START, &event));
+        let json = json!(Message::new(
+            &context(),
+            "0-0000000000000000".parse().unwrap(),
+            &event
+        ));
         let Message {
             tone, event, text, ..
         } = serde_json::from_value(json).unwrap();

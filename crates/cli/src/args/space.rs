@@ -36,6 +36,11 @@ pub(crate) enum SpaceCommand {
         /// Space: name, id or id prefix
         space: String,
     },
+    /// Print a space's ticket
+    Ticket {
+        /// Space: name, id or id prefix
+        space: String,
+    },
     /// Follow a space's sync state
     Watch {
         /// Space: name, id or id prefix

@@ -1,15 +1,23 @@
 //! Runs transfers with other relays, for the local API and for `relay.mirrors`.
 
-use std::time::{Duration, Instant};
+use std::{
+    pin::pin,
+    time::{Duration, Instant},
+};
 
+use osier::Health;
 use osier_api::{MirrorDirection, MirrorReport, MirrorRequest};
 use osier_relay::{
-    Attached, Direction, EventKey, Extent, Filter, Mirror, Target, TransferOptions, TransferReport,
-    limit,
+    Attached, Direction, EventKey, Extent, Filter, Mirror, PublicKey, Target, TransferOptions,
+    TransferReport, limit,
 };
-use tokio::task::JoinSet;
+use serde_json::Value;
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::config::Config;
+
+/// A connection that outlasts the time to connect counts as working.
+const WORKS_AFTER: Duration = limit::MIRROR_CONNECT_TIMEOUT.saturating_mul(2);
 
 pub(super) async fn run(
     mirror: &Mirror,
@@ -41,19 +49,42 @@ pub(crate) fn mirrors(config: &Config, attached: &Attached, target: &Target) -> 
             again: false,
             patience: limit::MIRROR_TIMEOUT,
         };
-        tasks.spawn(keep_following(attached.mirror(), target.clone(), options));
+        let health = attached.health("mirror", &options.url);
+        tasks.spawn(keep_following(
+            attached.mirror(),
+            target.clone(),
+            options,
+            health,
+        ));
     }
     tasks
 }
 
-async fn keep_following(mirror: Mirror, target: Target, options: TransferOptions) {
+async fn keep_following(mirror: Mirror, target: Target, options: TransferOptions, health: Health) {
+    let health = ClearedOnDrop(health);
     let mut delay = Duration::ZERO;
     loop {
         let started = Instant::now();
-        let Err(error) = mirror.follow(&target, &options).await;
+        let mut following = pin!(mirror.follow(&target, &options));
+        let Err(error) = tokio::select! {
+            ended = &mut following => ended,
+            () = sleep(WORKS_AFTER) => {
+                health.0.succeed();
+                following.await
+            }
+        };
+        health.0.warn(format_args!("{error}; reconnecting"));
         delay = reconnect_delay(delay, started.elapsed());
-        tracing::warn!(%error, wait_s = delay.as_secs(), "reconnecting to a mirrored relay");
-        tokio::time::sleep(delay).await;
+        sleep(delay).await;
+    }
+}
+
+/// A mirror that a reload has removed is no longer a problem.
+struct ClearedOnDrop(Health);
+
+impl Drop for ClearedOnDrop {
+    fn drop(&mut self) {
+        self.0.succeed();
     }
 }
 
@@ -73,8 +104,31 @@ pub(crate) fn parse_key(hex: &str) -> Option<EventKey> {
     EventKey::from_bytes(&bytes.ok()?.try_into().ok()?)
 }
 
+/// Writes the npubs in a filter's `authors` and `#p` in hex, as relays expect them.
+pub(crate) fn with_hex_keys(filter: &str) -> String {
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(filter) else {
+        return filter.to_owned();
+    };
+    let mut is_changed = false;
+    for name in ["authors", "#p"] {
+        let keys = fields.get_mut(name).and_then(Value::as_array_mut);
+        for key in keys.into_iter().flatten() {
+            let npub = key.as_str().filter(|it| it.starts_with("npub1"));
+            if let Some(parsed) = npub.and_then(PublicKey::parse) {
+                *key = parsed.to_string().into();
+                is_changed = true;
+            }
+        }
+    }
+    if is_changed {
+        Value::Object(fields).to_string()
+    } else {
+        filter.to_owned()
+    }
+}
+
 fn options(request: MirrorRequest) -> Result<TransferOptions, String> {
-    let filter = Filter::parse(request.filter.as_deref().unwrap_or("{}"));
+    let filter = Filter::parse(&with_hex_keys(request.filter.as_deref().unwrap_or("{}")));
     let key = request
         .key
         .map(|hex| parse_key(&hex).ok_or("the key is not 64 hex digits"));

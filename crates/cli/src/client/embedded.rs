@@ -30,7 +30,8 @@ impl EmbeddedNode {
             .buckets(config.bucket.settings())
             .replay_entries(config.limits.replay_entries.get())
             .projection(bridge.projection())
-            .offline();
+            .offline()
+            .isolated();
         let osier = runtime.block_on(builder.open())?;
         let intake = Intake::of(&bridge::attach(*out, bridge, &osier)?, &osier, config);
         let api = InProcess::new(osier.clone(), Some(intake), config.limits.request_bytes_max);

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use indicatif::HumanBytes;
 use osier::{BucketUrl, Osier, RestoredTopic};
-use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, time};
+use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, entries, time};
 use serde_json::json;
 
 use super::{Context, store::recovery_note};
@@ -50,7 +50,7 @@ pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
             key.display()
         ));
     }
-    Ok(())
+    require_intact(&report)
 }
 
 fn check_all(out: Output, node: &Client, args: &ArchiveArgs) -> Result {
@@ -84,6 +84,10 @@ fn check(out: Output, node: &Client, topic: &str, name: &str, args: &ArchiveArgs
     };
     let report: ArchiveReport = progress::during(out, "check", || node.post_slow(&path, &request))?;
     out.print(&report, describe(name, &report, "verified"))?;
+    require_intact(&report)
+}
+
+fn require_intact(report: &ArchiveReport) -> Result {
     if report.faults.is_empty() {
         return Ok(());
     }
@@ -91,13 +95,19 @@ fn check(out: Output, node: &Client, topic: &str, name: &str, args: &ArchiveArgs
 }
 
 fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {
+    let segments = if report.segments == 1 {
+        "segment"
+    } else {
+        "segments"
+    };
     let mut lines = vec![
         one_line(&format!(
-            "{name}: {} entries at {}",
-            report.entries, report.url
+            "{name}: {} at {}",
+            entries(report.entries),
+            report.url
         )),
         format!(
-            "{} in {} segments, {} {transferred}; signed by {} at {}",
+            "{} in {} {segments}, {} {transferred}; signed by {} at {}",
             HumanBytes(report.bytes),
             report.segments,
             HumanBytes(report.transferred_bytes),
@@ -107,8 +117,8 @@ fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {
     ];
     if report.behind > 0 {
         lines.push(format!(
-            "stale: this node holds {} more entries",
-            report.behind
+            "stale: it lacks {} that this node holds",
+            entries(report.behind)
         ));
     }
     if !report.complete {
@@ -174,7 +184,7 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
 }
 
 fn describe_restored(topic: &RestoredTopic) -> String {
-    let held = format!("{}: {} entries", one_line(&topic.name), topic.entries);
+    let held = format!("{}: {}", one_line(&topic.name), entries(topic.entries));
     let Some(as_of) = topic.as_of.map(|it| time(it.as_millis())) else {
         return format!("{held}; the bucket was not needed");
     };

@@ -22,7 +22,7 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
     };
     if args.follow {
         let path = watch::events_path(&args.topic, after.unwrap_or("start"));
-        let resume = |message: &Message| Some(format!("--after {}", message.position));
+        let resume = |message: &Message| Some(format!("--after {}", message.resume_point()));
         return watch::follow(context, &path, resume, |message| match message.event {
             Event::Entry { mut entry, .. } => {
                 entry.position = Some(message.position);

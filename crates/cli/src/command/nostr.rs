@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use super::Context;
 use crate::{
     args::{CountArgs, MirrorArgs, NostrCommand},
-    bridge::mirror::{parse_key, reconnect_delay},
+    bridge::mirror::{parse_key, reconnect_delay, with_hex_keys},
     client::{Client, topic_path},
     config::RelayConfig,
     destination,
@@ -139,7 +139,7 @@ fn key() -> Result<Option<EventKey>> {
 }
 
 fn parse_filter(filter: Option<&str>) -> Result<Filter> {
-    Filter::parse(filter.unwrap_or("{}")).map_err(|error| {
+    Filter::parse(&with_hex_keys(filter.unwrap_or("{}"))).map_err(|error| {
         Failure::new(Exit::Usage, "--filter is not a NIP-01 filter").because(error)
     })
 }

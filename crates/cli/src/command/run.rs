@@ -4,12 +4,13 @@ mod banner;
 mod report;
 mod running;
 
-use std::{process, sync::Arc};
+use std::{future::pending, process, sync::Arc};
 
 use osier::{Osier, RunFile};
 use osier_api::{Refused, RelayNumbers};
 use osier_console::{Console, ConsoleError, RelayFigures, Settings};
 use osier_relay::{Bridge, Refusals, Server};
+use tokio::task::JoinSet;
 
 use self::running::Running;
 use super::Context;
@@ -60,20 +61,21 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
     {
         tracing::warn!(%error, "the unused search index was not deleted");
     }
-    let relay = match config.listen_relay {
+    let mut relay = match config.listen_relay {
         Some(_) => {
             Some(bridge::serve(context.out, config, attached.clone(), target.clone()).await?)
         }
         None => None,
     };
     // A node without a relay must erase removed events too.
-    let erasing = tokio::spawn(attached.moderator().run());
+    let mut tasks = JoinSet::new();
+    tasks.spawn(attached.moderator().run());
     let handle = relay.as_ref().map(Server::handle);
     let running = Running::start(context.out, osier, layers, attached, target, handle)?;
     let hangups = reload_on_hangup(&running);
     let token = osier.new_token()?;
     let figures = relay.as_ref().map(figures);
-    let console = start_console(context, osier, token, &running, figures).await?;
+    let mut console = start_console(context, osier, token, &running, figures).await?;
     let p2p = osier.listens_on();
     let run = RunFile {
         pid: process::id(),
@@ -87,7 +89,7 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
     let link = console.link()?;
     banner::print(context.out, osier, run, link)?;
     context.out.note("running; Ctrl-C stops it");
-    let reports = tokio::spawn(report::follow_all(context.out, osier.clone()));
+    tasks.spawn(report::follow_all(context.out, osier.clone()));
     let follow_names = async {
         while topic_changes.changed().await.is_ok() {
             running.follow_names();
@@ -98,22 +100,46 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
         () = hangups => Ok(()),
         () = follow_names => Ok(()),
         error = osier.failed() => Err(error.into()),
+        cause = console.failed() => Err(stopped("the local API", cause)),
+        cause = relay_failed(relay.as_mut()) => Err(stopped("the Nostr relay", cause)),
+        cause = panicked(&mut tasks) => Err(stopped("a background task", cause)),
     };
     context.out.note("stopping; Ctrl-C again ends it at once");
     tokio::spawn(async {
         interrupted().await;
         process::exit(Exit::Failure as i32);
     });
-    reports.abort();
-    erasing.abort();
-    // It holds the store, which must close cleanly.
-    let _ = erasing.await;
+    // They hold the store, which must close cleanly.
+    tasks.shutdown().await;
     running.stop_mirrors().await;
     if let Some(relay) = relay {
         relay.shutdown().await;
     }
     console.shutdown().await;
     ended
+}
+
+async fn relay_failed(relay: Option<&mut Server>) -> String {
+    match relay {
+        Some(relay) => relay.failed().await,
+        None => pending().await,
+    }
+}
+
+async fn panicked(tasks: &mut JoinSet<()>) -> String {
+    while let Some(ended) = tasks.join_next().await {
+        if let Err(error) = ended {
+            return error.to_string();
+        }
+    }
+    pending().await
+}
+
+/// The node exits, so that its service manager starts it again.
+fn stopped(part: &str, cause: String) -> Failure {
+    Failure::other(format!("{part} has stopped"))
+        .because(cause)
+        .hint("Start the node again, and report this with its log")
 }
 
 async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
@@ -200,7 +226,7 @@ fn reload_on_hangup(running: &Running) -> impl Future<Output = ()> {
     let hangups = signal(SignalKind::hangup());
     async move {
         let Ok(mut hangups) = hangups else {
-            return std::future::pending().await;
+            return pending().await;
         };
         while hangups.recv().await.is_some() && had_terminal == stderr().is_terminal() {
             // The outcome is printed.
@@ -211,7 +237,7 @@ fn reload_on_hangup(running: &Running) -> impl Future<Output = ()> {
 
 #[cfg(not(unix))]
 fn reload_on_hangup(_: &Running) -> impl Future<Output = ()> {
-    std::future::pending()
+    pending()
 }
 
 /// Waits for Ctrl-C or SIGTERM.

@@ -8,7 +8,7 @@ use osier_api::{
 
 use super::{Context, topic, watch};
 use crate::{
-    args::SpaceCommand,
+    args::{SpaceCommand, TopicCommand},
     client::escape,
     exit::Exit,
     failure::{Failure, Result},
@@ -32,6 +32,11 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             show_change(out, &version, &format!("{topic} is not in {space}"))
         }
         SpaceCommand::Show { space } => show(out, &context.connect()?.get(&path(&space))?),
+        SpaceCommand::Ticket { space } => {
+            let space: Space = context.connect()?.get(&path(&space))?;
+            let topic = space.id.to_string();
+            topic::run(context, TopicCommand::Ticket { topic })
+        }
         SpaceCommand::Watch {
             space,
             until_synced,

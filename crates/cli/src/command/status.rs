@@ -1,6 +1,6 @@
 //! `osier status`: topics, their providers, and how complete their history is.
 
-use osier_api::{Coverage, Phase, Provider, Spaces, Topic};
+use osier_api::{Coverage, Phase, Problem, Provider, Spaces, Topic};
 use serde_json::json;
 
 use super::Context;
@@ -30,7 +30,9 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         let name = one_line(&topic.name);
         paragraphs.extend(caveats(topic).map(|(label, text)| format!("{name}: {label}: {text}")));
     }
+    paragraphs.extend(info.problems.iter().filter_map(|it| problem(it, &topics)));
     let json = json!({
+        "problems": info.problems,
         "node": info.node,
         "running": node.is_running(),
         "addresses": info.addresses,
@@ -39,6 +41,24 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         "topics": topics,
     });
     out.print(&json, paragraphs.join("\n\n"))
+}
+
+/// A background problem, unless the lines about its topic have it already.
+fn problem(problem: &Problem, topics: &[Topic]) -> Option<String> {
+    let topic = topics
+        .iter()
+        .find(|it| problem.topic.as_ref() == Some(&it.id));
+    let buckets = topic.into_iter().flat_map(|topic| &topic.buckets);
+    let mut told = buckets.filter_map(|it| it.problem.as_ref());
+    if told.any(|it| it.contains(&problem.text)) {
+        return None;
+    }
+    let subject = topic.map_or(&problem.part, |topic| &topic.name);
+    let since = osier_api::time(problem.since);
+    Some(one_line(&format!(
+        "{subject}: problem since {since}: {}",
+        problem.text
+    )))
 }
 
 pub(super) fn topic_table(out: Output, node: &Client, topics: &[Topic]) -> Result<String> {
@@ -174,7 +194,7 @@ fn provider_row(provider: &Provider) -> (Tone, [String; 7]) {
         if provider.connected { "up" } else { "down" }.to_owned(),
         format!("{}{}", provider.received, expected.unwrap_or_default()),
         or_dash(provider.deadline_ms.map(|ms| format!("{ms} ms"))),
-        format!("{}: {}", provider.outcome, provider.why),
+        provider.why.clone(),
     ];
     (Tone::Plain, cells)
 }
@@ -228,8 +248,8 @@ mod tests {
             obstacles(Output::default(), &response(&topic)).unwrap(),
             "photos: No trusted provider could complete it.\n\
              PROVIDER  RANK  ROLE     LINK  FETCHED  DEADLINE  OUTCOME\n\
-             aabbccdd  100   archive  down  0        -         silent: it said nothing for too \
-             long after it was asked"
+             aabbccdd  100   archive  down  0        -         it said nothing for too long \
+             after it was asked"
         );
         topic["why"] = json!(null);
         assert_eq!(obstacles(Output::default(), &response(&topic)), None);

@@ -17,7 +17,7 @@ use crate::{
 
 pub(crate) fn run(context: &Context, args: &WatchArgs) -> Result {
     let path = events_path(&args.topic, &args.from);
-    let resume = |message: &Message| Some(format!("--from {}", message.position));
+    let resume = |message: &Message| Some(format!("--from {}", message.resume_point()));
     let mut bar = None;
     let mut until_synced = UntilSynced::default();
     follow(context, &path, resume, |message| {

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    path::{Path, PathBuf},
+    path::{Path, PathBuf, is_separator},
 };
 
 use serde::{
@@ -107,6 +107,9 @@ impl Layers {
             if let Some((_, text)) = flags.values.iter().find(|(key, _)| *key == setting.key) {
                 setting.set_text(text, Origin::Flag)?;
             }
+            if setting.key == "data_dir" {
+                setting.expand_home(&var)?;
+            }
         }
         Ok(layers)
     }
@@ -186,6 +189,20 @@ impl Layers {
 impl Setting {
     pub(super) fn variable(&self) -> String {
         format!("OSIER_{}", self.key.replace('.', "_").to_uppercase())
+    }
+
+    /// A shell expands a leading `~`, but not in a file, a quoted word or `--flag=~/dir`.
+    fn expand_home(&mut self, var: impl Fn(&str) -> Option<String>) -> Result {
+        let rest = self.value.as_str().and_then(|it| it.strip_prefix('~'));
+        let Some(rest) = rest.filter(|it| it.is_empty() || it.starts_with(is_separator)) else {
+            return Ok(());
+        };
+        let name = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
+        let home = var(name).filter(|home| !home.is_empty());
+        let home =
+            home.ok_or_else(|| self.invalid(&format!("`~` stands for {name}, which is not set")))?;
+        self.value = (home + rest).into();
+        Ok(())
     }
 
     /// Flags and variables are untyped, so they are parsed as the type of the default.

@@ -12,6 +12,7 @@ use std::{
 
 use osier_bucket::{BucketError, Location};
 use osier_core::{NodeId, Ticket, TopicId, check_bucket_url};
+use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::DeserializeOwned};
 
 use crate::{
@@ -22,6 +23,9 @@ use crate::{
 
 const DESTINATION: &str = "destination";
 const SOURCE: &str = "source";
+
+/// The file that lists the directories which this node has archived to.
+const WRITTEN: &str = "directories";
 
 /// `s3://BUCKET/PREFIX`, `gs://…`, `az://…`, a directory, or a read-only `https://…`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,6 +129,27 @@ impl Home {
             .flatten()
             .flatten();
         files.any(|file| file.path().extension().is_some_and(|it| it == DESTINATION))
+    }
+
+    /// A list that cannot be read counts as naming every directory, which is the careful reading.
+    pub(super) fn has_written_to(&self, url: &BucketUrl) -> bool {
+        self.written().map_or(true, |urls| urls.contains(url))
+    }
+
+    pub(super) fn remember_written(&self, url: &BucketUrl) -> Result<()> {
+        // Uploads of several topics may end together.
+        static LOCK: Mutex<()> = Mutex::new(());
+        let _turn = LOCK.lock();
+        let mut urls = self.written().unwrap_or_default();
+        if urls.contains(url) {
+            return Ok(());
+        }
+        urls.push(url.clone());
+        write(&self.choices_dir().join(WRITTEN), &urls)
+    }
+
+    fn written(&self) -> Result<Vec<BucketUrl>> {
+        Ok(read(&self.choices_dir().join(WRITTEN))?.unwrap_or_default())
     }
 
     pub(super) fn forget_buckets(&self, topic: TopicId) -> Result<()> {

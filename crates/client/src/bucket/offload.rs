@@ -1,246 +1,217 @@
-//! Lets a replay node keep its old entries in the topic's buckets (`TIE-1`).
+//! Carries out the offloading of replay topics (`TIE-1`). The store and the tier decide.
 
 use std::{
-    collections::BTreeMap,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
-use osier_bucket::{Archive, Cache, Lookup};
-use osier_core::{Control, Entry, NodeId, OrderKey, Role, TopicId, Verified};
-use osier_engine::AccessList;
-use osier_node::topic_ticket;
+use osier_bucket::Tier;
+use osier_core::{Coverage, TopicId};
+use osier_node::wall_clock;
 use osier_proto::View;
-use osier_store::{ColdStorage, ControlRow, Store, TopicNo};
-use parking_lot::Mutex;
-use tokio::{runtime::Handle, sync::watch, time::timeout};
+use osier_store::Store;
+use tokio::{
+    sync::{Notify, watch},
+    time::{Instant, sleep},
+};
 
-use super::Buckets;
+use super::rounds::Rounds;
 use crate::{
     error::{Error, Result},
     node::{Inner, Osier},
     page::blocking,
-    topic::trust_list,
+    problem::{Problems, guarded, with_hint},
 };
 
 /// How often replay topics are looked at. One that waits for an upload costs a request each time.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The store's way to the buckets.
-pub(crate) struct Lookups {
-    buckets: Arc<Buckets>,
-    runtime: Handle,
-    cache: OnceLock<Arc<Cache>>,
-    topics: Mutex<BTreeMap<TopicNo, Arc<[Arc<Lookup>]>>>,
-}
-
-/// Why a topic's archives are used.
-enum Origin {
-    Chosen,
-    /// By the ticket or the owner.
-    Named,
-    /// Withdrawn or distrusted, but they may hold what was offloaded before.
-    Former,
-}
-
-impl Lookups {
-    pub(crate) async fn attach(buckets: &Arc<Buckets>, store: Store) -> Result<()> {
-        let lookups = Self {
-            buckets: Arc::clone(buckets),
-            runtime: Handle::current(),
-            cache: OnceLock::new(),
-            topics: Mutex::default(),
-        };
-        blocking(move || Ok(store.set_cold_storage(Arc::new(lookups))?)).await
-    }
-
-    /// The archives that this node may read, those of the operator first.
-    fn archives(&self, store: &Store, id: TopicId) -> Result<(Vec<Archive>, Origin)> {
-        let buckets = &self.buckets;
-        let record = store.topic(id)?.ok_or(Error::UnknownTopic(id))?;
-        let (ticket, rows) = (topic_ticket(&record)?, store.control(id)?);
-        let access = AccessList::read(rows.iter().map(ControlRow::parts));
-        let (mut named, mut archives) = (access.buckets(&ticket), Vec::new());
-        let own = buckets
-            .destination(id, record.role)?
-            .map(|it| (buckets.me, it.url));
-        let source = buckets.home.source(id)?.map(|it| (it.writer, it.url));
-        for (writer, url) in own.into_iter().chain(source) {
-            named.remove(&writer);
-            archives.push(buckets.open_trusted(&ticket, writer, &url)?);
-        }
-        let origin = if archives.is_empty() {
-            Origin::Named
-        } else {
-            Origin::Chosen
-        };
-        // A writer can drop bodies later, so only an archive is relied on.
-        let trusted = trust_list(store, &ticket, &access)?;
-        named.retain(|writer, _| {
-            trusted
-                .iter()
-                .any(|it| it.node == *writer && it.role == Some(Role::Archive))
-        });
-        // The topic's status says why a URL is not allowed.
-        let open = |(writer, url): (NodeId, String)| buckets.open_named(&ticket, writer, &url).ok();
-        archives.extend(named.into_iter().filter_map(open));
-        if !archives.is_empty() {
-            return Ok((archives, origin));
-        }
-        let mut former = AccessList::default().buckets(&ticket);
-        former.extend(
-            rows.iter()
-                .filter_map(|row| match Control::parse(&row.bytes) {
-                    Ok(Control::Bucket { writer, url }) => Some((writer, url?)),
-                    _ => None,
-                }),
-        );
-        Ok((
-            former.into_iter().filter_map(open).collect(),
-            Origin::Former,
-        ))
-    }
-
-    fn open(&self, archive: Archive) -> Arc<Lookup> {
-        let Buckets { home, settings, .. } = &*self.buckets;
-        let new = || {
-            Arc::new(Cache::new(
-                home.dir().join("bucket-cache"),
-                settings.cache_bytes,
-            ))
-        };
-        let cache = Arc::clone(self.cache.get_or_init(new));
-        Arc::new(Lookup::new(archive, cache, self.runtime.clone()))
-    }
-
-    fn of(&self, topic: TopicNo) -> Result<Arc<[Arc<Lookup>]>, String> {
-        let none = "none is named any more; run `osier topic join TICKET --bucket URL`";
-        self.topics
-            .lock()
-            .get(&topic)
-            .cloned()
-            .ok_or_else(|| none.to_owned())
-    }
-}
-
-impl ColdStorage for Lookups {
-    fn connect(&self, store: &Store, id: TopicId, topic: TopicNo) -> bool {
-        let (archives, origin) = match self.archives(store, id) {
-            Ok((archives, _)) if archives.is_empty() => return false,
-            Ok(found) => found,
-            Err(error) => {
-                tracing::warn!(topic = ?id, %error, "cannot open the topic's bucket");
-                // Pruning cannot be undone.
-                return true;
-            }
-        };
-        let is_new = !self.topics.lock().contains_key(&topic) && !matches!(origin, Origin::Former);
-        if is_new
-            && store
-                .snapshot(id)
-                .is_ok_and(|it| !it.summary().coverage.is_complete())
-        {
-            tracing::warn!(topic = ?id, "to serve what was pruned before it had a bucket, join again");
-        }
-        let mut topics = self.topics.lock();
-        let lookups = topics.entry(topic).or_default();
-        let reuse = |archive| {
-            let known = lookups.iter().find(|it| it.reads(&archive));
-            known.cloned().unwrap_or_else(|| self.open(archive))
-        };
-        *lookups = archives.into_iter().map(reuse).collect();
-        match origin {
-            Origin::Chosen => true,
-            // Somebody else's private or empty bucket must not make this node keep everything.
-            Origin::Named => !lookups.iter().all(|it| it.is_unusable()),
-            Origin::Former => false,
-        }
-    }
-
-    fn is_slow(&self, topic: TopicNo) -> bool {
-        self.of(topic)
-            .is_ok_and(|lookups| lookups.iter().any(|it| it.is_slow()))
-    }
-
-    fn entry(
-        &self,
-        topic: TopicNo,
-        key: &OrderKey,
-    ) -> Result<Option<Arc<Verified<Entry>>>, String> {
-        let mut absent = Ok(None);
-        for lookup in &*self.of(topic)? {
-            match lookup.entry(key) {
-                Ok(Some(entry)) => return Ok(Some(entry)),
-                other => absent = absent.and(other),
-            }
-        }
-        absent.map_err(|error| error.to_string())
-    }
-
-    fn refresh(&self, topic: TopicNo) -> Result<u64, String> {
-        let (mut revision, mut failure) = (0_u64, None);
-        for lookup in &*self.of(topic)? {
-            match lookup.refresh() {
-                Ok(time) => revision = revision.wrapping_add(time.as_millis()),
-                Err(error) => failure = Some(error.to_string()),
-            }
-        }
-        failure.filter(|_| revision == 0).map_or(Ok(revision), Err)
-    }
-}
+const PART: &str = "bucket";
 
 impl Osier {
     /// The task sleeps for as long as no topic has the replay role.
     pub(crate) fn start_offloading(&self) {
-        tokio::spawn(run(Arc::downgrade(&self.inner), self.topic_changes()));
+        let offloader = Offloader {
+            node: Arc::downgrade(&self.inner),
+            problems: self.inner.problems.clone(),
+        };
+        let backlog = Arc::clone(&self.inner.buckets.backlog);
+        let task = tokio::spawn(offloader.run(self.topic_changes(), backlog));
+        *self.inner.buckets.offloader.lock() = Some(task);
+    }
+
+    pub(crate) async fn stop_offloading(&self) {
+        let task = self.inner.buckets.offloader.lock().take();
+        if let Some(task) = task {
+            task.abort();
+            let _cancelled = task.await;
+        }
     }
 }
 
-async fn run(node: Weak<Inner>, mut changes: watch::Receiver<u64>) {
-    let mut problems = BTreeMap::new();
-    loop {
-        let topics = match with_store(&node, |store| Ok(store.offloading_topics()?)).await {
-            Ok(topics) => topics,
-            Err(Error::Stopped) => return,
-            Err(error) => return tracing::error!(%error, "cannot move entries to buckets"),
-        };
-        for &topic in &topics {
-            match offload(&node, topic).await {
-                Ok(()) => drop(problems.remove(&topic)),
+#[derive(Clone)]
+struct Offloader {
+    node: Weak<Inner>,
+    problems: Problems,
+}
+
+impl Offloader {
+    async fn run(self, mut changes: watch::Receiver<u64>, backlog: Arc<Notify>) {
+        let (mut rounds, mut reclaimed) = (Rounds::default(), Instant::now());
+        let mut topics = Vec::new();
+        loop {
+            let reclaims = reclaimed.elapsed() >= INTERVAL;
+            if reclaims {
+                reclaimed = Instant::now();
+            }
+            let listed = rounds.run_until(self.list(reclaims)).await;
+            let health = self.problems.health(PART, None, "");
+            health.record("cannot move entries to buckets", &listed);
+            let is_idle = listed.as_ref().is_ok_and(Vec::is_empty);
+            match listed {
+                Ok(listed) => self.forget_others(std::mem::replace(&mut topics, listed), &topics),
                 Err(Error::Stopped) => return,
-                Err(error) => {
-                    if problems.insert(topic, error.to_string()) != Some(error.to_string()) {
-                        tracing::warn!(?topic, %error, "entries stay where they are; will retry");
-                    }
+                Err(_) => {}
+            }
+            for &topic in &topics {
+                rounds.start(topic, self.clone().round(topic));
+            }
+            let next = async {
+                tokio::select! {
+                    changed = changes.changed() => changed.is_ok(),
+                    () = backlog.notified() => true,
+                    () = sleep(INTERVAL), if !is_idle => true,
                 }
+            };
+            if !rounds.run_until(next).await {
+                return;
             }
         }
-        match with_store(&node, |store| Ok(store.reclaim_offloaded()?)).await {
-            Ok(()) | Err(Error::Stopped) => {}
-            Err(error) => tracing::warn!(%error, "cannot return free space to the file system"),
-        }
-        let pause = if topics.is_empty() {
-            Duration::MAX
-        } else {
-            INTERVAL
-        };
-        // If the node is gone, the next round finds out.
-        let _ = timeout(pause, changes.changed()).await;
     }
-}
 
-async fn offload(node: &Weak<Inner>, topic: TopicId) -> Result<()> {
-    while with_store(node, move |store| Ok(store.offload_step(topic)?)).await? {}
-    Ok(())
-}
+    async fn list(&self, reclaims: bool) -> Result<Vec<TopicId>> {
+        self.with_store(move |store| {
+            if reclaims {
+                store.reclaim_offloaded()?;
+            }
+            Ok(store.offloading_topics()?)
+        })
+        .await
+    }
 
-/// Holds the store for one step only. A shutdown waits for it, to leave the data directory free.
-async fn with_store<T: Send + 'static>(
-    node: &Weak<Inner>,
-    step: impl FnOnce(Store) -> Result<T> + Send + 'static,
-) -> Result<T> {
-    let node = node.upgrade().ok_or(Error::Stopped)?;
-    let _step = node.buckets.offloading.lock().await;
-    let store = node.store()?;
-    blocking(move || step(store)).await
+    /// Clears the problems of the topics that no longer offload.
+    fn forget_others(&self, before: Vec<TopicId>, now: &[TopicId]) {
+        let now = std::collections::BTreeSet::from_iter(now);
+        for topic in before.into_iter().filter(|it| !now.contains(it)) {
+            self.problems.forget(topic, Some(PART));
+            self.problems.forget(topic, Some("clock"));
+        }
+    }
+
+    async fn round(self, topic: TopicId) {
+        let Some(tier) = self.node.upgrade().map(|node| node.buckets.tier(topic)) else {
+            return;
+        };
+        let moved = guarded(self.offload(topic, &tier)).await;
+        let reviewed = guarded(self.review(topic, &tier)).await;
+        let health = self.problems.health(PART, Some(topic), "offloading");
+        match moved.and(reviewed) {
+            Ok(()) | Err(Error::Stopped | Error::UnknownTopic(_)) => health.succeed(),
+            Err(error) if tier.is_unusable() => health.warn(format_args!(
+                "the bucket has never been readable, so older entries are pruned: {error}"
+            )),
+            Err(error) => health.fail(format_args!(
+                "entries cannot move between the disk and the bucket: {}",
+                with_hint(&error)
+            )),
+        }
+    }
+
+    async fn offload(&self, topic: TopicId, tier: &Tier) -> Result<()> {
+        let was_unusable = tier.is_unusable();
+        let maintained = tier.maintain().await;
+        if was_unusable && !tier.is_unusable() {
+            self.fetch_pruned(topic).await?;
+        }
+        let next = move |store: Store| Ok(store.next_offload_step(topic)?);
+        while let Some(step) = self.with_store(next).await? {
+            let copies = tier.copies(&step.keys()).await;
+            let copies = copies.map_err(|error| error.to_string());
+            let finish = move |store: Store| Ok(store.finish_offload_step(step, copies)?);
+            let has_more = self.with_store(finish).await?;
+            tracing::debug!(?topic, has_more, "a step of offloading is done");
+            if !has_more {
+                break;
+            }
+        }
+        Ok(maintained?)
+    }
+
+    /// Joins again, which takes back what was pruned while the bucket refused (`TIE-3`).
+    async fn fetch_pruned(&self, id: TopicId) -> Result<()> {
+        let osier = self.osier()?;
+        let topic = osier.topic(id)?;
+        if !topic.info().await?.coverage.is_complete() {
+            osier.join(&topic.ticket).await?;
+        }
+        Ok(())
+    }
+
+    /// Reports what a ring cannot mend by itself.
+    async fn review(&self, topic: TopicId, tier: &Tier) -> Result<()> {
+        let lost = tier.lost();
+        let read = move |store: Store| {
+            let view = store.snapshot(topic)?;
+            let is_held = lost.map(|key| view.holds(&key.hash)).transpose();
+            Ok((view.summary().coverage, is_held.map_err(Error::read)?))
+        };
+        let (coverage, is_held) = self.with_store(read).await?;
+        if is_held == Some(false) {
+            tier.forget_lost();
+        }
+        let is_unreadable = is_held == Some(true);
+        let osier = self.osier()?;
+        let node = osier.inner.node().await?;
+        node.set_unreadable(topic, is_unreadable).await?;
+
+        let history = self.problems.health(PART, Some(topic), "history");
+        if is_unreadable {
+            history.fail(
+                "some entries were only in the bucket, and it has lost them, so this node does not \
+                 vouch for the history; see \"Repair\" in docs/guide/bucket.md",
+            );
+        } else {
+            history.succeed();
+        }
+        let clock = self.problems.health("clock", Some(topic), "");
+        match coverage {
+            Coverage::From { floor } if floor.time.is_far_ahead_of(wall_clock()) => clock.fail(
+                "this node keeps only entries from the future, so its clock is or was wrong; if it \
+                 is right now, leave the topic and join it again",
+            ),
+            _ => clock.succeed(),
+        }
+        Ok(())
+    }
+
+    fn osier(&self) -> Result<Osier> {
+        let inner = self.node.upgrade().ok_or(Error::Stopped)?;
+        Ok(Osier { inner })
+    }
+
+    /// Holds the store for one call only. A shutdown waits for it, to leave the data directory free.
+    async fn with_store<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(Store) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let node = self.node.upgrade().ok_or(Error::Stopped)?;
+        let turn = Arc::clone(&node.buckets.offloading).lock_owned().await;
+        let store = node.store()?;
+        blocking(move || {
+            let result = call(store);
+            drop(turn);
+            result
+        })
+        .await
+    }
 }

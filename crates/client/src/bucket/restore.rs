@@ -116,7 +116,7 @@ impl Builder {
             return Err(BucketError::Invalid(why).into());
         }
         home.adopt_key(&secret)?;
-        let osier = self.offline().open().await?;
+        let osier = self.isolated().open().await?;
         let restored = osier.restore_topics(url, records).await;
         osier.shutdown().await;
         restored
@@ -183,8 +183,14 @@ impl Topic {
                 Some(BucketOutcome::Failed) if is_trying => sleep(POLL_INTERVAL).await,
                 Some(BucketOutcome::Failed) | None => {
                     let problem = own.and_then(|it| it.problem);
-                    let why =
+                    let mut why =
                         problem.unwrap_or_else(|| "the owner has withdrawn its bucket".to_owned());
+                    if state.entries > 0 {
+                        why = format!(
+                            "{why}; the {} entries that could be read are kept",
+                            state.entries
+                        );
+                    }
                     return Err(Error::NotRestored { name, why });
                 }
             }

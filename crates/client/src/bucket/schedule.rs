@@ -2,11 +2,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::{StreamExt, future::BoxFuture, stream};
 use osier_bucket::Audit;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::Semaphore,
+    time::{sleep, timeout},
+};
 
-use crate::node::{Inner, Osier};
+use super::rounds::Rounds;
+use crate::{
+    node::{Inner, Osier},
+    topic::Topic,
+};
 
 /// How long a shutdown waits for its upload. The next start sends the rest.
 const LAST_UPLOAD_MAX: Duration = Duration::from_secs(5);
@@ -25,9 +31,10 @@ impl Inner {
         }
         let interval = buckets.settings.interval;
         let repeat = async move {
+            let (mut rounds, turns) = (Rounds::default(), Arc::new(Semaphore::new(UPLOADS_MAX)));
             while let Some(inner) = node.upgrade() {
-                Osier { inner }.refresh_archives(Audit::Daily).await;
-                sleep(interval).await;
+                Osier { inner }.start_round(&mut rounds, &turns, Audit::Daily);
+                rounds.run_until(sleep(interval)).await;
             }
         };
         buckets
@@ -44,26 +51,28 @@ impl Osier {
         };
         task.abort();
         let _cancelled = task.await;
-        if timeout(LAST_UPLOAD_MAX, self.refresh_archives(Audit::Later))
-            .await
-            .is_err()
-        {
+        let (mut rounds, turns) = (Rounds::default(), Arc::new(Semaphore::new(UPLOADS_MAX)));
+        self.start_round(&mut rounds, &turns, Audit::Later);
+        if timeout(LAST_UPLOAD_MAX, rounds.finish()).await.is_err() {
             tracing::warn!("stopping before the newest history has reached the bucket");
         }
     }
 
-    fn refresh_archives(&self, audit: Audit) -> BoxFuture<'static, ()> {
-        let topics = self
-            .topics()
-            .inspect_err(|error| tracing::warn!(%error, "cannot archive"));
-        let topics = stream::iter(topics.unwrap_or_default());
-        Box::pin(
-            topics.for_each_concurrent(UPLOADS_MAX, move |topic| async move {
-                if let Err(error) = topic.refresh_archive(audit).await {
-                    let (topic, hint) = (topic.name(), error.hint());
-                    tracing::warn!(topic, %error, hint, "cannot archive");
-                }
-            }),
-        )
+    fn start_round(&self, rounds: &mut Rounds, turns: &Arc<Semaphore>, audit: Audit) {
+        let topics = self.topics();
+        self.health("upload", "").record("cannot upload", &topics);
+        for topic in topics.unwrap_or_default() {
+            rounds.start(topic.id(), upload(topic, Arc::clone(turns), audit));
+        }
+    }
+}
+
+/// Between the steps of an audit, other topics get their turn.
+async fn upload(topic: Topic, turns: Arc<Semaphore>, audit: Audit) {
+    loop {
+        let _turn = turns.acquire().await;
+        if !topic.refresh_archive(audit).await {
+            return;
+        }
     }
 }

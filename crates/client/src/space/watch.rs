@@ -2,9 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    panic::AssertUnwindSafe,
     time::Duration,
 };
 
+use futures_util::FutureExt;
 use osier_core::{Kind, TopicId};
 use osier_engine::SyncEvent;
 use osier_policy::{
@@ -20,6 +22,7 @@ use super::{
 use crate::{
     error::{Error, Result},
     event::Event,
+    problem::with_hint,
     stream::Watch,
     topic::Topic,
 };
@@ -190,13 +193,28 @@ impl SpaceWatch {
 
     /// Drives the watch until the space is left, restarting it after errors.
     pub(super) async fn run(mut self) {
-        while let Some(event) = self.next().await {
-            let SpaceEvent::Broken(error) = event else {
-                continue;
+        let space = self.space.clone();
+        let health = space
+            .node
+            .inner
+            .problems
+            .health("space", Some(space.id()), "");
+        loop {
+            let why = match AssertUnwindSafe(self.next()).catch_unwind().await {
+                Ok(None) => return health.succeed(),
+                Ok(Some(SpaceEvent::Broken(error))) => with_hint(&error),
+                Ok(Some(SpaceEvent::Synced { .. })) => {
+                    health.succeed();
+                    continue;
+                }
+                Ok(Some(_)) => continue,
+                Err(_) => "an internal error has occurred".to_owned(),
             };
-            tracing::warn!(space = self.space.name(), %error, "restarting a space's stream");
-            let Some(watch) = restart(&self.space).await else {
-                return;
+            health.fail(format_args!(
+                "cannot follow the space's list of topics: {why}"
+            ));
+            let Some(watch) = restart(&space).await else {
+                return health.succeed();
             };
             self = watch;
         }

@@ -8,14 +8,14 @@ use axum::{
     http::{StatusCode, header},
 };
 use bytes::Bytes;
-use osier::{CausalMark, Order, Position, TimeMark, Topic};
+use osier::{CausalMark, Order, TimeMark, Topic};
 use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
 use tokio::{
     sync::{RwLock, RwLockReadGuard},
     task::block_in_place,
 };
 
-use super::{Body, Params, TopicParam};
+use super::{Body, Params, TopicParam, event};
 use crate::{
     error::{ApiError, ApiResult, invalid},
     limit,
@@ -43,7 +43,7 @@ pub(crate) async fn page(
     TopicParam(topic): TopicParam,
     Params(page): Params<PageQuery>,
 ) -> ApiResult<Json<EntryPage>> {
-    let order = order(page.order.as_deref(), page.after.as_deref())?;
+    let order = order(&topic, page.order.as_deref(), page.after.as_deref()).await?;
     let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
     let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
     let found = topic.page(order, limit).await?;
@@ -66,17 +66,24 @@ pub(crate) async fn page(
         Order::Time { after } => after.to_string(),
         Order::Causal { after } => after.to_string(),
     };
+    let cursor = match found.next {
+        Order::Arrival { after } => Some(topic.cursor(after).await?.to_string()),
+        Order::Time { .. } | Order::Causal { .. } => None,
+    };
     Ok(Json(EntryPage {
         entries,
         next,
+        cursor,
         done: found.done,
     }))
 }
 
-fn order(order: Option<&str>, after: Option<&str>) -> ApiResult<Order> {
+const AFTER_HINT: &str = "use the `next` of the page before, or leave it out";
+
+async fn order(topic: &Topic, order: Option<&str>, after: Option<&str>) -> ApiResult<Order> {
     match order.unwrap_or("arrival") {
         "arrival" => Ok(Order::Arrival {
-            after: mark(after, Position::START)?,
+            after: event::resume(topic, after.unwrap_or("start"), AFTER_HINT).await?,
         }),
         "time" => Ok(Order::Time {
             after: mark(after, TimeMark::START)?,
@@ -95,9 +102,8 @@ fn mark<T>(text: Option<&str>, start: T) -> ApiResult<T>
 where
     T: std::str::FromStr<Err: std::fmt::Display>,
 {
-    let hint = "use the `next` of the page before, or leave it out";
     let parsed = text.map_or(Ok(start), str::parse);
-    parsed.map_err(invalid(hint))
+    parsed.map_err(invalid(AFTER_HINT))
 }
 
 /// Appends entries, and responds once they are durable.

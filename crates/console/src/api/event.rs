@@ -23,11 +23,11 @@ use crate::{
 
 /// Streams the current state, then entries and sync events.
 ///
-/// Each `data:` is one message and each `id:` its position. Send the last one as `Last-Event-ID` to
-/// resume without gaps or duplicates.
+/// Each `data:` is one message and each `id:` its position. Send the last message's `cursor` as
+/// `Last-Event-ID` to resume without gaps or duplicates, or to learn that you must start over.
 #[utoipa::path(get, path = "/v1/topics/{t}/events", tag = "entries",
     params(StreamQuery,
-        ("Last-Event-ID" = Option<String>, Header, description = "The last position seen")),
+        ("Last-Event-ID" = Option<String>, Header, description = "The last cursor or position seen")),
     responses((status = 200, body = Message, content_type = "text/event-stream")))]
 pub(crate) async fn stream(
     State(shared): State<Shared>,
@@ -43,7 +43,7 @@ pub(crate) async fn stream(
     let me = shared.osier.id();
     let events = unfold((topic, watch), move |(topic, mut watch)| async move {
         let event = watch.next().await?;
-        let (at, detail) = (watch.position(), watch.completion());
+        let (at, detail) = (watch.cursor(), watch.completion());
         let message = Message::read(&topic, me, at, detail, &event).await;
         let event = sse::Event::default().id(&message.position);
         Some((event.json_data(message), (topic, watch)))
@@ -82,8 +82,14 @@ async fn position(topic: &Topic, last: Option<&str>, from: &StreamQuery) -> ApiR
     match last.or(from.from.as_deref()) {
         None => Ok(Position::START),
         Some("now") => Ok(topic.info().await?.end),
-        Some(text) => text
-            .parse()
-            .map_err(invalid("leave it out to begin at the first entry")),
+        Some(text) => resume(topic, text, "leave it out to begin at the first entry").await,
+    }
+}
+
+/// Reads a cursor, or a bare position, which is taken on trust.
+pub(super) async fn resume(topic: &Topic, text: &str, hint: &'static str) -> ApiResult<Position> {
+    match text.parse() {
+        Ok(cursor) => Ok(topic.resume(cursor).await?),
+        Err(_) => text.parse().map_err(invalid(hint)),
     }
 }

@@ -1,6 +1,13 @@
 //! The node itself: health, metrics, check and backup.
 
-use axum::{Json, extract::State, http::header, response::IntoResponse};
+use std::collections::BTreeSet;
+
+use axum::{
+    Json,
+    extract::State,
+    http::{StatusCode, header},
+    response::IntoResponse,
+};
 use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
 
 use super::Body;
@@ -17,12 +24,25 @@ pub(crate) async fn alive() -> &'static str {
     "ok\n"
 }
 
-/// The store is open, the listeners are bound and the topics' states are loaded.
+/// The store is open, the listeners are bound, the topics' states are loaded, and the node has no
+/// serious problem.
 #[utoipa::path(get, path = "/readyz", tag = "health", security(()),
     responses((status = 200, body = String, content_type = "text/plain")))]
 pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static str> {
     shared.topics().await?;
-    Ok("ready\n")
+    // This route needs no token, so it names no topic, path or URL.
+    let serious = shared
+        .osier
+        .problems()
+        .into_iter()
+        .filter(|it| it.is_serious);
+    let parts: BTreeSet<&str> = serious.map(|it| it.part).collect();
+    if parts.is_empty() {
+        return Ok("ready\n");
+    }
+    let error = format!("this keeps failing: {}", Vec::from_iter(parts).join(", "));
+    let hint = "`osier status` says why";
+    Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, error, hint))
 }
 
 /// The node behind this API.
@@ -34,6 +54,12 @@ pub(crate) async fn node(State(shared): State<Shared>) -> Json<Node> {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         pid: std::process::id(),
         data_dir: shared.osier.home().dir().display().to_string(),
+        problems: shared
+            .osier
+            .problems()
+            .into_iter()
+            .map(Into::into)
+            .collect(),
     })
 }
 
@@ -79,6 +105,7 @@ pub(crate) async fn relay(State(shared): State<Shared>) -> Json<Relay> {
 pub(crate) async fn metrics(State(shared): State<Shared>) -> ApiResult<impl IntoResponse> {
     let scrape = Scrape {
         topics: &shared.topics().await?,
+        problems: &shared.osier.problems(),
         streams: shared
             .streams_max
             .saturating_sub(shared.streams.available_permits()),

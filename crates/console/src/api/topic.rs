@@ -47,11 +47,23 @@ pub(crate) async fn add(
 
 /// ENT-22
 pub(super) fn check_name(name: &str) -> ApiResult<()> {
-    if (1..=128).contains(&name.len()) {
+    let error = if !(1..=128).contains(&name.len()) {
+        format!("a name has 1 to 128 bytes, not {}", name.len())
+    } else if name.chars().all(is_invisible) {
+        "this name has no visible character".to_owned()
+    } else if matches!(name, "." | "..") {
+        format!("{name:?} cannot be a name, because URLs give it another meaning")
+    } else {
         return Ok(());
-    }
-    let error = format!("a name has 1 to 128 bytes, not {}", name.len());
+    };
     Err(ApiError::bad(error, "choose another"))
+}
+
+/// Blanks, control characters, and the common marks of zero width.
+fn is_invisible(letter: char) -> bool {
+    let has_no_width = matches!(letter, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'
+        | '\u{2060}'..='\u{206f}' | '\u{ad}' | '\u{feff}');
+    letter.is_whitespace() || letter.is_control() || has_no_width
 }
 
 fn parse_writing(writing: Option<&str>) -> ApiResult<Writing> {

@@ -110,8 +110,8 @@ async function refresh() {
     poller.applied = turn;
     topics = list.topics.sort(sidebar.byUrgency);
     chart.record(topics, Date.now());
-    render();
     sidebar.spaces(spaces);
+    render();
     sidebar.relay(relay);
     if (selected && tab === "access") await access.load();
     if (isModerating()) await moderation.load();

@@ -118,13 +118,13 @@ export async function follow(topic, tail, signal, on) {
         if (signal.aborted) return;
         if (!last) on.start(Number(event.position));
         on.event(event);
-        last = event.position;
+        last = event.cursor;
         wait = RETRY_MS.min;
       }
     } catch (error) {
       if (error instanceof ApiError) {
         problem = error.message;
-        // The position belongs to a deleted log: the topic was left and joined again.
+        // The cursor belongs to another log: the node was restored, or has joined again.
         if (error.status === 400) last = "";
       }
     }

@@ -12,8 +12,14 @@ const ORDER = ["failed", "diverged", "degraded", "behind", "syncing", "floor", "
 export const byUrgency = (a, b) =>
   ORDER.indexOf(a.status.badge.kind) - ORDER.indexOf(b.status.badge.kind);
 
+/** A space's list is a topic of the same name and id. @type {Set<string>} */
+let spaceIds = new Set();
+
 /** @param {Topic[]} all Sorted by urgency. @param {string} [selected] */
 export function topics(all, selected) {
+  /** @type {Map<string, number>} */
+  const uses = new Map();
+  for (const { name } of all) uses.set(name, (uses.get(name) ?? 0) + 1);
   at("no-topics").hidden = all.length > 0;
   const complete = all.filter((it) => it.status.complete);
   text(at("topics-sum"), all.length ? `${complete.length} of ${all.length} complete` : "");
@@ -33,7 +39,9 @@ export function topics(all, selected) {
       const current = id === selected ? "page" : undefined;
       set(find(row, "a"), { href: `#topic=${id}`, "aria-current": current });
       set(find(row, ".name"), { title: name });
-      text(find(row, ".name"), name);
+      const hasNamesake = (uses.get(name) ?? 0) > 1;
+      const note = spaceIds.has(id) ? " (list of the space)" : hasNamesake && ` (${id.slice(0, 8)})`;
+      text(find(row, ".name"), name + (note || ""));
       badge(find(row, ".badge"), status.badge);
       prose(find(row, ".brief"), status.brief);
       const bar = find(row, "progress");
@@ -46,6 +54,7 @@ export function topics(all, selected) {
 
 /** @param {Space[]} all */
 export function spaces(all) {
+  spaceIds = new Set(all.map((it) => it.id));
   at("spaces").hidden = all.length === 0;
   rows(
     at("spaces-list"),

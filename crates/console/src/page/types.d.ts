@@ -104,6 +104,7 @@ interface Item {
 interface StreamEvent {
   type: string;
   position: string;
+  cursor: string;
   text: string;
   tone: string;
   entry?: Entry;

@@ -58,6 +58,9 @@ impl Link {
         if RelayUrl::parse(url).is_none() {
             return Err(MirrorError::Url(url.chars().take(200).collect()));
         }
+        // The library that connects takes neither blanks nor a scheme in capitals.
+        let (scheme, rest) = url.trim().split_once(':').unwrap_or_default();
+        let url = &format!("{}:{rest}", scheme.to_ascii_lowercase());
         let failed = |cause: String| MirrorError::Connect {
             url: url.to_owned(),
             cause,

@@ -26,7 +26,8 @@ _CONTROL_KIND = 2
 class OsierError(Exception):
     """A failed request. `status` is the HTTP status, or None if the node was not reached.
 
-    `code` is "recovering" for a write that was held back, and otherwise None.
+    `code` is "recovering" for a write that was held back, "start_over" for a resume point from
+    before a restore, and otherwise None.
     """
 
     def __init__(
@@ -49,7 +50,8 @@ class Osier:
 
     def __init__(self, data_dir: str | Path | None = None) -> None:
         data_home = Path(os.getenv("XDG_DATA_HOME") or Path.home() / ".local/share")
-        self.data_dir = Path(data_dir or os.getenv("OSIER_DATA_DIR") or data_home / "osier")
+        named = data_dir or os.getenv("OSIER_DATA_DIR") or data_home / "osier"
+        self.data_dir = Path(named).expanduser()
         # No proxy may see the token. Without idle connections there is nothing to close.
         limits = httpx.Limits(max_keepalive_connections=0)
         self._http = httpx.Client(timeout=_TIMEOUT_S, trust_env=False, limits=limits)
@@ -79,7 +81,8 @@ class Osier:
     ) -> Generator[Message | Disconnected, None, None]:
         """Yields the state, then entries and sync events, and resumes if the node restarts.
 
-        `after` is "start", "now" or the `position` of an earlier message.
+        `after` is "start", "now" or the `cursor` of an earlier message. If the node has been
+        restored since, it raises an `OsierError` with the code "start_over".
         """
         connected = started = False
         while True:
@@ -88,7 +91,7 @@ class Osier:
                     if message["type"] == "broken":
                         raise OsierError(message["error"], "run `osier check`", 500)
                     # Resume by id: the name may refer to another topic by then.
-                    topic, after = message["topic"], message["position"]
+                    topic, after = message["topic"], message.get("cursor") or message["position"]
                     connected = started = True
                     yield message
                 reason = "the node closed the stream"

@@ -16,7 +16,7 @@ export type Topic = components["schemas"]["Topic"];
 export type Disconnected = { type: "disconnected"; text: string };
 
 export interface FollowOptions {
-  /** `"start"`, `"now"` or the `position` of an earlier message. */
+  /** `"start"`, `"now"` or the `cursor` of an earlier message. */
   after?: string;
   /** Ends the stream. */
   signal?: AbortSignal;
@@ -43,7 +43,7 @@ export class OsierError extends Error {
     error: string,
     hint?: string,
     readonly status?: number,
-    /** `"recovering"` for a write that was held back. */
+    /** `"recovering"` for a write that was held back; `"start_over"` after a restore. */
     readonly code?: string,
   ) {
     super(hint ? `${error}; ${hint}` : error);
@@ -52,7 +52,11 @@ export class OsierError extends Error {
 
 /** The node that runs on a data directory. Topics are given by name, id or id prefix. */
 export class Osier {
-  constructor(readonly dataDir = defaultDataDir()) {}
+  readonly dataDir: string;
+
+  constructor(dataDir = defaultDataDir()) {
+    this.dataDir = dataDir.replace(/^~(?=$|[/\\])/, homedir);
+  }
 
   async topics(): Promise<Topic[]> {
     return (await this.#json<{ topics: Topic[] }>("/v1/topics")).topics;
@@ -77,7 +81,10 @@ export class Osier {
     return (await this.#json<{ hashes: string[] }>(path, { entries: drafts })).hashes;
   }
 
-  /** Yields the state, then entries and sync events, and resumes if the node restarts. */
+  /**
+   * Yields the state, then entries and sync events, and resumes if the node restarts. If it has
+   * been restored, this throws an error with the code `"start_over"`.
+   */
   async *follow(
     topic: string,
     { after = "start", signal }: FollowOptions = {},
@@ -91,7 +98,8 @@ export class Osier {
           if (message.type === "broken")
             throw new OsierError(message.error, "run `osier check`", 500);
           // Resume by id: the name may refer to another topic by then.
-          ({ topic, position: after } = message);
+          topic = message.topic;
+          after = message.cursor || message.position;
           connected = started = true;
           yield message;
         }

@@ -34,7 +34,7 @@ async fn joining_through_a_replay_node_names_the_trust_command() {
             .unwrap()
             .unwrap();
         if let Event::Sync(SyncEvent::HistorySyncFailed { .. }) = event {
-            let (at, detail) = (watch.position(), watch.completion());
+            let (at, detail) = (watch.cursor(), watch.completion());
             break osier_api::Message::read(&topic, joiner.osier.id(), at, detail, &event).await;
         }
     };

@@ -350,7 +350,13 @@ async fn messages_of_a_stream_are_described() {
         description.validate("a message", schema, &message);
     }
     for event in fixture::every_event() {
-        let describe = |context| json!(Message::new(&context, osier::Position::START, &event));
+        let describe = |context| {
+            json!(Message::new(
+                &context,
+                "0-0000000000000000".parse().unwrap(),
+                &event
+            ))
+        };
         description.validate("a message", schema, &describe(fixture::full_context()));
         let message = describe(fixture::context());
         description.validate("a message", schema, &message);
