@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a failing fixture fails its test")]
 
+mod azure;
+mod damage;
 mod proxy;
 mod s3;
 mod seaweed;

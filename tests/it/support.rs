@@ -11,7 +11,8 @@ pub(crate) mod watcher;
 use std::{
     path::Path,
     process::{Command, Output},
-    time::Duration,
+    thread,
+    time::{Duration, Instant},
 };
 
 pub(crate) use program::binary;
@@ -47,4 +48,13 @@ pub(crate) fn fails(data: &Path, args: &[&str]) -> (i32, String) {
     assert!(!output.status.success(), "osier {args:?} succeeded: {out}");
     assert!(!err.contains("panicked"), "osier {args:?} panicked: {err}");
     (output.status.code().unwrap_or(-1), err)
+}
+
+/// Polls until `holds` does.
+pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
+    let limit = Instant::now() + 2 * PATIENCE;
+    while !holds() {
+        assert!(Instant::now() < limit, "it never happens that {what}");
+        thread::sleep(Duration::from_millis(100));
+    }
 }

@@ -1,15 +1,11 @@
 //! A replay node with a bucket serves the whole history.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::fs;
 
 use osier_nostr::{Event, testing};
 use serde_json::json;
 
 use crate::support::{
-    PATIENCE,
     client::{Client, ids},
     fails,
     node::{Folder, Node, arg, is_complete, lines},
@@ -24,12 +20,7 @@ const RING: [(&str, &str); 1] = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
 fn offloading(replay: Node, ticket: &str, url: &str) -> Node {
     replay.ok(&["topic", "join", ticket, "--role", "replay", "--bucket", url]);
     replay.until_status(TOPIC, is_complete);
-    // A shutdown waits for the step that has begun to read entries back.
-    let limit = Instant::now() + PATIENCE;
-    while !replay.data().join("bucket-cache").exists() {
-        assert!(Instant::now() < limit, "nothing is offloaded");
-        thread::sleep(Duration::from_millis(50));
-    }
+    replay.until_offloaded();
     Node::start_in(replay.stop())
 }
 

@@ -1,4 +1,4 @@
-//! What the index keeps of the wall clock, and how it recovers from a wrong one (`NOS-28`).
+//! What the index keeps of the wall clock, and how it recovers from a wrong one (`NOS-114`).
 
 use osier_core::limit::{CLOCK_SET_MS_MIN, FUTURE_SLACK_MS};
 use osier_nostr::Seconds;

@@ -1,6 +1,6 @@
 //! System packages: installed when running as root on Debian, and [`Unavailable`] elsewhere.
 
-use std::{env, thread};
+use std::{env, path::Path, thread};
 
 use anyhow::{Result, bail};
 use cargo_metadata::semver::Version;
@@ -26,6 +26,16 @@ pub(crate) fn namespaces() -> Result<()> {
     }
     let present = works("ip -V") && works("nft --version");
     install_unless(present, "iproute2 nftables")
+}
+
+/// The path of libfaketime, which gives one process a wrong clock.
+pub(crate) fn faketime() -> Result<String> {
+    let library = format!(
+        "/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1",
+        env::consts::ARCH
+    );
+    install_unless(Path::new(&library).exists(), "libfaketime")?;
+    Ok(library)
 }
 
 pub(crate) fn debhelper() -> Result<()> {

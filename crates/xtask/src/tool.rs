@@ -77,6 +77,23 @@ pub(crate) fn seaweedfs(workspace: &Workspace) -> Result<String> {
     Ok(binary)
 }
 
+/// Microsoft's emulator of Azure's blob storage, from npm.
+pub(crate) fn azurite(workspace: &Workspace) -> Result<String> {
+    // With the dependencies of its time, it runs on the Node.js of Debian 12.
+    const VERSION: &str = "3.33.0";
+    const BEFORE: &str = "2024-11-01";
+    crate::system::node()?;
+    let prefix = workspace.cache.join(format!("tools/azurite-{VERSION}"));
+    let binary = prefix.join("node_modules/.bin/azurite-blob").into_string();
+    if Cmd::program(&binary).args(["--version"]).output().is_err() {
+        Cmd::new("npm install --no-audit --no-fund --ignore-scripts")
+            .args(["--prefix", prefix.as_str(), "--before", BEFORE])
+            .args([format!("azurite@{VERSION}")])
+            .run()?;
+    }
+    Ok(binary)
+}
+
 pub(crate) fn has_micromamba() -> bool {
     Cmd::new("micromamba --version").output().is_ok()
 }

@@ -80,6 +80,15 @@ impl Network {
         self.run(&["/bin/sh", "-c", &steps.join(" && ")]);
     }
 
+    /// The present `osier`, listening only at the address that [`Self::plug_in`] adds.
+    pub(crate) fn on_the_lan(&self) -> Program {
+        Program::present().at_host(self.enter(), Ipv4Addr::new(192, 0, 2, 1))
+    }
+
+    pub(crate) fn ip(&self, words: &str) {
+        self.run(&["/bin/sh", "-c", &format!("ip {words}")]);
+    }
+
     fn nft(&self, words: &str) {
         self.run(&["nft", words]);
     }

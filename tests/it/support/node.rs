@@ -254,6 +254,13 @@ impl Node {
 
     /// Returns the body of a GET request to the local API.
     pub(crate) fn get(&self, path: &str) -> String {
+        let (status, body) = self.ask(path);
+        assert_eq!(status, 200, "{path}: {body}");
+        body
+    }
+
+    /// Like `get`, with any status.
+    pub(crate) fn ask(&self, path: &str) -> (u16, String) {
         let token = fs::read_to_string(self.data().join("api.token"));
         let token = token.expect("a running node has one");
         let (api, token) = (self.api(), token.trim());
@@ -266,9 +273,8 @@ impl Node {
         stream.write_all(request.as_bytes()).expect("it reads");
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("it closes");
-        assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
-        let (_, body) = answer.split_once("\r\n\r\n").expect("a head");
-        body.to_owned()
+        let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+        (head[9..12].parse().expect("a status"), body.to_owned())
     }
 
     /// A topic's state from the local API, which answers much sooner than a command.
@@ -289,6 +295,13 @@ impl Node {
         }
     }
 
+    /// Waits until a replay node has moved what it can to its bucket.
+    pub(crate) fn until_offloaded(&self) {
+        let is_last_step =
+            |line: &str| line.contains("offloading is done") && line.contains("has_more=false");
+        super::eventually("it offloads", || self.log().lines().any(is_last_step));
+    }
+
     fn said(&self, key: &str) -> String {
         let run = fs::read(self.data().join("run.json")).expect("a running node has written it");
         let run: Value = serde_json::from_slice(&run).expect("it is JSON");
@@ -305,6 +318,13 @@ impl Node {
 
     pub(crate) fn watch(&self, topic: &str) -> Watcher {
         Watcher::start(&self.program, &self.data(), topic)
+    }
+
+    pub(crate) fn has_ended(&mut self) -> bool {
+        self.child
+            .try_wait()
+            .expect("the child can be asked")
+            .is_some()
     }
 
     /// Waits until the node ends by itself; its exit code, the end of its log, and its folder.

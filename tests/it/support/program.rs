@@ -85,7 +85,13 @@ impl Program {
                 command
             }
         };
-        for variable in ["OSIER_TEST_WEED", "OSIER_WALK_SEEDS", "OSIER_WALK_JOBS"] {
+        for variable in [
+            "OSIER_TEST_AZURITE",
+            "OSIER_TEST_FAKETIME",
+            "OSIER_TEST_WEED",
+            "OSIER_WALK_SEEDS",
+            "OSIER_WALK_JOBS",
+        ] {
             command.env_remove(variable);
         }
         command.env("NO_COLOR", "1").arg("--data-dir").arg(data);

@@ -1,4 +1,4 @@
-//! Forgets the times that a wrong clock has left behind, once it is corrected (`POL-50`).
+//! Forgets the times that a wrong clock has left behind, once it is corrected (`POL-42`).
 
 use osier_core::{Timestamp, limit::CLOCK_SET_MS_MIN};
 

@@ -1,4 +1,4 @@
-//! The time by which events are purged (`NOS-28`).
+//! The time by which events are purged (`NOS-114`).
 //!
 //! Queries hide by the wall clock, which can be taken back. A purge destroys, so it waits before it
 //! believes a jump.

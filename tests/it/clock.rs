@@ -1,0 +1,100 @@
+//! A wrong clock is temporary (`NOS-114`, `POL-42`). libfaketime gives a node one.
+
+use std::{env, thread, time::Duration};
+
+use osier_nostr::{Event, testing};
+use serde_json::json;
+
+use crate::support::{
+    client::{Client, now},
+    eventually, json,
+    node::{Folder, Node, arg, is_complete, lines},
+    ok,
+    program::Program,
+};
+
+const TOPIC: &str = "lobby";
+const DAY_S: u64 = 24 * 60 * 60;
+
+/// Runs a node for a moment with its clock ahead, and starts it again with the right one.
+fn after_a_moment_ahead(node: Node, offset: &str, meanwhile: impl FnOnce(&Node)) -> Node {
+    let library = env::var("OSIER_TEST_FAKETIME").expect("OSIER_TEST_FAKETIME names libfaketime");
+    let settings = [
+        ("LD_PRELOAD", &*library),
+        ("FAKETIME", offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
+    let ahead = Node::start_with(node.stop(), &settings);
+    meanwhile(&ahead);
+    Node::start_in(ahead.stop())
+}
+
+fn expiring(number: u64, in_s: u64) -> Event {
+    let expiration = (now() + in_s).to_string();
+    let tags: &[&[&str]] = &[&["expiration", &expiration]];
+    testing::event(1, now(), 1, tags, &format!("note {number}"))
+}
+
+fn served(node: &Node) -> usize {
+    Client::connect(node)
+        .req("all", &[json!({"kinds": [1]})])
+        .ids
+        .len()
+}
+
+#[test]
+fn a_year_ahead_destroys_no_event() {
+    let node = Node::start();
+    Client::connect(&node).publish_all([&expiring(1, 30 * DAY_S)]);
+    let node = after_a_moment_ahead(node, "+365d", |ahead| {
+        assert_eq!(served(ahead), 0, "its clock is not ahead");
+        // The first purge runs at the start, and leaves no trace if it removes nothing.
+        thread::sleep(Duration::from_secs(2));
+    });
+    Client::connect(&node).publish_all([&expiring(2, 30 * DAY_S)]);
+    assert_eq!(served(&node), 2);
+}
+
+#[test]
+fn what_a_believed_clock_has_purged_comes_back_from_another_archive() {
+    let owner = Node::start();
+    let archive = Node::joined(&Program::present(), &owner.ticket(TOPIC), "archive");
+    owner.ok(&["grant", TOPIC, &archive.id()]);
+    Client::connect(&owner).publish_all([&expiring(1, DAY_S / 4)]);
+    eventually("the archive has it", || served(&archive) == 1);
+    let archive = archive.stop();
+
+    let owner = after_a_moment_ahead(owner, "+12h", |ahead| {
+        eventually("it is purged", || {
+            ahead.ok(&["log", TOPIC]).contains("(expired)")
+        });
+    });
+    eventually("it says so", || {
+        owner.ok(&["status"]).contains("purged by a clock")
+    });
+    Client::connect(&owner).publish_all([&expiring(2, DAY_S / 4)]);
+    let answer = Client::connect(&owner).req("all", &[json!({"kinds": [1]})]);
+    assert_eq!(answer.ids.len(), 1);
+    assert_ne!(answer.hints, json!(["finish"]));
+
+    let _archive = Node::start_in(archive);
+    eventually("both are served", || served(&owner) == 2);
+    owner.until_status(TOPIC, is_complete);
+}
+
+#[test]
+fn a_backup_from_a_clock_that_was_ahead_is_restored() {
+    let (bucket, owner) = (tempfile::tempdir().expect("a folder"), Node::start());
+    let url = arg(bucket.path());
+    owner.publish_lines(TOPIC, &lines("early", 5));
+    owner.ok(&["archive", TOPIC, &url]);
+    let owner = after_a_moment_ahead(owner, "+365d", |ahead| drop(ahead.ok(&["archive", TOPIC])));
+    let as_of = json(&owner.data(), &["archive", TOPIC])["as_of"].as_u64();
+    assert!(as_of.is_some_and(|ms| ms / 1_000 < now() + 60), "{as_of:?}");
+
+    let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
+    member.until_status(TOPIC, is_complete);
+    let (restored, key) = (Folder::new(), arg(&owner.data().join("key")));
+    ok(&restored.path(), &["restore", &url, "--key", &key]);
+    assert_eq!(ok(&restored.path(), &["log", TOPIC]).lines().count(), 6);
+}

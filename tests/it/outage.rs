@@ -1,0 +1,102 @@
+//! Faults of the machine around a node.
+
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, PermissionsExt, chown},
+};
+
+use crate::support::{
+    eventually,
+    network::Network,
+    node::{Folder, Node, is_complete, lines, reaches},
+    ok,
+    program::Program,
+    run,
+};
+
+const TOPIC: &str = "lobby";
+
+#[test]
+fn a_node_that_loses_its_address_does_not_stay_deaf() {
+    let network = Network::new();
+    network.plug_in();
+    let program = network.on_the_lan();
+    let mut owner = Node::start_of(&program, Folder::new());
+    let member = Node::joined(&network.host(1), &owner.ticket(TOPIC), "peer");
+    member.until_status(TOPIC, is_complete);
+
+    network.ip("address del 192.0.2.1/24 dev lan");
+    eventually("the owner ends", || owner.has_ended());
+    let (code, log, folder) = owner.until_it_ends();
+    assert_eq!(code, Some(1), "{log}");
+    assert!(log.contains("socket"), "{log}");
+
+    network.ip("address add 192.0.2.1/24 dev lan");
+    let owner = Node::start_of(&program, folder);
+    owner.publish_lines(TOPIC, &lines("late", 1));
+    member.until_status(TOPIC, |it| it["entries"] == 1);
+}
+
+#[test]
+fn a_dead_peer_is_noticed_after_leaving_one_of_two_shared_topics() {
+    let owner = Node::start();
+    let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
+    member.join(&owner.new_topic("second"));
+    for topic in [TOPIC, "second"] {
+        member.until_status(topic, is_complete);
+    }
+    member.ok(&["topic", "leave", "second"]);
+    let id = owner.id();
+    drop(owner);
+    member.until_status(TOPIC, |it| {
+        !reaches(it, &id) && it["status"]["complete"] == false
+    });
+}
+
+#[test]
+fn a_command_on_a_stopped_node_dials_nobody() {
+    let owner = Node::start();
+    let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
+    member.until_status(TOPIC, is_complete);
+    let member = member.stop();
+    let output = run(&member.path(), &["publish", TOPIC, "--text", "offline"]);
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.success() && !said.contains("ERROR") && !said.contains("WARN"),
+        "{said}"
+    );
+    assert_eq!(owner.status(TOPIC)["entries"], 0);
+}
+
+#[test]
+fn a_volume_that_the_platform_opens_to_the_group_starts_again() {
+    let folder = Node::start().stop();
+    for file in fs::read_dir(folder.path()).expect("it exists").flatten() {
+        let mode = file.metadata().expect("it exists").mode() | 0o660;
+        fs::set_permissions(file.path(), fs::Permissions::from_mode(mode)).expect("it is ours");
+    }
+    let node = Node::start_in(folder);
+    assert!(node.log().contains("its group had access"));
+}
+
+#[test]
+fn what_root_writes_belongs_to_the_directorys_owner() {
+    const NOBODY: u32 = 65_534;
+    let (folder, bucket) = (Folder::new(), tempfile::tempdir().expect("a folder"));
+    ok(&folder.path(), &["topic", "new", TOPIC]);
+    chown(folder.path(), Some(NOBODY), Some(NOBODY)).expect("this test needs root");
+    ok(
+        &folder.path(),
+        &["archive", TOPIC, &bucket.path().to_string_lossy()],
+    );
+    let written = fs::read_dir(folder.path().join("buckets")).expect("it has a bucket");
+    let owners: Vec<u32> = written
+        .flatten()
+        .flat_map(|it| it.metadata())
+        .map(|it| it.uid())
+        .collect();
+    assert!(
+        !owners.is_empty() && owners.iter().all(|it| *it == NOBODY),
+        "{owners:?}"
+    );
+}
