@@ -42,6 +42,9 @@ pub(crate) struct Args {
     /// Run as the child process of P6.
     #[arg(long, hide = true)]
     pub(crate) idle: Option<String>,
+    /// Run as the child process of P8, with or without the bucket.
+    #[arg(long, hide = true)]
+    pub(crate) silent_bucket: Option<bool>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -60,6 +63,10 @@ pub(crate) enum Row {
     P6,
     /// Restart after a kill.
     P7,
+    /// Writes beside a bucket that never answers.
+    P8,
+    /// Two nodes that share many topics.
+    P9,
     /// Relay: publishing.
     B1,
     /// Relay: pages of 500.

@@ -41,6 +41,9 @@ fn main() -> Result<()> {
     if let Some(argument) = &args.idle {
         return row::idle::child(argument);
     }
+    if let Some(has_bucket) = args.silent_bucket {
+        return Runtime::new()?.block_on(row::silent_bucket::child(has_bucket));
+    }
     let mut report = Report::default();
     for row in args.rows() {
         report.row = format!("{row:?}");

@@ -3,9 +3,11 @@
 pub(crate) mod cold_join;
 mod cold_open;
 pub(crate) mod idle;
+mod many_topics;
 mod order_index;
 mod relay;
 mod resume;
+pub(crate) mod silent_bucket;
 mod small_difference;
 mod swarm;
 mod synced_latency;
@@ -31,6 +33,8 @@ impl Row {
             Self::P4 => synced_latency::run(report),
             Self::P5 => order_index::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
             Self::P6 => idle::run(&args.sizes(&[1_000]), report),
+            Self::P8 => silent_bucket::run(report),
+            Self::P9 => block_on(many_topics::run(&args.sizes(&[1_100, 10_000]), report)),
             Self::B1 => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),
             Self::B2 => block_on(relay::on_filled(&[100_000], args, report, relay::pages)),
             Self::B3 => block_on(relay::on_empty(&[100, 5_000], args, report, relay::fan_out)),

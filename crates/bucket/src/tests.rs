@@ -1,6 +1,7 @@
 //! Archives in a directory, with small segments. `tests/it/bucket.rs` covers the network.
 
 mod checkpoint;
+mod reader;
 mod repair;
 mod text;
 
@@ -89,6 +90,10 @@ async fn send_as(writer: u64, archive: &Archive, upload: Upload) -> Result<Uploa
         }
     }
     panic!("the audit does not end");
+}
+
+fn archive_in(service: &testing::MemoryService) -> Archive {
+    Archive::new(&service.bucket(), &ticket(), secret(1).node_id()).with_small_sizes()
 }
 
 fn checkpoint_of(marker: &BucketMarker) -> Signed<Checkpoint> {
@@ -271,7 +276,7 @@ async fn uploads_resume_send_only_news_and_merge() {
     assert!(rig.upload(&entries[..101], 0).await.sent_bytes < first.sent_bytes / 8);
     for count in 102..=140 {
         let segments = rig.upload(&entries[..count], 0).await.manifest.segments;
-        assert!(segments.len() < 20 && segments[0] == first.manifest.segments[0]);
+        assert!(segments.len() < 20 && segments[0].name == first.manifest.segments[0].name);
     }
     rig.assert_holds(&entries).await;
 }
@@ -285,7 +290,10 @@ async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
         .await
         .unwrap();
     let before = rig.upload(&entries, 0).await.manifest.segments;
-    let (old, partial) = (rig.path(&before[0].path()), rig.path("seg/abcd#1"));
+    let (old, partial) = (
+        rig.path(&before[0].path()),
+        rig.path(&format!("{}#1", before[1].path())),
+    );
     fs::write(&partial, "cut").unwrap();
 
     let source = MemorySource::with(1, &entries);

@@ -147,6 +147,13 @@ impl Relay {
             roster.change(kind, key, invite.as_ref(), self.clock.now().wall)
         };
         let latest = self.clock.now().wall.after(limit::MEMBER_CHANGE_LEAD_S);
+        // No burst of changes gets this far ahead.
+        if kind == nip43::ADD && draft.created_at > latest.after(10 * limit::MEMBER_CHANGE_LEAD_S) {
+            return Err(Reason::new(
+                Prefix::Restricted,
+                "this key was removed by a clock that was ahead, and cannot join before that time",
+            ));
+        }
         if kind == nip43::ADD && draft.created_at > latest {
             return Err(Reason::new(
                 Prefix::RateLimited,

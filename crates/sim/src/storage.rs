@@ -25,7 +25,7 @@ use self::{
 };
 use crate::rng::{Rng, RngStream};
 
-const ACTIONS: usize = 40;
+const ACTIONS: usize = 50;
 
 /// Long enough for an audit to fall due, and for garbage to be deleted.
 const DAY: Duration = Duration::from_hours(25);
@@ -91,6 +91,7 @@ impl Run {
     }
 
     async fn play(&mut self) -> Result<(), String> {
+        self.suffer(Mishap::Weather { percent: 0 });
         for _ in 0..ACTIONS {
             match Action::draw(&mut self.rng) {
                 Action::Work(work) => self.work(work).await?,

@@ -44,6 +44,8 @@ fn archiving_and_joining_survive_a_faulty_service() {
     rig.stale_answers_lose_nothing();
     rig.a_ticket_alone_gets_no_credentials();
     rig.a_public_bucket_needs_only_the_ticket();
+    rig.a_web_server_may_answer_in_chunks();
+    rig.a_service_may_refuse_conditions();
     rig.a_restore_reads_every_page_of_the_listing();
 }
 
@@ -207,6 +209,54 @@ impl Rig {
                 "{request}"
             );
         }
+    }
+
+    fn a_web_server_may_answer_in_chunks(&self) {
+        self.proxy.handle(|request| {
+            let whole = request.forward();
+            let at = whole.windows(4).position(|it| it == b"\r\n\r\n").unwrap();
+            let (head, body) = (String::from_utf8_lossy(&whole[..at]), &whole[at + 4..]);
+            let kept = head
+                .lines()
+                .filter(|it| !it.to_lowercase().starts_with("content-length"));
+            let head = Vec::from_iter(kept).join("\r\n");
+            let start = format!(
+                "{head}\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n",
+                body.len()
+            );
+            [start.as_bytes(), body, b"\r\n0\r\n\r\n"].concat()
+        });
+        let web = format!("{}/public", self.proxy.url);
+        let member = joined(
+            &[&ticket(&self.owner), "--bucket", &web],
+            &self.environment(),
+        );
+        member.until_status(TOPIC, is_complete);
+        self.proxy.heal();
+    }
+
+    fn a_service_may_refuse_conditions(&self) {
+        self.proxy.handle(|request| {
+            if request.head.to_lowercase().contains("if-match") {
+                return response("412 Precondition Failed", "");
+            }
+            request.forward()
+        });
+        let archive = || self.command(&self.owner, &["archive", TOPIC]);
+        fails_with(&mut archive(), "AWS_CONDITIONAL_PUT");
+        self.proxy.heal();
+        // With the line break of a pasted secret.
+        let key = format!("{ACCESS_KEY}\n");
+        json_of(
+            archive()
+                .env("AWS_CONDITIONAL_PUT", "disabled")
+                .env("AWS_ACCESS_KEY_ID", key),
+        );
+        let requests = self.proxy.heal();
+        let head = requests
+            .iter()
+            .find(|it| it.starts_with("PUT") && it.contains("/head"));
+        assert!(head.unwrap().contains("no-cache"));
     }
 
     fn a_restore_reads_every_page_of_the_listing(&self) {

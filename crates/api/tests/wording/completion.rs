@@ -38,7 +38,7 @@ fn a_member_sees_up_to_when_its_history_is_proven() {
     assert_eq!(
         status.text,
         "Everything up to 2023-11-15T12:00:00.000Z is here. The owner has been away since. No \
-         trusted provider could complete it: the archive 01010101: it is not connected. Start the \
+         trusted provider could complete it: the archive 01010101 is not connected. Start the \
          owner with `osier run`, or make it reachable."
     );
     assert_eq!(status.brief, "proven up to 2023-11-15T12:00:00.000Z");

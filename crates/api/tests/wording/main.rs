@@ -99,10 +99,9 @@ fn failed_gives_each_reason() {
         state.providers = vec![at(Silent, Some(Hello)), refused];
     });
     let said = said.unwrap();
-    let start = "No trusted provider could complete it: the archive 01010101: ";
+    let start = "No trusted provider could complete it: the archive 01010101 does not answer; ";
     assert!(said.starts_with(start), "{said}");
-    assert!(said.contains("it does not answer"), "{said}");
-    assert!(said.contains("it refused: it is overloaded"), "{said}");
+    assert!(said.contains("refused: it is overloaded"), "{said}");
     let said = why(TopicPhase::Failed, |state| {
         let lost = ProviderState {
             session: None,
@@ -115,7 +114,7 @@ fn failed_gives_each_reason() {
             age_ms: 1,
         });
     });
-    let end = "it is not connected. Also, a trusted node holds more (at least 2 entries missing).";
+    let end = " is not connected. Also, a trusted node holds more (at least 2 entries missing).";
     assert!(said.clone().unwrap().ends_with(end), "{said:?}");
     let said = why(TopicPhase::Failed, |state| state.providers.clear());
     assert!(said.unwrap().contains("nobody can vouch"));

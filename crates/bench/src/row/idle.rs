@@ -93,7 +93,7 @@ pub(crate) fn child(argument: &str) -> Result<()> {
     })
 }
 
-async fn open(folder: &Path) -> Result<Osier> {
+pub(super) async fn open(folder: &Path) -> Result<Osier> {
     let builder = Osier::builder().data_dir(folder).mdns(false);
     Ok(builder.listen(([127, 0, 0, 1], 0).into()).open().await?)
 }

@@ -22,7 +22,8 @@ fn moved(entries: &[Verified<Entry>], at: usize) -> Vec<Verified<Entry>> {
 async fn text_that_only_the_bucket_has_is_never_removed() {
     let entries = history(60);
     // A rebuilt store and a daily audit, in a segment that is kept and in the newest.
-    for (id, now_ms, at) in [(2, 1, 3), (2, 1, 59), (1, AUDIT_EVERY_MS, 3)] {
+    let now_ms = AUDIT_EVERY_MS;
+    for (id, at) in [(2, 3), (2, 59), (1, 3)] {
         let (rig, source) = (Rig::new(), lacking(id, &entries, at));
         rig.upload(&entries, 0).await;
         let refused = rig.send(snapshot(&source, now_ms)).await.unwrap_err();

@@ -69,6 +69,21 @@ def test_follow_resumes_after_a_crash_and_from_a_position(node: Node) -> None:
     assert texts(next_entry(osier.follow("lobby", position))["entry"]) == ["two"]
 
 
+def test_follow_says_to_start_over_after_a_restore(node: Node, tmp_path: Path) -> None:
+    osier = Osier(node.data_dir)
+    node.run("backup", str(tmp_path / "backup"))
+    osier.publish("lobby", "lost")
+    stream = osier.follow("lobby")
+    next_entry(stream)
+    node.kill()
+    node.run("restore", str(tmp_path / "backup"), "--replace")
+    node.start()
+    osier.publish("lobby", "one", "two", force=True)
+    with pytest.raises(OsierError) as refused:
+        next_entry(stream)
+    assert refused.value.code == "start_over"
+
+
 def test_errors_say_what_to_do(node: Node, tmp_path: Path) -> None:
     with pytest.raises(OsierError, match='did you mean "lobby"'):
         next(Osier(node.data_dir).follow("loby"))

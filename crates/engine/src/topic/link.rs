@@ -1,7 +1,7 @@
 //! Reachability and redialling. A peer is reachable through gossip or a session connection.
 
 use osier_core::{Instant, NodeId};
-use osier_policy::{Outcome, Phase};
+use osier_policy::{Outcome, Phase, no_provider_at};
 
 use super::{
     Topic,
@@ -116,7 +116,10 @@ impl Topic {
         self.run.awake_since = cx.now;
         self.ledger.sleep();
         self.peers.values_mut().for_each(|peer| peer.lose_contact());
-        self.completion.search_since = cx.now;
+        // A jump of the wall clock looks the same, and must not put off a report that is due.
+        if no_provider_at(self.completion.search_since) <= cx.now {
+            self.completion.search_since = cx.now;
+        }
         self.fall_behind(BehindCause::LinkLost, cx);
         self.facts_changed = true;
     }

@@ -95,7 +95,7 @@ impl Mishap {
     fn draw(rng: &mut Rng) -> Self {
         match rng.below(100) {
             0..22 => Self::Weather {
-                percent: *rng.pick(&[0, 0, 5, 20, 100]),
+                percent: *rng.pick(&[0, 0, 0, 1, 3, 10, 100]),
             },
             22..42 => Self::Clock {
                 offset_ms: *rng.pick(&[0, 0, HOUR_MS, -HOUR_MS, 48 * HOUR_MS, YEAR_MS, -YEAR_MS]),

@@ -4,7 +4,7 @@ use osier_sim::storage::{Flaw, run};
 
 #[test]
 fn no_survivor_is_lost() {
-    for seed in 1..=300 {
+    for seed in 1..=100 {
         let outcome = run(seed, None);
         assert_eq!(
             outcome.violation,

@@ -112,6 +112,19 @@ describe("against a running node", { timeout: 180_000 }, () => {
   });
 
   // Last, because the restore affects every topic.
+  test("follow says to start over after a restore", async ({ signal }) => {
+    run("topic", "new", "notes");
+    run("backup", join(root, "early"));
+    await osier.publish("notes", "lost");
+    const stream = osier.follow("notes", { signal });
+    await next(stream, "entry");
+    await kill();
+    run("restore", join(root, "early"), "--replace");
+    await start();
+    await osier.publish("notes", "one", "two", { force: true });
+    await assert.rejects(next(stream, "entry"), { code: "start_over" });
+  });
+
   test("a recovering node writes only when forced", async () => {
     const absent = run("topic", "new", "other", "--json", "--data-dir", join(root, "absent"));
     run("topic", "new", "diary");

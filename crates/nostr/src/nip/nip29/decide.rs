@@ -359,6 +359,12 @@ impl Request<'_> {
             kind::JOIN => limit::JOIN_LEAD_S,
             _ => limit::RECORD_LEAD_S,
         };
+        // No burst of changes gets this far ahead.
+        ensure(
+            next <= now.after(2 * limit::RECORD_LEAD_S),
+            Restricted,
+            "this was last changed by a clock that was ahead, and cannot change before that time",
+        )?;
         ensure(
             next <= now.after(lead_s),
             RateLimited,

@@ -5,7 +5,7 @@ use osier_core::{
     testing::{Chain, secret},
 };
 use osier_engine::{SyncEvent, TopicPhase};
-use osier_sim::{MS, NodeSpec, SEC, World};
+use osier_sim::{Action, MS, NodeSpec, SEC, World};
 
 use super::{
     case::badly_signed,
@@ -285,4 +285,24 @@ fn grant(world: &mut World) {
 fn revoke(world: &mut World) {
     let node = secret(AUTHOR).node_id();
     world.publish_control(0, 0, &Control::Revoke { node, last: None });
+}
+
+/// `POL-17`: a wall clock that jumps during the search for a provider does not prolong it.
+#[test]
+fn a_clock_jump_does_not_put_off_the_failure() {
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
+    start_all(&mut world);
+    world.publish(0, 0, 1);
+    world.run_for(10 * SEC);
+    world.stop(0);
+    for _ in 0..3 {
+        world.run_for(3 * SEC);
+        let (node, by_ms) = (1, 86_400_000);
+        world.act(&Action::WallJump { node, by_ms });
+    }
+    no_violation(&world);
+    assert!(has_emitted(&world, 1, |it| matches!(
+        it,
+        SyncEvent::HistorySyncFailed { .. }
+    )));
 }

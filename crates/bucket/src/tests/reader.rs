@@ -1,0 +1,98 @@
+//! A replay node goes by the bucket as it is now (`TIE-1`, `TIE-2`).
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::*;
+use crate::testing::{Fault, MemoryService, Verb};
+
+/// Longer than a reader repeats its last answer.
+const MOMENT: Duration = Duration::from_secs(11);
+
+fn tier_of(service: &MemoryService) -> Tier {
+    let (tier, cache) = (Tier::default(), Arc::new(Cache::in_memory()));
+    let lookup = Lookup::new(archive_in(service), Origin::Foreign, cache);
+    tier.set_lookups(Arc::new([Arc::new(lookup)]));
+    tier
+}
+
+#[tokio::test(start_paused = true)]
+async fn text_that_the_writer_has_dropped_is_not_read_back_from_an_old_segment() {
+    let (service, entries) = (MemoryService::default(), history(20));
+    let (source, archive) = (MemorySource::with(1, &entries), archive_in(&service));
+    send_as(1, &archive, snapshot(&source, 0)).await.unwrap();
+    let (tier, keys) = (tier_of(&service), [entries[3].order_key()]);
+    let has_text = async || {
+        let copy = tier.copies(&keys).await.unwrap().entries.remove(0);
+        copy.unwrap().has_all_text()
+    };
+    assert!(has_text().await);
+    source.drop_text(&entries[3]);
+    send_as(1, &archive, snapshot(&source, AUDIT_EVERY_MS))
+        .await
+        .unwrap();
+    sleep(MOMENT).await;
+    assert!(!has_text().await);
+}
+
+/// S3 says that to a reader who may not list the bucket.
+#[tokio::test(start_paused = true)]
+async fn a_replaced_segment_that_is_denied_leads_to_the_new_head() {
+    let (service, entries) = (MemoryService::default(), history(20));
+    let (source, archive) = (MemorySource::with(1, &entries), archive_in(&service));
+    let first = send_as(1, &archive, snapshot(&source, 0)).await.unwrap();
+    let tier = tier_of(&service);
+    tier.copies(&[]).await.unwrap();
+    source.drop_text(&entries[3]);
+    send_as(1, &archive, snapshot(&source, AUDIT_EVERY_MS))
+        .await
+        .unwrap();
+    let old = first.manifest.segments[0].path();
+    service.set_weather(move |_, path| {
+        if path.ends_with(&old) {
+            Fault::Denied
+        } else {
+            Fault::None
+        }
+    });
+    sleep(MOMENT).await;
+    assert!(tier.entry(&entries[0].order_key()).await.unwrap().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bucket_that_has_refused_is_asked_again() {
+    let (service, entries) = (MemoryService::default(), history(2));
+    let upload = snapshot(&MemorySource::with(1, &entries), 0);
+    send_as(1, &archive_in(&service), upload).await.unwrap();
+    let tier = tier_of(&service);
+    service.set_weather(|_, _| Fault::Denied);
+    tier.copies(&[]).await.unwrap_err();
+    sleep(Duration::from_secs(14)).await;
+    assert!(!tier.is_unusable(), "a ring would prune");
+    sleep(Duration::from_mins(1)).await;
+    assert!(tier.is_unusable());
+    service.set_weather(|_, _| Fault::None);
+    tier.maintain().await.unwrap();
+    assert!(!tier.is_unusable());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_manifest_keeps_the_lists_that_have_arrived() {
+    let (service, entries) = (MemoryService::default(), history(600));
+    let upload = snapshot(&MemorySource::with(1, &entries), 0);
+    send_as(1, &archive_in(&service), upload).await.unwrap();
+    service.set_weather(|verb, path| match verb {
+        Verb::Get if path.contains("/list/") => Fault::Slow(Duration::from_secs(5)),
+        _ => Fault::None,
+    });
+    let reader = archive_in(&service);
+    let attempt = async || tokio::time::timeout(Duration::from_secs(8), reader.manifest()).await;
+    assert!(attempt().await.is_err(), "it has too few lists to be slow");
+    for _ in 0..10 {
+        if attempt().await.is_ok() {
+            return;
+        }
+    }
+    panic!("no attempt gets further than the first");
+}
