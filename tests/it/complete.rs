@@ -67,7 +67,7 @@ fn an_archive_that_never_synced_completes_nobody() {
     let name = &archive.id()[..8];
     fails_because(
         &client,
-        &format!("{name}: it sent all it holds (it is still syncing itself)"),
+        &format!("{name} sent all it holds (it is still syncing itself)"),
     );
 
     let _owner = Node::start_in(folder);

@@ -27,7 +27,7 @@ fn assert_must_start_over(node: &Node, cursor: &str) {
     let (status, refusal) = page(node, cursor);
     assert_eq!((status, &refusal["code"]), (400, &"start_over".into()));
     let (_, said) = fails(&node.data(), &["watch", TOPIC, "--from", cursor]);
-    assert!(said.contains("Begin at the start"), "{said}");
+    assert!(said.to_lowercase().contains("begin at the start"), "{said}");
 }
 
 #[test]

@@ -71,8 +71,10 @@ fn a_name_must_be_visible_and_cannot_turn_the_line_around() {
 #[test]
 fn a_space_has_a_ticket_and_an_entry_a_limit() {
     let folder = Folder::new();
-    let made = ok(&folder.path(), &["space", "new", "club"]);
-    assert_eq!(ok(&folder.path(), &["space", "ticket", "club"]), made);
+    let made = json(&folder.path(), &["space", "new", "club"]);
+    let ticket = ok(&folder.path(), &["space", "ticket", "club"]);
+    let joined = json(&Folder::new().path(), &["space", "join", &ticket]);
+    assert_eq!(joined["id"], made["id"]);
     let node = Node::start();
     let file = node.data().join("large");
     std::fs::write(&file, vec![b'x'; 5_000_000]).expect("the folder takes a file");

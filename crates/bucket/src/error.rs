@@ -84,7 +84,8 @@ impl BucketError {
                  AWS_CONDITIONAL_PUT=disabled"
             }
             Self::Vanished(_) => {
-                "mount its drive again, and uploads go on; `osier archive TOPIC` starts a new copy there"
+                "mount its drive again, and uploads go on; if it is gone for good, `osier archive TOPIC URL` \
+                 starts a new copy"
             }
             Self::Changed => "try again; finished segments are kept",
             Self::Incomplete => "let it sync first; `osier status` says what it waits for",

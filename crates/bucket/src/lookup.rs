@@ -107,11 +107,11 @@ impl Lookup {
     /// which the result is checked against.
     pub(crate) async fn entry(&self, key: &OrderKey) -> Result<Found> {
         if let Some(known) = self.manifest.get() {
-            match self.find_in(&known.segments, key).await {
-                found @ (Ok(Some(_)) | Err(BucketError::Unreachable(_))) => return found,
-                // Segments disappear a day after they were replaced. S3 then denies them to
-                // readers who may not list the bucket.
-                _ => {}
+            let found = self.find_in(&known.segments, key).await;
+            // Any other failure may only mean that the manifest is old. Segments disappear a day
+            // after they were replaced, and S3 then denies them to readers who may not list.
+            if matches!(found, Ok(Some(_)) | Err(BucketError::Unreachable(_))) {
+                return found;
             }
         }
         let found = match self.manifest.reload().await {

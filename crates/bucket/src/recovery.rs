@@ -19,6 +19,7 @@ pub struct Recovery {
     bucket: Bucket,
     /// Another directory, because older releases read everything in the first as a record.
     members: Bucket,
+    successors: Bucket,
     keys: Keys,
 }
 
@@ -28,6 +29,7 @@ impl Recovery {
         let keys = Keys::derive(&secret.derive(Domain::BucketRecovery));
         Ok(Self {
             members: bucket.child(&keys.name(b"members")),
+            successors: bucket.child(&keys.name(b"successors")),
             bucket: bucket.child(&keys.name(b"")),
             keys,
         })
@@ -56,16 +58,37 @@ impl Recovery {
 
     /// `None` if an older release made the record.
     pub async fn load_members<T: DeserializeOwned>(&self, topic: TopicId) -> Result<Option<T>> {
+        self.load_from(&self.members, Purpose::Members, topic).await
+    }
+
+    /// Stores the URL that a topic's uploads have moved to, or with `None` that they come here.
+    pub async fn save_successor(&self, topic: TopicId, url: Option<&str>) -> Result<()> {
+        let (name, sealed) = (
+            self.keys.name(topic.as_bytes()),
+            self.keys.seal(Purpose::Successor, &url),
+        );
+        self.successors.put(&name, sealed.into()).await
+    }
+
+    pub async fn load_successor(&self, topic: TopicId) -> Result<Option<String>> {
+        let loaded = self.load_from(&self.successors, Purpose::Successor, topic);
+        Ok(loaded.await?.flatten())
+    }
+
+    async fn load_from<T: DeserializeOwned>(
+        &self,
+        directory: &Bucket,
+        purpose: Purpose,
+        topic: TopicId,
+    ) -> Result<Option<T>> {
         let name = self.keys.name(topic.as_bytes());
-        let sealed = match self.members.get(&name, None).await {
+        let sealed = match directory.get(&name, None).await {
             Ok((sealed, _)) => sealed,
             Err(BucketError::Missing(_)) => return Ok(None),
             Err(error) => return Err(error),
         };
-        let members = self.keys.open(Purpose::Members, &sealed);
-        members
-            .map(Some)
-            .map_err(|why| self.members.corrupt(&name, why))
+        let value = self.keys.open(purpose, &sealed);
+        value.map(Some).map_err(|why| directory.corrupt(&name, why))
     }
 
     pub async fn save(&self, topic: TopicId, record: &(impl Serialize + Sync)) -> Result<()> {

@@ -65,6 +65,7 @@ pub(crate) enum Purpose {
     Checkpoint = 6,
     Members = 7,
     Audit = 8,
+    Successor = 9,
 }
 
 /// The keys of one directory.

@@ -198,7 +198,9 @@ impl SegmentBuilder {
             spans.push(Span::of(*lsn, key, wire.size() as u64));
         }
         if let Some(span) = spans.into_iter().reduce(Span::followed_by) {
-            rows.iter().for_each(|row| self.content.update(row));
+            for row in rows {
+                self.content.update(row);
+            }
             let extent = self.append(&keys.seal(Purpose::Block, &rows));
             self.blocks.push(Block {
                 extent,

@@ -126,10 +126,13 @@ pub(crate) fn with_hint(error: &Error) -> String {
 }
 
 /// Turns a panic in one attempt of a bucket's job into its error, so that the next attempt follows.
-pub(crate) async fn guarded<T>(attempt: impl Future<Output = Result<T>>) -> Result<T> {
-    let caught = AssertUnwindSafe(attempt).catch_unwind().await;
+pub(crate) fn guarded<T>(
+    attempt: impl Future<Output = Result<T>>,
+) -> impl Future<Output = Result<T>> {
+    // Boxed, because an attempt's state is large, and every topic has one.
+    let attempt = AssertUnwindSafe(Box::pin(attempt)).catch_unwind();
     let why = "an internal error has occurred; please report it with the node's log";
-    caught.unwrap_or_else(|_| Err(BucketError::Local(why.to_owned()).into()))
+    attempt.map(|caught| caught.unwrap_or_else(|_| Err(BucketError::Local(why.to_owned()).into())))
 }
 
 #[cfg(test)]
@@ -140,7 +143,7 @@ mod tests {
     async fn a_failure_is_serious_from_the_second_time_until_the_job_works() {
         let problems = Problems::default();
         let health = problems.health("upload", None, "");
-        let serious = || Vec::from_iter(problems.0.lock().values().map(|it| it.is_serious));
+        let serious = || -> Vec<_> { problems.0.lock().values().map(|it| it.is_serious).collect() };
         let panicked: Result<()> = guarded(async { panic!("a bug") }).await;
         health.record("cannot upload", &panicked);
         assert_eq!(serious(), [false]);

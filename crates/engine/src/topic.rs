@@ -96,6 +96,7 @@ enum Loss {
 }
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Topic {
     keys: TopicKeys,
     ticket: Ticket,
@@ -151,7 +152,7 @@ pub(crate) struct Topic {
     has_forks: bool,
     /// The wall clock at the last event.
     last_wall: Option<Timestamp>,
-    /// Whether an offloaded entry cannot be read any more (`TIE-5`).
+    /// Whether an offloaded entry cannot be read any more (`TIE-2`).
     is_unreadable: bool,
     /// Set by a handler to have completion evaluated after the current event.
     facts_changed: bool,

@@ -148,7 +148,6 @@ impl EventIndex {
 
     /// Indexes the next page of a topic's log, and returns its length.
     fn catch_up_step(&self, (topic, number): (TopicId, TopicNo)) -> Result<u64, Cause> {
-        let store = self.verify_ahead(number)?;
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
             let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
@@ -163,7 +162,16 @@ impl EventIndex {
             table.insert(&number.get().to_be_bytes(), &last.get().to_be_bytes())?;
             Ok(page.len() as u64)
         };
-        Ok(store.project("build the event index of", run)?)
+        let attempt = || -> Result<_, Cause> {
+            Ok(self
+                .verify_ahead(number)?
+                .project("build the event index of", run))
+        };
+        match attempt()? {
+            // Entries of the page were offloaded after it was fetched.
+            Err(error) if error.awaits_bucket() => Ok(attempt()??),
+            indexed => Ok(indexed?),
+        }
     }
 }
 

@@ -33,9 +33,9 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
             index.purge(now)?;
             // An outage of the bucket must not keep bodies on the disk.
             match index.review_offloaded(now) {
-                Ok(_) => review.succeed(),
+                Ok(()) => review.succeed(),
                 Err(error) => {
-                    review.warn(format_args!("hidden events are not yet dropped: {error}"))
+                    review.warn(format_args!("hidden events are not yet dropped: {error}"));
                 }
             }
             if drop_hidden {

@@ -110,6 +110,11 @@ impl StoreError {
         )
     }
 
+    /// Whether an offloaded entry was not at hand, so that another attempt may succeed.
+    pub fn awaits_bucket(&self) -> bool {
+        matches!(self.reason, StoreFault::Bucket(ColdFault::Unavailable(_)))
+    }
+
     /// Whether the request was invalid; the store itself is fine.
     pub fn is_misuse(&self) -> bool {
         matches!(self.reason, StoreFault::Misuse(_))

@@ -24,7 +24,7 @@ impl Store {
                 step(&mut txn.tables, (no, after), reason)
             })?;
         }
-        self.read_topic(DOING, topic, |tables, no| tables.missing_text(no))
+        self.read_topic(DOING, topic, crate::schema::ReadTables::missing_text)
     }
 }
 

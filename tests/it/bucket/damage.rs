@@ -133,6 +133,11 @@ fn a_vanished_drive_is_a_problem_and_gets_its_uploads_when_it_is_back() {
     let gauge = r#"osier_problems{part="upload",serious="true"} 1"#;
     assert!(owner.get("/metrics").contains(gauge));
     assert!(owner.log().contains("cannot upload"));
+    assert!(
+        fails(&owner.data(), &["archive", TOPIC])
+            .1
+            .contains("mount its drive")
+    );
     assert!(!mount.join("osier").exists());
 
     fs::remove_dir(&mount).unwrap();
@@ -163,4 +168,50 @@ fn a_malformed_variable_is_refused_by_name_at_the_start() {
         assert_eq!(output.status.code(), Some(2), "{said}");
         assert!(said.contains("AWS_ENDPOINT_URL must be a URL"), "{said}");
     }
+}
+
+#[test]
+fn a_bucket_that_was_left_leads_a_restore_to_its_successor() {
+    let (scratch, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let [old, new] = ["old", "new"].map(|name| arg(&scratch.path().join(name)));
+    owner.publish_lines(TOPIC, &lines("early", 2));
+    owner.ok(&["archive", TOPIC, &old]);
+    owner.publish_lines(TOPIC, &lines("late", 2));
+    owner.ok(&["archive", TOPIC, &new]);
+    let (restored, key) = (Folder::new(), arg(&owner.data().join("key")));
+    let output = run(&restored.path(), &["restore", &old, "--key", &key]);
+    assert_eq!(output.status.code(), Some(6));
+    assert!(String::from_utf8_lossy(&output.stdout).contains("have moved to"));
+    ok(&restored.path(), &["restore", &new]);
+    assert_eq!(
+        ok(&restored.path(), &["log", TOPIC]),
+        owner.ok(&["log", TOPIC])
+    );
+
+    owner.ok(&["archive", TOPIC, &old]);
+    ok(&Folder::new().path(), &["restore", &old, "--key", &key]);
+}
+
+#[test]
+fn an_archive_that_has_read_its_newer_bucket_names_its_next_step() {
+    let (scratch, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let [url, backup] = ["bucket", "backup"].map(|name| arg(&scratch.path().join(name)));
+    owner.publish_lines(TOPIC, &lines("early", 1));
+    owner.ok(&["archive", TOPIC, &url]);
+    owner.ok(&["backup", &backup]);
+    owner.publish_lines(TOPIC, &lines("late", 1));
+    let owner = owner.stop();
+    ok(&owner.path(), &["restore", &backup, "--replace"]);
+    let owner = Node::start_in(owner);
+    eventually("it names the step", || {
+        owner.ok(&["status"]).contains("declare-complete")
+    });
+    owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
+    owner.publish_lines(TOPIC, &lines("new", 1));
+    assert_eq!(json(&owner.data(), &["archive", TOPIC])["entries"], 4);
+    let output = run(
+        &owner.data(),
+        &["topic", "leave", TOPIC, "--delete-history"],
+    );
+    assert!(String::from_utf8_lossy(&output.stderr).contains("uploads have ended"));
 }

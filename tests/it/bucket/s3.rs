@@ -219,7 +219,7 @@ impl Rig {
             let kept = head
                 .lines()
                 .filter(|it| !it.to_lowercase().starts_with("content-length"));
-            let head = Vec::from_iter(kept).join("\r\n");
+            let head = kept.collect::<Vec<_>>().join("\r\n");
             let start = format!(
                 "{head}\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n",
                 body.len()

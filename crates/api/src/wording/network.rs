@@ -41,7 +41,8 @@ mod tests {
     use super::*;
 
     fn words(addresses: &[&str]) -> String {
-        obstacle(&Vec::from_iter(addresses.iter().map(ToString::to_string))).unwrap_or_default()
+        let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+        obstacle(&addresses).unwrap_or_default()
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (B
         SpaceVerdict::ControlPending => (
             BadgeKind::Syncing,
             "syncing",
-            "Waiting for the list of topics, from the owner or an archive.",
+            "Waiting for the list of topics.",
         ),
         SpaceVerdict::ControlDegraded => (
             BadgeKind::Failed,
@@ -70,6 +70,10 @@ impl fmt::Display for SpaceMessage {
         match self {
             // An older node sends no text.
             Self::State(state) if state.text.is_empty() => write!(f, "{}", state.verdict),
+            Self::State(state) if state.verdict == crate::SpaceVerdict::ControlPending => {
+                let source = "It comes from the space's owner, or an archive";
+                write!(f, "{}: {} {source}.", state.badge.text, state.text)
+            }
             Self::State(state) => write!(f, "{}: {}", state.badge.text, state.text),
             Self::SpaceSynced {
                 version,

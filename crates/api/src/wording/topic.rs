@@ -181,6 +181,12 @@ fn failed(state: &TopicState) -> Wording {
     if let Some(lag) = state.behind {
         sentences.push(format!("Also, {}.", behind(lag.cause, lag.lag_entries)));
     }
+    if state.holes > 0 {
+        let missing = entries(state.holes);
+        sentences.push(format!(
+            "It has gaps: it refers to {missing} that it lacks."
+        ));
+    }
     if matches!(
         state.rule,
         osier::Rule::Quorum { .. } | osier::Rule::StrictMajority

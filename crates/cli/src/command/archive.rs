@@ -191,7 +191,7 @@ fn describe_restored(topic: &RestoredTopic) -> String {
     let outlook = match (topic.declared, topic.recovering) {
         (true, true) => "; it is complete once it has met its members",
         (true, false) => ", declared complete",
-        (false, _) => "; another archive must confirm the rest",
+        (false, _) => "; `osier status` says what can confirm it, once the node runs",
     };
     format!("{held} as of {as_of}{outlook}")
 }

@@ -161,13 +161,17 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     // The `why` of an incomplete topic has these already.
     let problems = topic.buckets.iter().filter_map(|it| it.problem.as_ref());
     let bucket = text::list(problems).filter(|_| topic.why.is_none());
+    // A history can be complete as of a bucket's last upload, and still wait for a step.
+    let has_step = topic.why.is_none() && topic.status.completion.next_step.is_some();
+    let next = has_step.then(|| one_line(&topic.status.text));
     let warnings = topic.status.completion.warnings();
-    let warnings = topic.why.is_none().then_some(warnings);
+    let warnings = (topic.why.is_none() && !has_step).then_some(warnings);
     [
         ("bucket", bucket),
         ("away", away),
         ("declared", declared),
         ("forks", forks),
+        ("next", next),
     ]
     .into_iter()
     .filter_map(|(label, text)| Some((label, text?)))

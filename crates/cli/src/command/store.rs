@@ -54,6 +54,9 @@ pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replac
             Failure::usage("--replace needs a backup file, not a bucket")
                 .hint("Move a damaged store away, or restore into an empty data directory"),
         ),
+        (false, Some(_), _) if !from.exists() => {
+            Err(Failure::usage(format!("{text} does not exist")).hint("Check the bucket's path"))
+        }
         (false, Some(_), _) => Err(Failure::usage(format!(
             "--key needs a bucket, and {text} is neither a URL nor a directory"
         ))),

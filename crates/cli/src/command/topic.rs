@@ -55,7 +55,17 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             delete_history,
         } => {
             let path = format!("{}?delete_history={delete_history}", topic_path(&topic));
-            let left: Left = context.connect()?.delete(&path)?;
+            let node = context.connect()?;
+            let was_archived = node
+                .topic(&topic)?
+                .id
+                .as_str()
+                .parse()
+                .is_ok_and(|id| context.home().has_bucket(id));
+            let left: Left = node.delete(&path)?;
+            if was_archived {
+                out.note("its uploads have ended too; after joining again, run `osier archive TOPIC URL`");
+            }
             let name = text::one_line(&left.name);
             let text = format!("left topic {name}; its history is gone from this node");
             out.print(&left, text)

@@ -1,16 +1,20 @@
 //! Archiving a topic to a bucket, and checking the result.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use osier_bucket::{BucketError, Manifest, Uploaded};
 use osier_core::{Control, NodeId, Role, Ticket, Timestamp, limit::TICKET_BUCKETS_MAX};
 use osier_node::{random_bytes, wall_clock};
+use tokio::time::timeout;
 
 use super::{BucketUrl, Destination, upload::Sent};
 use crate::{
     error::{Error, Result},
     topic::Topic,
 };
+
+/// How long a move waits for the bucket that it leaves.
+const MOVE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A topic's copy in a bucket, after an upload or a check.
 #[derive(Debug, Clone)]
@@ -72,15 +76,20 @@ impl Topic {
     pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
         let (buckets, uploads) = (&self.inner.buckets, self.uploads());
         let mut sent = uploads.sent.lock().await;
-        let destination = match &to {
-            Some(to) => to.clone(),
-            None => self.destination()?.ok_or(Error::NoBucket(self.id()))?,
+        let former = self.destination();
+        let destination = if let Some(to) = &to {
+            to.clone()
+        } else {
+            let present = self.destination()?.ok_or(Error::NoBucket(self.id()))?;
+            self.require_present(&present)?;
+            present
         };
         let uploaded = self.upload_now(&destination, &mut sent).await;
         // A bucket that is ahead is this node's own, and the node now reads it there.
         if to.is_some() && matches!(uploaded, Ok(_) | Err(Error::Bucket(BucketError::Ahead(_)))) {
             buckets.home.set_destination(self.id(), to.as_ref())?;
             self.inner.start_uploads();
+            self.record_move(former.ok().flatten(), &destination).await;
         }
         let Uploaded {
             manifest,
@@ -94,6 +103,26 @@ impl Topic {
             &manifest,
             sent_bytes,
         ))
+    }
+
+    /// Leaves word in the former bucket, so that a restore does not take it for the whole history.
+    async fn record_move(&self, former: Option<Destination>, to: &Destination) {
+        let recorded = timeout(MOVE_TIME_MAX, async {
+            let present = self.recovery(to)?;
+            if present.load_successor(self.id()).await != Ok(None) {
+                present.save_successor(self.id(), None).await?;
+            }
+            if let Some(former) = former.filter(|it| it.url != to.url) {
+                self.require_present(&former)?;
+                let (left, url) = (self.recovery(&former)?, to.url.to_string());
+                left.save_successor(self.id(), Some(&url)).await?;
+            }
+            Ok::<_, Error>(())
+        });
+        // The former bucket's failure is often the reason for the move.
+        if !matches!(recorded.await, Ok(Ok(()))) {
+            tracing::warn!(topic = ?self.id(), "the former bucket does not say that it is outdated");
+        }
     }
 
     /// Undoes [`Topic::archive`], and returns the former destination. Its objects stay.

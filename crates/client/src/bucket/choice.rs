@@ -110,6 +110,11 @@ impl Home {
         Ok(ticket.clone().with_bucket(writer, url.0.as_str())?)
     }
 
+    /// Whether [`Topic::archive`](crate::Topic::archive) has given the topic a bucket.
+    pub fn has_bucket(&self, topic: TopicId) -> bool {
+        matches!(self.destination(topic), Ok(Some(_)))
+    }
+
     pub(super) fn source(&self, topic: TopicId) -> Result<Option<Source>> {
         read(&self.choice_path(topic, SOURCE))
     }

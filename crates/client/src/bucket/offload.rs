@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt;
 use osier_bucket::Tier;
 use osier_core::{Coverage, TopicId};
 use osier_node::wall_clock;
@@ -25,6 +26,10 @@ use crate::{
 
 /// How often replay topics are looked at. One that waits for an upload costs a request each time.
 const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The pause before a change of topics is looked at, in multiples of the time that listing them
+/// took. Joining thousands would otherwise keep a core busy with lists.
+const LIST_PAUSE_FACTOR: u32 = 20;
 
 const PART: &str = "bucket";
 
@@ -64,7 +69,9 @@ impl Offloader {
             if reclaims {
                 reclaimed = Instant::now();
             }
+            let started = Instant::now();
             let listed = rounds.run_until(self.list(reclaims)).await;
+            let pause = INTERVAL.min(started.elapsed() * LIST_PAUSE_FACTOR);
             let health = self.problems.health(PART, None, "");
             health.record("cannot move entries to buckets", &listed);
             let is_idle = listed.as_ref().is_ok_and(Vec::is_empty);
@@ -78,7 +85,7 @@ impl Offloader {
             }
             let next = async {
                 tokio::select! {
-                    changed = changes.changed() => changed.is_ok(),
+                    changed = sleep(pause).then(|()| changes.changed()) => changed.is_ok(),
                     () = backlog.notified() => true,
                     () = sleep(INTERVAL), if !is_idle => true,
                 }

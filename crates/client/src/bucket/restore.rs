@@ -158,14 +158,22 @@ impl Osier {
             }
         }
         for topic in topics {
-            results.push(topic.until_restored().await);
+            results.push(topic.until_restored(url).await);
         }
         Ok(results)
     }
 }
 
 impl Topic {
-    async fn until_restored(&self) -> Result<RestoredTopic> {
+    /// Where uploads went after they left this bucket, unless it has been copied to that place.
+    async fn successor_of(&self, url: &BucketUrl) -> Result<Option<String>> {
+        let (url, read_url) = (url.clone(), None);
+        let here = Destination { url, read_url };
+        let successor = self.recovery(&here)?.load_successor(self.id()).await?;
+        Ok(successor.filter(|it| *it != here.url.to_string()))
+    }
+
+    async fn until_restored(&self, url: &BucketUrl) -> Result<RestoredTopic> {
         let (node, name) = (self.inner.node().await?, self.name().to_owned());
         let (entries, verified) = loop {
             let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
@@ -195,6 +203,13 @@ impl Topic {
                 }
             }
         };
+        if let Some(successor) = self.successor_of(url).await? {
+            let why = format!(
+                "its uploads have moved to {successor}, so restore from there; the {entries} entries \
+                 from here are kept"
+            );
+            return Err(Error::NotRestored { name, why });
+        }
         // A bucket speaks of the past. If no other archive can speak of the present, restoring is
         // the operator's decision that the bucket and the members have all there is.
         let mut declared = false;

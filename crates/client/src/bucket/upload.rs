@@ -171,9 +171,7 @@ impl Topic {
         sent: &mut Sent,
         audit: Audit,
     ) -> Result<bool> {
-        if to.url.0.is_directory() && self.inner.buckets.home.has_written_to(&to.url) {
-            self.recovery(to)?.require_present()?;
-        }
+        self.require_present(to)?;
         let records = self.records(to).await?;
         let (uploader, marker) = (self.uploader(to, sent)?, self.statement().await?.marker);
         let (is_current, archive) = (
@@ -353,7 +351,15 @@ impl Topic {
         Ok(())
     }
 
-    fn recovery(&self, to: &Destination) -> Result<Recovery> {
+    /// Fails if a directory that was written to has vanished, as with its drive.
+    pub(super) fn require_present(&self, to: &Destination) -> Result<()> {
+        if to.url.0.is_directory() && self.inner.buckets.home.has_written_to(&to.url) {
+            self.recovery(to)?.require_present()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn recovery(&self, to: &Destination) -> Result<Recovery> {
         let buckets = &self.inner.buckets;
         let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
         Ok(Recovery::new(&bucket, self.inner.secret())?)

@@ -2,3 +2,4 @@
 
 mod released;
 mod space;
+mod topic_limit;

@@ -73,6 +73,7 @@ impl Store {
 
     /// Ends a step with the bucket's answer, or with why there is none. Returns whether the next
     /// step can follow at once.
+    #[expect(clippy::needless_pass_by_value, reason = "a step ends only once")]
     pub fn finish_offload_step(
         &self,
         step: OffloadStep,
@@ -80,7 +81,7 @@ impl Store {
     ) -> Result<bool, StoreError> {
         let (no, mut sweep) = (step.no, step.sweep);
         let applied = match copies {
-            Ok(copies) => self.apply(step, copies),
+            Ok(copies) => self.apply(&step, copies),
             Err(why) => Err(self.error(DOING, unavailable(why))),
         };
         match &applied {
@@ -141,7 +142,7 @@ impl Store {
     }
 
     /// Returns the sweep after the step.
-    fn apply(&self, step: OffloadStep, copies: Copies) -> Result<Sweep, StoreError> {
+    fn apply(&self, step: &OffloadStep, copies: Copies) -> Result<Sweep, StoreError> {
         let (mut sweep, mut answers) = (step.sweep, Answers::new());
         for ((lsn, key), copy) in step.wanted.iter().zip(copies.entries) {
             answers.push((*lsn, copy.filter(|copy| copy.hash() == key.hash)));
@@ -155,7 +156,7 @@ impl Store {
         if sweep.retention == Retention::All {
             self.recall(step.no, &answers, sweep.is_finished())?;
         } else {
-            self.offload(&step, &answers)?;
+            self.offload(step, &answers)?;
         }
         Ok(sweep)
     }
