@@ -80,7 +80,7 @@ fn a_volume_that_the_platform_opens_to_the_group_starts_again() {
 }
 
 #[test]
-fn what_root_writes_belongs_to_the_directorys_owner() {
+fn what_root_writes_belongs_to_the_owner_of_the_directory() {
     const NOBODY: u32 = 65_534;
     let (folder, bucket) = (Folder::new(), tempfile::tempdir().expect("a folder"));
     ok(&folder.path(), &["topic", "new", TOPIC]);

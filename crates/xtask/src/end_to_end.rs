@@ -7,7 +7,7 @@ use crate::{left_out::LeftOut, released, report, system, test, tool, workspace::
 /// The tests that call `Network::new`, or otherwise need root.
 const NEED_NAMESPACES: &str = "test(/^local_network::/) \
     | test(=outage::a_node_that_loses_its_address_does_not_stay_deaf) \
-    | test(=outage::what_root_writes_belongs_to_the_directorys_owner) \
+    | test(=outage::what_root_writes_belongs_to_the_owner_of_the_directory) \
     | test(=members::a_partition_heals_while_the_owner_is_away)";
 
 /// The tests that run a release, such as `Program::released`.
