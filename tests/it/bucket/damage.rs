@@ -136,7 +136,7 @@ fn a_vanished_drive_is_a_problem_and_gets_its_uploads_when_it_is_back() {
     assert!(
         fails(&owner.data(), &["archive", TOPIC])
             .1
-            .contains("mount its drive")
+            .contains("its drive again")
     );
     assert!(!mount.join("osier").exists());
 

@@ -85,7 +85,12 @@ impl Topic {
         let records = self.records(to).await?;
         self.save_records(to, &records).await?;
         let uploaded = self.upload_and_announce(to, sent, Audit::Now).await?;
-        sent.records = Some(records);
+        // A member that has just joined reaches the store a moment later.
+        let latest = self.records(to).await?;
+        if latest != records {
+            self.save_records(to, &latest).await?;
+        }
+        sent.records = Some(latest);
         Ok(uploaded)
     }
 
