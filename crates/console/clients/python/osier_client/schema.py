@@ -229,6 +229,7 @@ class WithdrawnEvent(TypedDict):
 
 
 class WithdrawnMessage(WithdrawnEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -250,6 +251,7 @@ AppendedEvent = TypedDict(
 
 
 class AppendedMessage(AppendedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -264,6 +266,7 @@ class AuthorForkedEvent(TypedDict):
 
 
 class AuthorForkedMessage(AuthorForkedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -299,6 +302,7 @@ class BehindEvent(TypedDict):
 
 
 class BehindMessage(BehindEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -306,6 +310,7 @@ class BehindMessage(BehindEvent):
 
 
 class BrokenMessage(BrokenEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -337,6 +342,7 @@ class CaughtUpEvent(TypedDict):
 
 
 class CaughtUpMessage(CaughtUpEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -363,6 +369,7 @@ class DivergedEvent(TypedDict):
 
 
 class DivergedMessage(DivergedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -407,6 +414,7 @@ class HistorySyncDegradedEvent(TypedDict):
 
 
 class HistorySyncDegradedMessage(HistorySyncDegradedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -430,6 +438,7 @@ class HistorySyncFailedEvent(TypedDict):
 
 
 class HistorySyncFailedMessage(HistorySyncFailedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -444,6 +453,7 @@ Item: TypeAlias = Item1 | Item2 | Item3 | Item4
 
 
 class LaggedMessage(LaggedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -451,6 +461,7 @@ class LaggedMessage(LaggedEvent):
 
 
 class ProgressMessage(ProgressEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -477,6 +488,7 @@ class Provider(TypedDict):
 
 
 class ProviderDownMessage(ProviderDownEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -484,6 +496,7 @@ class ProviderDownMessage(ProviderDownEvent):
 
 
 class ProviderUpMessage(ProviderUpEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -506,6 +519,7 @@ class Status(TypedDict):
 
 
 class SyncEndedMessage(SyncEndedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -513,6 +527,7 @@ class SyncEndedMessage(SyncEndedEvent):
 
 
 class SyncStartedMessage(SyncStartedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -541,6 +556,7 @@ class EntryEvent(TypedDict):
 
 
 class EntryMessage(EntryEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -554,6 +570,7 @@ class HistoryTruncatedEvent(TypedDict):
 
 
 class HistoryTruncatedMessage(HistoryTruncatedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -611,6 +628,7 @@ class HistorySyncedEvent(Synced, Completion):
 
 
 class HistorySyncedMessage(HistorySyncedEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone
@@ -645,6 +663,7 @@ class StateEvent(State):
 
 
 class StateMessage(StateEvent):
+    cursor: str
     position: str
     text: str
     tone: Tone

@@ -18,7 +18,12 @@ export interface components {
             upto: number;
         };
         AppendedMessage: components["schemas"]["AppendedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -34,7 +39,12 @@ export interface components {
             type: "author_forked";
         };
         AuthorForkedMessage: components["schemas"]["AuthorForkedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -101,7 +111,12 @@ export interface components {
             withheld_items: number;
         };
         BehindMessage: components["schemas"]["BehindEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -115,7 +130,12 @@ export interface components {
             type: "broken";
         };
         BrokenMessage: components["schemas"]["BrokenEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -172,7 +192,12 @@ export interface components {
             withheld_items: number;
         };
         CaughtUpMessage: components["schemas"]["CaughtUpEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -250,7 +275,12 @@ export interface components {
             withheld_items: number;
         };
         DivergedMessage: components["schemas"]["DivergedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -287,7 +317,12 @@ export interface components {
             type: "entry";
         };
         EntryMessage: components["schemas"]["EntryEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -338,7 +373,12 @@ export interface components {
             type: "history_sync_degraded";
         };
         HistorySyncDegradedMessage: components["schemas"]["HistorySyncDegradedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -407,7 +447,12 @@ export interface components {
             withheld_items: number;
         };
         HistorySyncFailedMessage: components["schemas"]["HistorySyncFailedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -420,7 +465,12 @@ export interface components {
             type: "history_synced";
         };
         HistorySyncedMessage: components["schemas"]["HistorySyncedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -435,7 +485,12 @@ export interface components {
             type: "history_truncated";
         };
         HistoryTruncatedMessage: components["schemas"]["HistoryTruncatedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -463,7 +518,12 @@ export interface components {
             type: "lagged";
         };
         LaggedMessage: components["schemas"]["LaggedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -505,7 +565,12 @@ export interface components {
             type: "progress";
         };
         ProgressMessage: components["schemas"]["ProgressEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -565,7 +630,12 @@ export interface components {
             type: "provider_down";
         };
         ProviderDownMessage: components["schemas"]["ProviderDownEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -583,7 +653,12 @@ export interface components {
             type: "provider_up";
         };
         ProviderUpMessage: components["schemas"]["ProviderUpEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -669,7 +744,12 @@ export interface components {
             type: "state";
         };
         StateMessage: components["schemas"]["StateEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -719,7 +799,12 @@ export interface components {
             type: "sync_ended";
         };
         SyncEndedMessage: components["schemas"]["SyncEndedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -736,7 +821,12 @@ export interface components {
             type: "sync_started";
         };
         SyncStartedMessage: components["schemas"]["SyncStartedEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
@@ -859,7 +949,12 @@ export interface components {
             type: "withdrawn";
         };
         WithdrawnMessage: components["schemas"]["WithdrawnEvent"] & {
-            /** @description The resume point, for `Last-Event-ID`. */
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
             position: string;
             /** @description The event in words; empty for entries. */
             text: string;
