@@ -250,7 +250,7 @@ test("a stream that breaks resumes where it stopped", async (t) => {
   await link.filter({ hasText: "live" }).waitFor();
   const taken = proxy.requests.filter(({ url, last }) => url.includes("/events") && last !== null);
   assert.equal(await page.locator("#messages li").count(), 8);
-  assert.equal(taken.at(-1).last, String(Number(end) - 3));
+  assert.match(taken.at(-1).last, new RegExp(`^${Number(end) - 3}-[0-9a-f]{16}$`));
 });
 
 test("a node that was restarted asks for another link", async (t) => {

@@ -34,6 +34,7 @@ impl Bucket {
         )))
     }
 
+    #[expect(clippy::unnecessary_wraps, reason = "it stands in for one that fails")]
     pub fn check_environment(_: &Location) -> Result<()> {
         Ok(())
     }
