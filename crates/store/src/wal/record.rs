@@ -11,7 +11,8 @@ use crate::{
     log, note,
 };
 
-/// A disk sector. Records start at multiples of this, so a torn write cannot harm an earlier one.
+/// A disk sector. Records start at multiples of this. The kernel writes whole pages, which rewrites
+/// earlier records with the same bytes, and that is safe only because sector writes are atomic.
 pub(crate) const BLOCK: usize = 512;
 
 const fn block_bytes(version: u32) -> usize {
