@@ -31,13 +31,13 @@ mod status;
 mod text;
 mod wall_clock;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{collections::{BTreeMap, BTreeSet}, sync::Arc};
 
 use osier_core::{
     Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
     Timestamp, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{AccessList, Contiguous, Ledger, Rule, TrustList};
+use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
 use osier_proto::{Lsn, MissingText, Summary, Token};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -115,6 +115,8 @@ pub(crate) struct Topic {
     /// Peers whose record goes to disk with the next commit.
     unsaved: BTreeSet<NodeId>,
     inbound: BTreeMap<SessionKey, InboundSession>,
+    /// Each client's checkpoint that counts as covered once a commit has been reported.
+    awaited_covers: BTreeMap<NodeId, (BatchId, Arc<Heard>)>,
     split: Option<Split>,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
@@ -215,6 +217,7 @@ impl Topic {
             bucket_times: BTreeMap::new(),
             unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
+            awaited_covers: BTreeMap::new(),
             split: None,
             batches: BTreeMap::new(),
             held: StoreState {

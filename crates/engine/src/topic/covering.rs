@@ -82,6 +82,30 @@ impl Topic {
         }
     }
 
+    /// The same for a session that this node served. Its snapshot may hold commits of which
+    /// watchers have not been told, and `complete_until` must not run ahead of them.
+    pub(super) fn cover_once_reported(&mut self, heard: Arc<Heard>) {
+        let last = self.batches_with_entries().next_back();
+        match last {
+            Some(last) => {
+                self.awaited_covers.insert(heard.node, (last, heard));
+            }
+            None => self.cover_presented(&heard),
+        }
+    }
+
+    /// Covers the checkpoints whose commits have all been reported.
+    pub(super) fn cover_reported(&mut self) {
+        let next = self.batches_with_entries().next();
+        for (node, (last, heard)) in std::mem::take(&mut self.awaited_covers) {
+            if next.is_none_or(|next| next > last) {
+                self.cover_presented(&heard);
+            } else {
+                self.awaited_covers.insert(node, (last, heard));
+            }
+        }
+    }
+
     pub(super) fn cover(&mut self, heard: &Heard) {
         if self.is_whole() {
             self.ledger.cover(heard);

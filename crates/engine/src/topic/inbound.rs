@@ -191,7 +191,7 @@ impl Topic {
             if heard.signed.is_none() {
                 self.present(&heard, opened, cx);
             }
-            self.cover_presented(&heard);
+            self.cover_once_reported(heard);
         }
         self.ledger.cover_hint(client, entries);
         self.peer_mut(client, cx.now).may_be_ahead = false;

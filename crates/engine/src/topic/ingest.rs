@@ -161,6 +161,7 @@ impl Topic {
             }
             Err(error) => self.on_commit_failed(&pending.origin, &error, cx),
         }
+        self.cover_reported();
         self.end_settled_sessions(cx);
     }
 

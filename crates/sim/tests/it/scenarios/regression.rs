@@ -5,7 +5,7 @@ use osier_core::{
     testing::{Chain, secret},
 };
 use osier_engine::{SyncEvent, TopicPhase};
-use osier_sim::{Action, MS, NodeSpec, SEC, World};
+use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, TraceMode, World, run_knobs};
 
 use super::{
     case::badly_signed,
@@ -305,4 +305,13 @@ fn a_clock_jump_does_not_put_off_the_failure() {
         it,
         SyncEvent::HistorySyncFailed { .. }
     )));
+}
+
+/// `CMP-44`: in this seed a node serves a session from a snapshot with a commit that it has not been
+/// told of yet. Covering the client's checkpoint then would prove an entry that no watcher has.
+#[test]
+fn complete_until_does_not_run_ahead_of_watchers() {
+    let seed = 237_595_793_076_949;
+    let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
+    assert_eq!(outcome.violation, None);
 }
