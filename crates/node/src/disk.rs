@@ -39,12 +39,12 @@ pub(crate) trait Writer: Send + 'static {
         None
     }
 
-    /// Whether deferred commits should be applied at the next lull (`STO-24`).
-    fn has_long_backlog(&self) -> bool {
+    /// Whether deferred commits (`STO-24`) or a checkpoint (`STO-26`) are due at the next lull.
+    fn has_upkeep(&self) -> bool {
         false
     }
 
-    fn apply_backlog(&mut self) {}
+    fn do_upkeep(&mut self) {}
 
     fn needs_maintenance(&self) -> bool {
         false
@@ -204,17 +204,17 @@ fn run(
     // Queued commits are still written after the driver has exited.
     let send = |input| drop(events.blocking_send(input));
     loop {
-        let has_long_backlog = writer.has_long_backlog();
+        let has_upkeep = writer.has_upkeep();
         let idle = if writer.needs_maintenance() {
             Duration::ZERO
-        } else if has_long_backlog {
+        } else if has_upkeep {
             BACKLOG_LULL
         } else {
             DISK_CHECK_INTERVAL
         };
         let commits = queue.take(idle)?;
-        if has_long_backlog && commits.is_empty() {
-            writer.apply_backlog();
+        if has_upkeep && commits.is_empty() {
+            writer.do_upkeep();
         }
         counters.disk_commits.add(commits.len() as u64);
         let outcomes = write(&mut writer, &commits, counters);
@@ -352,11 +352,11 @@ mod tests {
             Ok(vec![Vec::new(); commits.len()])
         }
 
-        fn has_long_backlog(&self) -> bool {
+        fn has_upkeep(&self) -> bool {
             self.has_backlog
         }
 
-        fn apply_backlog(&mut self) {
+        fn do_upkeep(&mut self) {
             self.has_backlog = false;
             self.seen.send(None).unwrap();
         }

@@ -59,12 +59,18 @@ impl Writer for StoreWriter {
         None
     }
 
-    fn has_long_backlog(&self) -> bool {
-        self.store.has_long_backlog()
+    fn has_upkeep(&self) -> bool {
+        self.store.has_long_backlog() || self.store.is_checkpoint_due()
     }
 
-    fn apply_backlog(&mut self) {
-        if let Err(error) = self.store.apply_deferred() {
+    /// Does one of the two jobs, so that a commit never waits for both.
+    fn do_upkeep(&mut self) {
+        let done = if self.store.has_long_backlog() {
+            self.store.apply_deferred()
+        } else {
+            self.checkpoint()
+        };
+        if let Err(error) = done {
             tracing::warn!(%error, "cannot write to the store");
         }
     }
@@ -100,6 +106,18 @@ impl Writer for StoreWriter {
 }
 
 impl StoreWriter {
+    fn checkpoint(&self) -> Result<(), StoreError> {
+        let Some(writes) = self.store.checkpoint()? else {
+            return Ok(());
+        };
+        // The store writes what is left when it closes, so nobody has to join the thread.
+        let thread = std::thread::Builder::new().name("osier-checkpoint".to_owned());
+        if let Err(error) = thread.spawn(move || writes.write_out()) {
+            tracing::debug!(%error, "the next checkpoint has to wait for this one");
+        }
+        Ok(())
+    }
+
     /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         Self {

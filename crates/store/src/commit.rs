@@ -78,6 +78,9 @@ pub(crate) fn insert(
     // 6. Text: complete the stored entries of which the batch has fuller copies.
     missing_text::fill(topic, entries, &mut pending.outcomes)?;
     topic.save()?;
+    for projection in topic.store.projections() {
+        projection.linked(topic.id, topic.stats.holes);
+    }
     Ok(CommittedTopic {
         missing_text: Some(topic.tables.missing_text(topic.no)?),
         forked,

@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | `commit` | the write path, [`Store::commit`]: **start here** |
 //! | `wal`, `deferred` | make small commits durable cheaply |
+//! | `checkpoint`, `write_behind` | move them to the file without a pause |
 //! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
 //! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
 //! | `missing_text` | items that arrived without their bytes |
@@ -25,6 +26,7 @@ mod author;
 mod backup;
 mod batch;
 mod check;
+mod checkpoint;
 mod codec;
 mod commit;
 mod control;
@@ -66,6 +68,7 @@ mod topic_txn;
 mod trust;
 mod wal;
 mod want_text;
+mod write_behind;
 
 pub use acl::quarantine::{
     QUARANTINE_BYTES_MAX, QUARANTINE_BYTES_PER_AUTHOR_MAX, QUARANTINE_MAX,
@@ -90,7 +93,7 @@ pub use offload::{
 };
 pub use open::{CACHE_BYTES_DEFAULT, StoreOptions};
 // Types that projections need.
-pub use osier_proto::{LogRow, Lsn, StoreId, ViewError};
+pub use osier_proto::{LogRow, Lsn, StoreId, View, ViewError};
 pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 pub use projection::{LogChange, Projection};
 pub use range_set::{RangeSet, RangeSets};
@@ -103,6 +106,7 @@ pub use snapshot::Snapshot;
 pub use store::Store;
 pub use topic::{TOPIC_RECORD_BYTES_MAX, TopicRecord};
 pub use trust::TrustRow;
+pub use write_behind::QueuedWrites;
 
 #[cfg(test)]
 mod tests;

@@ -22,6 +22,7 @@ use crate::{
     store::Store,
     wal,
     wal::{Location, Wal},
+    write_behind::{WriteBehind, WriteBehindFile},
 };
 
 /// The default size of the page cache.
@@ -87,7 +88,11 @@ impl StoreOptions {
             let file = TrackedFile::open(path)?;
             let db = catch_corruption(|| Ok(self.builder().create_with_backend(file.clone())?))?;
             let wal = wal::path_of(&std::path::absolute(path)?);
-            let store = self.finish(db, Location::File(wal), path.to_owned())?;
+            let store = self.finish(
+                (db, file.write_behind()),
+                Location::File(wal),
+                path.to_owned(),
+            )?;
             *store.inner.file.lock() = Some(file);
             Ok(store)
         };
@@ -116,9 +121,11 @@ impl StoreOptions {
         self.leaves_free = 0;
         let path = PathBuf::from(format!("[{name}]"));
         let run = || {
-            let db = catch_corruption(|| Ok(self.builder().create_with_backend(backend)?))?;
+            let write_behind = WriteBehind::new(backend);
+            let file = WriteBehindFile(Arc::clone(&write_behind));
+            let db = catch_corruption(|| Ok(self.builder().create_with_backend(file)?))?;
             format::init(&db, fresh)?;
-            self.finish(db, wal, path.clone())
+            self.finish((db, write_behind), wal, path.clone())
         };
         run().map_err(|cause: Cause| StoreError::new("open", &path, cause))
     }
@@ -142,10 +149,15 @@ impl StoreOptions {
         Ok(made)
     }
 
-    fn finish(self, db: Database, wal: Location, path: PathBuf) -> Result<Store> {
+    fn finish(
+        self,
+        (db, write_behind): (Database, Arc<WriteBehind>),
+        wal: Location,
+        path: PathBuf,
+    ) -> Result<Store> {
         let id = catch_corruption(|| format::check(&db))?;
         catch_corruption(|| format::create_missing_tables(&db))?;
-        let store = Store::new(db, Wal::new(wal, id), path, id, self);
+        let store = Store::new((db, write_behind), Wal::new(wal, id), path, id, self);
         store.recover()?;
         catch_corruption(|| store.list_missing_text())?;
         Ok(store)

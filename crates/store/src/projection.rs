@@ -26,6 +26,12 @@ pub trait Projection: Send + Sync {
         entries: &[(Lsn, &Verified<Entry>)],
     ) -> Result<(), redb::Error>;
 
+    /// Called after [`Projection::stored`], in the same transaction, with the number of entries
+    /// that the topic refers to and lacks.
+    fn linked(&self, topic: TopicId, holes: u64) {
+        let _ = (topic, holes);
+    }
+
     /// Called with removed entries: in range order when pruning, and in log order over several
     /// calls when a topic is removed.
     fn dropped(

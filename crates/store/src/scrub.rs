@@ -29,6 +29,7 @@ use crate::{
     schema::{Blob, Fixed},
     store::Store,
     table::Scan,
+    write_behind::{WriteBehind, WriteBehindFile},
 };
 
 const PAGE: usize = 4096;
@@ -97,7 +98,7 @@ impl Store {
         }
         let length = file.len()?;
         let shadow = Shadow(Arc::new(Mutex::new(ShadowState {
-            file: Some(Arc::clone(&file.file)),
+            file: Some(file.file.clone()),
             length,
             pages: BTreeMap::new(),
         })));
@@ -154,7 +155,7 @@ fn rewrite_around<const N: usize>(
 pub(crate) struct TrackedFile {
     /// The same file, for punching holes.
     handle: Arc<File>,
-    file: Arc<FileBackend>,
+    file: WriteBehindFile,
     written: Arc<Mutex<Option<BTreeSet<u64>>>>,
 }
 
@@ -163,9 +164,13 @@ impl TrackedFile {
         let file = open_existing(path)?;
         Ok(Self {
             handle: Arc::new(file.try_clone()?),
-            file: Arc::new(FileBackend::new(file)?),
+            file: WriteBehindFile(WriteBehind::new(FileBackend::new(file)?)),
             written: Arc::default(),
         })
+    }
+
+    pub(crate) fn write_behind(&self) -> Arc<WriteBehind> {
+        Arc::clone(&self.file.0)
     }
 
     /// Clears those of the pages that redb has not reused or cut off.
@@ -233,7 +238,7 @@ struct Shadow(Arc<Mutex<ShadowState>>);
 #[derive(Debug)]
 struct ShadowState {
     /// `None` once the real instance may change it.
-    file: Option<Arc<FileBackend>>,
+    file: Option<WriteBehindFile>,
     length: u64,
     /// What was written at each offset, without trailing zeros.
     pages: BTreeMap<u64, Box<[u8]>>,

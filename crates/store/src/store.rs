@@ -36,6 +36,7 @@ use crate::{
     snapshot::Snapshot,
     wal,
     wal::Wal,
+    write_behind::WriteBehind,
 };
 
 /// A handle to a node's store; clones share it. Reads use snapshots and never wait for a sync.
@@ -53,6 +54,7 @@ pub(crate) struct Inner {
     pub(crate) db: Database,
     /// The file under `db`, unless it has another backend.
     pub(crate) file: Mutex<Option<TrackedFile>>,
+    pub(crate) write_behind: Arc<WriteBehind>,
     /// See [`Store::take_scrub_flag`].
     pub(crate) scrub_flag: AtomicBool,
     /// See [`Store::topics_version`].
@@ -97,7 +99,7 @@ impl Drop for CloseGuard {
 
 impl Store {
     pub(crate) fn new(
-        db: Database,
+        (db, write_behind): (Database, Arc<WriteBehind>),
         wal: Wal,
         path: PathBuf,
         id: StoreId,
@@ -106,6 +108,7 @@ impl Store {
         let inner = Arc::new(Inner {
             db,
             file: Mutex::new(None),
+            write_behind,
             scrub_flag: AtomicBool::new(false),
             topics_version: AtomicU64::new(0),
             path,
@@ -306,6 +309,14 @@ impl Store {
             Some(why) => Err(StoreFault::Closed(why.to_owned()).into()),
             None => Ok(writer),
         }
+    }
+
+    /// The right to write, if nobody has it now.
+    pub(crate) fn idle_writer(&self) -> Option<MutexGuard<'_, Writer>> {
+        self.inner
+            .writer
+            .try_lock()
+            .filter(|_| self.failure().is_none())
     }
 
     fn wait_for_writer(&self) -> MutexGuard<'_, Writer> {

@@ -33,7 +33,7 @@ pub(crate) struct TopicTxn<'a, 'txn> {
     txn: &'txn WriteTransaction,
     pub(crate) tables: &'a mut Tables<'txn>,
     redo: &'a mut Option<Vec<u8>>,
-    id: TopicId,
+    pub(crate) id: TopicId,
     pub(crate) no: TopicNo,
     pub(crate) stats: TopicStats,
     pub(crate) authors: BTreeMap<NodeId, Author>,

@@ -22,6 +22,7 @@ use redb::{Durability, StorageBackend, WriteTransaction, backends::FileBackend};
 use self::record::Position;
 use crate::{
     batch::Batch,
+    checkpoint::Progress,
     error::{Cause, Result, StoreFault},
     file::{remove_if_exists, with_suffix},
     format,
@@ -64,6 +65,7 @@ struct Active {
     next: Position,
     /// Bytes that have been written at least once.
     allocated: usize,
+    progress: Progress,
 }
 
 impl Wal {
@@ -77,6 +79,20 @@ impl Wal {
 
     pub(crate) fn is_active(&self) -> bool {
         self.active.is_some()
+    }
+
+    /// The position of the next record.
+    pub(crate) fn position(&self) -> Option<Position> {
+        self.active.as_ref().map(|active| active.next)
+    }
+
+    pub(crate) fn is_half_full(&self) -> bool {
+        let position = self.position();
+        position.is_some_and(|next| next.offset(VERSION) * 2 >= next.file_bytes(VERSION))
+    }
+
+    pub(crate) fn progress(&mut self) -> Option<&mut Progress> {
+        self.active.as_mut().map(|active| &mut active.progress)
     }
 
     /// Makes a record durable and returns the position after it, or `None` if there is no room.
@@ -107,11 +123,11 @@ impl Wal {
         };
         format::set_wal_position(&txn, Some(next))?;
         commit_durably(txn)?;
-        self.active = self
-            .active
-            .take()
-            .or(created)
-            .map(|active| Active { next, ..active });
+        self.active = self.active.take().or(created).map(|active| Active {
+            next,
+            progress: Progress::default(),
+            ..active
+        });
         Ok(())
     }
 
@@ -134,6 +150,7 @@ impl Wal {
             file,
             next,
             allocated: 0,
+            progress: Progress::default(),
         };
         Ok(active.append(&[])?.map(|_| active))
     }
@@ -197,6 +214,7 @@ impl Active {
         )?;
         self.file.sync_data()?;
         self.next = end;
+        self.progress.records += 1;
         Ok(Some(end))
     }
 }

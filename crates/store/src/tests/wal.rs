@@ -326,3 +326,61 @@ fn a_wal_of_format_2_is_replayed() {
     .unwrap();
     assert_eq!(logs_at(&path)[0], [(Lsn::new(1), entry)]);
 }
+
+/// STO-26: commits go on beside a queued checkpoint, and each crash image has them.
+#[test]
+fn a_queued_checkpoint_costs_no_sync_and_loses_nothing() {
+    let disk = SimDisk::recording();
+    let store = open(&disk);
+    let mut chain = Chain::in_topic(1, topic());
+    let mut acknowledged = Vec::new();
+    let mut commit = |count| {
+        for _ in 0..count {
+            store.commit(&single(chain.next(b"x"))).unwrap();
+            acknowledged.push(disk.syncs());
+        }
+    };
+    commit(12);
+    let before = (disk.writes(), disk.syncs());
+    let queued = store.checkpoint().unwrap().expect("it is worth queueing");
+    assert_eq!((disk.writes(), disk.syncs()), before);
+    commit(3);
+    assert_eq!(disk.syncs(), before.1 + 3);
+    assert_eq!(logs(&store)[0].len(), 15);
+    assert!(!store.is_checkpoint_due());
+    queued.write_out();
+    commit(2);
+    assert!(store.is_checkpoint_due());
+    assert!(store.checkpoint().unwrap().is_none(), "it rewinds the log");
+    assert!(!store.is_checkpoint_due());
+    commit(10);
+    // Nobody writes these out, so the next checkpoint has to.
+    drop(store.checkpoint().unwrap().expect("it is worth queueing"));
+    assert!(store.checkpoint().unwrap().is_none());
+    commit(2);
+    for sync in before.1..=disk.syncs() {
+        let expected = acknowledged.partition_point(|syncs| *syncs <= sync);
+        let torn = (0..3).map(|seed| disk.torn_image_at(sync, seed ^ (sync as u64) << 8));
+        for image in torn.chain([disk.image_at(sync)]) {
+            let found = logs(&open(&SimDisk::from_image(image)))[0].len();
+            assert!((expected..=expected + 1).contains(&found), "at sync {sync}");
+        }
+    }
+}
+
+/// STO-26.
+#[test]
+fn a_queued_checkpoint_that_fails_closes_the_store_and_keeps_the_log() {
+    let disk = SimDisk::new();
+    let store = open(&disk);
+    for entry in chain(1, topic(), 12) {
+        store.commit(&single(entry)).unwrap();
+    }
+    let queued = store.checkpoint().unwrap().expect("it is worth queueing");
+    disk.fail_after(2, DiskFault::Full);
+    queued.write_out();
+    disk.heal();
+    assert!(store.is_checkpoint_due());
+    assert!(store.checkpoint().unwrap_err().is_disk_full());
+    assert_eq!(logs(&open(&disk.crash(1)))[0].len(), 12);
+}
