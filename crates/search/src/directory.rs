@@ -5,7 +5,7 @@ use std::{fs, io, path::Path};
 use crate::error::Result;
 
 /// Part of the schema, so that an index of another format is rebuilt.
-pub const FORMAT: u32 = 1;
+pub const FORMAT: u32 = 2;
 
 /// Deletes the index in a directory, if there is one.
 pub fn remove(dir: &Path) -> Result<()> {

@@ -1,12 +1,17 @@
-//! Finds the best candidates for one filter, by BM25.
+//! Finds the best candidates for one filter, by BM25 with constant statistics.
+//!
+//! With real ones, the order of public events would tell which words occur in private ones.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
 use osier_nostr::{Event, EventId, Filter, SearchText, Seconds};
 use tantivy::{
-    DocSet, Score, SegmentReader, TERMINATED,
+    DocSet, Score, SegmentReader, TERMINATED, Term,
     fieldnorm::FieldNormReader,
-    query::{Bm25Weight, EmptyWeight, EnableScoring, Query, Scorer, Weight},
+    query::{
+        Bm25StatisticsProvider, Bm25Weight, EmptyWeight, EnableScoring, Query, Scorer, Weight,
+    },
+    schema::Field,
 };
 
 use crate::{
@@ -49,10 +54,11 @@ impl Ranking {
         // In this order, because events move from the backlog to the snapshot.
         let (backlog, is_whole) = index.journal().backlog(limit::BACKLOG_EVENTS_MAX);
         let snapshot = index.snapshot();
-        let phrases = schema::phrases(filter);
+        let weigh = |phrase: &String| Bm25Weight::for_terms(&Constant, &schema::words(phrase));
+        let bm25: tantivy::Result<_> = schema::phrases(filter).iter().map(weigh).collect();
         let mut ranking = Self {
             backlog,
-            bm25: vec![Bm25Weight::for_one_term(0, 0, TYPICAL_WORDS); phrases.len()],
+            bm25: bm25?,
             segments: Vec::new(),
             weight: Box::new(EmptyWeight),
             best: Best {
@@ -66,12 +72,9 @@ impl Ranking {
             .map(|it| it.searcher)
             .filter(|it| it.num_docs() > 0)
         {
-            let scoring = EnableScoring::enabled_from_searcher(&searcher);
+            let scoring = EnableScoring::enabled_from_statistics_provider(&Constant, &searcher);
             ranking.weight = schema::query(filter).weight(scoring)?;
             ranking.segments = searcher.segment_readers().to_vec();
-            for (bm25, phrase) in ranking.bm25.iter_mut().zip(phrases) {
-                *bm25 = Bm25Weight::for_terms(&searcher, &schema::words(phrase))?;
-            }
         }
         Ok(ranking)
     }
@@ -155,5 +158,22 @@ impl Best {
     }
 }
 
-/// Stands in for the average length of a text while the index is empty.
-const TYPICAL_WORDS: Score = 30.0;
+/// The statistics of an index in which all words are equally rare, and texts are of typical length.
+struct Constant;
+
+impl Bm25StatisticsProvider for Constant {
+    fn total_num_tokens(&self, _: Field) -> tantivy::Result<u64> {
+        Ok(TEXTS * TYPICAL_WORDS)
+    }
+
+    fn total_num_docs(&self) -> tantivy::Result<u64> {
+        Ok(TEXTS)
+    }
+
+    fn doc_freq(&self, _: &Term) -> tantivy::Result<u64> {
+        Ok(1)
+    }
+}
+
+const TEXTS: u64 = 1_000;
+const TYPICAL_WORDS: u64 = 30;

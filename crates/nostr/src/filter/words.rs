@@ -54,8 +54,24 @@ fn fold(text: &str) -> String {
         // Upper case first, which merges the two sigmas and turns a sharp s into "ss".
         .flat_map(char::to_uppercase)
         .flat_map(char::to_lowercase)
+        .map(base_letter)
         .collect();
     ComposingNormalizer::new_nfc().normalize(&folded).into()
+}
+
+/// Letters whose mark is part of them, so that Unicode has no decomposition. Arabic and Persian
+/// keyboards also have their own forms of yeh and kaf.
+fn base_letter(c: char) -> char {
+    match c {
+        'ł' => 'l',
+        'đ' | 'ð' => 'd',
+        'ø' => 'o',
+        'ħ' => 'h',
+        'ŧ' => 't',
+        '\u{6cc}' | '\u{649}' => '\u{64a}',
+        '\u{6a9}' => '\u{643}',
+        _ => c,
+    }
 }
 
 /// Accents, Hebrew and Arabic vowel points, and invisible characters. Other marks, such as Indic
