@@ -21,6 +21,8 @@ pub struct MirrorRequest {
     pub follow: Option<bool>,
     /// Apply the configured routes, and skip events that any served topic holds.
     pub routed: Option<bool>,
+    /// Also send the private group events that the key may read, invite codes included.
+    pub private_groups: Option<bool>,
 }
 
 #[derive(
@@ -50,6 +52,9 @@ pub struct MirrorReport {
     pub held: u64,
     /// Received and refused by this node.
     pub refused: u64,
+    /// Offered by the relay, but not served. The transfer is then not complete.
+    #[serde(default)]
+    pub withheld: u64,
     pub sent: u64,
     /// Sent and new to the relay.
     pub taken: u64,

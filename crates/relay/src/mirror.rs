@@ -1,8 +1,9 @@
 //! The client for other relays: pull, push, follow and count.
 //!
 //! A run finds the difference by negentropy (`compare`, `fetch`), or else reads by pages (`paging`,
-//! `pager`, `checkpoint`). It is complete only if every event is accounted for. A refusal, a
-//! timeout or a lost connection is an error (`NOS-72`).
+//! `pager`, `checkpoint`). It is complete only if every event is accounted for. An event that the
+//! relay withholds or rejects is named and skipped. A refused request, a timeout or a lost
+//! connection is an error (`NOS-72`).
 
 mod checkpoint;
 mod compare;
@@ -20,6 +21,7 @@ use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
 use osier_eventdb::EventIndex;
 use osier_nostr::{EventId, EventKey, Filter, Reason, Seconds, nip::nip17::Viewer};
+use tokio::task::block_in_place;
 
 use self::{checkpoint::Checkpoint, compare::Difference, error::Result, link::Link};
 pub use self::{
@@ -44,6 +46,8 @@ pub struct TransferOptions {
     pub key: Option<EventKey>,
     /// Ignore the coverage saved by earlier runs (`NOS-72`).
     pub again: bool,
+    /// Also send what the key may read in groups, and not only what everybody may.
+    pub private_groups: bool,
     /// How long the relay may stay silent, normally [`crate::limit::MIRROR_TIMEOUT`].
     pub patience: Duration,
 }
@@ -56,6 +60,8 @@ pub enum Extent {
     Nothing,
     /// All of them, as far as the relay's answers show.
     Everything,
+    /// All but those that it offers and does not serve, as strfry does with private messages.
+    AllServed,
     /// Events may be missing, and a retry will not help. In the reason, "it" is the relay.
     Part(&'static str),
 }
@@ -75,6 +81,8 @@ pub struct TransferReport {
     pub held: u64,
     /// Received but invalid, outside the filter, expired or deleted here.
     pub refused: u64,
+    /// Offered by the relay, but not served when asked for.
+    pub withheld: u64,
     pub sent: u64,
     /// Sent and new to the relay.
     pub taken: u64,
@@ -145,8 +153,12 @@ struct Transfer<'a> {
     link: Link,
     /// Whether this connection follows live events.
     is_live: bool,
-    /// Hides private messages that do not belong to our key.
+    /// Hides private messages that do not belong to our key, and private groups from a push.
     viewer: Viewer,
+    /// Set if groups are off here, so that nothing says which of their events are private.
+    skips_groups: bool,
+    /// The size of the smallest event that has cost the connection.
+    too_large: usize,
     report: TransferReport,
 }
 
@@ -156,18 +168,20 @@ impl<'a> Transfer<'a> {
         target: &'a Target,
         options: &'a TransferOptions,
     ) -> Result<Self> {
-        let link = Link::open(
-            &options.url,
-            options.key.clone(),
-            options.patience,
-            mirror.clock,
-        )
-        .await?;
+        let link = Self::open_link(mirror, options).await?;
         let mut viewer = Viewer::new(mirror.index.db().settings().gate.clone());
         if let Some(key) = &options.key {
             viewer.authenticate(key.pubkey());
         }
+        let guards_groups = options.direction != Direction::Pull && !options.private_groups;
+        if guards_groups {
+            viewer = viewer.outside_groups();
+        }
+        let now = mirror.clock.now().wall;
+        let skips_groups = guards_groups && block_in_place(|| mirror.index.exposes_groups(now))?;
         Ok(Self {
+            skips_groups,
+            too_large: usize::MAX,
             mirror,
             target,
             options,
@@ -182,7 +196,15 @@ impl<'a> Transfer<'a> {
         let checkpoint =
             Checkpoint::open(&self.mirror.index, self.target, self.options, self.now())?;
         loop {
-            let difference = match self.compare().await? {
+            let compared = match self.compare().await {
+                // Some relays hang up on a message that they do not like.
+                Err(error @ MirrorError::Lost { .. }) => {
+                    self.reconnect().await?;
+                    Err(error.to_string())
+                }
+                compared => compared?,
+            };
+            let difference = match compared {
                 Ok(difference) => difference,
                 Err(why) => {
                     self.report.paged_because = Some(why);
@@ -193,7 +215,9 @@ impl<'a> Transfer<'a> {
             let stored = self.report.stored;
             self.transfer_difference(&difference).await?;
             if !difference.more {
-                if self.options.direction != Direction::Push {
+                if self.report.withheld > 0 {
+                    self.report.extent = Extent::AllServed;
+                } else if self.options.direction != Direction::Push {
                     checkpoint.cover_all()?;
                     self.report.extent = Extent::Everything;
                 }
@@ -207,6 +231,21 @@ impl<'a> Transfer<'a> {
         }
         self.link.close().await;
         Ok(self.report)
+    }
+
+    async fn reconnect(&mut self) -> Result<()> {
+        self.link = Self::open_link(self.mirror, self.options).await?;
+        Ok(())
+    }
+
+    async fn open_link(mirror: &Mirror, options: &TransferOptions) -> Result<Link> {
+        Link::open(
+            &options.url,
+            options.key.clone(),
+            options.patience,
+            mirror.clock,
+        )
+        .await
     }
 
     async fn transfer_difference(&mut self, difference: &Difference) -> Result<()> {

@@ -47,6 +47,7 @@ pub(crate) fn mirrors(config: &Config, attached: &Attached, target: &Target) -> 
             direction: Direction::Pull,
             key: None,
             again: false,
+            private_groups: false,
             patience: limit::MIRROR_TIMEOUT,
         };
         let health = attached.health("mirror", &options.url);
@@ -142,6 +143,7 @@ fn options(request: MirrorRequest) -> Result<TransferOptions, String> {
         },
         key: key.transpose()?,
         again: request.again == Some(true),
+        private_groups: request.private_groups == Some(true),
         patience: request
             .patience_s
             .map_or(limit::MIRROR_TIMEOUT, Duration::from_secs),
@@ -154,13 +156,14 @@ fn api_report(report: TransferReport) -> MirrorReport {
         complete: report.extent == Extent::Everything,
         incomplete_because: match report.extent {
             Extent::Part(why) => Some(why.to_owned()),
-            Extent::Nothing | Extent::Everything => None,
+            Extent::Nothing | Extent::Everything | Extent::AllServed => None,
         },
         resumed: report.resumed,
         received: report.received,
         stored: report.stored,
         held: report.held,
         refused: report.refused,
+        withheld: report.withheld,
         sent: report.sent,
         taken: report.taken,
         rejected: report.rejected,

@@ -40,15 +40,6 @@ pub enum MirrorError {
         /// A clause that quotes the relay's last `NOTICE`, or empty.
         notice: String,
     },
-    #[error(
-        "{url} offers {count} events that it does not serve, {example} among them; they may have \
-         been deleted meanwhile: run this again"
-    )]
-    Withheld {
-        url: String,
-        count: usize,
-        example: String,
-    },
     #[error(transparent)]
     Index(#[from] EventDbError),
     #[error(transparent)]

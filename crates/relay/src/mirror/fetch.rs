@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use osier_nostr::{EventId, Filter, UnverifiedEvent};
 
-use super::{MirrorError, Result, Transfer, request::Page};
+use super::{Result, Transfer, request::Page};
 use crate::limit;
 
 const ACTION: &str = "to send events by id";
 
 impl Transfer<'_> {
-    /// Fails if the relay does not serve all of the events that it offered.
     pub(super) async fn fetch(&mut self, need: &[EventId]) -> Result<()> {
-        let mut missing: Vec<EventId> = Vec::new();
+        // Each round of a run offers them again.
+        self.report.withheld = 0;
         for ids in need.chunks(limit::MIRROR_IDS) {
             let mut wanted: BTreeSet<EventId> = ids.iter().copied().collect();
             // A relay may cap its answer, so ask again for the rest.
@@ -30,19 +30,16 @@ impl Transfer<'_> {
                 self.report.refuse(&page.unreadable);
                 end?;
                 if wanted.len() == before {
-                    missing.extend(wanted);
+                    self.report.withheld += wanted.len() as u64;
+                    for id in wanted {
+                        self.report
+                            .reason(id, "the relay offers it, but does not serve it");
+                    }
                     break;
                 }
             }
         }
-        let Some(example) = missing.first() else {
-            return Ok(());
-        };
-        Err(MirrorError::Withheld {
-            url: self.link.url.clone(),
-            count: missing.len(),
-            example: example.to_string(),
-        })
+        Ok(())
     }
 
     pub(super) async fn store(

@@ -8,7 +8,8 @@ use std::{
 use osier_eventdb::{Budget, Hit};
 use osier_nostr::{
     ClientMessage, Event, EventId, EventKind, Filter, Letter, Page, Prefix, Reason, RelayMessage,
-    UnverifiedEvent, nip::nip70,
+    UnverifiedEvent,
+    nip::{nip29, nip70},
 };
 
 use super::{MirrorError, Result, Transfer, TransferReport, reason_text, request};
@@ -20,11 +21,43 @@ impl Transfer<'_> {
     pub(super) async fn push(&mut self, ids: &[EventId]) -> Result<()> {
         for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
             let mut events = self.events(ids)?;
+            if self.skips_groups {
+                for event in events.extract_if(.., |it| nip29::is_group_event(it)) {
+                    self.report.reason(
+                        event.id(),
+                        "left out: relay.groups is off, so its group may be private",
+                    );
+                }
+            }
             let loaded = events.len();
             events.retain(|event| nip70::check(event, self.viewer.keys()).is_ok());
             self.report.protected += (loaded - events.len()) as u64;
+            self.report.sent += events.len() as u64;
+            let is_large = |it: &mut Event| it.json().len() > limit::MIRROR_SHARED_EVENT_BYTES_MAX;
+            let large: Vec<Event> = events.extract_if(.., is_large).collect();
             self.send(events).await?;
+            for event in large {
+                self.send_large(event).await?;
+            }
         }
+        Ok(())
+    }
+
+    /// strfry hangs up on a message over its limit. That is told from an accident by a second try.
+    async fn send_large(&mut self, event: Event) -> Result<()> {
+        let size = event.json().len();
+        if size < self.too_large {
+            for _ in 0..2 {
+                match self.send(vec![event.clone()]).await {
+                    Err(MirrorError::Lost { .. }) => self.reconnect().await?,
+                    sent => return sent,
+                }
+            }
+            self.too_large = size;
+        }
+        self.report.rejected += 1;
+        let why = format!("it has {size} bytes, and the relay hangs up on an event of that size");
+        self.report.reason(event.id(), &why);
         Ok(())
     }
 
@@ -121,7 +154,6 @@ impl Transfer<'_> {
 
     /// Sends events, retrying rate-limited ones with backoff.
     async fn send(&mut self, events: Vec<Event>) -> Result<()> {
-        self.report.sent += events.len() as u64;
         let (mut left, mut wait, mut tries) = (events, limit::MIRROR_BACKOFF, 0);
         loop {
             let before = left.len();
