@@ -50,6 +50,8 @@ pub struct EventDb {
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
     pub(crate) moves: Mutex<Moves>,
+    /// The group events that the open transaction brings from other nodes (`GRP-8`).
+    arrivals: Mutex<Vec<EventId>>,
     /// Cold events whose bodies turned out to be gone from the bucket.
     pub(crate) bodiless: Mutex<BTreeSet<EventId>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
@@ -74,6 +76,7 @@ impl EventDb {
             journal: Recorder::default(),
             fresh: Mutex::default(),
             moves: Mutex::default(),
+            arrivals: Mutex::default(),
             bodiless: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
@@ -163,6 +166,7 @@ impl EventDb {
             for logged in &visible {
                 groups.observe(&logged.event);
             }
+            self.note_arrivals(&visible, entries);
         }
         // Deferred commits have taken their numbers already.
         let commit = meta::next_commit(&mut writer.tables.meta, self.durable())?;
@@ -195,6 +199,24 @@ impl EventDb {
             }
         }
         Ok(())
+    }
+
+    /// What this node has accepted itself has overtaken nothing.
+    fn note_arrivals(
+        &self,
+        events: &[LoggedEvent],
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
+    ) {
+        let me = self.moderation.node();
+        let own = entries
+            .iter()
+            .filter(|(_, it)| Some(it.borrow().header().author()) == me);
+        let own: BTreeSet<Lsn> = own.map(|(lsn, _)| *lsn).collect();
+        let remote = events.iter().filter(|it| !own.contains(&it.position.lsn));
+        let in_groups = remote.filter(|it| self.settings.gate.is_group_event(&it.event));
+        self.arrivals
+            .lock()
+            .extend(in_groups.map(|it| it.event.id()));
     }
 
     fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, batch: Vec<LoggedEvent>) {
@@ -255,6 +277,7 @@ impl Projection for EventDb {
     fn ended(&self, committed: bool) {
         *self.epoch.lock() = Some(Epoch::default());
         self.journal.end_transaction();
+        self.arrivals.lock().clear();
         self.moves.lock().end_transaction();
         let pending = self.pending.swap(0, Ordering::SeqCst);
         if committed && pending > 0 {
@@ -278,6 +301,12 @@ impl Projection for EventDb {
         self.index_batch(change.txn(), change.items(), topic, entries)?;
         let last = entries.last().map_or(*first, |last| last.0);
         advance(change.txn(), change.number(), *first, last)
+    }
+
+    fn linked(&self, topic: TopicId, holes: u64) {
+        if let Some(groups) = self.settings.gate.groups() {
+            groups.observe_commit(topic, std::mem::take(&mut self.arrivals.lock()), holes);
+        }
     }
 
     fn dropped(

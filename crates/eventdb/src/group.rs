@@ -5,18 +5,24 @@
 
 use std::collections::BTreeSet;
 
+use osier_core::TopicId;
 use osier_nostr::{
     Event, EventId, Filter, Page, Seconds, Tag,
-    nip::{nip09, nip17::Viewer, nip29::kind},
+    nip::{
+        nip09,
+        nip17::Viewer,
+        nip29::{self, Facts, Groups, kind},
+    },
 };
+use osier_store::{TopicNo, View};
 
 use crate::{
     cursor::{Cursor, FacetCursor, Kinds, Window},
-    error::{Context, EventDbError},
+    error::{Cause, Context, EventDbError},
     facet,
     index::EventIndex,
     key::{self, Facet},
-    plan,
+    limit, plan,
     row::damaged,
     scan::Budget,
     view::{EventView, Snapshot},
@@ -96,10 +102,22 @@ impl EventIndex {
         };
         let view = self.view()?;
         let mut others = view.record_ids().context("read the groups of")?;
+        let mut topics = BTreeSet::new();
         for record in view.scan_as_relay(groups.record_filter(), Seconds::ZERO) {
             let record = record?;
             others.remove(&record.id());
             groups.observe(&record);
+            let row = view
+                .snapshot()
+                .row(&record.id())
+                .context("read the groups of")?;
+            topics.extend(row.map(|row| row.position.topic));
+        }
+        for (topic, holes) in self
+            .holes_of(&view, &topics)
+            .context("read the groups of")?
+        {
+            groups.observe_old_holes(topic, holes);
         }
         // The rest may be records of another relay key (`NOS-61`).
         for id in others {
@@ -108,6 +126,73 @@ impl EventIndex {
             }
         }
         Ok(())
+    }
+
+    fn holes_of(
+        &self,
+        view: &EventView,
+        numbers: &BTreeSet<TopicNo>,
+    ) -> Result<Vec<(TopicId, u64)>, Cause> {
+        let mut holes = Vec::new();
+        for (topic, number) in self.store.topic_numbers(&view.snapshot().txn)? {
+            if numbers.contains(&number) {
+                holes.push((topic, self.store.snapshot(topic)?.hole_count()));
+            }
+        }
+        Ok(holes)
+    }
+
+    /// Completes the facts that the rules of groups need for an event (`GRP-2`).
+    pub fn look_up(
+        &self,
+        event: &Event,
+        references: &[[u8; 4]],
+        facts: &mut Facts,
+    ) -> Result<(), EventDbError> {
+        let gate = &self.db.settings().gate;
+        let (Some(groups), view) = (gate.groups(), self.view()?) else {
+            return Ok(());
+        };
+        // As its author, or the answer would tell an outsider the ids of private events.
+        let mut author = Viewer::new(gate.clone());
+        author.authenticate(event.pubkey());
+        for &prefix in references {
+            if !view.shows_id_prefix(prefix, &author, facts.now)? {
+                facts.unknown_reference = Some(prefix);
+            }
+        }
+        let named = Filter::default().with_ids(groups.lookups(event));
+        facts.found = view
+            .scan_as_relay(named, facts.now)
+            .collect::<Result<_, _>>()?;
+        if let Some(id) = nip29::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
+            let first = nip29::timeline_filter(id).with_limit(Some(2));
+            for stored in view.scan_as_relay(first, facts.now) {
+                facts.has_history |= stored?.id() != event.id();
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether groups are off here, although some node with this history hosts them.
+    pub fn exposes_groups(&self, now: Seconds) -> Result<bool, EventDbError> {
+        if self.db.settings().gate.groups().is_some() {
+            return Ok(false);
+        }
+        let view = self.view()?;
+        let described = Filter::default().with_kinds([kind::METADATA]);
+        for metadata in view.scan_as_relay(described.with_limit(Some(limit::GROUPS_SAMPLED)), now) {
+            let records = Groups::records_behind(&metadata?).with_limit(Some(1));
+            if view
+                .scan_as_relay(records, now)
+                .next()
+                .transpose()?
+                .is_some()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -156,17 +241,28 @@ impl EventView {
         })
     }
 
-    /// Whether an indexed event's id starts with these bytes, for timeline references (`GRP-2`).
-    pub fn has_id_prefix(&self, prefix: [u8; 4]) -> Result<bool, EventDbError> {
+    /// Whether the viewer sees an event whose id starts with these bytes.
+    fn shows_id_prefix(
+        &self,
+        prefix: [u8; 4],
+        viewer: &Viewer,
+        now: Seconds,
+    ) -> Result<bool, EventDbError> {
         let [from, to]: [[u8; 32]; 2] = [0, 0xff].map(|fill| key::concat(&[&prefix, &[fill; 28]]));
-        let find = || -> Result<bool, redb::Error> {
-            let mut rows = self
+        let find = || -> Result<Vec<EventId>, redb::Error> {
+            let rows = self
                 .snapshot()
                 .tables
                 .event
                 .range::<&[u8; 32]>(&from..=&to)?;
-            Ok(rows.next().transpose()?.is_some())
+            rows.map(|row| Ok(EventId::from_bytes(*row?.0.value())))
+                .collect()
         };
-        find().context("look an event up in")
+        for id in find().context("look an event up in")? {
+            if self.get(&id, viewer, now)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }

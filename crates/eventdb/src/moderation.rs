@@ -65,6 +65,10 @@ struct Staged {
 }
 
 impl Shared {
+    pub(crate) fn node(&self) -> Option<NodeId> {
+        self.node.get().copied()
+    }
+
     fn stage(&self, change: impl FnOnce(&mut Staged)) {
         change(self.staged.lock().get_or_insert_with(|| Staged {
             lists: Arc::clone(&self.lists.read()),

@@ -48,11 +48,14 @@ pub struct Connection {
     id: ConnectionId,
     settings: Arc<Settings>,
     challenge: Box<str>,
+    is_challenged: bool,
     viewer: Viewer,
     audience: Audience,
     may_read: bool,
     // `REQ`s that the read policy refuses unless an `AUTH` arrives within the grace period.
     held: BTreeMap<SubscriptionId, Vec<Filter>>,
+    // The same for `NEG-OPEN`, also where the gate refuses it.
+    held_sessions: BTreeMap<SubscriptionId, (Filter, Vec<u8>)>,
     last_generation: Generation,
     // Open `REQ`s, by generation and by the client's id.
     subscriptions: BTreeMap<Generation, Subscription>,
@@ -82,7 +85,7 @@ struct Session {
 }
 
 impl Connection {
-    /// Opens a connection and sends `challenge`, which must be random and unique to it (`NOS-40`).
+    /// Opens a connection. `challenge` must be random and unique to it (`NOS-40`).
     pub fn open(
         id: ConnectionId,
         settings: Arc<Settings>,
@@ -90,14 +93,16 @@ impl Connection {
         out: &mut Vec<Output>,
     ) -> Self {
         let challenge: Box<str> = challenge.chars().take(limit::CHALLENGE_CHARS_MAX).collect();
-        let connection = Self {
+        let mut connection = Self {
             id,
             viewer: Viewer::new(settings.gate.clone()),
             audience: Audience::Everyone,
             may_read: settings.read == Audience::Everyone,
             held: BTreeMap::new(),
             settings,
-            challenge: challenge.clone(),
+            challenge,
+            is_challenged: false,
+            held_sessions: BTreeMap::new(),
             last_generation: Generation(0),
             subscriptions: BTreeMap::new(),
             by_id: BTreeMap::new(),
@@ -108,8 +113,16 @@ impl Connection {
             authenticating: Vec::new(),
             requests: Bucket::default(),
         };
-        send(&RelayMessage::Auth { challenge }, out);
+        if connection.settings.challenges_at_once {
+            connection.send_challenge(out);
+        }
         connection
+    }
+
+    fn send_challenge(&mut self, out: &mut Vec<Output>) {
+        self.is_challenged = true;
+        let challenge = self.challenge.clone();
+        send(&RelayMessage::Auth { challenge }, out);
     }
 
     /// Replaces all settings but the gate. [`Input::Audience`] applies them to open requests.
@@ -150,10 +163,21 @@ impl Connection {
 
     /// How many subscriptions, counts and sessions are open.
     pub fn open_requests(&self) -> usize {
-        self.open_subscriptions() + self.held.len() + self.counts.len() + self.sessions.len()
+        self.open_subscriptions() + self.held.len() + self.counts.len() + self.open_sessions()
     }
 
     pub fn handle(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
+        let earlier = out.len();
+        self.dispatch(now, input, out);
+        if !self.is_challenged && out.iter().skip(earlier).any(Output::needs_auth) {
+            // The challenge has to precede the refusal.
+            let mut answers = out.split_off(earlier);
+            self.send_challenge(out);
+            out.append(&mut answers);
+        }
+    }
+
+    fn dispatch(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
         match input {
             Input::Text(text) => {
                 let result =
@@ -193,6 +217,7 @@ impl Connection {
                 self.release_held(now, out);
             }
             Input::Audience(audience) => self.set_audience(now, audience, out),
+            Input::GroupsChanged => self.close_forbidden(out),
             Input::Tick => {
                 self.expire_scans(now, out);
                 self.expire_counts(now, out);
@@ -220,7 +245,7 @@ impl Connection {
                 let sentence = format!("a subscription id has 1 to {max} characters");
                 return Err(Refusal::new(target, Prefix::Invalid, &sentence));
             }
-            if !matches!(message, ClientMessage::Req { .. }) {
+            if matches!(message, ClientMessage::Count { .. }) {
                 self.check_read().map_err(|reason| target.refuse(reason))?;
             }
         }
@@ -276,6 +301,11 @@ impl Connection {
         let open: usize = subscriptions
             .chain(deferred)
             .chain(self.held.values().flatten().map(Filter::weight))
+            .chain(
+                self.held_sessions
+                    .values()
+                    .map(|(filter, _)| filter.weight()),
+            )
             .chain(counts)
             .chain(sessions)
             .sum();
@@ -306,6 +336,7 @@ impl Connection {
         out.extend(open.map(|generation| Output::Stop { generation }));
         self.by_id.clear();
         self.held.clear();
+        self.held_sessions.clear();
         self.deferred = None;
     }
 }

@@ -10,6 +10,8 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `event`, `key`, `kind`, `tag`, `time` | events and their fields |
+//! | [`inbox`] | what strangers may send to a restricted relay |
+//! | [`parts`] | ephemeral items that exceed a gossip message |
 //! | `bip340` | signature checks, singly and in batches |
 //! | `filter` | filters, search queries and matching |
 //! | `json`, `escape` | strict, bounded JSON parsing and writing |
@@ -40,6 +42,7 @@ mod escape;
 mod event;
 mod fanout;
 mod filter;
+pub mod inbox;
 mod json;
 mod key;
 mod kind;
@@ -49,6 +52,7 @@ mod message;
 pub mod moderation;
 pub mod nip;
 mod outgoing;
+pub mod parts;
 mod reason;
 mod sketch;
 mod subscription;

@@ -54,16 +54,12 @@ pub const SUBSCRIPTION_ID_CHARS_MAX: usize = 64;
 /// Characters of peer input echoed in a reason. The rest is truncated.
 pub const ECHO_CHARS_MAX: usize = 64;
 
-/// Open `REQ` subscriptions of one connection. Some clients open one per filter.
-/// Over it: `CLOSED rate-limited:`.
+/// Open `REQ` subscriptions of one connection, and likewise its negentropy sessions. Some clients
+/// open one per filter. Over it: `rate-limited:`.
 pub const SUBSCRIPTIONS_MAX: usize = 200;
 
 /// Concurrent `COUNT`s per connection. Over it: `CLOSED rate-limited:`.
 pub const COUNTS_MAX: usize = 16;
-
-/// Open negentropy sessions of one connection; each may hold a snapshot open.
-/// Over it: `NEG-ERR rate-limited:`.
-pub const NEG_SESSIONS_MAX: usize = 8;
 
 /// Events per connection that await their `OK`. A backstop: the driver should stop reading at half
 /// of it ([`crate::Connection::wants_input`]). Over it: `OK false rate-limited:`.
@@ -111,6 +107,9 @@ pub const NEG_ITEMS_MAX: u64 = 1_000_000;
 /// Bytes of a negentropy frame that we write; its hex fits in a message.
 pub const NEG_FRAME_BYTES_MAX: usize = 128 * 1024;
 
+/// The same as a client. strfry accepts messages of 131,072 bytes, and sends this much itself.
+pub const NEG_CLIENT_FRAME_BYTES_MAX: usize = 60_000;
+
 /// Rounds per negentropy session. A million items need far fewer, even with the smallest frames.
 /// Over it: `NEG-ERR closed:`.
 pub const NEG_ROUNDS_MAX: u32 = 10_000;
@@ -119,11 +118,25 @@ pub const NEG_ROUNDS_MAX: u32 = 10_000;
 /// Enough for a million records on a slow link. Reached: `CLOSED error:`, `NEG-ERR closed:`.
 pub const SNAPSHOT_MS: u64 = 600_000;
 
-/// Milliseconds to wait for a reply to `NEG-OPEN` before treating a `NOTICE` as its refusal.
+/// Milliseconds to wait for a reply to `NEG-OPEN` or `COUNT` before treating a `NOTICE` as its refusal.
 pub const NOTICE_GRACE_MS: u64 = 2_000;
 
 /// Idle timeout of a negentropy session, in milliseconds. Reached: `NEG-ERR closed:`.
 pub const NEG_IDLE_MS: u64 = 60_000;
+
+/// Bytes of an ephemeral event that other nodes get. The largest message of NIP-44 fits.
+/// Over it: only this node's clients get it.
+pub const FORWARDED_BYTES_MAX: usize = 128 * 1024;
+
+/// Bytes of such an event in one gossip message, which leaves room for the part's header.
+pub const PART_BYTES: usize = 3_800;
+
+/// Events that are being put together from their parts. Over it: the oldest is lost.
+pub const PARTIAL_ITEMS_MAX: usize = 64;
+
+/// Keys that a stranger's event may name and still count as addressed to a member. Spam names many.
+/// Over it: the write policy applies.
+pub const INBOX_RECIPIENTS_MAX: usize = 50;
 
 /// Fewer signatures are checked one by one, which is faster.
 pub const VERIFY_BATCH_MIN: usize = 128;

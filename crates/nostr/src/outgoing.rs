@@ -199,11 +199,14 @@ impl OutboundRequest {
         self.end(Ending::Silent { notice })
     }
 
-    /// Relays without NIP-77 refuse `NEG-OPEN` with a notice. A notice has no id and may be a mere
+    /// Relays that lack `NEG-OPEN` or `COUNT` say so in a notice. A notice has no id and may be a mere
     /// greeting, so it only counts as a refusal if no reply follows.
     fn refusal_by_notice(&mut self, now: Instant) -> Option<Reason> {
         let wait = Duration::from_millis(limit::NOTICE_GRACE_MS);
-        let is_open = self.kind == RequestKind::Compare { answered: false };
+        let is_open = matches!(
+            self.kind,
+            RequestKind::Compare { answered: false } | RequestKind::Count
+        );
         let (_, reason) = self
             .notice
             .take_if(|(at, _)| is_open && now.since(*at) >= wait)?;

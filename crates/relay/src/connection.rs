@@ -69,7 +69,7 @@ enum Wakeup {
 }
 
 impl Connection {
-    /// Registers an upgraded connection and queues its `AUTH` challenge.
+    /// Registers an upgraded connection.
     pub(crate) fn open(
         relay: Arc<Relay>,
         ip: IpAddr,
@@ -242,7 +242,10 @@ impl Connection {
                 ConnectionEvent::Refresh if self.relay.index.lists().bans_address(self.ip) => {
                     end = Some(CloseReason::Banned);
                 }
-                ConnectionEvent::Refresh => self.refresh(),
+                ConnectionEvent::Refresh => {
+                    self.refresh();
+                    self.handle(Input::GroupsChanged);
+                }
                 ConnectionEvent::Tick => self.handle(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),
                 ConnectionEvent::Close(reason) => end = end.or(Some(reason)),
@@ -406,7 +409,9 @@ impl Connection {
     fn verify(&mut self, purpose: Purpose, event: UnverifiedEvent) {
         let now = self.relay.clock.now().instant;
         let address = ClientAddr::of(self.ip);
-        let refusal = if event.claimed_kind().is_removal() {
+        let refusal = if self.relay.index.lists().allows_address(self.ip) {
+            None
+        } else if event.claimed_kind().is_removal() {
             self.relay.quota.read().charge_removal(address, now)
         } else {
             self.relay.quota.read().charge_address(address, now)

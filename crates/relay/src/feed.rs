@@ -54,6 +54,10 @@ impl Feeder {
     }
 
     fn deliver(&self, range: LogRange) -> Result<Option<LogRange>, EventDbError> {
+        let groups = self.index.db().settings().gate.groups();
+        if let Some(groups) = groups {
+            self.hub.postponed.release(groups, &self.hub);
+        }
         let mut delivered = 0;
         for lsn in range.after.get() + 1..=range.upto.get() {
             if self.hub.is_idle() {
@@ -70,7 +74,11 @@ impl Feeder {
             let Some(fresh) = fresh else { continue };
             delivered += fresh.events.len();
             for event in fresh.events {
-                self.hub.publish(event, Some(fresh.commit));
+                if groups.is_some_and(|it| it.holds_back(&event)) {
+                    self.hub.postponed.push(event, &self.hub);
+                } else {
+                    self.hub.publish(event, Some(fresh.commit));
+                }
             }
         }
         Ok(None)

@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
-use osier_nostr::{PublicKey, Reason, nip::nip43};
+use osier::NodeId;
+use osier_nostr::{Prefix, PublicKey, Reason, nip::nip43};
 use tokio::sync::watch;
 
-use crate::{error::RelayError, server::Frontend, settings::Settings, target::Target};
+use crate::{
+    error::RelayError, ingest::GroupHost, server::Frontend, settings::Settings, target::Target,
+};
 
 /// Keeps the store open until dropped.
 #[derive(Debug, Clone)]
@@ -29,7 +32,7 @@ impl Handle {
         Ok(())
     }
 
-    /// Whether a policy refers to members (NIP-43). The methods below require it.
+    /// Whether a policy refers to members (NIP-43). The methods about members and invites require it.
     pub fn has_members(&self) -> bool {
         self.frontend.relay.settings().nostr.has_members()
     }
@@ -47,6 +50,32 @@ impl Handle {
     /// A new invite code.
     pub fn invite(&self) -> Result<String, Reason> {
         let relay = &self.frontend.relay;
-        Ok(relay.new_invite()?.code(relay.signer.key()?))
+        Ok(relay.new_invite(None)?.code(relay.signer.key()?))
+    }
+
+    /// Makes an invite code invalid on all nodes. Returns false if it was revoked before.
+    pub async fn revoke_invite(&self, code: &str) -> Result<bool, Reason> {
+        self.frontend.relay.revoke_invite(code).await
+    }
+
+    /// The node that decides changes to groups, once there has been one.
+    pub fn decider(&self) -> Result<Option<NodeId>, Reason> {
+        Ok(self.groups()?.decider())
+    }
+
+    /// Makes this node decide changes to groups.
+    pub async fn take_over(&self) -> Result<(), Reason> {
+        self.groups()?.take_over().await
+    }
+
+    /// Deletes a group and its events on all nodes. Returns false if it was deleted before.
+    pub async fn remove_group(&self, id: &str) -> Result<bool, Reason> {
+        self.groups()?.remove(id).await
+    }
+
+    fn groups(&self) -> Result<&GroupHost, Reason> {
+        let sentence = "this node hosts no groups; set relay.groups and restart it";
+        let groups = self.frontend.groups.as_deref();
+        groups.ok_or_else(|| Reason::new(Prefix::Error, sentence))
     }
 }

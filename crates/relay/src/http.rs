@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use crate::{
     connection::Connection,
     connection_limiter::{ConnectionPermit, LimitReached},
-    keepalive, limit, management,
+    keepalive, limit, management, origins,
     quota::ClientAddr,
     server::Frontend,
     socket::{self, Deflate, Socket},
@@ -63,8 +63,11 @@ async fn answer(
 ) -> HttpResponse {
     let settings = frontend.relay.settings();
     let ip = settings.server.proxies.client(from, request.headers());
-    // Management ignores address bans, so that an admin can undo a mistake.
-    let mut answer = if management::is_request(&request) {
+    let mut answer = if !origins::allows(&settings.server.origins, request.headers()) {
+        let text = "this relay does not serve pages of your site; its operator can add it to relay.origins\n";
+        plain(StatusCode::FORBIDDEN, text)
+    } else if management::is_request(&request) {
+        // Management ignores address bans, so that an admin can undo a mistake.
         with_cors(Box::pin(management::answer(frontend, request)).await)
     } else if !asks_for_websocket(request.headers()) {
         describe(frontend, &request)

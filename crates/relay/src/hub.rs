@@ -11,6 +11,7 @@ use crate::{
     limit,
     observers::Observers,
     peer::{ConnectionEvent, Live, Peer},
+    postponed::Postponed,
     socket::CloseReason,
 };
 
@@ -18,6 +19,7 @@ use crate::{
 pub(crate) struct Hub {
     shards: Box<[Mutex<Shard>]>,
     observers: Observers,
+    pub(crate) postponed: Postponed,
 }
 
 #[derive(Debug, Default)]
@@ -32,6 +34,7 @@ impl Hub {
         Self {
             shards: (0..shards.max(1)).map(|_| Mutex::default()).collect(),
             observers: Observers::default(),
+            postponed: Postponed::default(),
         }
     }
 

@@ -27,7 +27,7 @@ use self::{
 pub(crate) use self::{
     append::{Appender, no_topic},
     forward::EphemeralForwarder,
-    group::GroupHost,
+    group::{GroupHost, warn_while_exposed},
 };
 use crate::{limit, peer::Peer, workers::Workers};
 

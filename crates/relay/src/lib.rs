@@ -19,9 +19,10 @@
 //! | `write_policy`, `plugin` | who may publish what |
 //! | `membership`, `signer`, `stored` | members, and the events that the relay signs |
 //! | `ingest`, `admission`, `target`, `ephemeral` | verifying, admitting and routing events |
+//! | `gossip` | ephemeral events and requests between the relay's nodes |
 //! | `quota`, `rate_limiter` | rate limits per key and address |
 //! | `scan`, `search`, `memory_budget` | scans, searches, counts and negentropy, in bounded steps |
-//! | `topics`, `feed`, `purge` | topic completion, new entries, expired events |
+//! | `topics`, `feed`, `postponed`, `purge` | topic completion, new entries, expired events |
 //! | `moderator`, `management` | removals and bans, and NIP-86 |
 //! | `import`, `mirror` | events from files, and the client for other relays |
 //! | `running_imports` | the imports during which `finish` is withheld |
@@ -41,6 +42,7 @@ mod error;
 mod export;
 mod fair_queue;
 mod feed;
+mod gossip;
 mod handle;
 mod http;
 mod hub;
@@ -55,8 +57,10 @@ mod metric;
 mod mirror;
 mod moderator;
 mod observers;
+mod origins;
 mod peer;
 mod plugin;
+mod postponed;
 mod propagate;
 mod proxies;
 mod purge;
@@ -87,6 +91,7 @@ pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
 pub use moderator::{Acted, Moderator};
+pub use origins::{NotAnOrigin, Origin};
 pub use osier_eventdb::Decision;
 pub use osier_nostr::{
     Audience, EventKey, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,

@@ -217,6 +217,35 @@ pub const IMPORT_LEASES_MAX: usize = 256;
 /// Bytes of an announced import's name. A longer one is refused.
 pub const IMPORT_NAME_BYTES_MAX: usize = 64;
 
+/// Pauses for the gossip rate limit while the parts of one item are sent. Over it: the item is lost.
+pub const PART_RETRIES_MAX: u32 = 50;
+pub const PART_RETRY_DELAY: Duration = Duration::from_millis(10);
+
+/// Other nodes' requests that wait for the deciding node, and again those that it is working on.
+/// Over it: they are dropped, and sent again.
+pub const FORWARDED_REQUESTS_MAX: usize = 256;
+
+/// How long the deciding node may stay silent. Clients give up on an `OK` after about ten seconds.
+/// Reached: `error:`.
+pub const DECIDER_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Gossip loses messages, so a request is sent again after this long.
+pub const DECIDER_RESEND_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a request waits for the deciding node to be complete. A lag of gossip takes less to
+/// repair. Reached: `error:`.
+pub const DECIDER_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often those waits look at the state.
+pub const DECIDER_POLL: Duration = Duration::from_millis(10);
+
+/// Bytes of live events that wait for earlier entries (`GRP-8`). Over it: subscriptions are closed.
+pub const POSTPONED_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// A larger event is sent to another relay by itself, to find out if it costs the connection. Every
+/// relay known takes this much.
+pub const MIRROR_SHARED_EVENT_BYTES_MAX: usize = 32 * 1024;
+
 /// Time to connect to another relay, TLS and handshake included.
 pub const MIRROR_CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 

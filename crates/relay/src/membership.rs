@@ -40,6 +40,13 @@ impl Membership {
         self.roster.read().members().collect()
     }
 
+    /// Has the member list checked, after moderators have allowed or banned a key.
+    pub(crate) fn review_list(&self) {
+        if self.is_loaded.load(Ordering::SeqCst) {
+            self.changed.notify_one();
+        }
+    }
+
     fn record(&self, event: &Event, hub: &Hub) {
         self.roster.write().record(event);
         self.changed.notify_one();
@@ -58,34 +65,51 @@ impl Relay {
         let Some(own) = settings.identity.relay_key.filter(|_| is_due) else {
             return Ok(());
         };
-        let changes = Filter::default()
-            .with_authors([own])
-            .with_kinds([nip43::ADD, nip43::REMOVE]);
+        let changes = nip43::roster_filters(own);
         let (membership, hub) = (Arc::clone(&self.membership), Arc::downgrade(&self.hub));
         let followed = changes.clone();
         // Before the snapshot, to leave no gap. Recording an event twice is harmless.
         self.hub.observe(move |event| {
-            if followed.matches(event)
+            if followed.iter().any(|filter| filter.matches(event))
                 && let Some(hub) = hub.upgrade()
             {
                 membership.record(event, &hub);
             }
         });
-        self.for_each_stored(own, changes, |event| {
-            self.membership.roster.write().record(event);
-        })?;
+        for filter in changes {
+            self.for_each_stored(own, filter, |event| {
+                self.membership.roster.write().record(event);
+            })?;
+        }
         self.membership.is_loaded.store(true, Ordering::SeqCst);
         self.membership.changed.notify_one();
         Ok(())
     }
 
-    pub(crate) fn new_invite(&self) -> Result<Invite, Reason> {
+    pub(crate) fn new_invite(&self, sponsor: Option<PublicKey>) -> Result<Invite, Reason> {
         let nonce = random_bytes()
             .map_err(|_| Reason::new(Prefix::Error, "no randomness for an invite"))?;
         Ok(Invite {
             issued_at: self.clock.now().wall,
             nonce,
+            sponsor,
         })
+    }
+
+    pub(crate) async fn revoke_invite(&self, code: &str) -> Result<bool, Reason> {
+        let invite = Invite::verify(code.trim(), self.signer.key()?);
+        let invite = invite
+            .ok_or_else(|| Reason::new(Prefix::Error, "this is no invite code of this relay"))?;
+        let _changing = self.membership.changing.lock().await;
+        if self.membership.roster.read().is_revoked(&invite) {
+            return Ok(false);
+        }
+        let event = self
+            .signer
+            .publish(&invite.revocation(self.clock.now().wall))
+            .await?;
+        self.membership.record(&event, &self.hub);
+        Ok(true)
     }
 
     /// Carries out a request to join or leave, and returns the message of its `OK`.
@@ -123,6 +147,14 @@ impl Relay {
             .after(self.settings().server.invite_lifetime_s);
         if self.clock.now().wall >= expires_at {
             return Err(bad_code("has expired"));
+        }
+        let may_invite = |sponsor| {
+            self.audience(&sponsor) >= self.settings().nostr.invite.max(Audience::Authenticated)
+        };
+        if self.membership.roster.read().is_revoked(&invite)
+            || !invite.sponsor.is_none_or(may_invite)
+        {
+            return Err(bad_code("has been revoked"));
         }
         Ok(invite)
     }
@@ -173,11 +205,11 @@ impl Relay {
             .with_kinds([nip43::LIST]);
         let published = block_in_place(|| self.newest_stored(own, lists));
         let published = published.map_err(|error| index_failure(&error))?;
-        let list = self
-            .membership
-            .roster
-            .read()
-            .list(published.as_ref(), self.clock.now().wall);
+        let list = self.membership.roster.read().list(
+            &self.index.lists(),
+            published.as_ref(),
+            self.clock.now().wall,
+        );
         if let Some(list) = list {
             self.signer.publish(&list).await?;
         }

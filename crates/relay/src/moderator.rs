@@ -187,6 +187,7 @@ pub(crate) async fn refresh_clients(relay: Arc<Relay>) {
         if !Arc::ptr_eq(&lists, &applied) {
             applied = lists;
             relay.hub.refresh_clients();
+            relay.membership.review_list();
         }
         changed.notified().await;
     }

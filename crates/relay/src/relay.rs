@@ -141,6 +141,7 @@ impl Relay {
         } else if lists.allows_key(key)
             || settings.listed_keys.contains(key)
             || settings.admins.contains(key)
+            || settings.identity.relay_key.as_ref() == Some(key)
         {
             Audience::Listed
         } else if self.membership.contains(key) {

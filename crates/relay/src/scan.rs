@@ -206,7 +206,7 @@ impl Reader {
                 let gaps = Gaps {
                     is_importing,
                     // Checked last, so that the groups are at least as new as the snapshot.
-                    has_foreign_group: self.reaches_foreign_group(&pages),
+                    hides_group_events: self.may_hide_group_events(&pages),
                     // The connection sends those events, and adds this.
                     has_lost_ephemeral: false,
                 };
@@ -250,11 +250,11 @@ impl Reader {
         }
     }
 
-    fn reaches_foreign_group(&self, pages: &[Page]) -> bool {
+    fn may_hide_group_events(&self, pages: &[Page]) -> bool {
         let Some(groups) = self.index.db().settings().gate.groups() else {
             return false;
         };
-        pages.iter().any(|page| groups.hides_foreign(&page.filter))
+        pages.iter().any(|page| groups.may_hide(&page.filter))
     }
 
     /// A quick job starts on the connection's task, which must not wait for a bucket.

@@ -23,10 +23,11 @@ use crate::{
     error::RelayError,
     export::Exporter,
     feed::{Feeder, LogRange},
+    gossip::Inbound,
     handle::Handle,
     hub::Hub,
     import::Importer,
-    ingest::{Appender, EphemeralForwarder, GroupHost},
+    ingest::{Appender, EphemeralForwarder, GroupHost, warn_while_exposed},
     keepalive, limit,
     management::Replays,
     membership,
@@ -83,6 +84,8 @@ pub(crate) struct Frontend {
     /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
     pub(crate) replays: Replays,
+    /// `None` while groups are off.
+    pub(crate) groups: Option<Arc<GroupHost>>,
     completion: Arc<Completion>,
 }
 
@@ -94,7 +97,6 @@ impl Frontend {
             time_s: None,
             count: None,
         };
-        let topics = self.completion.nip11_states();
         // A replay node keeps a number of entries, which is neither a time nor an event count.
         let retention = self.completion.keeps_everything().then_some(forever);
         nip11::document(
@@ -102,7 +104,7 @@ impl Frontend {
             settings.protocol(is_plain),
             &self.relay.index.lists(),
             retention.as_slice(),
-            &topics,
+            self.completion.worst_state(),
         )
     }
 }
@@ -224,8 +226,10 @@ impl Attached {
         let feed = start_feed(&index, &hub, clock)?;
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
         let served = settings.topics.clone();
+        let (inbound, group_messages) = Inbound::new(Arc::clone(&ephemeral));
+        let groups = settings.nostr.gate.groups().cloned();
         let watcher =
-            TopicWatcher::start(self.osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
+            TopicWatcher::start(self.osier.clone(), served, feed, inbound, groups).await?;
         let (retarget, target) = watch::channel(target.into());
         let completion = watcher.completion();
         let indexer = self.start_search()?;
@@ -273,11 +277,13 @@ impl Attached {
             ),
             tasks: TaskTracker::new(),
             replays: Replays::default(),
+            groups: GroupHost::new(&relay, watcher.completion()),
             completion: watcher.completion(),
         });
-        if let Some(host) = GroupHost::new(&relay, watcher.completion()) {
-            tasks.spawn(host.run());
-        }
+        match frontend.groups.clone() {
+            Some(host) => tasks.spawn(host.run(group_messages)),
+            None => tasks.spawn(warn_while_exposed(Arc::clone(&relay))),
+        };
         tasks.spawn(accept::run(
             listener,
             Arc::clone(&frontend),

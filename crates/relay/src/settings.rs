@@ -11,7 +11,7 @@ use osier_nostr::{
     },
 };
 
-use crate::{limit, plugin::PluginSettings, proxies::Proxies};
+use crate::{limit, origins::Origin, plugin::PluginSettings, proxies::Proxies};
 
 #[derive(Debug, Clone)]
 pub struct Settings {
@@ -21,6 +21,8 @@ pub struct Settings {
     pub urls: Vec<RelayUrl>,
     /// Accept upgrades at every path, not only at those of the URLs.
     pub any_path: bool,
+    /// The web pages that may connect. Empty allows all.
+    pub origins: Vec<Origin>,
     /// The topics to serve, or `None` for all.
     pub topics: Option<BTreeSet<TopicId>>,
     /// Protocol settings. Their URLs and connection limits are overridden by the fields here.
@@ -95,6 +97,7 @@ impl Settings {
             listen,
             urls: Vec::new(),
             any_path: false,
+            origins: Vec::new(),
             topics: None,
             nostr: osier_nostr::Settings {
                 quotas: Quotas {

@@ -10,14 +10,14 @@ use std::{
 };
 
 use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
-use osier_nostr::nip::nip11::TopicState;
+use osier_nostr::nip::nip29::Groups;
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
 };
 
-use crate::{ephemeral::Ephemeral, feed::LogRange, workers::Workers};
+use crate::{feed::LogRange, gossip::Inbound, workers::Workers};
 
 /// `EOSE` carries `finish` only if every served topic is complete.
 #[derive(Debug)]
@@ -32,12 +32,12 @@ pub(crate) struct Completion {
 
 #[derive(Debug)]
 struct ServedTopic {
-    name: String,
     state: State,
     prunes: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+/// From best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 enum State {
     /// Complete, because no other node could hold more.
@@ -55,6 +55,10 @@ enum State {
 }
 
 impl State {
+    const fn is_complete(self) -> bool {
+        matches!(self, Self::Sole | Self::Complete)
+    }
+
     fn of(phase: TopicPhase, synced: Option<&Synced>) -> Self {
         match (phase, synced) {
             (TopicPhase::Synced, Some(synced)) => Self::synced(synced),
@@ -88,23 +92,26 @@ impl Completion {
     }
 
     pub(crate) fn is_complete(&self) -> bool {
-        let is_complete = |state| matches!(state, State::Sole | State::Complete);
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
         let topics = self.topics.lock();
-        current && topics.len() >= self.required && topics.values().all(|it| is_complete(it.state))
+        current && topics.len() >= self.required && topics.values().all(|it| it.state.is_complete())
+    }
+
+    pub(crate) fn is_topic_complete(&self, topic: TopicId) -> bool {
+        let topics = self.topics.lock();
+        topics.get(&topic).is_some_and(|it| it.state.is_complete())
     }
 
     pub(crate) fn keeps_everything(&self) -> bool {
         !self.topics.lock().values().any(|served| served.prunes)
     }
 
-    pub(crate) fn nip11_states(&self) -> Vec<TopicState> {
+    /// The state of the topic that is worst off, as one word.
+    pub(crate) fn worst_state(&self) -> &'static str {
         let topics = self.topics.lock();
-        let shown = topics.values().map(|served| TopicState {
-            name: served.name.clone(),
-            state: served.state.to_string(),
-        });
-        shown.collect()
+        let missing = (topics.len() < self.required).then_some(State::Pending);
+        let states = topics.values().map(|served| served.state).chain(missing);
+        states.max().unwrap_or(State::Pending).into()
     }
 
     fn set(&self, topic: TopicId, state: State) {
@@ -123,7 +130,8 @@ pub(crate) struct TopicWatcher {
     completion: Arc<Completion>,
     changes: watch::Receiver<u64>,
     feed: Feed,
-    ephemeral: Arc<Ephemeral>,
+    inbound: Arc<Inbound>,
+    groups: Option<Groups>,
     tasks: JoinSet<()>,
     watched: BTreeMap<TopicId, AbortHandle>,
     /// The last position fed per topic. Kept after leaving, since the topic may be rejoined.
@@ -139,7 +147,8 @@ impl TopicWatcher {
         osier: Osier,
         served: Option<BTreeSet<TopicId>>,
         feed: Feed,
-        ephemeral: Arc<Ephemeral>,
+        inbound: Arc<Inbound>,
+        groups: Option<Groups>,
     ) -> osier::Result<Self> {
         let changes = osier.topic_changes();
         let configured = served.as_ref().map_or(0, BTreeSet::len);
@@ -149,7 +158,8 @@ impl TopicWatcher {
             served,
             changes,
             feed,
-            ephemeral,
+            inbound,
+            groups,
             tasks: JoinSet::new(),
             watched: BTreeMap::new(),
             fed: BTreeMap::new(),
@@ -212,6 +222,9 @@ impl TopicWatcher {
             let gone = gone(id);
             if gone {
                 handle.abort();
+                if let Some(groups) = &self.groups {
+                    groups.observe_dangling(*id, u64::MAX);
+                }
             }
             !gone
         });
@@ -220,7 +233,6 @@ impl TopicWatcher {
     async fn follow(&mut self, topic: Topic, start: Start) -> osier::Result<()> {
         let id = topic.id();
         let served = ServedTopic {
-            name: topic.name().to_owned(),
             state: State::Pending,
             prunes: topic.role() == Role::Replay,
         };
@@ -229,6 +241,7 @@ impl TopicWatcher {
         let Some((upto, event)) = events.next().await else {
             return Ok(());
         };
+        note_dangling(self.groups.as_ref(), id, &event);
         update_completion(&self.completion, id, &event);
         let before = self.fed.entry(id).or_default();
         if start == Start::Now {
@@ -239,7 +252,7 @@ impl TopicWatcher {
         let before = Arc::clone(before);
         let mut ephemeral_items = topic.ephemeral().await?;
         let (completion, feed) = (Arc::clone(&self.completion), Arc::clone(&self.feed));
-        let ephemeral = Arc::clone(&self.ephemeral);
+        let (inbound, groups) = (Arc::clone(&self.inbound), self.groups.clone());
         let handle = self.tasks.spawn(async move {
             let feed_up_to = |upto: Lsn| {
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
@@ -256,7 +269,7 @@ impl TopicWatcher {
                 let next = tokio::select! {
                     next = events.next() => next,
                     Some((kind, item)) = ephemeral_items.next() => {
-                        tokio::task::block_in_place(|| ephemeral.receive_remote(kind, &item));
+                        inbound.receive(kind, item);
                         continue;
                     }
                 };
@@ -266,6 +279,7 @@ impl TopicWatcher {
                     _ => upto,
                 };
                 feed_up_to(upto);
+                note_dangling(groups.as_ref(), id, &event);
                 update_completion(&completion, id, &event);
             }
         });
@@ -280,6 +294,17 @@ enum Start {
     Now,
     /// For a topic joined later: all its events are new to current subscribers.
     Beginning,
+}
+
+fn note_dangling(groups: Option<&Groups>, topic: TopicId, event: &SyncEvent) {
+    let synced = match event {
+        SyncEvent::State(state) => state.synced.as_ref(),
+        SyncEvent::HistorySynced(synced) => Some(synced),
+        _ => None,
+    };
+    if let (Some(groups), Some(synced)) = (groups, synced) {
+        groups.observe_dangling(topic, synced.dangling);
+    }
 }
 
 fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent) {

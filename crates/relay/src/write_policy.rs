@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use osier_eventdb::EventDbError;
 use osier_nostr::{
-    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, Published, Reason,
-    nip::{nip09, nip43},
+    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, Published, Reason, inbox,
+    nip::{nip09, nip43, nip70},
 };
 use tokio::task::block_in_place;
 
@@ -54,7 +54,14 @@ impl Relay {
     fn check_writer(&self, event: &Event, client: &Connection) -> Result<(), Reason> {
         let settings = client.settings();
         match event.kind() {
-            nip43::JOIN | nip43::LEAVE if settings.has_members() => return Ok(()),
+            nip43::JOIN if settings.has_members() => return Ok(()),
+            // Flotilla leaves out the tag that asks for this check.
+            nip43::LEAVE if settings.has_members() => {
+                return nip70::check_author(
+                    event,
+                    &client.viewer().authenticated().copied().collect(),
+                );
+            }
             nip43::INVITE if settings.has_members() => {
                 return Err(Reason::new(
                     Prefix::Blocked,
@@ -67,7 +74,11 @@ impl Relay {
             return Ok(());
         };
         // The signature proves enough, so clients without `AUTH` work too.
-        if self.audience(&event.pubkey()) >= settings.write.max(Audience::Members) {
+        let may_write = |key| self.audience(&key) >= settings.write.max(Audience::Members);
+        if may_write(event.pubkey()) {
+            return Ok(());
+        }
+        if settings.inbox && inbox::recipients(event).into_iter().any(may_write) {
             return Ok(());
         }
         // Former users may remove their events (NIP-62), but strangers get no storage this way.

@@ -67,6 +67,11 @@ impl Connection {
                 self.refuse(refusal, out);
             }
         }
+        for (id, (filter, frame)) in take(&mut self.held_sessions) {
+            if let Err(refusal) = self.neg_open(now, id, filter, frame, out) {
+                self.refuse(refusal, out);
+            }
+        }
     }
 
     /// Ends all requests of a client that may no longer read.

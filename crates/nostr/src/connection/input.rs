@@ -72,6 +72,8 @@ pub enum Input<'a> {
     /// The narrowest audience of the client's keys. Due after each `AUTH`, and when settings or
     /// lists of keys change.
     Audience(Audience),
+    /// Due soon after a group's members or flags may have changed.
+    GroupsChanged,
     /// Due at least every ten seconds while a scan, count or session is open.
     Tick,
     /// The client disconnected.

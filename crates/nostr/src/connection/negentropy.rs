@@ -25,6 +25,15 @@ impl Connection {
         self.neg_close(&id, out);
         let refuse = |reason| Target::Negentropy(id.clone()).refuse(reason);
         let weight = self.admit_session(&filter).map_err(refuse)?;
+        let gated = self.viewer.access(&filter).refusal();
+        if let Some(reason) = self.check_read().err().or(gated) {
+            if !self.may_hold_session(&frame) {
+                return Err(refuse(reason));
+            }
+            self.held_sessions.insert(id, (filter, frame));
+            out.push(Output::StartAuthGrace);
+            return Ok(());
+        }
         let generation = self.next_generation();
         let session = Session {
             id,
@@ -44,20 +53,27 @@ impl Connection {
         Ok(())
     }
 
-    /// Checks that the session is allowed, and returns its filter's weight.
+    /// Whether a session may wait for an `AUTH` on its way. The waiting frames fit in one message.
+    fn may_hold_session(&self, frame: &[u8]) -> bool {
+        let waiting = self.held_sessions.values().map(|(_, frame)| frame.len());
+        self.deferred.is_some() && waiting.sum::<usize>() + frame.len() <= limit::MESSAGE_BYTES_MAX
+    }
+
+    pub(super) fn open_sessions(&self) -> usize {
+        self.sessions.len() + self.held_sessions.len()
+    }
+
+    /// Checks that there is room for the session, and returns its filter's weight.
     fn admit_session(&self, filter: &Filter) -> Result<usize, Reason> {
         if !self.settings.negentropy {
             let sentence = "negentropy is not offered here";
             return Err(Reason::new(Prefix::Unsupported, sentence));
         }
-        if self.sessions.len() >= limit::NEG_SESSIONS_MAX {
+        if self.open_sessions() >= self.settings.subscriptions_max {
             let sentence = "too many sessions are open";
             return Err(Reason::new(Prefix::RateLimited, sentence));
         }
-        match self.viewer.access(filter).refusal() {
-            Some(reason) => Err(reason),
-            None => self.weigh(std::slice::from_ref(filter)),
-        }
+        self.weigh(std::slice::from_ref(filter))
     }
 
     /// Forwards a client frame. The two sides must alternate.
@@ -83,6 +99,7 @@ impl Connection {
 
     /// Ends a session without a reply. Unknown ids are ignored.
     pub(super) fn neg_close(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
+        self.held_sessions.remove(id);
         let found = self.sessions.iter().find(|(_, session)| session.id == *id);
         if let Some((&generation, _)) = found {
             self.sessions.remove(&generation);

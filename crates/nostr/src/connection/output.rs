@@ -73,6 +73,20 @@ pub enum Output {
     },
 }
 
+impl Output {
+    /// Whether it asks the client to authenticate, or waits for that.
+    pub(super) fn needs_auth(&self) -> bool {
+        match self {
+            Self::Send(Frame::Answer { verdict, .. }) => matches!(
+                verdict,
+                Verdict::EventRefused(Prefix::AuthRequired)
+                    | Verdict::RequestRefused(Prefix::AuthRequired)
+            ),
+            other => matches!(other, Self::StartAuthGrace),
+        }
+    }
+}
+
 /// One filter of a request, with its page size.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {

@@ -13,7 +13,7 @@ use crate::{
     message::{Refusal, RelayMessage, Target},
     nip::{
         nip17::Access,
-        nip40,
+        nip29, nip40,
         nip67::{Hints, ScanSummary, Withheld},
     },
     reason::{Prefix, Reason},
@@ -29,6 +29,8 @@ pub(super) struct Subscription {
     /// All filters, if only some are scanned. The snapshot is newer than the request, so an event
     /// committed in between still has to be sent if it only matches a `limit: 0` filter.
     mixed: Option<Arc<[Filter]>>,
+    /// All filters, if each names a group. A change to those groups can forbid them.
+    of_groups: Option<Arc<[Filter]>>,
     state: State,
 }
 
@@ -142,6 +144,8 @@ impl Connection {
             head: format!("[\"EVENT\",{},", id.to_json()).into(),
             weight,
             mixed: (unread && !pages.is_empty()).then_some(filters),
+            of_groups: (self.settings.groups && live.iter().all(nip29::names_groups))
+                .then(|| Arc::clone(&live)),
             state: State::Scanning(Scanning {
                 started_at: now.instant,
                 buffered: Vec::new(),
@@ -245,7 +249,7 @@ impl Connection {
                 drained: drained && !scan.unread,
                 more,
                 withheld: scan.withheld.is_possible(),
-                challenged: true,
+                challenged: self.is_challenged,
                 synced: synced || !self.settings.finish_needs_sync,
                 gaps,
             });
@@ -297,6 +301,19 @@ impl Connection {
     pub(super) fn lagged(&mut self, generation: Generation, out: &mut Vec<Output>) {
         let sentence = "events came faster than they could be sent; subscribe again";
         self.end(generation, Reason::new(Prefix::Error, sentence), out);
+    }
+
+    /// Ends the subscriptions that would now be refused, such as a removed member's (`GRP-4`).
+    pub(super) fn close_forbidden(&mut self, out: &mut Vec<Output>) {
+        let mut forbidden = Vec::new();
+        for (generation, subscription) in &self.subscriptions {
+            let filters = subscription.of_groups.iter().flat_map(|all| all.iter());
+            let access = Access::of_any(filters.map(|filter| self.viewer.access(filter)));
+            forbidden.extend(access.refusal().map(|reason| (*generation, reason)));
+        }
+        for (generation, reason) in forbidden {
+            self.end(generation, reason, out);
+        }
     }
 
     /// Ends scans that have held their snapshot for too long (`NOS-47`).

@@ -26,6 +26,10 @@ pub struct Settings {
     pub write: Audience,
     /// Who may ask for invites (NIP-43).
     pub invite: Audience,
+    /// Whether anybody may publish what is addressed to a key that may write (`ACC-6`).
+    pub inbox: bool,
+    /// Whether the `AUTH` challenge is sent as a connection opens, or when a request needs it.
+    pub challenges_at_once: bool,
     /// See [`limit::AUTH_GRACE_MS`].
     pub auth_grace_ms: u64,
     /// Whether a plugin decides on events.
@@ -152,6 +156,8 @@ impl Default for Settings {
             read: Audience::Everyone,
             write: Audience::Everyone,
             invite: Audience::Listed,
+            inbox: false,
+            challenges_at_once: true,
             auth_grace_ms: limit::AUTH_GRACE_MS,
             has_plugin: false,
             has_admins: false,

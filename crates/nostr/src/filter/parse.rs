@@ -17,9 +17,10 @@ pub enum FilterInvalid {
     Json(#[from] Malformed),
     #[error("a filter has the unknown key {0:?}")]
     UnknownKey(String),
-    /// Only `REQ` and `COUNT` can search (NIP-50), and only where it is enabled.
     #[error("search is not offered here")]
     Search,
+    #[error("only REQ and COUNT can search")]
+    MisplacedSearch,
     /// Refused because parsers disagree on which value counts.
     #[error("a filter has the key {0:?} twice")]
     DuplicateKey(String),
@@ -36,7 +37,7 @@ impl FilterInvalid {
     /// The refusal to send to the client.
     pub fn reason(&self) -> Reason {
         let prefix = match self {
-            Self::Search | Self::UnknownKey(_) => Prefix::Unsupported,
+            Self::Search | Self::MisplacedSearch | Self::UnknownKey(_) => Prefix::Unsupported,
             _ => Prefix::Invalid,
         };
         Reason::new(prefix, &self.to_string())
@@ -69,7 +70,7 @@ impl Filter {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, FilterInvalid> {
         let filter = Self::read_with_search(reader)?;
         match filter.search {
-            Some(_) => Err(FilterInvalid::Search),
+            Some(_) => Err(FilterInvalid::MisplacedSearch),
             None => Ok(filter),
         }
     }

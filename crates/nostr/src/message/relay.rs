@@ -187,7 +187,8 @@ fn count(reader: &mut Reader<'_>) -> Result<CountAnswer, RelayMessageInvalid> {
                 _ => return Err(form("a count")),
             },
             "approximate" => approximate = reader.boolean()?,
-            "hll" => sketch = Some(Sketch::from_hex(&reader.string()?).ok_or(form("a sketch"))?),
+            // The count is of use without its sketch.
+            "hll" if reader.peek() == Some(b'"') => sketch = Sketch::from_hex(&reader.string()?),
             _ => reader.skip()?,
         }
         Ok(())

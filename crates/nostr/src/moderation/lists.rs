@@ -69,11 +69,25 @@ impl Lists {
         })
     }
 
-    /// The longest listed prefix decides.
+    pub fn allowed_keys(&self) -> impl Iterator<Item = PublicKey> {
+        self.keys.keys().copied().filter(|key| self.allows_key(key))
+    }
+
     pub fn bans_address(&self, ip: IpAddr) -> bool {
+        self.address_rule(ip) == Some(false)
+    }
+
+    pub fn allows_address(&self, ip: IpAddr) -> bool {
+        self.address_rule(ip) == Some(true)
+    }
+
+    /// The longest listed prefix decides.
+    fn address_rule(&self, ip: IpAddr) -> Option<bool> {
+        if self.addresses.is_empty() {
+            return None;
+        }
         let mut networks = successors(Some(IpNet::from(ip.to_canonical())), IpNet::supernet);
-        !self.addresses.is_empty()
-            && networks.find_map(|net| self.addresses.get(&net)) == Some(&false)
+        networks.find_map(|net| self.addresses.get(&net).copied())
     }
 }
 

@@ -57,14 +57,6 @@ pub struct Retention {
     pub count: Option<u64>,
 }
 
-/// A topic that this relay bridges, and whether its history is complete here.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicState {
-    pub name: String,
-    /// One word: `complete`, `sole`, `from`, `pending`, `failed` or `diverged`.
-    pub state: String,
-}
-
 /// The NIPs that these settings enable (`NOS-47`).
 pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     let mut nips = vec![1, 9, 11, 40, 42, 70];
@@ -83,17 +75,14 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     nips
 }
 
-/// The document, as JSON (`NOS-47`).
+/// The document, as JSON (`NOS-47`). `history` is the one state of all served topics.
 pub fn document(
     identity: &Identity,
     settings: &Settings,
     lists: &Lists,
     retention: &[Retention],
-    topics: &[TopicState],
+    history: &str,
 ) -> String {
-    let topics = topics
-        .iter()
-        .map(|it| json!({ "name": it.name, "state": it.state }));
     let document = json!({
         "name": identity.name,
         "description": identity.description,
@@ -111,7 +100,8 @@ pub fn document(
         "supported_nips": supported_nips(settings),
         "limitation": limitation(identity, settings, lists),
         "retention": retention.iter().map(retention_json).collect::<Value>(),
-        "topics": topics.collect::<Value>(),
+        // Anybody reads this, and must not learn which topics a node holds.
+        "topics": [{ "name": "*", "state": history }],
     });
     without_nulls(document).to_string()
 }
@@ -124,6 +114,7 @@ fn limitation(identity: &Identity, settings: &Settings, lists: &Lists) -> Value 
     without_nulls(json!({
         "max_message_length": settings.message_bytes_max,
         "max_subscriptions": settings.subscriptions_max,
+        "max_negentropy_sessions": settings.subscriptions_max,
         "max_filters": settings.filters_max,
         "max_filter_values": settings.filter_values_max,
         "max_open_values": settings.open_values_max,

@@ -83,6 +83,8 @@ pub struct Viewer {
     /// Authenticated too, but without any right for as long as the ban lasts (`MOD-4`).
     banned: BTreeSet<PublicKey>,
     lists: Option<Arc<Lists>>,
+    /// Whether the keys give no rights in groups.
+    is_outside_groups: bool,
 }
 
 /// Whether a viewer may use a filter. Ordered by severity.
@@ -108,7 +110,15 @@ impl Viewer {
             keys: BTreeSet::new(),
             banned: BTreeSet::new(),
             lists: None,
+            is_outside_groups: false,
         }
+    }
+
+    /// Sees of groups only what an anonymous client does, whatever its keys.
+    #[must_use]
+    pub fn outside_groups(mut self) -> Self {
+        self.is_outside_groups = true;
+        self
     }
 
     pub fn authenticate(&mut self, key: PublicKey) {
@@ -154,8 +164,14 @@ impl Viewer {
     /// or be named in a `p` tag (`NOS-27`). In a group, its rules apply too (`GRP-4`).
     pub fn sees(&self, event: &Event) -> bool {
         let groups = self.gate.groups().filter(|_| nip29::is_group_event(event));
+        let nobody = BTreeSet::new();
+        let members = if self.is_outside_groups {
+            &nobody
+        } else {
+            &self.keys
+        };
         (!self.gate.covers(event.kind()) || self.is_involved(event))
-            && groups.is_none_or(|groups| groups.shows(event, &self.keys))
+            && groups.is_none_or(|groups| groups.shows(event, members))
     }
 
     fn is_involved(&self, event: &Event) -> bool {

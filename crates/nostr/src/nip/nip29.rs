@@ -1,17 +1,23 @@
 //! NIP-29, relay-based groups: <https://github.com/nostr-protocol/nips/blob/master/29.md>.
 //!
 //! ```text
-//!  client's event -> decide -> records, signed by the relay -> log -> observe -> state
-//!                       ^                                (on every node)           |
-//!                       '------------- who may write and read; lists <-------------'
+//!  request -> forward -> decide, on one node -> records, signed by the relay -> log -> observe
+//!                           ^                                       (on every node)       |
+//!                           '------------ who may write and read; lists <----- state <----'
 //! ```
 //!
 //! The state comes from the relay's records and not from the moderation events, which their authors
 //! can backdate or delete. The rules are in `specs/11-groups.md`.
 
+mod accepted;
+mod branch;
+mod change;
 mod decide;
+mod decider;
 mod foreign;
+pub mod forward;
 mod group;
+mod held;
 pub mod kind;
 pub mod limit;
 mod list;
@@ -23,19 +29,19 @@ use std::{
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
 
-pub use decide::{Facts, Policy, references};
+pub use decide::{Facts, Policy, check_size, only_removes, references};
 pub use list::ListUpdate;
 pub use record::Removal;
 
 use self::{
-    foreign::ForeignRecords,
-    group::{Flag, Group},
+    accepted::Acceptance, decider::Term, foreign::ForeignRecords, group::Group, held::Held,
     record::Record,
 };
 use crate::{
     event::Event,
     filter::Filter,
     key::PublicKey,
+    kind::EventKind,
     tag::{Letter, Tag},
 };
 
@@ -58,11 +64,22 @@ struct State {
     groups: BTreeMap<Box<str>, Group>,
     /// The sum of [`Group::records`].
     records: usize,
-    /// The groups that are private or hidden.
-    confidential: BTreeSet<Box<str>>,
     changed: BTreeSet<Box<str>>,
     removals: BTreeSet<Removal>,
     foreign: ForeignRecords,
+    term: Option<Term>,
+    held: Held,
+}
+
+impl State {
+    fn merge(&mut self, record: &Record<'_>) {
+        let group = self.groups.entry(record.group.into()).or_default();
+        self.records -= group.records();
+        if group.merge(record) {
+            self.changed.insert(record.group.into());
+        }
+        self.records += group.records();
+    }
 }
 
 impl Groups {
@@ -88,25 +105,26 @@ impl Groups {
 
     /// Applies an event if it is a record. Order and repetition do not matter (`GRP-1`).
     pub fn observe(&self, event: &Event) {
-        if !self.is_record(event) {
+        if event.pubkey() != self.relay() {
             return self.observe_foreign(event);
         }
-        if let Some(removal) = Removal::parse(event) {
-            self.write().removals.insert(removal);
-        } else if let Some(record) = Record::parse(event) {
-            let state = &mut *self.write();
-            let group = state.groups.entry(record.group.into());
-            let group = group.or_insert_with(|| Group::new(record.origin));
-            state.records -= group.records();
-            if group.merge(&record) {
-                state.changed.insert(record.group.into());
-            }
-            state.records += group.records();
-            if group.is(Flag::Private) || group.is(Flag::Hidden) {
-                state.confidential.insert(record.group.into());
-            } else {
-                state.confidential.remove(record.group);
-            }
+        let state = &mut *self.write();
+        if kind::is_list(event.kind()) {
+            // It may come from a node that no longer decides, and be wrong.
+            let id = group_of(event).filter(|id| state.groups.contains_key(*id));
+            state.changed.extend(id.map(Box::from));
+        }
+        if event.kind() != kind::RECORD {
+            return;
+        }
+        state.term = state.term.max(Term::parse(event));
+        state.removals.extend(Removal::parse(event));
+        if let Some(acceptance) = Acceptance::parse(event) {
+            let group = state.groups.entry(acceptance.group.into()).or_default();
+            group.accepted.insert(&acceptance);
+        }
+        if let Some(record) = Record::parse(event) {
+            state.merge(&record);
         }
     }
 
@@ -122,6 +140,15 @@ impl Groups {
 
     pub fn is_deleted(&self, id: &str) -> bool {
         self.read().groups.get(id).is_some_and(Group::is_deleted)
+    }
+
+    /// Whether the event stays on disk when its group is deleted. An earlier branch's metadata does
+    /// not, because it has the group's name.
+    pub fn outlives_group(&self, event: &Event) -> bool {
+        if !self.is_record(event) {
+            return event.kind() == kind::DELETE_GROUP;
+        }
+        Record::parse(event).is_none_or(|record| !record.describes_group())
     }
 
     /// Whether the event names a group that exists here.
@@ -154,11 +181,27 @@ pub fn is_group_event(event: &Event) -> bool {
     kind::is_list(kind) || kind::is_management(kind) || event.values("h").next().is_some()
 }
 
+/// Whether a group event asks for a change, which only the deciding node makes (`GRP-3`). Chachi
+/// revokes an invite with a deletion request that names its code.
+pub fn is_request(event: &Event) -> bool {
+    let revokes_invite = event.kind() == EventKind::DELETION && has_code(event);
+    kind::is_management(event.kind()) || revokes_invite
+}
+
+fn has_code(event: &Event) -> bool {
+    event.values("code").next().is_some()
+}
+
 /// The id of the event's group, if it names exactly one.
 pub fn group_of(event: &Event) -> Option<&str> {
     let is_list = kind::is_list(event.kind());
     let mut ids = event.values(if is_list { "d" } else { "h" });
     ids.next().filter(|first| ids.all(|id| id == *first))
+}
+
+/// Whether the filter is confined to certain groups.
+pub(crate) fn names_groups(filter: &Filter) -> bool {
+    read::named_groups(filter).is_some()
 }
 
 /// Matches a group's events, except its lists.

@@ -14,8 +14,9 @@ use crate::{
     key::PublicKey,
     kind::EventKind,
     limit,
+    moderation::Lists,
     reason::{Prefix, Reason},
-    tag::Tag,
+    tag::{Letter, Tag},
     time::Seconds,
 };
 
@@ -26,6 +27,20 @@ pub const JOIN: EventKind = EventKind::new(28_934);
 pub const INVITE: EventKind = EventKind::new(28_935);
 pub const LEAVE: EventKind = EventKind::new(28_936);
 
+/// Application data (NIP-78). With [`REVOKED`] as its `t` tag, the relay's record of a revoked invite.
+const RECORD: EventKind = EventKind::new(30_078);
+const REVOKED: &str = "osier/invite-revoked";
+const T: Letter = Letter::new(b't').expect("a letter");
+
+/// Matches the relay's events that make up the [`Roster`].
+pub fn roster_filters(relay: PublicKey) -> [Filter; 2] {
+    let own = Filter::default().with_authors([relay]);
+    [
+        own.clone().with_kinds([ADD, REMOVE]),
+        own.with_kinds([RECORD]).with_tag(T, [REVOKED]),
+    ]
+}
+
 /// The members, from the relay's events in any order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Roster {
@@ -33,11 +48,17 @@ pub struct Roster {
     changes: BTreeMap<PublicKey, (Seconds, EventKind)>,
     /// The keys that joined with each invite.
     redeemed: BTreeMap<String, BTreeSet<PublicKey>>,
+    revoked: BTreeSet<String>,
 }
 
 impl Roster {
-    /// Takes an [`ADD`] or [`REMOVE`] event signed by the relay.
+    /// Takes an event that matches one of the [`roster_filters`].
     pub fn record(&mut self, event: &Event) {
+        if event.kind() == RECORD {
+            return self
+                .revoked
+                .extend(event.values("invite").map(str::to_owned));
+        }
         let change = (event.created_at(), event.kind());
         for key in event.values("p").filter_map(PublicKey::from_hex) {
             let latest = self.changes.entry(key).or_insert(change);
@@ -57,6 +78,10 @@ impl Roster {
             .keys()
             .copied()
             .filter(|key| self.contains(key))
+    }
+
+    pub fn is_revoked(&self, invite: &Invite) -> bool {
+        self.revoked.contains(&invite.id())
     }
 
     /// Whether `key` may use an invite. A removed member cannot return with an earlier one.
@@ -85,14 +110,23 @@ impl Roster {
         protected(kind, at, [("p", key.to_string())].into_iter().chain(invite))
     }
 
-    /// The member list to publish, unless `published` is up to date.
-    pub fn list(&self, published: Option<&Event>, now: Seconds) -> Option<EventDraft> {
+    /// The member list to publish, unless `published` is up to date. It follows who has access, so
+    /// it has the keys that moderators have allowed and lacks those that they have banned.
+    pub fn list(
+        &self,
+        lists: &Lists,
+        published: Option<&Event>,
+        now: Seconds,
+    ) -> Option<EventDraft> {
         let at = published.map_or(now, |it| now.max(it.created_at().after(1)));
-        let members = self.members().take(limit::MEMBER_LIST_MAX);
-        let list = protected(LIST, at, members.map(|key| ("member", key.to_string())));
+        let members = self.members().filter(|key| !lists.bans_key(key));
+        let members: BTreeSet<PublicKey> = members.chain(lists.allowed_keys()).collect();
         // Without any change, this node has probably not synced yet.
-        let is_due = !self.changes.is_empty() && published.is_none_or(|it| it.tags() != list.tags);
-        is_due.then_some(list)
+        let has_news = !self.changes.is_empty() || *lists != Lists::default();
+        let listed = members.iter().take(limit::MEMBER_LIST_MAX);
+        let list = protected(LIST, at, listed.map(|key| ("member", key.to_string())));
+        let is_due = published.map_or(!members.is_empty(), |it| it.tags() != list.tags);
+        (has_news && is_due).then_some(list)
     }
 }
 
@@ -100,6 +134,8 @@ impl Roster {
 pub struct Invite {
     pub issued_at: Seconds,
     pub nonce: [u8; 8],
+    /// The key that asked for it. The invite is valid only while that may invite.
+    pub sponsor: Option<PublicKey>,
 }
 
 impl Invite {
@@ -107,15 +143,18 @@ impl Invite {
     pub fn verify(code: &str, key: &EventKey) -> Option<Self> {
         let bytes = HEXLOWER.decode(code.as_bytes()).ok()?;
         let (nonce, rest) = bytes.split_first_chunk()?;
+        let (time, rest) = rest.split_first_chunk()?;
         let invite = Self {
-            issued_at: Seconds::new(u64::from_be_bytes(*rest.first_chunk()?))?,
+            issued_at: Seconds::new(u64::from_be_bytes(*time))?,
             nonce: *nonce,
+            sponsor: rest.first_chunk().copied().map(PublicKey::from_bytes),
         };
         bool::from(invite.code(key).as_bytes().ct_eq(code.as_bytes())).then_some(invite)
     }
 
     pub fn code(&self, key: &EventKey) -> String {
         let mut bytes = [self.nonce, self.issued_at.get().to_be_bytes()].concat();
+        bytes.extend(self.sponsor.iter().flat_map(PublicKey::as_bytes));
         let mac = key.mac("osier nip43 invite v1", &bytes);
         bytes.extend(mac.iter().take(12));
         HEXLOWER.encode(&bytes)
@@ -124,6 +163,20 @@ impl Invite {
     /// The answer to a client that asks for an invite.
     pub fn event(&self, key: &EventKey) -> Event {
         protected(INVITE, self.issued_at, [("claim", self.code(key))]).sign(key)
+    }
+
+    /// The record that makes the invite invalid on every node.
+    pub fn revocation(&self, now: Seconds) -> EventDraft {
+        let address = format!("{REVOKED}/{}", self.id());
+        protected(
+            RECORD,
+            now,
+            [
+                ("d", address),
+                ("t", REVOKED.to_owned()),
+                ("invite", self.id()),
+            ],
+        )
     }
 
     /// Names the invite in public without revealing its code.
@@ -145,8 +198,6 @@ pub fn check_request(event: &Event, now: Seconds) -> Result<(), Reason> {
         "the request must be dated now; check your clock"
     } else if event.json().len() > limit::MEMBER_REQUEST_BYTES_MAX {
         "the request is too large"
-    } else if event.kind() == LEAVE && !super::nip70::is_protected(event) {
-        "a request to leave needs the tag [\"-\"]"
     } else {
         return Ok(());
     };
@@ -200,8 +251,14 @@ mod tests {
                 [1, 2, 3].map(|n| roster.contains(&pubkey(n))),
                 [false, true, true]
             );
-            let list = roster.list(None, Seconds::ZERO).unwrap().sign(&key(9));
-            assert_eq!(roster.list(Some(&list), Seconds::ZERO), None);
+            let list = roster
+                .list(&Lists::default(), None, Seconds::ZERO)
+                .unwrap()
+                .sign(&key(9));
+            assert_eq!(
+                roster.list(&Lists::default(), Some(&list), Seconds::ZERO),
+                None
+            );
             // Our clock is behind that of the removal.
             roster.record(
                 &roster
@@ -218,6 +275,7 @@ mod tests {
         let invite = Invite {
             issued_at: Seconds::ZERO.after(7),
             nonce: [3; 8],
+            sponsor: Some(pubkey(3)),
         };
         let (own, other) = (key(1), key(2));
         let code = invite.code(&own);

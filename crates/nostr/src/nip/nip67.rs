@@ -44,15 +44,16 @@ pub struct ScanSummary {
 pub struct Gaps {
     /// An import is filling a served topic.
     pub is_importing: bool,
-    /// A filter can match events of a group that was recorded under another relay key.
-    pub has_foreign_group: bool,
+    /// A filter can match events of a group that was recorded under another relay key, or
+    /// events that are held back.
+    pub hides_group_events: bool,
     /// A filter names an ephemeral kind of which an event was dropped before its time.
     pub has_lost_ephemeral: bool,
 }
 
 impl Gaps {
     const fn is_any(self) -> bool {
-        self.is_importing || self.has_foreign_group || self.has_lost_ephemeral
+        self.is_importing || self.hides_group_events || self.has_lost_ephemeral
     }
 }
 
@@ -151,7 +152,7 @@ mod tests {
                 synced: bit(4),
                 gaps: Gaps {
                     is_importing: bit(5),
-                    has_foreign_group: bit(6),
+                    hides_group_events: bit(6),
                     has_lost_ephemeral: bit(7),
                 },
             };

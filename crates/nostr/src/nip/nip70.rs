@@ -27,7 +27,15 @@ pub fn check(event: &Event, keys: &BTreeSet<PublicKey>) -> Result<(), Reason> {
         let sentence = "a repost must not embed a protected event";
         return Err(Reason::new(Prefix::Blocked, sentence));
     }
-    if !is_protected(event) || keys.contains(&event.pubkey()) {
+    if !is_protected(event) {
+        return Ok(());
+    }
+    check_author(event, keys)
+}
+
+/// Refuses any event unless its author is among `keys`.
+pub fn check_author(event: &Event, keys: &BTreeSet<PublicKey>) -> Result<(), Reason> {
+    if keys.contains(&event.pubkey()) {
         return Ok(());
     }
     let prefix = if keys.is_empty() {

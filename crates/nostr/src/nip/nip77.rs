@@ -138,7 +138,8 @@ pub struct NegInitiator {
 impl NegInitiator {
     /// Starts reconciliation and returns the first frame.
     pub fn open<S: Storage + ?Sized>(storage: &S) -> Result<(Self, Vec<u8>), String> {
-        let frames = FrameLimit::new(limit::NEG_FRAME_BYTES_MAX).unwrap_or(FrameLimit::SMALLEST);
+        let frames =
+            FrameLimit::new(limit::NEG_CLIENT_FRAME_BYTES_MAX).unwrap_or(FrameLimit::SMALLEST);
         let (initiator, frame) =
             Initiator::start(storage, frames).map_err(|error| error.to_string())?;
         Ok((Self { initiator }, frame))

@@ -222,7 +222,7 @@ fn case_nr_27_the_document_says_what_is_enforced() {
             settings,
             &osier_nostr::moderation::Lists::default(),
             &[],
-            &[],
+            "complete",
         );
         serde_json::from_str::<Value>(&text).expect("the document is JSON")
     };

@@ -308,7 +308,7 @@ fn limit_refusals_carry_the_id() {
     }
     let out = frames(&machine.text(r#"["COUNT","over",{}]"#));
     assert!(out[0].starts_with("[\"CLOSED\",\"over\",\"rate-limited: "));
-    for n in 0..limit::NEG_SESSIONS_MAX {
+    for n in 0..limit::SUBSCRIPTIONS_MAX {
         machine.text(&format!(r#"["NEG-OPEN","n{n}",{{}},"61"]"#));
     }
     let out = frames(&machine.text(r#"["NEG-OPEN","over",{},"61"]"#));

@@ -64,7 +64,12 @@ impl Connection {
     }
 
     fn send_invite(&mut self, generation: Generation) -> Result<(), Reason> {
-        let event = &self.relay.new_invite()?.event(self.relay.signer.key()?);
+        let keys = self.machine.viewer().keys().iter().copied();
+        let sponsor = keys.max_by_key(|key| self.relay.audience(key));
+        let event = &self
+            .relay
+            .new_invite(sponsor)?
+            .event(self.relay.signer.key()?);
         self.handle(Input::Stored { generation, event });
         Ok(())
     }

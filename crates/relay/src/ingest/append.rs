@@ -13,7 +13,7 @@ use std::{
 use futures_util::FutureExt;
 use osier::{Fault, TopicId};
 use osier_eventdb::{Admission, EventIndex};
-use osier_nostr::{Event, Prefix, Published, Reason};
+use osier_nostr::{ConnectionId, Event, Prefix, Published, Reason};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
@@ -141,16 +141,18 @@ impl Appender {
         let mut fresh = NewEvents::new();
         for pending in batch {
             let event = &pending.event;
+            // First, or a deletion that is refused would still count against its target.
+            let Some(topic) = target.of(event) else {
+                pending.answer(Published::Refused(no_topic()));
+                continue;
+            };
             let answer = if admission.has_admitted(&event.id()) {
                 Ok(None)
             } else {
                 admission.admit(event).map(Admission::answer)
             };
             match answer {
-                Ok(None) => match target.of(event) {
-                    Some(topic) => fresh.entry(topic).or_default().push(pending),
-                    None => pending.answer(Published::Refused(no_topic())),
-                },
+                Ok(None) => fresh.entry(topic).or_default().push(pending),
                 Ok(Some(answer)) => pending.answer(answer),
                 Err(error) => pending.answer(Published::Refused(index_failure(&error))),
             }
@@ -178,6 +180,10 @@ impl Appender {
 impl Pending {
     pub(super) fn event(&self) -> &Event {
         &self.event
+    }
+
+    pub(super) fn connection(&self) -> ConnectionId {
+        self.peer.id
     }
 
     pub(super) fn answer(mut self, outcome: Published) {
@@ -220,7 +226,7 @@ pub(super) fn refusal(error: &osier::Error) -> Reason {
 
 #[cfg(test)]
 mod tests {
-    use osier_nostr::{ConnectionId, nip::nip17::Viewer, testing};
+    use osier_nostr::{nip::nip17::Viewer, testing};
 
     use super::*;
     use crate::{ingest::budget::IngestBudget, testing::Fixture};

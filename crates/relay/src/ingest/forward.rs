@@ -8,7 +8,7 @@ use osier_nostr::{Event, Forwarding, Published};
 use tokio::sync::watch;
 
 use super::append::{Pending, PendingQueue};
-use crate::{ephemeral::Ephemeral, target::Target};
+use crate::{ephemeral::Ephemeral, gossip, target::Target};
 
 #[derive(Debug)]
 pub(crate) struct EphemeralForwarder {
@@ -55,7 +55,7 @@ impl EphemeralForwarder {
         let Some(topic) = topic else {
             return Forwarding::Alone;
         };
-        match topic.pass_on(Kind::NOSTR, event.to_bytes()).await {
+        match gossip::send(&topic, Kind::NOSTR, event.to_bytes()).await {
             Ok(PassedOn::Sent) => Forwarding::Topic,
             Ok(PassedOn::TooLarge) => Forwarding::TooLarge,
             Ok(PassedOn::TooMany) => Forwarding::TooMany,

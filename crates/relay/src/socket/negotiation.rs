@@ -3,7 +3,8 @@
 use std::fmt;
 
 use tokio_tungstenite::tungstenite::http::{
-    HeaderMap, HeaderValue, header::SEC_WEBSOCKET_EXTENSIONS,
+    HeaderMap, HeaderValue,
+    header::{SEC_WEBSOCKET_EXTENSIONS, USER_AGENT},
 };
 
 /// What the client demands of our compressor. Displays as the response header.
@@ -15,6 +16,9 @@ pub(crate) struct Deflate {
 
 /// Accepts the first offer that we can meet, and returns it with the response header (`NOS-41`).
 pub(crate) fn negotiate(headers: &HeaderMap) -> Option<(Deflate, HeaderValue)> {
+    if is_safari_15(headers) {
+        return None;
+    }
     let values = headers.get_all(SEC_WEBSOCKET_EXTENSIONS).into_iter();
     // Even a quoted value must be a token (RFC 6455, section 9.1), so it holds no separator.
     let deflate = values
@@ -22,6 +26,15 @@ pub(crate) fn negotiate(headers: &HeaderMap) -> Option<(Deflate, HeaderValue)> {
         .flat_map(|value| value.split(','))
         .find_map(accept)?;
     Some((deflate, deflate.to_string().try_into().ok()?))
+}
+
+/// It ignores `client_no_context_takeover`, so its second message could not be inflated. Every
+/// browser on iOS 15 has its engine.
+fn is_safari_15(headers: &HeaderMap) -> bool {
+    let agent = headers.get(USER_AGENT).and_then(|it| it.to_str().ok());
+    agent.is_some_and(|it| {
+        it.contains("AppleWebKit/") && (it.contains(" OS 15_") || it.contains(" Version/15."))
+    })
 }
 
 fn accept(offer: &str) -> Option<Deflate> {

@@ -3,17 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::HEXLOWER;
+use osier_core::NodeId;
 
 use super::{
     Groups, State,
-    group::{Flag, Group, Role},
-    group_of, group_tag, kind, limit,
-    record::{self, Removal, Slot},
+    accepted::Acceptance,
+    change::Change,
+    decider::Term,
+    group::{Flag, Group, Role, serial_tag},
+    group_of, group_tag, is_request, kind, limit,
+    record::{Removal, Slot},
     tag,
 };
 use crate::{
     event::{Event, EventDraft},
     key::{EventId, PublicKey},
+    kind::EventKind,
     reason::{
         Prefix::{self, Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported},
         Reason,
@@ -27,13 +32,17 @@ use crate::{
 pub struct Policy<'a> {
     /// Who may create groups. Empty allows everyone.
     pub creators: &'a BTreeSet<PublicKey>,
+    /// The relay's admins, who may delete any group, message or member, but add nothing.
+    pub operators: &'a BTreeSet<PublicKey>,
     /// The maximum age of an event, in seconds.
     pub late_s: u64,
 }
 
 /// What the driver has looked up for one event.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Facts {
+    /// The node that the event is decided on.
+    pub node: NodeId,
     pub now: Seconds,
     /// The stored events among [`Groups::lookups`].
     pub found: Vec<Event>,
@@ -41,25 +50,55 @@ pub struct Facts {
     pub unknown_reference: Option<[u8; 4]>,
     /// Whether events of the group are stored. Only needed for its creation.
     pub has_history: bool,
-    /// Whether this node has yet to catch up with the others for the first time.
-    pub is_syncing: bool,
+    /// Whether the node is known to hold all records now.
+    pub is_complete: bool,
+}
+
+impl Facts {
+    /// The facts before any lookup.
+    pub fn new(node: NodeId, now: Seconds, is_complete: bool) -> Self {
+        Self {
+            node,
+            now,
+            found: Vec::new(),
+            unknown_reference: None,
+            has_history: false,
+            is_complete,
+        }
+    }
 }
 
 impl Groups {
     /// The stored events that the decision depends on: the targets of a deletion, or an invite.
     pub fn lookups(&self, event: &Event) -> Vec<EventId> {
         let invite = || {
-            self.read()
-                .groups
-                .get(group_of(event)?)?
-                .invite(&Slot::invite(event)?)
+            let state = self.read();
+            let group = state.groups.get(group_of(event)?)?;
+            group.invite(&Slot::invite(event)?, event.pubkey())
         };
         match event.kind() {
-            _ if is_oversized(event) => Vec::new(),
+            _ if check_size(event).is_err() => Vec::new(),
             kind::DELETE_EVENT => event.values("e").filter_map(EventId::from_hex).collect(),
             kind::JOIN => invite().into_iter().collect(),
             _ => Vec::new(),
         }
+    }
+
+    /// Whether the deciding node's record of the request has arrived.
+    pub fn has_accepted(&self, request: &Event) -> bool {
+        let state = self.read();
+        let group = group_of(request).and_then(|id| state.groups.get(id));
+        group.is_some_and(|group| group.accepted.contains(request))
+    }
+
+    /// Whether a stored request must not act again. One that came through a node without groups is
+    /// stored, yet has not acted.
+    pub fn has_acted(&self, request: &Event) -> bool {
+        let state = self.read();
+        let group = group_of(request).and_then(|id| state.groups.get(id));
+        request.pubkey() == self.relay()
+            || group
+                .is_some_and(|it| it.accepted.contains(request) || it.may_predate_records(request))
     }
 
     /// Accepts or refuses an event. Returns what the relay must sign and store with it, which is
@@ -74,36 +113,37 @@ impl Groups {
         ensure(!is_reserved, Blocked, "only the relay describes its groups")?;
         let id =
             group_of(event).ok_or_else(|| Reason::new(Invalid, "name one group in an h tag"))?;
-        ensure(
-            !is_oversized(event),
-            Invalid,
-            "too large for a moderation event",
-        )?;
+        check_size(event)?;
         let is_recent = event.created_at() >= facts.now.before(policy.late_s);
         ensure(is_recent, Invalid, "too old for a group; check your clock")?;
 
-        let state = self.read();
-        let created;
+        let (state, created) = (self.read(), Group::default());
         let group = match state.groups.get(id) {
-            _ if event.kind() == kind::CREATE_GROUP => {
-                created = Group::new(&record::origin(event, facts.now));
-                &created
-            }
+            _ if event.kind() == kind::CREATE_GROUP => &created,
             Some(group) => group,
-            None if facts.is_syncing => return Err(Reason::new(Prefix::Error, SYNCING)),
+            None if !facts.is_complete => return Err(Reason::new(Prefix::Error, SYNCING)),
             None => return Err(Reason::new(Invalid, "this relay has no such group")),
         };
         ensure(!group.is_deleted(), Blocked, "the group has been deleted")?;
         let mut request = Request {
             groups: self,
             state: &state,
+            policy,
             id,
             group,
             event,
             facts,
+            change: Change::new(id, group, facts.node, facts.now),
             drafts: Vec::new(),
         };
-        request.run(policy)?;
+        if is_request(event) {
+            request.take_turn()?;
+            request.run()?;
+            request.drafts.push(Acceptance::draft(id, event, facts.now));
+            request.drafts.splice(..0, request.change.into_records());
+        } else {
+            request.message()?;
+        }
         if let Some(prefix) = facts.unknown_reference {
             let sentence = format!(
                 "previous event {} is not on this relay",
@@ -113,6 +153,20 @@ impl Groups {
         }
         Ok(request.drafts)
     }
+}
+
+/// Such a request harms nobody's privacy, and must not be held up.
+pub fn only_removes(request: &Event) -> bool {
+    matches!(
+        request.kind(),
+        kind::REMOVE_USER | kind::DELETE_EVENT | kind::LEAVE | EventKind::DELETION
+    )
+}
+
+/// Refuses a request that is too large to be decided or forwarded.
+pub fn check_size(event: &Event) -> Result<(), Reason> {
+    let fits = !is_request(event) || event.json().len() <= limit::MANAGEMENT_BYTES_MAX;
+    ensure(fits, Invalid, "too large for a moderation event")
 }
 
 /// The id prefixes in an event's `previous` tags.
@@ -129,52 +183,66 @@ pub fn references(event: &Event) -> Result<Vec<[u8; 4]>, Reason> {
 struct Request<'a> {
     groups: &'a Groups,
     state: &'a State,
+    policy: Policy<'a>,
     id: &'a str,
     group: &'a Group,
     event: &'a Event,
     facts: &'a Facts,
+    change: Change<'a>,
+    /// What is stored besides the change.
     drafts: Vec<EventDraft>,
 }
 
 impl Request<'_> {
-    fn run(&mut self, policy: Policy<'_>) -> Result<(), Reason> {
+    /// Checks that this node may decide now, and claims the role if nobody has it (`GRP-7`).
+    fn take_turn(&mut self) -> Result<(), Reason> {
+        let Some(term) = self.state.term else {
+            self.drafts
+                .push(Term::after(None, self.facts.node).draft(self.facts.now));
+            return ensure(self.facts.is_complete, Prefix::Error, INCOMPLETE);
+        };
+        let sentence = "another node decides changes to groups now; try again";
+        ensure(term.node == self.facts.node, Prefix::Error, sentence)?;
+        ensure(
+            self.facts.is_complete || only_removes(self.event),
+            Prefix::Error,
+            INCOMPLETE,
+        )
+    }
+
+    fn run(&mut self) -> Result<(), Reason> {
         match self.event.kind() {
-            kind::CREATE_GROUP => self.create(policy),
+            kind::CREATE_GROUP => self.create(),
             kind::JOIN => self.join(),
             kind::LEAVE => self.leave(),
             kind::PUT_USER => self.put_users(),
             kind::REMOVE_USER => self.remove_users(),
             kind::DELETE_EVENT => self.delete_events(),
+            kind::CREATE_INVITE => self.create_invite(),
+            EventKind::DELETION => self.revoke_invite(),
             kind::EDIT_METADATA => {
                 self.require(Role::Admin)?;
-                self.set(&Slot::Metadata, metadata(self.event.tags())?)
-            }
-            kind::CREATE_INVITE => {
-                self.require(Role::Admin)?;
-                let slot = Slot::invite(self.event);
-                let slot =
-                    slot.ok_or_else(|| Reason::new(Invalid, "an invite needs a code tag"))?;
-                self.set(&slot, vec![tag("invite", &[&self.event.id().to_string()])])
+                self.set(Slot::Metadata, metadata(self.event.tags())?)
             }
             kind::UPDATE_PINS => {
                 self.require(Role::Moderator)?;
                 let is_pin = |tag: &&Tag| matches!(tag.name(), "e" | "a");
-                self.set(
-                    &Slot::Pins,
-                    self.event.tags().iter().filter(is_pin).cloned().collect(),
-                )
+                let pins = self.event.tags().iter().filter(is_pin);
+                self.set(Slot::Pins, pins.cloned().collect())
             }
             kind::DELETE_GROUP => {
                 self.require(Role::Admin)?;
-                self.set(&Slot::Deleted, Vec::new())?;
-                // Replacing the record takes the name and description off the disk.
-                self.set(&Slot::Metadata, vec![tag(Flag::Private.as_ref(), &[])])
+                self.change.set(Slot::Deleted, Vec::new());
+                // Replacing the record takes the name and description off the disk. The flags
+                // decide who learns of the deletion.
+                self.change
+                    .set(Slot::Metadata, self.group.flags().collect());
+                Ok(())
             }
-            kind if kind::is_management(kind) => Err(Reason::new(
+            _ => Err(Reason::new(
                 Unsupported,
                 "NIP-29 has no such moderation action",
             )),
-            _ => self.message(),
         }
     }
 
@@ -189,8 +257,14 @@ impl Request<'_> {
         ensure(is_supported, Blocked, "the group does not accept this kind")
     }
 
-    fn create(&mut self, policy: Policy<'_>) -> Result<(), Reason> {
-        let (author, groups) = (self.event.pubkey(), &self.state.groups);
+    fn create(&mut self) -> Result<(), Reason> {
+        let (author, groups, policy) = (self.event.pubkey(), &self.state.groups, self.policy);
+        // Flotilla sends this before each edit, and goes on if the refusal has the word "already".
+        ensure(
+            !groups.contains_key(self.id),
+            Duplicate,
+            "this group already exists",
+        )?;
         let is_listed = policy.creators.contains(&author) || author == self.groups.relay();
         let may_create = is_listed || policy.creators.is_empty();
         ensure(
@@ -200,13 +274,7 @@ impl Request<'_> {
         )?;
         let fits = (1..=limit::ID_BYTES_MAX).contains(&self.id.len());
         ensure(fits, Invalid, "the group id is empty or too long")?;
-        ensure(
-            !groups.contains_key(self.id),
-            Duplicate,
-            "this group id is taken",
-        )?;
         // The creator gets to read all events under the id, such as an imported private group.
-        ensure(!self.facts.is_syncing, Prefix::Error, SYNCING)?;
         let may_adopt = !self.facts.has_history || author == self.groups.relay();
         ensure(
             may_adopt,
@@ -220,7 +288,7 @@ impl Request<'_> {
         )?;
 
         let tags = [self.event.tags(), &[tag(Flag::Restricted.as_ref(), &[])]].concat();
-        self.set(&Slot::Metadata, metadata(&tags)?)?;
+        self.set(Slot::Metadata, metadata(&tags)?)?;
         self.set_own_role(Some(Role::Admin))
     }
 
@@ -259,6 +327,21 @@ impl Request<'_> {
         self.set_roles(&removed)
     }
 
+    fn create_invite(&mut self) -> Result<(), Reason> {
+        self.require(Role::Admin)?;
+        let slot = Slot::invite(self.event);
+        let slot = slot.ok_or_else(|| Reason::new(Invalid, "an invite needs a code tag"))?;
+        let invite = tag("invite", &[&self.event.id().to_string()]);
+        self.set(slot, vec![invite, serial_tag(self.group.last_serial() + 1)])
+    }
+
+    fn revoke_invite(&mut self) -> Result<(), Reason> {
+        self.require(Role::Admin)?;
+        let slot = Slot::invite(self.event).filter(|slot| self.group.value(slot).is_some());
+        let slot = slot.ok_or_else(|| Reason::new(Invalid, "the group has no such invite"))?;
+        self.set(slot, vec![serial_tag(self.group.last_serial())])
+    }
+
     fn delete_events(&mut self) -> Result<(), Reason> {
         self.require(Role::Moderator)?;
         let is_target =
@@ -281,31 +364,21 @@ impl Request<'_> {
 
     fn require(&self, role: Role) -> Result<(), Reason> {
         let author = self.event.pubkey();
-        if author == self.groups.relay() || self.group.role(author) >= Some(role) {
+        let takes_down = matches!(
+            self.event.kind(),
+            kind::DELETE_GROUP | kind::DELETE_EVENT | kind::REMOVE_USER
+        );
+        let is_operator =
+            author == self.groups.relay() || takes_down && self.policy.operators.contains(&author);
+        if is_operator || self.group.role(author) >= Some(role) {
             return Ok(());
         }
         let sentence = format!("only the group's {}s may do this", role.as_ref());
         Err(Reason::new(Restricted, &sentence))
     }
 
-    /// Also issues the moderation event from which clients learn of their membership.
     fn set_own_role(&mut self, role: Option<Role>) -> Result<(), Reason> {
-        let author = self.event.pubkey();
-        self.set_roles(&[(author, role)].into())?;
-        let hex = author.to_string();
-        let (kind, user) = match role {
-            None => (kind::REMOVE_USER, tag("p", &[&hex])),
-            Some(Role::Member) => (kind::PUT_USER, tag("p", &[&hex])),
-            Some(role) => (kind::PUT_USER, tag("p", &[&hex, role.as_ref()])),
-        };
-        let created_at = self.next_time(&Slot::Member(author))?;
-        self.drafts.push(EventDraft {
-            created_at,
-            kind,
-            tags: vec![group_tag(self.id), user],
-            content: String::new(),
-        });
-        Ok(())
+        self.set_roles(&[(self.event.pubkey(), role)].into())
     }
 
     fn set_roles(&mut self, roles: &BTreeMap<PublicKey, Option<Role>>) -> Result<(), Reason> {
@@ -320,15 +393,49 @@ impl Request<'_> {
             "appoint another admin first, or delete the group",
         )?;
         for (key, role) in roles {
-            let value = role.iter().map(|role| tag("role", &[role.as_ref()]));
-            self.set(&Slot::Member(*key), value.collect())?;
+            // A record for each stranger that is named would use up the group's room.
+            if group.role(*key) != *role {
+                self.set_role(*key, *role)?;
+            }
         }
         Ok(())
     }
 
-    fn set(&mut self, slot: &Slot, value: Vec<Tag>) -> Result<(), Reason> {
+    fn set_role(&mut self, key: PublicKey, role: Option<Role>) -> Result<(), Reason> {
+        let slot = Slot::Member(key);
+        // Clients take the latest moderation event for their membership. A join, a leave or a
+        // creation is none, and one of the relay's may be dated after an admin's.
+        let is_moderation = matches!(self.event.kind(), kind::PUT_USER | kind::REMOVE_USER);
+        if !is_moderation || self.change.written_at(&slot) >= Some(self.event.created_at()) {
+            self.drafts.push(self.notice(key, role));
+        }
+        let value = match role {
+            Some(role) => vec![tag("role", &[role.as_ref()])],
+            // The invites so far no longer admit this key.
+            None if is_moderation => vec![serial_tag(self.group.last_serial())],
+            None => Vec::new(),
+        };
+        self.set(slot, value)
+    }
+
+    fn notice(&self, key: PublicKey, role: Option<Role>) -> EventDraft {
+        let hex = key.to_string();
+        let (kind, user) = match role {
+            None => (kind::REMOVE_USER, tag("p", &[&hex])),
+            Some(Role::Member) => (kind::PUT_USER, tag("p", &[&hex])),
+            Some(role) => (kind::PUT_USER, tag("p", &[&hex, role.as_ref()])),
+        };
+        EventDraft {
+            created_at: self.change.time_of(&Slot::Member(key)),
+            kind,
+            tags: vec![group_tag(self.id), user],
+            content: String::new(),
+        }
+    }
+
+    fn set(&mut self, slot: Slot, value: Vec<Tag>) -> Result<(), Reason> {
         let grows =
-            matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(slot).is_none();
+            matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(&slot).is_none();
         let has_room = !grows
             || (self.state.records < limit::RECORDS_MAX
                 && self.group.records() < limit::GROUP_RECORDS_MAX);
@@ -337,47 +444,25 @@ impl Request<'_> {
             Blocked,
             "the group or the relay has too many members and invites",
         )?;
-        let draft = record::draft(
-            self.id,
-            self.group.origin(),
-            slot,
-            self.next_time(slot)?,
-            value,
-        );
-        self.drafts.push(draft);
-        Ok(())
-    }
-
-    /// A time that beats the slot's version, so that changes within one second keep their order.
-    fn next_time(&self, slot: &Slot) -> Result<Seconds, Reason> {
-        let now = self.facts.now;
-        let next = self
-            .group
-            .written_at(slot)
-            .map_or(now, |last| now.max(last.after(1)));
         let lead_s = match self.event.kind() {
             kind::JOIN => limit::JOIN_LEAD_S,
             _ => limit::RECORD_LEAD_S,
         };
-        // No burst of changes gets this far ahead.
+        let is_in_time = self.change.time_of(&slot) <= self.facts.now.after(lead_s);
         ensure(
-            next <= now.after(2 * limit::RECORD_LEAD_S),
-            Restricted,
-            "this was last changed by a clock that was ahead, and cannot change before that time",
-        )?;
-        ensure(
-            next <= now.after(lead_s),
+            is_in_time || only_removes(self.event),
             RateLimited,
             "this changes too often; try again later",
         )?;
-        Ok(next)
+        self.change.set(slot, value);
+        Ok(())
     }
 }
 
 /// The keys in `p` tags, each with its highest role. NIP-29 lets a relay ignore unknown roles.
 fn users(event: &Event) -> Result<BTreeMap<PublicKey, Role>, Reason> {
     let user = |tag: &Tag| {
-        let roles = tag.strings().skip(2).filter_map(|name| name.parse().ok());
+        let roles = tag.strings().skip(2).filter_map(role_named);
         Some((
             PublicKey::from_hex(tag.value()?)?,
             roles.max().unwrap_or(Role::Member),
@@ -387,6 +472,15 @@ fn users(event: &Event) -> Result<BTreeMap<PublicKey, Role>, Reason> {
     let users: Option<BTreeMap<_, _>> = tags.map(user).collect();
     let users = users.filter(|users| !users.is_empty());
     users.ok_or_else(|| Reason::new(Invalid, "name each user in a p tag, by key in hex"))
+}
+
+fn role_named(name: &str) -> Option<Role> {
+    match name {
+        // 0xchat has these built in.
+        "king" => Some(Role::Admin),
+        "bishop" => Some(Role::Moderator),
+        _ => name.parse().ok(),
+    }
 }
 
 /// The first tag of each metadata field. Others, such as `expiration`, must not reach an event that
@@ -411,10 +505,6 @@ fn metadata(tags: &[Tag]) -> Result<Vec<Tag>, Reason> {
     Ok(fields)
 }
 
-fn is_oversized(event: &Event) -> bool {
-    kind::is_management(event.kind()) && event.json().len() > limit::MANAGEMENT_BYTES_MAX
-}
-
 fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
     holds
         .then_some(())
@@ -422,3 +512,4 @@ fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
 }
 
 const SYNCING: &str = "this node is still syncing and may not know all groups; try again later";
+const INCOMPLETE: &str = "the node that decides changes to groups is not fully synced; try again later, or ask the operator";

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Groups, kind,
+    Groups, H, group_of, kind,
     read::named_groups,
     record::{Record, Slot},
 };
@@ -26,9 +26,20 @@ impl Groups {
         self.foreign_group(event).is_some()
     }
 
-    /// Whether the filter could match events of a group that only another key has recorded.
-    pub fn hides_foreign(&self, filter: &Filter) -> bool {
+    /// Matches the records by which the author of a kind 39000 hosts its group, if it runs Osier.
+    pub fn records_behind(metadata: &Event) -> Filter {
+        let own = Filter::default().with_authors([metadata.pubkey()]);
+        own.with_kinds([kind::RECORD])
+            .with_tag(H, group_of(metadata))
+    }
+
+    /// Whether the filter could match events that nobody is shown for now: of a group that only
+    /// another key has recorded, or held back (`GRP-8`).
+    pub fn may_hide(&self, filter: &Filter) -> bool {
         let state = self.read();
+        if !state.held.is_empty() {
+            return true;
+        }
         if state.foreign.is_empty() || filter.matches_nothing() {
             return false;
         }
@@ -100,7 +111,7 @@ mod tests {
     }
 
     fn hides(groups: &Groups, filter: &str) -> bool {
-        groups.hides_foreign(&Filter::parse(filter).unwrap())
+        groups.may_hide(&Filter::parse(filter).unwrap())
     }
 
     /// NOS-61.

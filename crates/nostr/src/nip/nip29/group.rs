@@ -1,22 +1,35 @@
-//! The state of one group: a map of last-writer-wins registers (`GRP-1`).
+//! The state of one group (`GRP-1`).
+//!
+//! It is that of its newest branch. Several branches are current only if two nodes both believed
+//! that they decide. The more private reading then wins.
 
-use std::{cmp::Ordering, collections::BTreeMap};
+use std::collections::{BTreeMap, BTreeSet};
 
-use strum::{AsRefStr, EnumString};
+use osier_core::NodeId;
+use strum::{AsRefStr, EnumString, VariantArray};
 
-use super::record::{Record, Slot};
+use super::{
+    accepted::Accepted,
+    branch::{self, Branch},
+    limit,
+    record::{Record, Slot},
+    tag,
+};
 use crate::{
+    event::Event,
     key::{EventId, PublicKey},
     kind::EventKind,
-    nip::nip01::Version,
     tag::Tag,
     time::Seconds,
 };
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Group {
-    origin: Box<str>,
-    slots: BTreeMap<Slot, (Version, Box<[Tag]>)>,
+    /// Replaced ones are kept, because a late record makes them current again.
+    branches: BTreeMap<Box<str>, Branch>,
+    /// The names of those that no other has replaced, latest generation first.
+    heads: Vec<Box<str>>,
+    pub(super) accepted: Accepted,
 }
 
 /// Each role has the rights of those before it.
@@ -28,7 +41,7 @@ pub(super) enum Role {
     Admin,
 }
 
-#[derive(Debug, Clone, Copy, AsRefStr, EnumString)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, AsRefStr, EnumString, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub(super) enum Flag {
     /// Only members read messages.
@@ -42,54 +55,138 @@ pub(super) enum Flag {
 }
 
 impl Group {
-    pub(super) fn new(origin: &str) -> Self {
-        Self {
-            origin: origin.into(),
-            slots: BTreeMap::new(),
-        }
-    }
-
-    /// Returns whether the state changed.
+    /// Returns whether the state may have changed.
     pub(super) fn merge(&mut self, record: &Record<'_>) -> bool {
-        // Mixing two creations would make each creator an admin of the other's group.
-        match record.origin.cmp(self.origin()) {
-            Ordering::Less => *self = Self::new(record.origin),
-            Ordering::Equal => {}
-            Ordering::Greater => return false,
+        let branch = self.branches.entry(record.branch.into()).or_default();
+        if !branch.merge(record) {
+            return false;
         }
-        let known = self.slots.get(&record.slot);
-        let is_newer = known.is_none_or(|(version, _)| record.version.beats(version));
-        if is_newer {
-            let register = (record.version, record.value.into());
-            self.slots.insert(record.slot.clone(), register);
+        self.heads.clear();
+        for (name, branch) in &self.branches {
+            let is_replaced = self.branches.len() > 1 && {
+                let reference = branch.reference(name);
+                self.branches
+                    .values()
+                    .any(|other| other.replaces(&reference))
+            };
+            if !is_replaced {
+                self.heads.push(name.clone());
+            }
         }
-        is_newer
+        true
     }
 
-    pub(super) fn origin(&self) -> &str {
-        &self.origin
+    fn heads(&self) -> impl Iterator<Item = &Branch> {
+        self.heads.iter().filter_map(|name| self.branches.get(name))
     }
 
+    /// The branch that `node` can go on writing: its own, if no other is current and no wrong clock
+    /// has dated it ahead.
+    pub(super) fn writable(&self, node: NodeId, now: Seconds) -> Option<(&str, &Branch)> {
+        let [name] = &self.heads[..] else {
+            return None;
+        };
+        let branch = self.branches.get(name)?;
+        let is_ahead = branch.newest() > now.after(2 * limit::RECORD_LEAD_S);
+        (branch::is_written_by(name, node) && !is_ahead).then_some((name, branch))
+    }
+
+    pub(super) fn next_generation(&self) -> u64 {
+        let latest = self.branches.keys().next();
+        latest
+            .map_or(0, |name| branch::generation(name))
+            .saturating_add(1)
+    }
+
+    /// The slots of a branch that has this state and replaces all known ones.
+    pub(super) fn copy(&self) -> BTreeMap<Slot, Vec<Tag>> {
+        let mut slots = BTreeMap::new();
+        for slot in self.slots() {
+            let value = match slot {
+                Slot::Metadata => self.metadata(),
+                _ => self.value(slot).map(<[Tag]>::to_vec),
+            };
+            slots.extend(value.map(|value| (slot.clone(), value)));
+        }
+        if !self.branches.is_empty() {
+            let known = self.branches.iter();
+            slots.insert(
+                Slot::Base,
+                known.map(|(name, it)| it.reference(name)).collect(),
+            );
+        }
+        slots
+    }
+
+    fn slots(&self) -> BTreeSet<&Slot> {
+        self.heads().flat_map(Branch::slots).collect()
+    }
+
+    /// What counts towards the limits.
     pub(super) fn records(&self) -> usize {
-        self.slots.len()
+        let largest = self.heads().map(|head| head.slots().len()).max();
+        largest.filter(|_| !self.is_deleted()).unwrap_or(0)
     }
 
     pub(super) fn value(&self, slot: &Slot) -> Option<&[Tag]> {
-        self.slots.get(slot).map(|(_, value)| &**value)
+        let leading = self.heads().next()?.value(slot);
+        match slot {
+            _ if self.heads.len() == 1 => leading,
+            Slot::Member(_) => self.weakest_role(slot, leading),
+            Slot::Invite(_) => leading.filter(|_| self.heads().all(|it| it.value(slot) == leading)),
+            _ => leading,
+        }
     }
 
-    pub(super) fn written_at(&self, slot: &Slot) -> Option<Seconds> {
-        self.slots.get(slot).map(|(version, _)| version.created_at)
+    /// A key that one branch does not know may have been added by an admin whom it has removed, and
+    /// is no member. Public groups that older releases created twice keep the members that they had.
+    fn weakest_role<'g>(&'g self, slot: &Slot, leading: Option<&[Tag]>) -> Option<&'g [Tag]> {
+        let known = self.heads().filter_map(|head| head.value(slot));
+        let weakest = known.min_by_key(|value| (role_in(value), value.is_empty()))?;
+        let is_in_all = self.heads().all(|head| head.value(slot).is_some());
+        let is_kept = leading.is_some() && self.next_generation() == 1 && !self.is_confidential();
+        (is_in_all || is_kept || role_in(weakest).is_none()).then_some(weakest)
     }
 
     pub(super) fn is_deleted(&self) -> bool {
-        self.slots.contains_key(&Slot::Deleted)
+        let mut branches = self.branches.values();
+        branches.any(|branch| branch.value(&Slot::Deleted).is_some())
     }
 
     /// All flags count as set until the metadata has synced.
     pub(super) fn is(&self, flag: Flag) -> bool {
-        let metadata = self.value(&Slot::Metadata);
-        metadata.is_none_or(|tags| tags.iter().any(|tag| tag.name() == flag.as_ref()))
+        let is_set = |head: &Branch| {
+            let metadata = head.value(&Slot::Metadata);
+            metadata.is_none_or(|tags| tags.iter().any(|tag| tag.name() == flag.as_ref()))
+        };
+        if self.heads.is_empty() || self.heads().any(is_set) {
+            return true;
+        }
+        // Clients from before this flag mean it by the other two.
+        flag == Flag::Restricted && self.is(Flag::Private) && self.is(Flag::Closed)
+    }
+
+    pub(super) fn is_confidential(&self) -> bool {
+        self.is(Flag::Private) || self.is(Flag::Hidden)
+    }
+
+    pub(super) fn flags(&self) -> impl Iterator<Item = Tag> {
+        let set = Flag::VARIANTS.iter().filter(|flag| self.is(**flag));
+        set.map(|flag| tag(flag.as_ref(), &[]))
+    }
+
+    /// The fields, with all flags that apply.
+    pub(super) fn metadata(&self) -> Option<Vec<Tag>> {
+        let mut tags = self
+            .heads()
+            .find_map(|it| it.value(&Slot::Metadata))?
+            .to_vec();
+        for flag in self.flags() {
+            if tags.iter().all(|tag| tag.name() != flag.name()) {
+                tags.push(flag);
+            }
+        }
+        Some(tags)
     }
 
     pub(super) fn supports(&self, kind: EventKind) -> bool {
@@ -99,24 +196,53 @@ impl Group {
     }
 
     pub(super) fn role(&self, key: PublicKey) -> Option<Role> {
-        first_value(self.value(&Slot::Member(key))?)?.parse().ok()
+        role_in(self.value(&Slot::Member(key))?)
     }
 
     pub(super) fn members(&self) -> impl Iterator<Item = (PublicKey, Role)> {
-        self.slots
-            .iter()
-            .filter_map(|(slot, (_, value))| match slot {
-                Slot::Member(key) => Some((*key, first_value(value)?.parse().ok()?)),
-                _ => None,
-            })
+        let slots = self.heads().take(1).flat_map(Branch::slots);
+        slots.filter_map(|slot| match slot {
+            Slot::Member(key) => Some((*key, self.role(*key)?)),
+            _ => None,
+        })
     }
 
-    /// The event that created an invite.
-    pub(super) fn invite(&self, slot: &Slot) -> Option<EventId> {
-        EventId::from_hex(first_value(self.value(slot)?)?)
+    /// The event that created an invite, unless that was revoked, or made before `key` was removed.
+    pub(super) fn invite(&self, slot: &Slot, key: PublicKey) -> Option<EventId> {
+        let invite = self.value(slot)?;
+        let removed_at = self.value(&Slot::Member(key)).and_then(serial_in);
+        let is_newer = removed_at < Some(serial_in(invite).unwrap_or(0));
+        EventId::from_hex(field(invite, "invite")?).filter(|_| is_newer)
+    }
+
+    /// Invites are numbered, which orders them against removals within one second.
+    pub(super) fn last_serial(&self) -> u64 {
+        let invites = self.heads().flat_map(Branch::invites);
+        invites.filter_map(serial_in).max().unwrap_or(0)
+    }
+
+    /// Whether an older release may have accepted the request. It kept no record of that.
+    pub(super) fn may_predate_records(&self, request: &Event) -> bool {
+        let mut old = self
+            .branches
+            .iter()
+            .filter(|(name, _)| branch::generation(name) == 0);
+        old.any(|(_, it)| request.created_at() <= it.newest().after(limit::RECORD_LEAD_S))
     }
 }
 
-fn first_value(tags: &[Tag]) -> Option<&str> {
-    tags.first()?.value()
+pub(super) fn serial_tag(serial: u64) -> Tag {
+    tag("serial", &[&serial.to_string()])
+}
+
+fn serial_in(value: &[Tag]) -> Option<u64> {
+    field(value, "serial")?.parse().ok()
+}
+
+fn role_in(value: &[Tag]) -> Option<Role> {
+    field(value, "role")?.parse().ok()
+}
+
+fn field<'t>(value: &'t [Tag], name: &str) -> Option<&'t str> {
+    value.iter().find(|tag| tag.name() == name)?.value()
 }

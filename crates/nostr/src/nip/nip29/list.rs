@@ -2,7 +2,7 @@
 
 use super::{
     D, Groups,
-    group::{Group, Role},
+    group::{Flag, Group, Role},
     kind, limit,
     record::Slot,
     tag,
@@ -64,9 +64,15 @@ impl Groups {
 }
 
 fn lists(group: &Group) -> Vec<(EventKind, Vec<Tag>)> {
-    let Some(metadata) = group.value(&Slot::Metadata).filter(|_| !group.is_deleted()) else {
+    let Some(mut metadata) = group.metadata().filter(|_| !group.is_deleted()) else {
         return Vec::new();
     };
+    // 0xchat takes a group for private and closed unless it finds these.
+    for (flag, opposite) in [(Flag::Private, "public"), (Flag::Closed, "open")] {
+        if !group.is(flag) {
+            metadata.push(tag(opposite, &[]));
+        }
+    }
     let admins = group.members().filter(|(_, role)| *role > Role::Member);
     let admins = admins.map(|(key, role)| tag("p", &[&key.to_string(), role.as_ref()]));
     let members = group
@@ -74,7 +80,7 @@ fn lists(group: &Group) -> Vec<(EventKind, Vec<Tag>)> {
         .map(|(key, _)| tag("p", &[&key.to_string()]));
     let roles = ROLES.map(|(role, rights)| tag("role", &[role.as_ref(), rights]));
     let mut lists = vec![
-        (kind::METADATA, metadata.to_vec()),
+        (kind::METADATA, metadata),
         (kind::ADMINS, admins.take(limit::LISTED_KEYS_MAX).collect()),
         (
             kind::MEMBERS,

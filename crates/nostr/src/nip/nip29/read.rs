@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::{
     D, Groups, H,
     group::{Flag, Group, Role},
-    group_of, kind, limit,
+    group_of, has_code, is_request, kind, limit,
+    record::Slot,
 };
 use crate::{
     event::Event,
@@ -32,13 +33,27 @@ impl Groups {
         let Some(group) = group_of(event).and_then(|id| state.groups.get(id)) else {
             return false;
         };
+        if state.held.contains(event) {
+            return false;
+        }
+        if is_request(event) && event.pubkey() != self.relay() && !was_accepted(group, event) {
+            return false;
+        }
         let is_own = match kind {
             kind::PUT_USER | kind::REMOVE_USER => event.values("p").any(|hex| has(keys, hex)),
             kind::JOIN | kind::LEAVE => keys.contains(&event.pubkey()),
             _ => false,
         };
         let exists = !group.is_deleted() || kind == kind::DELETE_GROUP;
-        exists && (is_own || may_read(group, kind, keys))
+        // Whatever carries an invite code has the readers of an invite.
+        let has_secret = is_request(event) && has_code(event);
+        let read_as = if has_secret {
+            kind::CREATE_INVITE
+        } else {
+            kind
+        };
+        let is_own = is_own && (!has_secret || kind == kind::JOIN);
+        exists && (is_own || may_read(group, read_as, keys))
     }
 
     /// Whether the filter asks only for what these keys may not read.
@@ -58,14 +73,25 @@ impl Groups {
 
     /// Whether the filter could match group events that other keys may read.
     pub(crate) fn may_withhold(&self, filter: &Filter, keys: &Keys) -> bool {
-        let state = self.read();
         let (Some(ids), Some(kinds)) = (named_groups(filter), filter.kinds()) else {
-            let for_admins = filter.reaches(kind::CREATE_INVITE) || filter.reaches(kind::JOIN);
-            return for_admins || !state.confidential.is_empty();
+            // Whatever groups there are: the answer must not tell whether a hidden one exists.
+            return true;
         };
+        let state = self.read();
         let mut groups = ids.iter().filter_map(|id| state.groups.get(id));
         groups.any(|group| !readable(group, kinds, keys).all(|it| it))
     }
+}
+
+/// Without a record, the author's present role has to do.
+fn was_accepted(group: &Group, request: &Event) -> bool {
+    let author = request.pubkey();
+    let had_right = || match request.kind() {
+        kind::JOIN | kind::LEAVE => group.value(&Slot::Member(author)).is_some(),
+        kind::REMOVE_USER | kind::UPDATE_PINS => group.role(author) >= Some(Role::Moderator),
+        _ => group.role(author) == Some(Role::Admin),
+    };
+    group.accepted.contains(request) || group.may_predate_records(request) && had_right()
 }
 
 fn may_read(group: &Group, kind: EventKind, keys: &Keys) -> bool {

@@ -5,7 +5,7 @@ use std::fmt;
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 
-use super::{group_tag, kind, tag};
+use super::{group::Flag, group_tag, kind, tag};
 use crate::{
     event::{Event, EventDraft},
     key::{EventId, PublicKey},
@@ -20,6 +20,8 @@ pub(super) enum Slot {
     Metadata,
     Pins,
     Deleted,
+    /// The branches that this one replaces.
+    Base,
     Member(PublicKey),
     /// By the hash of its code.
     Invite(Box<str>),
@@ -29,8 +31,8 @@ pub(super) enum Slot {
 #[derive(Debug)]
 pub(super) struct Record<'e> {
     pub(super) group: &'e str,
-    /// See [`origin`].
-    pub(super) origin: &'e str,
+    /// The name of its branch.
+    pub(super) branch: &'e str,
     pub(super) slot: Slot,
     pub(super) version: Version,
     pub(super) value: &'e [Tag],
@@ -41,25 +43,31 @@ impl<'e> Record<'e> {
         let [address, group, value @ ..] = event.tags() else {
             return None;
         };
-        let (origin, slot) = address.value()?.strip_prefix(PREFIX)?.split_once('/')?;
+        let (branch, slot) = address.value()?.strip_prefix(PREFIX)?.split_once('/')?;
         ((address.name(), group.name()) == ("d", "h")).then_some(Self {
             group: group.value()?,
-            origin,
+            branch,
             slot: Slot::parse(slot)?,
             version: Version::of(event),
             value,
         })
     }
+
+    /// Whether it holds metadata other than flags.
+    pub(super) fn describes_group(&self) -> bool {
+        let is_flag = |tag: &Tag| tag.name().parse::<Flag>().is_ok();
+        self.slot == Slot::Metadata && !self.value.iter().all(is_flag)
+    }
 }
 
 pub(super) fn draft(
     group: &str,
-    origin: &str,
+    branch: &str,
     slot: &Slot,
     created_at: Seconds,
     value: Vec<Tag>,
 ) -> EventDraft {
-    let address = tag("d", &[&format!("{PREFIX}{origin}/{slot}")]);
+    let address = tag("d", &[&format!("{PREFIX}{branch}/{slot}")]);
     EventDraft {
         created_at,
         kind: kind::RECORD,
@@ -69,12 +77,6 @@ pub(super) fn draft(
             .collect(),
         content: String::new(),
     }
-}
-
-/// Tells apart groups that two nodes created under one id. Sorts by the relay's time, which the
-/// creator cannot choose.
-pub(super) fn origin(creation: &Event, now: Seconds) -> String {
-    format!("{:016x}{}", now.get(), creation.id())
 }
 
 impl Slot {
@@ -89,6 +91,7 @@ impl Slot {
             ("metadata", "") => Some(Self::Metadata),
             ("pins", "") => Some(Self::Pins),
             ("deleted", "") => Some(Self::Deleted),
+            ("base", "") => Some(Self::Base),
             ("member", key) => PublicKey::from_hex(key).map(Self::Member),
             ("invite", hash) => Some(Self::Invite(hash.into())),
             _ => None,
@@ -102,6 +105,7 @@ impl fmt::Display for Slot {
             Self::Metadata => f.write_str("metadata"),
             Self::Pins => f.write_str("pins"),
             Self::Deleted => f.write_str("deleted"),
+            Self::Base => f.write_str("base"),
             Self::Member(key) => write!(f, "member/{key}"),
             Self::Invite(hash) => write!(f, "invite/{hash}"),
         }
@@ -146,5 +150,5 @@ impl Removal {
     }
 }
 
-const REMOVAL_PREFIX: &str = "osier/group-removal/";
+pub(super) const REMOVAL_PREFIX: &str = "osier/group-removal/";
 const PREFIX: &str = "osier/group/";

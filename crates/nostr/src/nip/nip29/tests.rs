@@ -1,3 +1,4 @@
+use osier_core::NodeId;
 use proptest::prelude::*;
 
 use super::*;
@@ -16,12 +17,14 @@ const RELAY: u8 = 9;
 const NOW: u64 = 10_000;
 const POLICY: Policy<'_> = Policy {
     creators: &BTreeSet::new(),
+    operators: &BTreeSet::new(),
     late_s: 60,
 };
 
 type Tags<'a> = &'a [&'a [&'a str]];
 
 struct Node {
+    id: NodeId,
     groups: Groups,
     log: Vec<Event>,
     now: Seconds,
@@ -30,6 +33,7 @@ struct Node {
 impl Node {
     fn new() -> Self {
         Self {
+            id: NodeId::from_bytes([1; 32]),
             groups: Groups::new(testing::pubkey(RELAY)),
             log: Vec::new(),
             now: Seconds::ZERO.after(NOW),
@@ -55,9 +59,8 @@ impl Node {
             .iter()
             .filter_map(|id| self.log.iter().find(|it| it.id() == *id));
         let facts = Facts {
-            now: self.now,
             found: found.cloned().collect(),
-            ..Facts::default()
+            ..Facts::new(self.id, self.now, true)
         };
         let drafts = self.groups.decide(&event, POLICY, &facts);
         for draft in drafts.map_err(|reason| reason.prefix().unwrap())? {
@@ -68,6 +71,31 @@ impl Node {
         }
         self.log.push(event.clone());
         Ok(event.id().to_string())
+    }
+
+    /// Another node that has all of this one's events, and has taken over without its knowledge.
+    fn usurper(&self) -> Self {
+        let mut other = Self {
+            id: NodeId::from_bytes([2; 32]),
+            ..Self::new()
+        };
+        other.receive(&self.log);
+        other.take_over();
+        other
+    }
+
+    fn take_over(&mut self) {
+        let claim = self.groups.take_over(self.id, self.now);
+        self.receive(&[claim.unsigned(&self.groups.relay())]);
+    }
+
+    fn meet(&mut self, other: &mut Self) {
+        self.receive(&other.log);
+        other.receive(&self.log);
+    }
+
+    fn reads(&self, user: u8) -> bool {
+        self.viewer(&[user]).sees(&event(ADMIN, 9, &[]))
     }
 
     fn receive(&mut self, events: &[Event]) {
@@ -185,7 +213,7 @@ fn admins_are_bound_by_the_rules_too() {
 /// GRP-3.
 #[test]
 fn creation_cannot_claim_the_events_of_others() {
-    let refusal = |user, creators: &[u8], has_history, is_syncing| {
+    let refusal = |user, creators: &[u8], has_history, is_syncing: bool| {
         let creators = creators.iter().map(|it| testing::pubkey(*it)).collect();
         let policy = Policy {
             creators: &creators,
@@ -193,8 +221,7 @@ fn creation_cannot_claim_the_events_of_others() {
         };
         let facts = Facts {
             has_history,
-            is_syncing,
-            ..Facts::default()
+            ..Facts::new(Node::new().id, Seconds::ZERO, !is_syncing)
         };
         Node::new()
             .groups
@@ -267,6 +294,7 @@ fn flags_decide_what_outsiders_see() {
         assert!(node.visible_kinds(&[ADMIN]).contains(&9009));
         node.send(ADMIN, 9008, &[]).unwrap();
         assert_eq!(node.visible_kinds(&[MEMBER]), [9008]);
+        assert_eq!(node.visible_kinds(&[]) == [9008], flags.is_empty());
         assert_eq!(node.send(MEMBER, 9, &[]), Err(Blocked));
     }
 }
@@ -295,7 +323,7 @@ fn outsiders_are_told_why_and_may_ask_about_themselves() {
 #[test]
 fn public_groups_give_no_reason_to_authenticate() {
     let mut node = Node::with_group(&[&["private"]]);
-    let notes = Filter::parse(r#"{"kinds":[1]}"#).unwrap();
+    let notes = Filter::parse(r##"{"kinds":[1],"#h":["g"]}"##).unwrap();
     assert!(node.viewer(&[]).may_miss(&notes));
     node.send(ADMIN, 9002, &[]).unwrap();
     assert!(!node.viewer(&[]).may_miss(&notes));
@@ -309,7 +337,12 @@ fn only_outdated_lists_are_replaced() {
     assert_eq!(node.lists(&stored), []);
     node.send(ADMIN, 9002, &[&["name", "x"], &["expiration", "1"]])
         .unwrap();
-    let expected = testing::draft(NOW + 1, 39_000, &[&["d", "g"], &["name", "x"]], "");
+    let expected = testing::draft(
+        NOW + 1,
+        39_000,
+        &[&["d", "g"], &["name", "x"], &["public"], &["open"]],
+        "",
+    );
     assert_eq!(
         node.groups.update_lists("g", &stored, node.now).drafts,
         [expected]
@@ -320,38 +353,150 @@ fn only_outdated_lists_are_replaced() {
     assert!(early.is_partial && early.drafts.is_empty());
 }
 
-/// GRP-1: the stored format, which counts only with the relay's signature.
+/// A record as older releases wrote it.
+fn old_record(signer: u8, origin: &str, slot: &str, value: Tags<'_>) -> Event {
+    let address = format!("osier/group/{origin}/{slot}");
+    let head: Tags<'_> = &[&["d", &address], &["h", "g"]];
+    let tags = [head, value].concat();
+    testing::event(signer, NOW, 30_078, &tags, "")
+}
+
+fn old_group(origin: &str, admin: u8, flags: Tags<'_>) -> [Event; 2] {
+    let member = format!("member/{}", hex(admin));
+    [
+        old_record(RELAY, origin, "metadata", flags),
+        old_record(RELAY, origin, &member, &[&["role", "admin"]]),
+    ]
+}
+
+/// GRP-1, GRP-4: the stored format, which counts only with the relay's signature.
 #[test]
-fn a_record_grants_a_role() {
-    let mut node = Node::with_group(&[]);
-    let (creation, key) = (event(ADMIN, 9007, &[]).id(), hex(STRANGER));
-    let address = format!("osier/group/0000000000002710{creation}/member/{key}");
-    let tags: Tags<'_> = &[&["d", &address], &["h", "g"], &["role", "admin"]];
-    for (signer, refusal) in [(ADMIN, Some(Restricted)), (RELAY, None)] {
-        node.receive(&[testing::event(signer, NOW, 30_078, tags, "")]);
-        assert_eq!(node.send(STRANGER, 9002, &[]).err(), refusal);
+fn a_group_of_an_older_release_keeps_working() {
+    let mut node = Node::new();
+    node.receive(&old_group("01", ADMIN, &[&["private"]]));
+    let (forged, genuine) = (event(STRANGER, 9000, &[]), event(ADMIN, 9000, &[]));
+    let slot = format!("member/{}", hex(STRANGER));
+    node.receive(&[old_record(ADMIN, "01", &slot, &[&["role", "admin"]])]);
+    assert_eq!(node.send(STRANGER, 9002, &[]), Err(Restricted));
+    node.send(ADMIN, 9000, &[&["p", &hex(MEMBER)]]).unwrap();
+    assert!(node.reads(ADMIN) && node.reads(MEMBER) && !node.reads(STRANGER));
+    assert!(node.viewer(&[MEMBER]).sees(&genuine) && !node.viewer(&[MEMBER]).sees(&forged));
+    let lowest = node
+        .log
+        .iter()
+        .filter_map(Record::parse)
+        .map(|it| it.branch)
+        .min();
+    assert_ne!(lowest, Some("01"), "older releases follow the new branch");
+}
+
+/// GRP-1: one id, created twice by an older release.
+#[test]
+fn of_two_creations_the_more_private_wins() {
+    let mut node = Node::new();
+    node.receive(&old_group("01", STRANGER, &[]));
+    node.receive(&old_group("02", ADMIN, &[&["private"]]));
+    assert!(!node.reads(STRANGER) && !node.reads(MEMBER));
+    node.send(RELAY, 9000, &[&["p", &hex(ADMIN), "admin"]])
+        .unwrap();
+    assert!(node.reads(ADMIN) && !node.reads(STRANGER));
+
+    let mut public = Node::new();
+    public.receive(&[old_group("01", STRANGER, &[]), old_group("02", ADMIN, &[])].concat());
+    assert_eq!(public.send(ADMIN, 9002, &[]), Err(Restricted));
+    public.send(STRANGER, 9002, &[]).unwrap();
+    public.receive(&[old_record(RELAY, "02", "deleted", &[])]);
+    assert_eq!(public.send(STRANGER, 9, &[]), Err(Blocked));
+}
+
+/// GRP-1, GRP-7.
+#[test]
+fn a_deposed_node_can_only_restrict() {
+    let mut old = Node::with_group(&[]);
+    old.send(ADMIN, 9000, &[&["p", &hex(MODERATOR), "admin"]])
+        .unwrap();
+    let mut new = old.usurper();
+    new.send(ADMIN, 9002, &[&["private"]]).unwrap();
+    new.send(ADMIN, 9001, &[&["p", &hex(MODERATOR)]]).unwrap();
+    old.now = old.now.after(30);
+    old.send(MODERATOR, 9002, &[&["name", "later"]]).unwrap();
+    old.send(MODERATOR, 9000, &[&["p", &hex(STRANGER), "admin"]])
+        .unwrap();
+    old.send(MODERATOR, 9001, &[&["p", &hex(MEMBER)]]).unwrap();
+    old.meet(&mut new);
+    assert_eq!(old.send(ADMIN, 9002, &[]), Err(Prefix::Error));
+    for node in [&old, &new] {
+        let readers = [ADMIN, MODERATOR, MEMBER, STRANGER].map(|user| node.reads(user));
+        assert_eq!(readers, [true, false, false, false]);
     }
+    new.send(ADMIN, 9000, &[&["p", &hex(MEMBER)]]).unwrap();
+    old.meet(&mut new);
+    assert!(old.reads(MEMBER) && !old.reads(STRANGER));
+}
+
+/// GRP-7.
+#[test]
+fn a_handover_changes_nothing() {
+    let mut old = Node::with_group(&[&["private"], &["closed"]]);
+    old.send(ADMIN, 9009, &[&["code", "x"]]).unwrap();
+    let mut new = old.usurper();
+    new.send(STRANGER, 9021, &[&["code", "x"]]).unwrap();
+    old.meet(&mut new);
+    assert!(
+        [ADMIN, MODERATOR, MEMBER, STRANGER]
+            .into_iter()
+            .all(|it| old.reads(it))
+    );
+    assert!(!old.reads(5));
 }
 
 /// GRP-1.
 #[test]
-fn a_later_creation_on_another_node_gains_nothing() {
-    let (mut first, mut second) = (Node::with_group(&[&["private"]]), Node::new());
-    second.now = second.now.after(1);
-    second.send(STRANGER, 9007, &[]).unwrap();
-    first.receive(&second.log);
-    second.receive(&first.log);
-    for mut node in [first, second] {
-        node.send(MEMBER, 9, &[]).unwrap();
-        assert!(!node.visible_kinds(&[STRANGER]).contains(&9));
-    }
+fn records_of_a_clock_that_was_ahead_block_nothing() {
+    let mut node = Node::with_group(&[&["private"]]);
+    let branch = node.log.iter().find_map(Record::parse).unwrap().branch;
+    let address = format!("osier/group/{branch}/member/{}", hex(MEMBER));
+    let tags: Tags<'_> = &[&["d", &address], &["h", "g"], &["role", "member"]];
+    node.receive(&[testing::event(RELAY, NOW + 86_400, 30_078, tags, "")]);
+    node.send(ADMIN, 9001, &[&["p", &hex(MEMBER)]]).unwrap();
+    assert!(!node.reads(MEMBER) && node.reads(ADMIN));
+}
+
+/// GRP-3.
+#[test]
+fn strangers_and_deleted_groups_take_no_room() {
+    let mut node = Node::with_group(&[]);
+    node.send(MODERATOR, 9001, &[&["p", &hex(50)]]).unwrap();
+    let records = node.groups.read().records;
+    node.send(MODERATOR, 9001, &[&["p", &hex(51)], &["p", &hex(52)]])
+        .unwrap();
+    assert_eq!(node.groups.read().records, records);
+    node.send(ADMIN, 9008, &[]).unwrap();
+    assert_eq!(node.groups.read().records, 0);
+}
+
+/// GRP-3.
+#[test]
+fn no_flood_of_changes_delays_a_removal() {
+    let mut node = Node::with_group(&[]);
+    let mut roles = ["moderator", "member"].into_iter().cycle().take(1_000);
+    let refusal =
+        roles.find_map(|role| node.send(ADMIN, 9000, &[&["p", &hex(MEMBER), role]]).err());
+    assert_eq!(refusal, Some(RateLimited));
+    node.send(ADMIN, 9001, &[&["p", &hex(MEMBER)]]).unwrap();
+    let about_member = node
+        .log
+        .iter()
+        .filter(|it| it.values("p").eq([hex(MEMBER).as_str()]));
+    let latest = about_member.max_by_key(|it| it.created_at());
+    assert_eq!(latest.map(Event::kind), Some(kind::REMOVE_USER));
 }
 
 proptest! {
     /// GRP-1: three nodes with skewed clocks, between which events are delayed and reordered.
     #[test]
     fn partitioned_nodes_converge(steps in prop::collection::vec((0..3_usize, 0..9_u8, 1..4_u8, 1..4_u8), 0..40)) {
-        let mut nodes = [0, 0, 2].map(|skew| Node { now: Seconds::ZERO.after(NOW + skew), ..Node::new() });
+        let mut nodes = [(1, 0), (2, 0), (3, 2)].map(|(id, skew)| Node { id: NodeId::from_bytes([id; 32]), now: Seconds::ZERO.after(NOW + skew), ..Node::new() });
         for (at, action, user, other) in steps {
             let delivered: Vec<_> = nodes[(at + 1) % 3].log.iter().rev().step_by(other.into()).take(20).cloned().collect();
             let (node, other) = (&mut nodes[at], hex(other));
@@ -362,6 +507,10 @@ proptest! {
                 3 => (9002, &["name", &other]),
                 4 => (9021, &["t"]),
                 5 => (9022, &["t"]),
+                6 => {
+                    node.take_over();
+                    continue;
+                }
                 _ => {
                     node.receive(&delivered);
                     continue;

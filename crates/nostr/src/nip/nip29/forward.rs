@@ -1,0 +1,95 @@
+//! The messages by which other nodes ask the deciding node (`GRP-7`).
+//!
+//! They travel by gossip, which every member of the topic can write to. Each is therefore
+//! authenticated with the relay's key: a node without it has not applied the relay's policies.
+
+use osier_core::{Kind, NodeId};
+use subtle::ConstantTimeEq;
+
+use crate::{
+    connection::Published,
+    event::{Event, EventKey, UnverifiedEvent},
+    key::EventId,
+    reason::Reason,
+};
+
+/// The kind of these ephemeral items.
+pub const KIND: Kind = Kind::from_u16(29);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Message {
+    Request { to: NodeId, event: Event },
+    Answer { id: EventId, outcome: Published },
+}
+
+impl Message {
+    pub fn encode(&self, key: &EventKey) -> Vec<u8> {
+        let (tag, subject, text) = match self {
+            Self::Request { to, event } => (REQUEST, to.as_bytes(), event.json()),
+            Self::Answer { id, outcome } => match outcome {
+                Published::Refused(reason) => (REFUSED, id.as_bytes(), reason.text()),
+                Published::Duplicate => (DUPLICATE, id.as_bytes(), ""),
+                _ => (STORED, id.as_bytes(), ""),
+            },
+        };
+        let body = [&[tag][..], subject, text.as_bytes()].concat();
+        [&key.mac(CONTEXT, &body)[..], &body].concat()
+    }
+
+    /// `None` unless a holder of `key` wrote it.
+    pub fn decode(item: &[u8], key: &EventKey) -> Option<Self> {
+        let (mac, body) = item.split_first_chunk::<32>()?;
+        if !bool::from(key.mac(CONTEXT, body).ct_eq(mac)) {
+            return None;
+        }
+        let (tag, rest) = body.split_first()?;
+        let (subject, text) = rest.split_first_chunk::<32>()?;
+        let text = std::str::from_utf8(text).ok()?;
+        let outcome = match *tag {
+            REQUEST => {
+                return Some(Self::Request {
+                    to: NodeId::from_bytes(*subject),
+                    event: UnverifiedEvent::parse(text).ok()?.verify().ok()?,
+                });
+            }
+            STORED => Published::Stored,
+            DUPLICATE => Published::Duplicate,
+            REFUSED => Published::Refused(Reason::from_peer(text)),
+            _ => return None,
+        };
+        let id = EventId::from_bytes(*subject);
+        Some(Self::Answer { id, outcome })
+    }
+}
+
+const CONTEXT: &str = "osier group forwarding v1";
+
+const REQUEST: u8 = 0;
+const STORED: u8 = 1;
+const DUPLICATE: u8 = 2;
+const REFUSED: u8 = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{reason::Prefix, testing};
+
+    /// GRP-7.
+    #[test]
+    fn only_whole_messages_of_the_same_key_are_read() {
+        let event = testing::event(1, 1, 9021, &[&["h", "g"]], "");
+        let (id, to) = (event.id(), NodeId::from_bytes([7; 32]));
+        let refusal = Published::Refused(Reason::new(Prefix::Restricted, "no"));
+        let answers = [Published::Stored, Published::Duplicate, refusal];
+        let answers = answers.map(|outcome| Message::Answer { id, outcome });
+        let (key, other) = (testing::key(9), testing::key(8));
+        for message in answers.into_iter().chain([Message::Request { to, event }]) {
+            let item = message.encode(&key);
+            assert_eq!(Message::decode(&item, &key), Some(message));
+            assert_eq!(Message::decode(&item, &other), None);
+            for end in 0..item.len() {
+                assert_eq!(Message::decode(&item[..end], &key), None);
+            }
+        }
+    }
+}
