@@ -1,4 +1,4 @@
-//! Reloading settings, and the relay's members.
+//! Reloading settings, and the relay's members and groups.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -38,4 +38,26 @@ pub struct RelayMembership {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct RelayInvite {
     pub code: String,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct RevokedInvite {
+    /// False if it was revoked before.
+    pub changed: bool,
+}
+
+/// The node that decides changes to the relay's groups (NIP-29).
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct GroupDecider {
+    /// Null until a node has been asked for a change.
+    pub node: Option<Hex>,
+    /// Whether that is the node which answers.
+    pub is_this_node: bool,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct RemovedGroup {
+    pub group: String,
+    /// False if it was deleted before.
+    pub changed: bool,
 }

@@ -1,6 +1,7 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
 mod archive;
+mod group;
 mod member;
 mod moderate;
 mod nostr;
@@ -14,6 +15,7 @@ use clap_complete::Shell;
 
 pub(crate) use self::{
     archive::ArchiveArgs,
+    group::GroupCommand,
     member::MemberCommand,
     moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
@@ -195,6 +197,9 @@ pub(crate) enum Command {
     /// List, add, remove and invite members of the relay (NIP-43)
     #[command(subcommand)]
     Member(MemberCommand),
+    /// Show or move the node that decides changes to the relay's groups (NIP-29)
+    #[command(subcommand)]
+    Group(GroupCommand),
 }
 
 #[derive(Debug, Args)]

@@ -7,6 +7,7 @@ pub(crate) mod declare_complete;
 pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod export;
+pub(crate) mod group;
 pub(crate) mod import;
 pub(crate) mod log;
 pub(crate) mod man;

@@ -103,6 +103,7 @@ fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {
         Command::Run(_) => command::run::run(context, layers),
         Command::Reload => command::reload::run(context),
         Command::Member(member) => command::member::run(context, member),
+        Command::Group(group) => command::group::run(context, group),
         Command::Demo => command::demo::run(context),
         Command::Topic(topic) => command::topic::run(context, topic),
         Command::Publish(args) => command::publish::run(context, &args),

@@ -69,7 +69,7 @@ impl Guard {
 
     fn check_origin(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         let host = text(headers, &header::HOST).unwrap_or_default();
-        if !self.is_own_host(host) {
+        if !is_loopback_host(host) {
             let error = format!("this API does not answer for the host {host:?}");
             let hint = format!("ask for http://127.0.0.1:{}", self.port);
             return Err(ApiError::new(StatusCode::FORBIDDEN, error, hint));
@@ -81,7 +81,7 @@ impl Guard {
             .to_str()
             .ok()
             .and_then(|origin| origin.strip_prefix("http://"))
-            .is_some_and(|host| self.is_own_host(host));
+            .is_some_and(|page| is_loopback_host(page) && port_of(page) == port_of(host));
         if own || self.origins.0.contains(origin) {
             return Ok(());
         }
@@ -90,14 +90,10 @@ impl Guard {
         Err(ApiError::new(StatusCode::FORBIDDEN, error, hint))
     }
 
-    /// Accepts loopback names only, which prevents DNS rebinding.
-    fn is_own_host(&self, host: &str) -> bool {
-        let (name, port) = host.rsplit_once(':').unwrap_or((host, ""));
-        ["127.0.0.1", "localhost", "[::1]"].contains(&name) && port == self.port.to_string()
-    }
-
     fn check_token(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        let given = text(headers, &header::AUTHORIZATION).and_then(|it| it.strip_prefix("Bearer "));
+        let credentials = text(headers, &header::AUTHORIZATION).and_then(|it| it.split_once(' '));
+        let bearer = credentials.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+        let given = bearer.map(|(_, token)| token);
         let hint = "send the header `Authorization: Bearer TOKEN` with the content of the file \
                     api.token in the node's data directory";
         let Some(given) = given else {
@@ -111,6 +107,19 @@ impl Guard {
         let error = "the token is not this node's; it changes at every start";
         Err(ApiError::new(StatusCode::UNAUTHORIZED, error, hint))
     }
+}
+
+/// Other names are refused, which prevents DNS rebinding. The port may be that of an SSH tunnel.
+fn is_loopback_host(host: &str) -> bool {
+    let (name, _) = host.rsplit_once(':').unwrap_or_default();
+    name == "localhost"
+        || host
+            .parse::<std::net::SocketAddr>()
+            .is_ok_and(|it| it.ip().is_loopback())
+}
+
+fn port_of(host: &str) -> &str {
+    host.rsplit_once(':').unwrap_or_default().1
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &header::HeaderName) -> Option<&'a str> {
@@ -157,7 +166,10 @@ mod tests {
         ]));
         assert!(ok(&[("host", "[::1]:7780")]));
         assert!(!ok(&[]));
-        assert!(!ok(&[("host", "127.0.0.1:7781")]));
+        assert!(ok(&[
+            ("host", "127.0.0.2:7781"),
+            ("origin", "http://127.0.0.2:7781")
+        ]));
         assert!(!ok(&[("host", "evil.example:7780")]));
         assert!(!ok(&[
             ("host", "localhost:7780"),
@@ -201,7 +213,7 @@ mod tests {
                 .check_token(&headers(&[("authorization", value)]))
                 .is_ok()
         };
-        assert!(ok("Bearer secret"));
+        assert!(ok("Bearer secret") && ok("bearer secret"));
         for wrong in [
             "Bearer secre",
             "Bearer secrets",

@@ -18,4 +18,9 @@ pub(crate) enum MemberCommand {
     },
     /// Print an invite code, with which a user joins from a Nostr client
     Invite,
+    /// Make an invite code invalid; those who have joined with it stay members
+    Revoke {
+        /// The invite code
+        code: String,
+    },
 }

@@ -4,13 +4,13 @@ use clap::{Arg, Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ModerateCommand {
-    /// Erase events, or everything by a key, and refuse them from now on; the text is lost for good
-    #[command(mut_args(types(["event", "key"])))]
+    /// Erase events, a group or everything by a key, and refuse them from now on; the text is lost
+    #[command(mut_args(types(["event", "key", "group"])))]
     Remove(ActionArgs),
     /// Refuse new events of a key or kind, or connections from an address; stored events stay
     #[command(mut_args(types(["key", "kind", "address"])))]
     Ban(ActionArgs),
-    /// Put a key on the relay's list, accept only allowed kinds, or exempt an address from a ban
+    /// Put a key on the relay's list, accept only allowed kinds, or exempt an address from bans and quotas
     #[command(mut_args(types(["key", "kind", "address"])))]
     Allow(ActionArgs),
     /// End a removal, ban or allow; erased events can then be published again
@@ -43,7 +43,7 @@ pub(crate) struct ActionArgs {
     /// What the subjects are
     #[arg(value_name = "TYPE")]
     pub(crate) subject_type: String,
-    /// Event ids or keys (hex or NIP-19), kind numbers, or IP addresses and networks
+    /// Event ids or keys (hex or NIP-19), group ids, kind numbers, or IP addresses and networks
     #[arg(required = true)]
     pub(crate) subjects: Vec<String>,
     /// A note for the log; members of the relay's topics can read it

@@ -31,6 +31,10 @@ pub(crate) struct MirrorArgs {
     /// Reread the time spans that earlier pulls covered
     #[arg(long)]
     pub(crate) again: bool,
+    /// Also send the private groups that OSIER_NOSTR_KEY may read, with their invite codes
+    #[arg(long)]
+    #[expect(clippy::doc_markdown, reason = "shown in the help as it is")]
+    pub(crate) private_groups: bool,
     /// How long the relay may stay silent
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     pub(crate) patience: u64,

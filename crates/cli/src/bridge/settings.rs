@@ -15,6 +15,7 @@ pub(crate) fn settings(config: &Config) -> Settings {
     Settings {
         urls: relay.urls.clone(),
         any_path: relay.any_path,
+        origins: relay.origins.clone(),
         topics: (!relay.topics.is_empty()).then(|| relay.topics.iter().copied().collect()),
         nostr: protocol(relay),
         identity: identity(relay, defaults.identity),
@@ -72,6 +73,8 @@ fn protocol(relay: &RelayConfig) -> NostrSettings {
         read: relay.read,
         write: relay.write,
         invite: relay.invite,
+        inbox: relay.inbox,
+        challenges_at_once: relay.auth_at_once,
         auth_grace_ms: relay.auth_grace_ms,
         finish_needs_sync: relay.finish_needs_sync,
         hll_rule: relay.hll_rule,

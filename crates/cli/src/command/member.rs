@@ -1,6 +1,6 @@
 //! `osier member`: the members of the running node's relay (NIP-43).
 
-use osier_api::{RelayInvite, RelayMembers, RelayMembership};
+use osier_api::{RelayInvite, RelayMembers, RelayMembership, RevokedInvite};
 use serde_json::json;
 
 use super::Context;
@@ -16,6 +16,16 @@ pub(crate) fn run(context: &Context, command: MemberCommand) -> Result {
         MemberCommand::Invite => {
             let invite: RelayInvite = node.post("/v1/relay/invites", &json!({}))?;
             out.print(&invite, &invite.code)
+        }
+        MemberCommand::Revoke { code } => {
+            let revoked: RevokedInvite =
+                node.delete(&format!("/v1/relay/invites/{}", escape(&code)))?;
+            let state = if revoked.changed {
+                "is revoked"
+            } else {
+                "was revoked before"
+            };
+            out.print(&revoked, format!("the invite {state}"))
         }
     }
 }

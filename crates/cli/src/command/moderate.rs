@@ -16,6 +16,11 @@ use crate::{
 const PATH: &str = "/v1/moderation";
 
 pub(crate) fn run(context: &Context, command: ModerateCommand) -> Result {
+    if let ModerateCommand::Remove(args) = &command
+        && args.subject_type == "group"
+    {
+        return super::group::remove(context, args);
+    }
     let (node, out) = (context.connect()?, context.out);
     let about_node = |id| ActionArgs {
         subject_type: "node".to_owned(),

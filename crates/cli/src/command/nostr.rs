@@ -97,6 +97,7 @@ fn request(args: &MirrorArgs, direction: MirrorDirection) -> Result<MirrorReques
         again: Some(args.again),
         follow: None,
         routed: Some(args.topic.is_none()),
+        private_groups: Some(args.private_groups),
     })
 }
 
@@ -156,6 +157,12 @@ fn summary(report: &MirrorReport, direction: MirrorDirection) -> String {
         lines.push(format!(
             "received {}: {} new, {} held already, {} not taken",
             report.received, report.stored, report.held, report.refused
+        ));
+    }
+    if report.withheld > 0 {
+        lines.push(format!(
+            "skipped {} that the relay offers but does not serve, such as other people's private messages",
+            report.withheld
         ));
     }
     if direction != MirrorDirection::Pull {

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::{Context, archive};
 use crate::{
+    config::RELAY_KEY_FILE,
     exit::Exit,
     failure::{Failure, Result},
     progress,
@@ -42,11 +43,19 @@ pub(crate) fn backup(context: &Context, file: &Path) -> Result {
         node.post_slow("/v1/backup", &Backup { path })
     })?;
     out.note("the backup contains no key: copy DATA/key too, to keep this node's identity");
+    if context.home().dir().join(RELAY_KEY_FILE).exists() {
+        out.note("copy DATA/relay.key as well: the relay's groups and members belong to it");
+    }
     out.print(&made, format!("wrote {} bytes to {name}", made.bytes))
 }
 
 pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replace: bool) -> Result {
     let text = from.to_string_lossy();
+    if context.config.relay.key.is_none() && !context.home().dir().join(RELAY_KEY_FILE).exists() {
+        context.out.note(
+            "if the relay had groups or members, copy DATA/relay.key back before the node starts",
+        );
+    }
     match (text.contains("://") || from.is_dir(), key, replace) {
         (true, _, false) => archive::restore(context, &text, key),
         (false, None, _) => restore_backup(context, from, replace),

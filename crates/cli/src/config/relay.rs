@@ -7,7 +7,9 @@ use std::{
 };
 
 use osier::TopicId;
-use osier_relay::{Audience, EventKey, Filter, HllRule, Network, Proxies, PublicKey, RelayUrl};
+use osier_relay::{
+    Audience, EventKey, Filter, HllRule, Network, Origin, Proxies, PublicKey, RelayUrl,
+};
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 
 #[derive(Debug, Clone, Deserialize)]
@@ -21,6 +23,8 @@ pub(crate) struct RelayConfig {
     #[serde(deserialize_with = "urls")]
     pub(crate) urls: Vec<RelayUrl>,
     pub(crate) any_path: bool,
+    #[serde(deserialize_with = "origins")]
+    pub(crate) origins: Vec<Origin>,
     #[serde(deserialize_with = "urls")]
     pub(crate) mirrors: Vec<RelayUrl>,
     pub(crate) name: String,
@@ -55,6 +59,7 @@ pub(crate) struct RelayConfig {
     pub(crate) connections_per_ip_max: NonZeroUsize,
     #[serde(deserialize_with = "proxies")]
     pub(crate) proxies: Proxies,
+    #[serde(deserialize_with = "proxy_header")]
     pub(crate) proxy_header: String,
     pub(crate) ping_s: u64,
     pub(crate) message_bytes_max: NonZeroUsize,
@@ -80,6 +85,8 @@ pub(crate) struct RelayConfig {
     pub(crate) invite: Audience,
     pub(crate) invite_s: u64,
     pub(crate) invite_uses_max: NonZeroUsize,
+    pub(crate) inbox: bool,
+    pub(crate) auth_at_once: bool,
     pub(crate) auth_grace_ms: u64,
     pub(crate) key_file: PathBuf,
     pub(crate) plugin: String,
@@ -184,6 +191,23 @@ fn proxies<'de, D: Deserializer<'de>>(input: D) -> Result<Proxies, D::Error> {
     Vec::<String>::deserialize(input)?
         .iter()
         .map(|text| text.parse::<Network>().map_err(Error::custom))
+        .collect()
+}
+
+/// Empty is the default, as it is for strfry's `realIpHeader`.
+fn proxy_header<'de, D: Deserializer<'de>>(input: D) -> Result<String, D::Error> {
+    let name = String::deserialize(input)?;
+    Ok(if name.is_empty() {
+        "x-forwarded-for".to_owned()
+    } else {
+        name
+    })
+}
+
+fn origins<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<Origin>, D::Error> {
+    Vec::<String>::deserialize(input)?
+        .iter()
+        .map(|text| text.parse().map_err(Error::custom))
         .collect()
 }
 

@@ -1,4 +1,4 @@
-//! Reloading settings, and the relay's members.
+//! Reloading settings, and the relay's members and groups.
 
 use axum::{
     Json,
@@ -6,7 +6,9 @@ use axum::{
     http::StatusCode,
 };
 use futures_util::future::BoxFuture;
-use osier_api::{RelayInvite, RelayMembers, RelayMembership, Reloaded};
+use osier_api::{
+    GroupDecider, RelayInvite, RelayMembers, RelayMembership, Reloaded, RemovedGroup, RevokedInvite,
+};
 
 use crate::{
     error::{ApiError, ApiResult},
@@ -23,6 +25,10 @@ pub trait Control: Send + Sync {
         member: bool,
     ) -> BoxFuture<'_, Result<RelayMembership, String>>;
     fn invite(&self) -> Result<RelayInvite, String>;
+    fn revoke_invite(&self, code: String) -> BoxFuture<'_, Result<RevokedInvite, String>>;
+    fn decider(&self) -> Result<GroupDecider, String>;
+    fn take_over(&self) -> BoxFuture<'_, Result<GroupDecider, String>>;
+    fn remove_group(&self, id: String) -> BoxFuture<'_, Result<RemovedGroup, String>>;
 }
 
 /// Reads the node's settings again. If any is invalid, none changes.
@@ -66,6 +72,42 @@ pub(crate) async fn remove(
     responses((status = 200, body = RelayInvite)))]
 pub(crate) async fn invite(State(shared): State<Shared>) -> ApiResult<Json<RelayInvite>> {
     answer(control(&shared)?.invite())
+}
+
+/// Makes an invite code invalid on all nodes of the relay.
+#[utoipa::path(delete, path = "/v1/relay/invites/{code}", tag = "node",
+    params(("code" = String, Path, description = "The invite code.")),
+    responses((status = 200, body = RevokedInvite)))]
+pub(crate) async fn revoke_invite(
+    State(shared): State<Shared>,
+    Path(code): Path<String>,
+) -> ApiResult<Json<RevokedInvite>> {
+    answer(control(&shared)?.revoke_invite(code).await)
+}
+
+/// Names the node that decides changes to groups.
+#[utoipa::path(get, path = "/v1/relay/decider", tag = "node",
+    responses((status = 200, body = GroupDecider)))]
+pub(crate) async fn decider(State(shared): State<Shared>) -> ApiResult<Json<GroupDecider>> {
+    answer(control(&shared)?.decider())
+}
+
+/// Makes this node decide changes to groups.
+#[utoipa::path(put, path = "/v1/relay/decider", tag = "node",
+    responses((status = 200, body = GroupDecider)))]
+pub(crate) async fn take_over(State(shared): State<Shared>) -> ApiResult<Json<GroupDecider>> {
+    answer(control(&shared)?.take_over().await)
+}
+
+/// Deletes a group and its events on all nodes of the relay.
+#[utoipa::path(delete, path = "/v1/relay/groups/{id}", tag = "moderation",
+    params(("id" = String, Path, description = "The group's id, as in its `h` tag.")),
+    responses((status = 200, body = RemovedGroup)))]
+pub(crate) async fn remove_group(
+    State(shared): State<Shared>,
+    Path(id): Path<String>,
+) -> ApiResult<Json<RemovedGroup>> {
+    answer(control(&shared)?.remove_group(id).await)
 }
 
 fn answer<T>(result: Result<T, String>) -> ApiResult<Json<T>> {

@@ -8,13 +8,25 @@ use super::{Check, Context, Finding, Verdict};
 use crate::{
     config::{Config, Mdns},
     exit::Exit,
+    text::one_line,
 };
 
 /// Reports the running node's addresses or, if none is running, whether one could start.
 pub(super) fn node(context: &Context) -> Vec<Finding> {
     let (check, config) = (Check("node"), &context.config);
     match context.connect_running().and_then(|node| node.info()) {
-        Ok(node) => vec![check.ok(format!("running, reached at {}", node.addresses.join(", ")))],
+        Ok(node) => {
+            let running = check.ok(format!("running, reached at {}", node.addresses.join(", ")));
+            let problems = node.problems.iter().map(|problem| {
+                let verdict = if problem.serious {
+                    Verdict::Bad
+                } else {
+                    Verdict::Warn
+                };
+                Check("problem").report(verdict, &problem.part, &one_line(&problem.text))
+            });
+            [running].into_iter().chain(problems).collect()
+        }
         Err(failure) if failure.exit == Exit::NoNode => {
             let mut findings = vec![check.ok("not running"), api_port(config), p2p_port(config)];
             if context.home().store_path().exists() {

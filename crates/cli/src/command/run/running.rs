@@ -4,7 +4,10 @@ use std::{mem::take, sync::Arc};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use osier::Osier;
-use osier_api::{RelayInvite, RelayMembers, RelayMembership, Reloaded, hex};
+use osier_api::{
+    GroupDecider, RelayInvite, RelayMembers, RelayMembership, Reloaded, RemovedGroup,
+    RevokedInvite, hex,
+};
 use osier_console::Control;
 use osier_relay::{Attached, Handle, PublicKey, Reason, Target};
 use parking_lot::Mutex;
@@ -117,11 +120,14 @@ impl Running {
         Ok(report)
     }
 
-    fn members_relay(&self) -> Result<&Handle, &'static str> {
-        let relay = self
-            .relay
+    fn relay(&self) -> Result<&Handle, &'static str> {
+        self.relay
             .as_ref()
-            .ok_or("this node runs no relay; set listen_relay")?;
+            .ok_or("this node runs no relay; set listen_relay")
+    }
+
+    fn members_relay(&self) -> Result<&Handle, &'static str> {
+        let relay = self.relay()?;
         relay.has_members().then_some(relay).ok_or(
             "this relay has no members; set relay.write or relay.read to \"members\", and run \
              `osier reload`",
@@ -171,8 +177,49 @@ impl Control for Running {
             .map_err(|why| sentence(&why))?;
         Ok(RelayInvite { code })
     }
+
+    fn revoke_invite(&self, code: String) -> BoxFuture<'_, Result<RevokedInvite, String>> {
+        async move {
+            let changed = self.members_relay()?.revoke_invite(&code).await;
+            let changed = changed.map_err(|why| sentence(&why))?;
+            Ok(RevokedInvite { changed })
+        }
+        .boxed()
+    }
+
+    fn decider(&self) -> Result<GroupDecider, String> {
+        let node = self.relay()?.decider().map_err(|why| sentence(&why))?;
+        Ok(GroupDecider {
+            is_this_node: node == Some(self.osier.id()),
+            node: node.map(hex),
+        })
+    }
+
+    fn take_over(&self) -> BoxFuture<'_, Result<GroupDecider, String>> {
+        async move {
+            self.relay()?
+                .take_over()
+                .await
+                .map_err(|why| sentence(&why))?;
+            self.decider()
+        }
+        .boxed()
+    }
+
+    fn remove_group(&self, id: String) -> BoxFuture<'_, Result<RemovedGroup, String>> {
+        async move {
+            let changed = self.relay()?.remove_group(&id).await;
+            let changed = changed.map_err(|why| sentence(&why))?;
+            Ok(RemovedGroup { group: id, changed })
+        }
+        .boxed()
+    }
 }
 
 fn sentence(reason: &Reason) -> String {
-    reason.text().trim_start_matches("error: ").to_owned()
+    let (_, sentence) = reason
+        .text()
+        .split_once(": ")
+        .unwrap_or(("", reason.text()));
+    sentence.to_owned()
 }
