@@ -40,6 +40,9 @@ pub(crate) struct Args {
     /// Run one node against a faulty bucket, instead of a network of nodes.
     #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "seconds", "jobs"])]
     pub(crate) storage: bool,
+    /// Run three relays that host a group, instead of a random network.
+    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "storage"])]
+    pub(crate) groups: bool,
     /// Inject only this kind of fault.
     #[arg(long)]
     scenario: Option<FaultKind>,

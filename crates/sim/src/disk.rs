@@ -16,7 +16,10 @@ use osier_store::{
     testing::{DiskFault, SimDisk},
 };
 
-use crate::{clock::Time, relay};
+use crate::{
+    clock::Time,
+    relay::{self, Indexing},
+};
 
 /// Far more than a run writes.
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
@@ -32,6 +35,7 @@ pub(crate) struct Storage {
     pub(crate) store: Store,
     /// Present if the node is a relay.
     pub(crate) index: Option<EventIndex>,
+    pub(crate) indexing: Indexing,
     image: SimDisk,
     backup: Option<SimDisk>,
     /// Edits to the node's trust list.
@@ -69,10 +73,11 @@ impl WriteQueue {
 }
 
 impl Storage {
-    pub(crate) fn new(id: StoreId, is_relay: bool) -> Self {
+    pub(crate) fn new(id: StoreId, indexing: Indexing) -> Self {
         let image = SimDisk::new();
-        let (store, index) = open(&image, id, is_relay);
+        let (store, index) = open(&image, id, indexing);
         Self {
+            indexing,
             store,
             index,
             image,
@@ -91,7 +96,7 @@ impl Storage {
             self.trust = trust;
         }
         self.image = self.image.crash(seed);
-        (self.store, self.index) = open(&self.image, self.store.id(), self.index.is_some());
+        (self.store, self.index) = open(&self.image, self.store.id(), self.indexing);
     }
 
     pub(crate) fn back_up(&mut self, seed: u64) {
@@ -104,7 +109,7 @@ impl Storage {
             return false;
         };
         self.image = backup;
-        (self.store, self.index) = open(&self.image, id, self.index.is_some());
+        (self.store, self.index) = open(&self.image, id, self.indexing);
         if records_loss {
             self.record_loss();
         }
@@ -125,15 +130,16 @@ impl Storage {
         };
         self.back_up(seed);
         self.image = backup;
-        (self.store, self.index) = open(&self.image, self.store.id(), self.index.is_some());
+        (self.store, self.index) = open(&self.image, self.store.id(), self.indexing);
         true
     }
 
     /// A copy of the disk. `unused` is the id that an empty one would get.
     pub(crate) fn copy(&self, seed: u64, unused: StoreId) -> Self {
         let image = self.image.crash(seed);
-        let (store, index) = open(&image, unused, self.index.is_some());
+        let (store, index) = open(&image, unused, self.indexing);
         Self {
+            indexing: self.indexing,
             store,
             index,
             image,
@@ -272,8 +278,8 @@ pub(crate) fn tip(view: &dyn View, author: NodeId) -> Option<(Seq, EntryHash)> {
 }
 
 /// Panics if a crash left the store or index unable to open.
-fn open(image: &SimDisk, id: StoreId, is_relay: bool) -> (Store, Option<EventIndex>) {
-    let db = is_relay.then(relay::index);
+fn open(image: &SimDisk, id: StoreId, indexing: Indexing) -> (Store, Option<EventIndex>) {
+    let db = relay::index(indexing);
     let mut options = StoreOptions::new().cache_bytes(CACHE_BYTES);
     if let Some(db) = &db {
         let projection: Arc<EventDb> = Arc::clone(db);

@@ -6,9 +6,10 @@
 //! | [`crowd`] | thousands | What do load and traffic look like at scale? |
 //! | [`model`] | three | Do the promises hold on every possible path? |
 //! | [`life`] | five, in a [`World`] | Does "complete" hold after every combination of mishaps? |
+//! | [`groups`] | three relays, in a [`World`] | Does a private group ever reach an outsider? |
 //! | [`storage`] | one, and its bucket | Does uploading or offloading ever lose an entry? |
 //!
-//! The first four build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
+//! The first five build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
 //! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
@@ -25,6 +26,7 @@ mod disk;
 mod driver;
 mod event;
 mod gossip;
+pub mod groups;
 mod knobs;
 mod liar;
 pub mod life;

@@ -13,7 +13,7 @@ use std::{
 
 use args::Args;
 use clap::Parser;
-use osier_sim::{Knobs, Outcome, TraceMode, run_knobs, run_twice, shrink, storage};
+use osier_sim::{Knobs, Outcome, TraceMode, groups, run_knobs, run_twice, shrink, storage};
 use parking_lot::Mutex;
 use report::Totals;
 
@@ -38,6 +38,11 @@ fn main() -> ExitCode {
     let Some((seed, outcome)) = totals.first_failure() else {
         return ExitCode::SUCCESS;
     };
+    if let (true, Some(violation)) = (args.groups, &outcome.violation) {
+        println!("seed {seed} fails {violation}");
+        println!("replay: cargo xtask sim --groups --seeds 1 --from {seed}");
+        return ExitCode::FAILURE;
+    }
     let knobs = args.knobs(*seed);
     report::failure(*seed, &knobs, outcome);
     if args.shrink {
@@ -105,7 +110,14 @@ fn run_all(args: &Args) -> Totals {
 }
 
 fn run_one(args: &Args, seed: u64, knobs: &Knobs) -> Outcome {
-    if args.trace {
+    if args.groups {
+        let mode = if args.trace {
+            TraceMode::Print
+        } else {
+            TraceMode::Off
+        };
+        groups::run(seed, None, mode)
+    } else if args.trace {
         run_knobs(seed, knobs, TraceMode::Print)
     } else if seed.is_multiple_of(TWICE_EVERY) || args.twice {
         run_twice(seed, knobs)

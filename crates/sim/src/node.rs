@@ -14,6 +14,7 @@ use crate::{
     event::{Epoch, NodeIndex, Timer},
     liar::{Liar, LiarState, Lie},
     network::CLIENT,
+    relay::Indexing,
     rng::Rng,
 };
 
@@ -98,7 +99,7 @@ pub(crate) struct Node {
 
 impl Node {
     /// The key derives from `index`, so traces of different seeds are comparable.
-    pub(crate) fn new(index: NodeIndex, spec: NodeSpec, is_relay: bool, rng: &mut Rng) -> Self {
+    pub(crate) fn new(index: NodeIndex, spec: NodeSpec, indexing: Indexing, rng: &mut Rng) -> Self {
         let secret = osier_core::testing::secret(index as u64 + 1);
         Self {
             id: secret.node_id(),
@@ -106,7 +107,7 @@ impl Node {
             clock: Clock::new(0, spec.drift_ppm, spec.wall_off_ms),
             spec,
             epoch: 0,
-            storage: Storage::new(StoreId::from_bytes(rng.bytes()), is_relay),
+            storage: Storage::new(StoreId::from_bytes(rng.bytes()), indexing),
             up: None,
             memory: LiarState::default(),
         }

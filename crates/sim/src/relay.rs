@@ -10,13 +10,17 @@ use osier_core::TopicId;
 use osier_eventdb::{Budget, EventDb, EventIndex, Settings};
 use osier_nostr::{
     ENTRY_KIND, Event, EventId, Filter, Page, Seconds,
-    nip::nip17::{Gate, Viewer},
+    nip::{
+        nip17::{Gate, Viewer},
+        nip29::Groups,
+    },
     testing::{self, Oracle},
 };
 use osier_proto::Lsn;
 
 use crate::{
     disk::{Storage, read_log},
+    groups,
     rng::{Rng, RngStream},
 };
 
@@ -133,13 +137,30 @@ fn deletion(user: u8, at: u64, target: &Event, is_own: bool) -> Event {
     }
 }
 
-pub(crate) fn index() -> Arc<EventDb> {
+/// What a node indexes besides its log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Indexing {
+    Nothing,
+    Events,
+    /// Events, under the rules of groups.
+    Groups,
+}
+
+pub(crate) fn index(indexing: Indexing) -> Option<Arc<EventDb>> {
+    let gate = match indexing {
+        Indexing::Nothing => return None,
+        Indexing::Events => Gate::default(),
+        Indexing::Groups => {
+            Gate::default().with_groups(Groups::new(testing::pubkey(groups::RELAY)))
+        }
+    };
     let kinds = |text| Filter::parse(text).expect("a filter of ours");
-    EventDb::new(Settings {
+    Some(EventDb::new(Settings {
+        gate,
         compared: vec![kinds(r#"{"kinds":[1]}"#)],
         cache_bytes: CACHE_BYTES,
         ..Settings::default()
-    })
+    }))
 }
 
 /// Describes how the index differs from its log.

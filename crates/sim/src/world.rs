@@ -45,7 +45,7 @@ use crate::{
     knobs::Knobs,
     network::Network,
     node::{Node, NodeSpec},
-    relay::NostrWorkload,
+    relay::{Indexing, NostrWorkload},
     rng::{Rng, RngStream},
     trace::{Trace, TraceMode},
     workload::Action,
@@ -157,6 +157,7 @@ pub struct World {
     announcements: announce::Announcements,
     /// Present if the nodes are relays.
     pub(crate) nostr: Option<NostrWorkload>,
+    pub(crate) indexing: Indexing,
     /// Whether the fault phase is over.
     pub(crate) calm: bool,
     pub(crate) next_command: u64,
@@ -170,6 +171,11 @@ impl World {
             network: Network::new(&knobs, rng(RngStream::Network)),
             checks: Checks::new(&knobs),
             nostr: (knobs.relays == 1).then(|| NostrWorkload::new(seed)),
+            indexing: if knobs.relays == 1 {
+                Indexing::Events
+            } else {
+                Indexing::Nothing
+            },
             knobs,
             seed,
             now: 0,
@@ -205,8 +211,7 @@ impl World {
     /// Adds a node that is not running yet. Node 0 owns every topic.
     pub fn add_node(&mut self, spec: NodeSpec) -> NodeIndex {
         let index = self.nodes.len();
-        let is_relay = self.nostr.is_some();
-        let node = Node::new(index, spec, is_relay, &mut self.rng.node);
+        let node = Node::new(index, spec, self.indexing, &mut self.rng.node);
         self.checks.add_node(&node.spec);
         self.nodes.push(node);
         self.disks.push(DiskState::default());

@@ -8,7 +8,10 @@ use osier_proto::{Lsn, Source, StoreId, View};
 use osier_store::Batch;
 
 use super::Lie;
-use crate::disk::{Storage, read_log};
+use crate::{
+    disk::{Storage, read_log},
+    relay::Indexing,
+};
 
 impl Lie {
     /// Whether the liar serves part of its history as the whole.
@@ -19,7 +22,7 @@ impl Lie {
 
 /// Builds a separate store with the entries that `client` is allowed to see.
 pub(crate) fn censored(lie: Lie, view: &dyn View, client: NodeId, id: StoreId) -> Arc<dyn Source> {
-    let mut shadow = Storage::new(id, false);
+    let mut shadow = Storage::new(id, Indexing::Nothing);
     let mut batch = Batch::new();
     let all = read_log(view, Lsn::START).into_values().collect();
     batch.extend(part(lie, all, client));

@@ -133,7 +133,13 @@ impl World {
     }
 
     /// Does nothing while the node is down or suspended.
-    fn write(&mut self, index: NodeIndex, topic: usize, kind: Kind, entries: Vec<Vec<Bytes>>) {
+    pub(crate) fn write(
+        &mut self,
+        index: NodeIndex,
+        topic: usize,
+        kind: Kind,
+        entries: Vec<Vec<Bytes>>,
+    ) {
         if self.is_awake(index) {
             self.command(index, topic, |command, topic| Input::Publish {
                 command,

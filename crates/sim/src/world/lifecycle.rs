@@ -154,9 +154,8 @@ impl World {
     pub fn wipe(&mut self, index: NodeIndex) {
         assert!(!self.is_up(index), "n{index} is running");
         trace!(self, index, "loses its disk");
-        let is_relay = self.nostr.is_some();
         let id = StoreId::from_bytes(self.rng.node.bytes());
-        self.nodes[index].storage = Storage::new(id, is_relay);
+        self.nodes[index].storage = Storage::new(id, self.indexing);
         self.checks.wiped(index);
         self.checks.truth.disk_replaced(index, self.now);
     }

@@ -1,0 +1,30 @@
+//! No removed member regains access, and no private message becomes readable (`GRP-1`, `GRP-7`,
+//! `GRP-8`).
+
+use osier_sim::{
+    TraceMode,
+    groups::{Flaw, run},
+};
+
+#[test]
+fn private_messages_stay_private() {
+    for seed in 1..=60 {
+        assert_eq!(
+            run(seed, None, TraceMode::Off).violation,
+            None,
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn each_flaw_leaks_a_message() {
+    for flaw in [Flaw::LastWriterWins, Flaw::NothingIsHeldBack] {
+        let found = (1..=200).find_map(|seed| run(seed, Some(flaw), TraceMode::Off).violation);
+        let found = found.map(|it| it.to_string()).unwrap_or_default();
+        assert!(
+            found.contains("reads the private message"),
+            "{flaw:?}: {found}"
+        );
+    }
+}
