@@ -1,5 +1,6 @@
 //! Who may read and write, and settings that change while the relay runs.
 
+mod clients;
 mod members;
 mod plugin;
 mod policy;

@@ -43,7 +43,7 @@ fn for_nostr(node: &Node) -> (Value, bool) {
     let finishes = hints
         .as_array()
         .is_some_and(|it| it.contains(&json!("finish")));
-    (relay_route::state(node, TOPIC), finishes)
+    (relay_route::state(node), finishes)
 }
 
 /// Waits until a node has failed for a reason with these words, and is not complete meanwhile.

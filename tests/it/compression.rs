@@ -154,3 +154,23 @@ fn compression_can_be_turned_off() {
 }
 
 const TRAILER: [u8; 4] = [0, 0, 0xff, 0xff];
+
+/// NOS-41: RFC 7692 lets blocks follow one that is marked as final.
+#[test]
+fn a_message_may_have_several_final_blocks() {
+    let node = Node::start();
+    let mut client = DeflateClient::connect(&node, "");
+    let mut payload = Vec::new();
+    for part in [r#"["COUNT","c","#, r#"{"kinds":[1]}]"#] {
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(part.as_bytes()).unwrap();
+        payload.extend(encoder.finish().unwrap());
+    }
+    // The header of the empty block whose rest the sender omits.
+    payload.push(0);
+    let mut frame = Frame::message(payload, OpCode::Data(Data::Text), true);
+    frame.header_mut().rsv1 = true;
+    frame.header_mut().mask = Some([1, 2, 3, 4]);
+    client.frames.send(frame).unwrap();
+    assert_eq!(client.next(), r#"["COUNT","c",{"count":0}]"#);
+}

@@ -1,8 +1,12 @@
 //! NIP-29 groups over real sockets.
 
+mod clients;
+mod nodes;
+mod privacy;
+
 use std::{
     collections::BTreeSet,
-    fs, thread,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -14,8 +18,9 @@ use crate::support::{
     PATIENCE,
     client::{Client, ids, now},
     compare::compare,
+    eventually,
     node::{Folder, Node, is_complete},
-    ok, run,
+    run,
 };
 
 const ADMIN: u8 = 1;
@@ -67,6 +72,20 @@ fn found(client: &mut Client, filter: &Value) -> BTreeSet<String> {
     );
     assert_eq!(BTreeSet::from_iter(compared.need), stored, "{filter}");
     stored
+}
+
+/// How many of the group's messages a user is shown.
+fn messages(node: &Node, user: u8) -> usize {
+    found(&mut login(node, user), &json!({ "kinds": [9] })).len()
+}
+
+/// The tags of one of the group's lists.
+fn list(client: &mut Client, kind: u16) -> Vec<Value> {
+    client.ask("REQ", "list", &[json!({ "kinds": [kind], "#d": ["g"] })]);
+    let tags = client.expect("EVENT", "list")[2]["tags"].clone();
+    client.expect("EOSE", "list");
+    client.send(&json!(["CLOSE", "list"]));
+    serde_json::from_value(tags).expect("tags")
 }
 
 fn until_count(client: &mut Client, filter: &Value, count: usize) {
@@ -132,6 +151,12 @@ fn a_private_group_leaks_through_no_query() {
         event(ADMIN, 9001, &[&["p", &hex(MEMBER)]]),
         event(ADMIN, 9, &[&["t", "later"]]),
     ]);
+    assert!(
+        member.expect("CLOSED", "live")[2]
+            .as_str()
+            .unwrap()
+            .starts_with("restricted:")
+    );
     assert_eq!(member.drain(), [Value::Null; 0]);
     assert_eq!(listener.drain(), [Value::Null; 0]);
     assert!(
@@ -184,61 +209,10 @@ fn the_state_does_not_come_from_users_events() {
     );
     assert_eq!(found(&mut login(&node, STRANGER), &filter), BTreeSet::new());
     node.ok(&["check"]);
-    assert!(
-        Node::start_in(node.stop())
-            .log()
-            .contains("relay.groups is off")
-    );
-}
-
-/// GRP-1, GRP-5, GRP-6.
-#[test]
-fn nodes_converge_after_a_partition() {
-    let first = start(Folder::new());
-    let spam = event(MEMBER, 9, &[]);
-    create(&first, &[]).publish_all([&spam, &event(ADMIN, 9, &[])]);
-    let folder = Folder::new();
-    ok(
-        &folder.path(),
-        &["topic", "join", &first.ticket("lobby"), "--role", "archive"],
-    );
-    fs::copy(
-        first.data().join("relay.key"),
-        folder.path().join("relay.key"),
-    )
-    .unwrap();
-    let second = start(folder);
-    second.until_status("lobby", is_complete);
-
-    let first = first.stop();
-    let deletion = event(ADMIN, 9005, &[&["e", &spam.id().to_string()]]);
-    Client::connect(&second).publish_all(&[event(4, 9021, &[]), deletion]);
-    let second = second.stop();
-    let first = start(first);
-    Client::connect(&first).publish_all(&[event(5, 9021, &[])]);
-    let second = start(second);
-    second.join_as(&first.ticket("lobby"), "archive");
-
-    let mut clients = [&first, &second].map(Client::connect);
-    for client in &mut clients {
-        until_count(client, &json!({ "kinds": [9] }), 1);
-        // Each list from the partition lacks one of them.
-        for user in [4, 5, 4] {
-            until_count(client, &json!({ "kinds": [39_002], "#p": [hex(user)] }), 1);
-        }
-        assert!(refusal(client, &spam).starts_with("blocked:"));
-    }
-    clients[0].publish_all(&[event(ADMIN, 9008, &[])]);
-    until_count(&mut clients[1], &json!({}), 0);
-    // With groups off, only removal can hide them.
-    let plain = Node::start_in(first.stop());
-    assert_eq!(
-        found(
-            &mut Client::connect(&plain),
-            &json!({ "kinds": [9, 39_000] })
-        ),
-        BTreeSet::new()
-    );
+    let plain = Node::start_in(node.stop());
+    eventually("it warns", || {
+        plain.ok(&["status"]).contains("relay.groups is off")
+    });
 }
 
 /// GRP-2: otherwise anyone could post into a group by way of a mirrored relay.

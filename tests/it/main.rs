@@ -32,6 +32,7 @@ mod relay_nips;
 mod relay_peer;
 mod relay_quota;
 mod relay_route;
+mod relay_strfry;
 mod relay_swarm;
 mod relay_tester;
 mod relay_transfer;

@@ -73,8 +73,18 @@ fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {
     assert_eq!(at_first.expect("EVENT", "live")[2]["id"], json!(id));
     assert_eq!(at_second.expect("EVENT", "live")[2]["id"], json!(id));
 
-    // Too large for gossip: clients here get it, and its publisher is told.
-    let large = testing::event(1, 3, 20_001, &[], &"x".repeat(5_000));
+    // NOS-115: the largest request to a remote signer travels in parts.
+    let request = testing::event(1, 3, 20_001, &[], &"x".repeat(88_000));
+    at_first.publish_all([&request]);
+    for client in [&mut at_first, &mut at_second] {
+        assert_eq!(
+            client.expect("EVENT", "live")[2]["id"],
+            json!(request.id().to_string())
+        );
+    }
+
+    // Too large even for that: clients here get it, and its publisher is told.
+    let large = testing::event(1, 3, 20_001, &[], &"x".repeat(140_000));
     let (taken, remark) = at_first.publish(&large);
     assert!(remark.starts_with("warning: "), "{remark}");
     assert!(taken && remark.contains("too large"), "{remark}");

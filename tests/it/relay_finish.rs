@@ -216,6 +216,22 @@ fn finish_is_withheld_while_the_relay_key_is_wrong() {
     };
     assert_withheld(&second);
     until_warned(&second);
+    for command in ["status", "doctor"] {
+        let said = crate::support::run(&second.data(), &[command]).stdout;
+        assert!(
+            String::from_utf8_lossy(&said).contains("copy relay.key"),
+            "{command}"
+        );
+    }
+    let backup = second.data().with_file_name("backup");
+    let restored = Folder::new();
+    for (data, command) in [(second.data(), "backup"), (restored.path(), "restore")] {
+        let said = crate::support::run(&data, &[command, backup.to_str().unwrap()]).stderr;
+        assert!(
+            String::from_utf8_lossy(&said).contains("DATA/relay.key"),
+            "{command}"
+        );
+    }
 
     let second = Node::start_with(second.stop(), &[GROUPS]);
     until_synced(&second);

@@ -172,7 +172,7 @@ fn case_nr_27_the_document_is_true() {
     );
     assert_eq!(
         document["topics"],
-        json!([{ "name": "lobby", "state": "sole" }])
+        json!([{ "name": "*", "state": "sole" }])
     );
     let options = get.replacen("GET", "OPTIONS", 1);
     let (status, head, _) = http(&node, &options);

@@ -278,8 +278,11 @@ fn case_ng_01_refusals_are_never_success() {
         Some("REQ") => say(socket, &json!(["EOSE", message[1], ["finish"]])),
         _ => {}
     });
-    let (_, said) = fails(&here.data(), &["nostr", "pull", &format!("ws://{liar}")]);
-    assert!(said.contains("does not serve"), "{said}");
+    let report = json_of(&here.data(), &["nostr", "pull", &format!("ws://{liar}")]);
+    assert_eq!(
+        (&report["withheld"], &report["complete"]),
+        (&json!(1), &json!(false))
+    );
 
     let nobody = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = nobody.local_addr().expect("it is bound");
@@ -349,5 +352,31 @@ fn case_ct_09_hints_of_any_shape_are_read() {
             assert_eq!(pulled["stored"], 1, "{hints}: {pulled}");
         }
         assert_eq!(asked.load(Ordering::Relaxed), pages, "{hints}");
+    }
+}
+
+/// NOS-72.
+#[test]
+fn a_count_survives_a_sketch_that_cannot_be_read() {
+    let sloppy = fake(|socket, message| {
+        let hll = if message[2]["kinds"][0] == 1 {
+            Value::Null
+        } else {
+            json!("abcd")
+        };
+        say(
+            socket,
+            &json!(["COUNT", message[1], { "count": 7, "hll": hll }]),
+        );
+    });
+    for filter in [r#"{"kinds":[1]}"#, r#"{"kinds":[7]}"#] {
+        let args = [
+            "nostr",
+            "count",
+            &format!("ws://{sloppy}"),
+            "--filter",
+            filter,
+        ];
+        assert_eq!(json_of(&Folder::new().path(), &args)["count"], 7);
     }
 }

@@ -134,7 +134,7 @@ fn a_missing_topic_rules_out_finish() {
     let node = Node::start_in(node.kill());
     node.ok(&["topic", "leave", "lobby"]);
     let deadline = Instant::now() + PATIENCE;
-    while document(&node)["topics"] != json!([]) {
+    while document(&node)["topics"][0]["state"] != "pending" {
         assert!(
             Instant::now() < deadline,
             "the relay still serves the topic"

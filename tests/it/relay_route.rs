@@ -15,14 +15,9 @@ use crate::{
     },
 };
 
-/// What NIP-11 says of a topic.
-pub(crate) fn state(node: &Node, topic: &str) -> Value {
-    let get = "GET / HTTP/1.1\r\nHost: x\r\nAccept: application/nostr+json\r\n\r\n";
-    let (_, _, body) = http(node, get);
-    let document: Value = serde_json::from_str(&body).expect("a document");
-    let topics = document["topics"].as_array().expect("a list");
-    let known = topics.iter().find(|it| it["name"] == topic);
-    known.expect("the topic is bridged")["state"].clone()
+/// What NIP-11 says of the served topics.
+pub(crate) fn state(node: &Node) -> Value {
+    crate::relay_nips::document(node)["topics"][0]["state"].clone()
 }
 
 fn entries(node: &Node, topic: &str) -> Value {
@@ -56,13 +51,12 @@ fn routes_spread_events_over_topics() {
     assert_eq!(stored.ids, ids([&article, &note]));
     assert_eq!(stored.hints, Value::Null, "a topic is not complete");
     assert_eq!(client.count(&all)["count"], 2);
-    assert_eq!(state(&node, "lobby"), "sole");
-    assert_ne!(state(&node, "articles"), "complete");
+    assert!(!["sole", "complete"].contains(&state(&node).as_str().unwrap()));
 
     let other = Node::start_in(offline);
     node.until_status("articles", |it| it["synced"]["coverage"] == "complete");
     assert_eq!(client.req("all", &all).hints, json!(["finish"]));
-    assert_eq!(state(&node, "articles"), "complete");
+    assert_eq!(state(&node), "complete");
     // The other node has the topic's events and no others; what it takes comes back live.
     other.until_status("articles", |it| it["entries"] == 1);
     let mut there = Client::connect(&other);
@@ -211,5 +205,31 @@ fn a_name_means_one_topic_for_commands_and_for_the_relay() {
         friend.until_status("lobby", |status| status["entries"] == 2 * round);
         assert_eq!(entries(&node, &own), 0);
         node = Node::start_in(node.stop());
+    }
+}
+
+/// NOS-32.
+#[test]
+fn a_deletion_that_no_topic_takes_hides_nothing() {
+    let node = Node::start();
+    for name in ["notes", "other"] {
+        node.new_topic(name);
+    }
+    node.ok(&["topic", "leave", "lobby"]);
+    let folder = node.stop();
+    let file = folder.path().with_file_name("osier.toml");
+    let route = "[[relay.route]]\nfilter = '{\"kinds\":[1]}'\ntopic = 'notes'\n";
+    std::fs::write(&file, route).unwrap();
+    let node = Node::start_with(folder, &[("OSIER_CONFIG", file.to_str().unwrap())]);
+    let mut client = Client::connect(&node);
+    for at in 0..20 {
+        let note = testing::note(1, at, "");
+        let deletion = testing::event(1, at, 5, &[&["e", &note.id().to_string()]], "");
+        // A write in front of them puts the two into one batch.
+        for event in [&testing::note(2, at, ""), &deletion, &note] {
+            client.text(&format!("[\"EVENT\",{}]", event.json()));
+        }
+        assert_eq!(client.expect("OK", &deletion.id().to_string())[2], false);
+        assert_eq!(client.expect("OK", &note.id().to_string())[2], true);
     }
 }

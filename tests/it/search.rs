@@ -126,3 +126,23 @@ fn the_index_follows_the_store_and_the_setting() {
     let reason = Client::connect(&node).refused("REQ", "s", &search("willow"));
     assert!(reason.starts_with("unsupported: "), "{reason}");
 }
+
+/// NOS-50.
+#[test]
+fn letters_whose_mark_has_no_decomposition_are_folded() {
+    let node = start(Folder::new());
+    for (query, text) in [
+        ("lodz", "Łódź"),
+        ("wroclaw", "Wrocław"),
+        ("da nang", "Đà Nẵng"),
+        ("kobenhavn", "København"),
+        (
+            "\u{627}\u{64a}\u{631}\u{627}\u{646}",
+            "\u{627}\u{6cc}\u{631}\u{627}\u{646}",
+        ),
+    ] {
+        let event = note(1, 1, text);
+        Client::connect(&node).publish_all([&event]);
+        assert_eq!(finished(&node, query), ids([&event]), "{query}");
+    }
+}

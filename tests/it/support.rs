@@ -6,6 +6,7 @@ pub(crate) mod compare;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod program;
+pub(crate) mod strfry;
 pub(crate) mod watcher;
 
 use std::{

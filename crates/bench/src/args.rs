@@ -85,6 +85,8 @@ pub(crate) enum Row {
     B8,
     /// Relay: kills under load.
     B9,
+    /// Relay: the slowest deliveries in a minute of B3 on a filled store.
+    B10,
     /// Traffic per node in a simulated swarm.
     S1,
 }

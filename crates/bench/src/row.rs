@@ -38,6 +38,7 @@ impl Row {
             Self::B1 => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),
             Self::B2 => block_on(relay::on_filled(&[100_000], args, report, relay::pages)),
             Self::B3 => block_on(relay::on_empty(&[100, 5_000], args, report, relay::fan_out)),
+            Self::B10 => block_on(relay::on_filled(&[100_000], args, report, relay::sustained)),
             Self::B4 => block_on(relay::on_empty(&[5_000], args, report, relay::idle)),
             Self::B5 => block_on(relay::on_filled(&[100_000], args, report, relay::counts)),
             Self::B6 => block_on(relay::on_filled(&[100_000], args, report, relay::reconcile)),

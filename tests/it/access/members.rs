@@ -11,7 +11,12 @@ use serde_json::json;
 use super::{assert_refused, reload, start, start_in, user};
 use crate::{
     relay_nips::{document, supports},
-    support::{client::now, fails, node::Folder, ok},
+    support::{
+        client::{Client, now},
+        eventually, fails,
+        node::Folder,
+        ok,
+    },
 };
 
 const CLOSED: &str = "read = 'members'\nwrite = 'members'\n";
@@ -77,8 +82,10 @@ fn users_join_by_invite_and_leave() {
     reload(&node, CLOSED);
     second.publish_all([&request]);
 
-    assert_refused(&mut second, &event(1, now(), 28_936, &[], ""), "invalid: ");
-    first.publish_all([&event(1, now(), 28_936, &[&["-"]], "")]);
+    // Flotilla leaves out the tag `-`.
+    let leave = event(1, now(), 28_936, &[], "");
+    assert_refused(&mut second, &leave, "restricted: ");
+    first.publish_all([&leave]);
     first.expect("CLOSED", "list");
 
     let node = start_in(node.kill(), CLOSED);
@@ -115,4 +122,74 @@ fn nodes_with_the_same_key_share_members() {
     assert_refused(&mut member, &note(1, 2, ""), "restricted: ");
     second.ok(&["member", "add", &pubkey(1).to_string()]);
     member.publish_all([&note(1, 2, "")]);
+}
+
+#[test]
+fn an_invite_ends_when_it_is_revoked_or_its_sponsor_is_out() {
+    let settings = format!("{CLOSED}invite = 'members'");
+    let node = start(&settings);
+    let code = node.ok(&["member", "invite"]);
+    assert!(
+        node.ok(&["member", "revoke", code.trim()])
+            .contains("is revoked")
+    );
+    assert!(
+        fails(&node.data(), &["member", "revoke", "guess"])
+            .1
+            .contains("no invite code")
+    );
+
+    let hex = |n| pubkey(n).to_string();
+    node.ok(&["member", "add", &hex(1)]);
+    node.ok(&["moderate", "allow", "key", &hex(2)]);
+    let fetched = [1, 2].map(|sponsor| {
+        let mut client = user(&node, sponsor);
+        client.ask("REQ", "invite", &[json!({ "kinds": [28_935] })]);
+        let invite = client.expect("EVENT", "invite");
+        invite[2]["tags"][1][1].as_str().unwrap().to_owned()
+    });
+    node.ok(&["member", "rm", &hex(1)]);
+    node.ok(&["moderate", "ban", "key", &hex(2)]);
+
+    let node = start_in(node.kill(), &settings);
+    for code in fetched.iter().chain([&code]) {
+        assert_refused(&mut user(&node, 3), &join(3, code), "revoked");
+    }
+}
+
+#[test]
+fn the_member_list_has_allowed_keys_and_lacks_banned_ones() {
+    let node = start("write = 'members'");
+    let hex = |n| pubkey(n).to_string();
+    node.ok(&["member", "add", &hex(1)]);
+    node.ok(&["moderate", "allow", "key", &hex(2)]);
+    node.ok(&["moderate", "ban", "key", &hex(1)]);
+    eventually("the list follows", || {
+        let mut client = Client::connect(&node);
+        client.ask("REQ", "list", &[json!({ "kinds": [13_534] })]);
+        client.expect("EVENT", "list")[2]["tags"] == json!([["-"], ["member", hex(2)]])
+    });
+}
+
+/// ACC-6.
+#[test]
+fn strangers_reach_the_inbox_of_members_only() {
+    let node = start("write = 'members'");
+    let (member, other) = (pubkey(1).to_string(), pubkey(2).to_string());
+    node.ok(&["member", "add", &member]);
+    let to = |key: &str, kind| event(7, now(), kind, &[&["p", key]], "hello");
+    let mut stranger = Client::connect(&node);
+    assert_refused(&mut stranger, &to(&member, 1), "auth-required: ");
+
+    reload(&node, "write = 'members'\ninbox = true");
+    stranger.publish_all(&[1, 1_111, 7, 9_735, 4, 1_059].map(|kind| to(&member, kind)));
+    let inbox = [json!({ "#p": [member], "authors": [pubkey(7).to_string()] })];
+    assert_eq!(user(&node, 1).req("inbox", &inbox).ids.len(), 6);
+    let named: &[&str] = &["p", &member];
+    let spam = event(7, now(), 1, &[named; 51], "");
+    for refused in [to(&other, 1), to(&member, 30_023), note(7, now(), ""), spam] {
+        assert_refused(&mut stranger, &refused, "auth-required: ");
+    }
+    node.ok(&["member", "rm", &member]);
+    assert_refused(&mut stranger, &to(&member, 6), "auth-required: ");
 }

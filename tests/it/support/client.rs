@@ -10,7 +10,7 @@ use std::{
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::{
-    self, Error, Message, WebSocket,
+    self, ClientRequestBuilder, Error, Message, WebSocket,
     protocol::{CloseFrame, frame::Frame},
 };
 
@@ -51,27 +51,49 @@ impl Client {
 
     /// Connects to a path of a relay.
     pub(crate) fn connect_at(address: SocketAddr, path: &str) -> Self {
+        let mut client = Self::unchallenged(address, path);
+        client.read_challenge();
+        client
+    }
+
+    /// Connects without waiting for a challenge.
+    pub(crate) fn unchallenged(address: SocketAddr, path: &str) -> Self {
+        Self::open(address, path, None)
+    }
+
+    /// Connects as a proxy does for a client with this address.
+    pub(crate) fn forwarded_for(node: &Node, client: &str) -> Self {
+        Self::open(node.relay(), "", Some(client))
+    }
+
+    fn open(address: SocketAddr, path: &str, forwarded_for: Option<&str>) -> Self {
         let stream = TcpStream::connect(address).expect("the relay listens");
         stream.set_nodelay(true).expect("a TCP socket");
         stream
             .set_read_timeout(Some(PATIENCE))
             .expect("a TCP socket");
         let url = format!("ws://{address}{path}");
-        let (socket, _) = tungstenite::client(&url, stream).expect("a WebSocket handshake");
-        let mut client = Self {
+        let mut request = ClientRequestBuilder::new(url.parse().expect("a URL"));
+        if let Some(client) = forwarded_for {
+            request = request.with_header("X-Forwarded-For", client);
+        }
+        let (socket, _) = tungstenite::client(request, stream).expect("a WebSocket handshake");
+        Self {
             socket,
             set_aside: VecDeque::new(),
             challenge: String::new(),
             url,
             drained: 0,
-        };
-        let auth = client.next();
+        }
+    }
+
+    pub(crate) fn read_challenge(&mut self) {
+        let auth = self.next();
         assert_eq!(auth[0], "AUTH", "a challenge comes first: {auth}");
         auth[1]
             .as_str()
             .expect("a text")
-            .clone_into(&mut client.challenge);
-        client
+            .clone_into(&mut self.challenge);
     }
 
     /// The relay, as this client calls it.

@@ -99,9 +99,16 @@ impl Node {
 
     /// The same, with settings by environment.
     pub(crate) fn start_with(folder: Folder, settings: &[(&str, &str)]) -> Self {
-        let program = Program::present();
+        Self::start_of_with(&Program::present(), folder, settings)
+    }
+
+    pub(crate) fn start_of_with(
+        program: &Program,
+        folder: Folder,
+        settings: &[(&str, &str)],
+    ) -> Self {
         let command = program.command(&folder.path());
-        Self::spawn(folder, program, command, settings)
+        Self::spawn(folder, program.clone(), command, settings)
     }
 
     /// Starts a node whose only topic is that of the ticket.
@@ -113,8 +120,7 @@ impl Node {
 
     /// Starts a node of this program; commands about it are of the same program.
     pub(crate) fn start_of(program: &Program, folder: Folder) -> Self {
-        let command = program.command(&folder.path());
-        Self::spawn(folder, program.clone(), command, &[])
+        Self::start_of_with(program, folder, &[])
     }
 
     /// Simulates a failing disk by limiting the file size.

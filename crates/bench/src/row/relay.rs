@@ -1,4 +1,4 @@
-//! B1 to B9: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
+//! B1 to B10: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
 //! depends on the machine's load.
 
 mod fan_out;
@@ -14,7 +14,7 @@ use std::time::Instant;
 use anyhow::Result;
 
 pub(super) use self::{
-    fan_out::{churn, fan_out, idle},
+    fan_out::{churn, fan_out, idle, sustained},
     ingest::ingest,
     negentropy::reconcile,
     query::{counts, pages},

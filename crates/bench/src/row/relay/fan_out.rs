@@ -1,4 +1,4 @@
-//! B3, B4 and B7: many subscribers.
+//! B3, B4, B7 and B10: many subscribers.
 
 use std::{
     sync::{
@@ -14,7 +14,10 @@ use tokio::{
     time::{MissedTickBehavior, interval},
 };
 
-use super::live::{Audience, LIVE, PACE, Pace, publish_to, subscribe};
+use super::{
+    history::History,
+    live::{Audience, LIVE, PACE, Pace, publish_to, subscribe},
+};
 use crate::{
     baseline,
     client::Client,
@@ -64,8 +67,8 @@ pub(crate) async fn fan_out(relay: &Relay, size: u64, column: &mut Column<'_>) -
     let [last] = percentiles(burst.delays, [100]);
     column.add("deliveries of a burst", LIVE as f64 * 1e3 / last, "1/s");
     let crowd = Audience {
-        subscribers: size,
         crowd: CROWD,
+        ..Audience::of(size)
     };
     let crowded = publish_to(relay, crowd, Pace::Steady).await?;
     column.add(
@@ -73,6 +76,30 @@ pub(crate) async fn fan_out(relay: &Relay, size: u64, column: &mut Column<'_>) -
         median(crowded.delays),
         "ms",
     );
+    Ok(())
+}
+
+/// B10: B3 for a minute on a filled store, which is long enough to meet its periodic work.
+pub(crate) async fn sustained(relay: &Relay, _: &History, column: &mut Column<'_>) -> Result<()> {
+    let audience = Audience {
+        events: 12 * LIVE,
+        ..Audience::of(1_000)
+    };
+    let paced = publish_to(relay, audience, Pace::Steady).await?;
+    let [p50, p99, slowest] = percentiles(paced.delays, [50, 99, 100]);
+    column.add("live: median", p50, "ms");
+    column.add("live: p99", p99, "ms");
+    column.add("live: slowest", slowest, "ms");
+    column
+        .add("p99 to median", p99 / p50, "x")
+        .require(Threshold::AtMost(5.0));
+    column
+        .add("slowest to median", slowest / p50, "x")
+        .require(Threshold::AtMost(25.0));
+    if let Some(usage) = paced.usage {
+        column.add("live: CPU per event", usage.cpu_us, "us");
+        column.add("live: written per event", usage.written_bytes / 1e3, "KB");
+    }
     Ok(())
 }
 

@@ -33,6 +33,8 @@ const STRIDE: u64 = 7_919;
 pub(super) struct Audience {
     pub(super) subscribers: u64,
     pub(super) crowd: u64,
+    /// How many events are published.
+    pub(super) events: u64,
 }
 
 impl Audience {
@@ -40,6 +42,7 @@ impl Audience {
         Self {
             subscribers,
             crowd: 0,
+            events: LIVE,
         }
     }
 
@@ -48,7 +51,7 @@ impl Audience {
     }
 
     fn deliveries(self) -> u64 {
-        LIVE * (1 + self.crowd)
+        self.events * (1 + self.crowd)
     }
 }
 
@@ -77,19 +80,19 @@ pub(super) async fn publish_to(
 ) -> Result<Deliveries> {
     let subscribers = usize::try_from(audience.subscribers)?;
     let mut wanted: Vec<BTreeSet<u64>> = vec![BTreeSet::new(); subscribers];
-    for event in 0..LIVE {
+    for event in 0..audience.events {
         wanted[usize::try_from(audience.author_of(event))?].insert(event);
     }
     wanted.resize(
         wanted.len() + usize::try_from(audience.crowd)?,
-        (0..LIVE).collect(),
+        (0..audience.events).collect(),
     );
     // Relays drop duplicates, so events must differ from another measurement's in the same second.
     let begun = SystemTime::now().duration_since(UNIX_EPOCH)?;
-    let events = (0..LIVE).map(|n| event(n, audience.author_of(n), begun));
+    let events = (0..audience.events).map(|n| event(n, audience.author_of(n), begun));
     let events: Vec<Event> = events.collect();
     let clients = subscribe(relay, audience).await?;
-    let clock = Arc::new(Clock::start());
+    let clock = Arc::new(Clock::start(audience.events));
     let mut tasks = JoinSet::new();
     for (client, wanted) in clients.into_iter().zip(wanted) {
         tasks.spawn(listen(client, wanted, Arc::clone(&clock)));
@@ -119,7 +122,7 @@ pub(super) async fn publish_to(
         "{} of {expected} came",
         delays.len()
     );
-    let usage = relay.usage_each(before, LIVE);
+    let usage = relay.usage_each(before, audience.events);
     Ok(Deliveries {
         delays,
         usage,
@@ -158,10 +161,10 @@ struct Clock {
 }
 
 impl Clock {
-    fn start() -> Self {
+    fn start(events: u64) -> Self {
         Self {
             origin: Instant::now(),
-            sent: (0..LIVE).map(|_| AtomicU64::new(0)).collect(),
+            sent: (0..events).map(|_| AtomicU64::new(0)).collect(),
         }
     }
 
