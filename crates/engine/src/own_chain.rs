@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryDraft, EntryHash, Kind, NodeId, NodeSecret, Seq, Timestamp, TopicId, Verified,
+    Entry, EntryDraft, EntryHash, Head, Kind, NodeSecret, Seq, Timestamp, TopicId, Verified,
 };
 
 use crate::{
@@ -51,7 +51,7 @@ pub(crate) struct OwnChain {
     waiting: VecDeque<Write>,
     in_flight: Option<InFlight>,
     /// The latest entry of each other author, most recent last.
-    deps: VecDeque<(NodeId, EntryHash)>,
+    deps: VecDeque<Head>,
 }
 
 impl OwnChain {
@@ -82,13 +82,18 @@ impl OwnChain {
             .map_or(Seq::FIRST, |seq| seq.next().unwrap_or(seq))
     }
 
-    /// Makes another author's entry a dependency of the next local entry.
-    pub(crate) fn add_dependency(&mut self, author: NodeId, hash: EntryHash) {
-        self.deps.retain(|(known, _)| *known != author);
+    /// Makes another author's entry a dependency of the next local entry, unless a later one is.
+    /// Readers rely on that to notice what the writer knew and they lack (`GRP-8`).
+    pub(crate) fn add_dependency(&mut self, head: Head) {
+        let is_later = |known: &Head| known.author == head.author && known.seq > head.seq;
+        if self.deps.iter().any(is_later) {
+            return;
+        }
+        self.deps.retain(|known| known.author != head.author);
         if self.deps.len() == DEPS_TRACKED_MAX {
             self.deps.pop_front();
         }
-        self.deps.push_back((author, hash));
+        self.deps.push_back(head);
     }
 
     pub(crate) fn queue(&mut self, write: Write) -> Result<(), CommandError> {
@@ -155,7 +160,7 @@ impl OwnChain {
                 topic: self.topic,
                 seq,
                 prev: last.map(|(_, hash)| hash),
-                deps: self.deps.iter().map(|(_, hash)| *hash).collect(),
+                deps: self.deps.iter().map(|head| head.hash).collect(),
                 time: wall,
                 kind: write.kind,
                 items,
@@ -246,6 +251,22 @@ mod tests {
         chain.durable();
         chain.queue(write(2)).unwrap();
         assert_eq!(commit(&mut chain), [51]);
+    }
+
+    /// GRP-8.
+    #[test]
+    fn an_entry_that_arrives_late_does_not_replace_a_later_dependency() {
+        let mut chain = OwnChain::new(topic(), None);
+        let head = |seq: u8| Head {
+            author: secret(2).node_id(),
+            seq: Seq::new(seq.into()).unwrap(),
+            hash: EntryHash::from_bytes([seq; 32]),
+        };
+        chain.add_dependency(head(5));
+        chain.add_dependency(head(4));
+        chain.queue(write(1)).unwrap();
+        let written = chain.next_commit(&secret(1), Timestamp::default());
+        assert_eq!(written.entries[0].header().deps(), [head(5).hash]);
     }
 
     #[test]

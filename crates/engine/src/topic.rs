@@ -193,6 +193,10 @@ impl Topic {
         let ledger = stored
             .flatten()
             .unwrap_or_else(|| Ledger::new(setup.point.store));
+        let mut own = OwnChain::new(keys.topic(), setup.own_tip);
+        for head in setup.heads.iter().filter(|head| head.author != me) {
+            own.add_dependency(*head);
+        }
         let mut topic = Self {
             run: Run::new(
                 random.next_u64(),
@@ -210,7 +214,7 @@ impl Topic {
             own_bucket: OwnBucket::new(setup.own_bucket),
             trust,
             access: setup.access,
-            own: OwnChain::new(keys.topic(), setup.own_tip),
+            own,
             keys,
             role: setup.role,
             rule: setup.rule,

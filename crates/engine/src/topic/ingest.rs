@@ -4,7 +4,7 @@
 //! gossiped or shown to watchers before that.
 
 use osier_core::{
-    CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Timestamp, Verified,
+    CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
 };
 use osier_proto::{BucketEvidence, Summary, Token, ViewError};
 
@@ -255,7 +255,11 @@ impl Topic {
             if *author == cx.me {
                 self.own.advance_tip(*seq, *hash);
             } else {
-                self.own.add_dependency(*author, *hash);
+                self.own.add_dependency(Head {
+                    author: *author,
+                    seq: *seq,
+                    hash: *hash,
+                });
             }
         }
         if has_removed || !report.appended.is_empty() {
