@@ -8,7 +8,8 @@ use osier_sim::{
 
 #[test]
 fn private_messages_stay_private() {
-    for seed in 1..=60 {
+    // The last two repeat a removal, and undo one through an admin who is being removed.
+    for seed in (1..=58).chain([86, 67]) {
         assert_eq!(
             run(seed, None, TraceMode::Off).violation,
             None,

@@ -220,10 +220,7 @@ impl Request<'_> {
             kind::DELETE_EVENT => self.delete_events(),
             kind::CREATE_INVITE => self.create_invite(),
             EventKind::DELETION => self.revoke_invite(),
-            kind::EDIT_METADATA => {
-                self.require(Role::Admin)?;
-                self.set(Slot::Metadata, metadata(self.event.tags())?)
-            }
+            kind::EDIT_METADATA => self.edit_metadata(),
             kind::UPDATE_PINS => {
                 self.require(Role::Moderator)?;
                 let is_pin = |tag: &&Tag| matches!(tag.name(), "e" | "a");
@@ -290,6 +287,15 @@ impl Request<'_> {
         let tags = [self.event.tags(), &[tag(Flag::Restricted.as_ref(), &[])]].concat();
         self.set(Slot::Metadata, metadata(&tags)?)?;
         self.set_own_role(Some(Role::Admin))
+    }
+
+    fn edit_metadata(&mut self) -> Result<(), Reason> {
+        self.require(Role::Admin)?;
+        let fields = metadata(self.event.tags())?;
+        if let Some(cleared) = self.group.cleared_by(&fields, self.event) {
+            self.set(Slot::Cleared, cleared)?;
+        }
+        self.set(Slot::Metadata, fields)
     }
 
     fn join(&mut self) -> Result<(), Reason> {
@@ -393,8 +399,10 @@ impl Request<'_> {
             "appoint another admin first, or delete the group",
         )?;
         for (key, role) in roles {
-            // A record for each stranger that is named would use up the group's room.
-            if group.role(*key) != *role {
+            // A repeated removal is written too, for a node that gets it before the first one. A
+            // record for each stranger that is named would use up the group's room.
+            let is_removed = role.is_none() && group.value(&Slot::Member(*key)).is_some();
+            if is_removed || group.role(*key) != *role {
                 self.set_role(*key, *role)?;
             }
         }
@@ -410,7 +418,7 @@ impl Request<'_> {
             self.drafts.push(self.notice(key, role));
         }
         let value = match role {
-            Some(role) => vec![tag("role", &[role.as_ref()])],
+            Some(role) => self.group.membership(key, role, self.event),
             // The invites so far no longer admit this key.
             None if is_moderation => vec![serial_tag(self.group.last_serial())],
             None => Vec::new(),

@@ -11,7 +11,7 @@ use strum::{AsRefStr, EnumString, VariantArray};
 use super::{
     accepted::Accepted,
     branch::{self, Branch},
-    limit,
+    kind, limit,
     record::{Record, Slot},
     tag,
 };
@@ -138,14 +138,54 @@ impl Group {
         }
     }
 
-    /// A key that one branch does not know may have been added by an admin whom it has removed, and
-    /// is no member. Public groups that older releases created twice keep the members that they had.
+    /// A key is a member only if the same request has admitted it in all branches. Otherwise an admin
+    /// whom one branch has removed may have added it in another. Public groups that older releases
+    /// created twice keep the members that they had.
     fn weakest_role<'g>(&'g self, slot: &Slot, leading: Option<&[Tag]>) -> Option<&'g [Tag]> {
         let known = self.heads().filter_map(|head| head.value(slot));
         let weakest = known.min_by_key(|value| (role_in(value), value.is_empty()))?;
-        let is_in_all = self.heads().all(|head| head.value(slot).is_some());
+        let is_in_all = self.heads().all(|head| {
+            let value = head.value(slot);
+            value.is_some_and(|value| field(value, ADMITTED) == field(weakest, ADMITTED))
+        });
         let is_kept = leading.is_some() && self.next_generation() == 1 && !self.is_confidential();
         (is_in_all || is_kept || role_in(weakest).is_none()).then_some(weakest)
+    }
+
+    /// The value of a member's slot. A change of role keeps the request that admitted the key. The
+    /// creator has none, so that creating a group on two nodes does not lock it out.
+    pub(super) fn membership(&self, key: PublicKey, role: Role, request: &Event) -> Vec<Tag> {
+        let mut value = vec![tag("role", &[role.as_ref()])];
+        if self.role(key).is_some() {
+            let present = self.value(&Slot::Member(key)).unwrap_or_default();
+            value.extend(present.iter().filter(|it| it.name() == ADMITTED).cloned());
+        } else if request.kind() != kind::CREATE_GROUP {
+            value.push(request_tag(ADMITTED, request));
+        }
+        value
+    }
+
+    /// The value of [`Slot::Cleared`] after a request has set this metadata, if that clears a flag.
+    pub(super) fn cleared_by(&self, metadata: &[Tag], request: &Event) -> Option<Vec<Tag>> {
+        let before = self.value(&Slot::Cleared).unwrap_or_default();
+        let mut after = before.to_vec();
+        for flag in self.flags() {
+            if metadata.iter().all(|tag| tag.name() != flag.name()) {
+                after.retain(|tag| tag.name() != flag.name());
+                after.push(request_tag(flag.name(), request));
+            }
+        }
+        (after != before).then_some(after)
+    }
+
+    /// Whether the branches differ in the request that cleared the flag. The admin who sent one may
+    /// have been removed in another branch.
+    fn is_disputed(&self, flag: Flag) -> bool {
+        let mut requests = self
+            .heads()
+            .map(|head| field(head.value(&Slot::Cleared)?, flag.as_ref()));
+        let first = requests.next();
+        requests.any(|request| Some(request) != first)
     }
 
     pub(super) fn is_deleted(&self) -> bool {
@@ -159,7 +199,7 @@ impl Group {
             let metadata = head.value(&Slot::Metadata);
             metadata.is_none_or(|tags| tags.iter().any(|tag| tag.name() == flag.as_ref()))
         };
-        if self.heads.is_empty() || self.heads().any(is_set) {
+        if self.heads.is_empty() || self.heads().any(is_set) || self.is_disputed(flag) {
             return true;
         }
         // Clients from before this flag mean it by the other two.
@@ -235,6 +275,13 @@ pub(super) fn serial_tag(serial: u64) -> Tag {
     tag("serial", &[&serial.to_string()])
 }
 
+fn request_tag(name: &str, request: &Event) -> Tag {
+    tag(
+        name,
+        &[&format!("{:032x}", branch::short_id(&request.id()))],
+    )
+}
+
 fn serial_in(value: &[Tag]) -> Option<u64> {
     field(value, "serial")?.parse().ok()
 }
@@ -246,3 +293,5 @@ fn role_in(value: &[Tag]) -> Option<Role> {
 fn field<'t>(value: &'t [Tag], name: &str) -> Option<&'t str> {
     value.iter().find(|tag| tag.name() == name)?.value()
 }
+
+const ADMITTED: &str = "admitted";

@@ -22,6 +22,8 @@ pub(super) enum Slot {
     Deleted,
     /// The branches that this one replaces.
     Base,
+    /// For each flag, the request that last cleared it.
+    Cleared,
     Member(PublicKey),
     /// By the hash of its code.
     Invite(Box<str>),
@@ -92,6 +94,7 @@ impl Slot {
             ("pins", "") => Some(Self::Pins),
             ("deleted", "") => Some(Self::Deleted),
             ("base", "") => Some(Self::Base),
+            ("cleared", "") => Some(Self::Cleared),
             ("member", key) => PublicKey::from_hex(key).map(Self::Member),
             ("invite", hash) => Some(Self::Invite(hash.into())),
             _ => None,
@@ -106,6 +109,7 @@ impl fmt::Display for Slot {
             Self::Pins => f.write_str("pins"),
             Self::Deleted => f.write_str("deleted"),
             Self::Base => f.write_str("base"),
+            Self::Cleared => f.write_str("cleared"),
             Self::Member(key) => write!(f, "member/{key}"),
             Self::Invite(hash) => write!(f, "invite/{hash}"),
         }

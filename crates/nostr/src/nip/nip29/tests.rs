@@ -22,6 +22,7 @@ const POLICY: Policy<'_> = Policy {
 };
 
 type Tags<'a> = &'a [&'a [&'a str]];
+type Request<'a> = (u16, Tags<'a>);
 
 struct Node {
     id: NodeId,
@@ -432,6 +433,29 @@ fn a_deposed_node_can_only_restrict() {
     new.send(ADMIN, 9000, &[&["p", &hex(MEMBER)]]).unwrap();
     old.meet(&mut new);
     assert!(old.reads(MEMBER) && !old.reads(STRANGER));
+}
+
+/// GRP-1: each branch by itself lets the reader in, but one only through a removed admin.
+#[test]
+fn a_removed_admin_cannot_undo_a_restriction() {
+    let (member, moderator) = (hex(MEMBER), hex(MODERATOR));
+    let removal: Tags<'_> = &[&["p", &member]];
+    let cases: [(Tags<'_>, Request<'_>, Request<'_>, u8); 2] = [
+        (&[&["private"]], (9001, removal), (9000, removal), MEMBER),
+        (&[], (9002, &[&["private"]]), (9002, &[]), STRANGER),
+    ];
+    for (flags, restriction, undoing, reader) in cases {
+        let mut old = Node::with_group(flags);
+        old.send(ADMIN, 9000, &[&["p", &moderator, "admin"]])
+            .unwrap();
+        let mut new = old.usurper();
+        new.send(ADMIN, 9001, &[&["p", &moderator]]).unwrap();
+        old.send(ADMIN, restriction.0, restriction.1).unwrap();
+        old.send(MODERATOR, undoing.0, undoing.1).unwrap();
+        assert!(old.reads(reader) && new.reads(reader));
+        old.meet(&mut new);
+        assert!(!old.reads(reader) && !new.reads(reader) && new.reads(ADMIN));
+    }
 }
 
 /// GRP-7.
