@@ -5,14 +5,11 @@ use std::fs;
 use osier_nostr::testing;
 use serde_json::{Value, json};
 
-use crate::{
-    relay_frame::http,
-    support::{
-        client::{Client, ids},
-        fails, json as json_of,
-        node::{Folder, Node},
-        ok,
-    },
+use crate::support::{
+    client::{Client, ids},
+    fails, json as json_of,
+    node::{Folder, Node},
+    ok,
 };
 
 /// What NIP-11 says of the served topics.
@@ -219,12 +216,14 @@ fn a_deletion_that_no_topic_takes_hides_nothing() {
     let folder = node.stop();
     let file = folder.path().with_file_name("osier.toml");
     let route = "[[relay.route]]\nfilter = '{\"kinds\":[1]}'\ntopic = 'notes'\n";
-    std::fs::write(&file, route).unwrap();
+    fs::write(&file, route).unwrap();
     let node = Node::start_with(folder, &[("OSIER_CONFIG", file.to_str().unwrap())]);
     let mut client = Client::connect(&node);
     for at in 0..20 {
         let note = testing::note(1, at, "");
-        let deletion = testing::event(1, at, 5, &[&["e", &note.id().to_string()]], "");
+        // A small one would go to the topic of any route.
+        let reason = "x".repeat(3_000);
+        let deletion = testing::event(1, at, 5, &[&["e", &note.id().to_string()]], &reason);
         // A write in front of them puts the two into one batch.
         for event in [&testing::note(2, at, ""), &deletion, &note] {
             client.text(&format!("[\"EVENT\",{}]", event.json()));

@@ -79,7 +79,7 @@ fn users_join_by_invite_and_leave() {
     assert_eq!(invite["pubkey"], own);
     let request = join(2, invite["tags"][1][1].as_str().unwrap());
     assert_refused(&mut second, &request, "expired");
-    reload(&node, CLOSED);
+    reload(&node, &format!("{CLOSED}invite = 'members'"));
     second.publish_all([&request]);
 
     // Flotilla leaves out the tag `-`.

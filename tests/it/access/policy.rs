@@ -74,8 +74,6 @@ fn only_the_chosen_audience_may_read() {
             .refused("COUNT", "c", &all)
             .starts_with("auth-required: ")
     );
-    anonymous.send(&json!(["NEG-OPEN", "n", {}, "6100000200"]));
-    assert_eq!(anonymous.expect_any("n")[0], "NEG-ERR");
     let mut other = user(&node, 2);
     assert!(other.refused("REQ", "s", &all).starts_with("restricted: "));
 
@@ -89,6 +87,8 @@ fn only_the_chosen_audience_may_read() {
     anonymous.publish_all([&note(3, 2, "")]);
     assert_eq!(reader.expect_any("s")[0], "CLOSED");
     assert_eq!(other.req("s", &all).ids.len(), 2);
+    anonymous.send(&json!(["NEG-OPEN", "n", {}, "6100000200"]));
+    assert_eq!(anonymous.expect_any("n")[0], "NEG-ERR");
     assert!(
         anonymous
             .refused("REQ", "s", &all)
