@@ -13,8 +13,9 @@ use crate::{
     write_behind::QueuedWrites,
 };
 
-/// Records after which a checkpoint is due. Copying their pages to the queue takes milliseconds.
-const DUE_RECORDS: u32 = 2_048;
+/// Records after which a checkpoint is due. Copying their pages to the queue takes about as long as
+/// ten commits. Fewer would shorten that little, and write the same pages more often.
+const DUE_RECORDS: u32 = 1_024;
 
 /// The same once the log is half full. Fewer and larger records are a bulk load, which fills the log
 /// faster than a queue would be written.

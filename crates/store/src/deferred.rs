@@ -26,6 +26,9 @@ use crate::{
 /// that does not fit is committed directly.
 const BACKLOG_BYTES_MAX: usize = 64 * 1024;
 
+/// About twenty events, which can be applied in the pause between two of a busy relay.
+const LONG_BACKLOG_BYTES: usize = 16 * 1024;
+
 /// Durable entries that the tables lack.
 pub(crate) struct Backlog {
     batch: Batch,
@@ -45,7 +48,7 @@ impl Store {
 
     /// Whether calling [`Store::apply_deferred`] now would spare one of the next commits the wait.
     pub fn has_long_backlog(&self) -> bool {
-        self.backlog_bytes() > BACKLOG_BYTES_MAX / 4 * 3
+        self.backlog_bytes() > LONG_BACKLOG_BYTES
     }
 
     fn backlog_bytes(&self) -> usize {

@@ -12,7 +12,7 @@ use crate::file::forward_locks;
 
 /// Writes between two syncs of [`QueuedWrites::write_out`]. A sync of the write-ahead log may have to
 /// wait for this many.
-const PACED_WRITES: usize = 32;
+const PACED_WRITES: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct WriteBehind {
