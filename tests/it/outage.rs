@@ -100,3 +100,14 @@ fn what_root_writes_belongs_to_the_owner_of_the_directory() {
         "{owners:?}"
     );
 }
+
+/// A handshake that nobody answers is under way when the node stops.
+#[test]
+fn a_clean_stop_logs_no_error() {
+    let owner = Node::start();
+    let ticket = owner.ticket(TOPIC);
+    owner.suspend();
+    let member = Node::joined(&Program::present(), &ticket, "peer");
+    let log = fs::read_to_string(member.stop().log_path()).expect("a node has a log");
+    assert!(!log.contains("ERROR"), "{log}");
+}

@@ -211,8 +211,12 @@ pub(crate) const REJOIN_WAIT_MAX: Duration = Duration::from_secs(16);
 /// Joins sent to a silent neighbour that reconnected: after 0, 1, 3 and 7 s.
 pub(crate) const REJOINS_MAX: u32 = 4;
 
-/// Timeout for each stage of shutdown: sessions, gossip, connections, ports.
+/// Timeout for each stage of shutdown: sessions, gossip, ports.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The same for connections. QUIC drains one whose handshake is unanswered for three seconds, and iroh
+/// logs an error if it is not waited for.
+pub(crate) const ENDPOINT_CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How often a shutdown looks whether its ports are free. Closing one takes microseconds.
 pub(crate) const PORT_POLL_EVERY: Duration = Duration::from_millis(1);

@@ -22,7 +22,7 @@ use crate::{
     driver_event::Command,
     error::NodeError,
     gossip::Swarms,
-    limit::SHUTDOWN_TIMEOUT,
+    limit::{ENDPOINT_CLOSE_TIMEOUT, SHUTDOWN_TIMEOUT},
 };
 
 /// Set only if the node stopped because of a failure.
@@ -87,7 +87,7 @@ async fn close(
     driver.swarms.close().await;
     let connections = driver.connections.clone();
     // iroh waits for every peer to acknowledge the close.
-    let _ = timeout(SHUTDOWN_TIMEOUT, connections.endpoint().close()).await;
+    let _ = timeout(ENDPOINT_CLOSE_TIMEOUT, connections.endpoint().close()).await;
     let tasks = &connections.net().tasks;
     tasks.close();
     let _ = timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;

@@ -70,7 +70,7 @@ impl Folder {
         log.expect("the folder takes a log")
     }
 
-    fn log_path(&self) -> PathBuf {
+    pub(crate) fn log_path(&self) -> PathBuf {
         self.0.path().join("log.txt")
     }
 
