@@ -22,7 +22,7 @@
 //! | `gossip` | ephemeral events and requests between the relay's nodes |
 //! | `quota`, `rate_limiter` | rate limits per key and address |
 //! | `scan`, `search`, `memory_budget` | scans, searches, counts and negentropy, in bounded steps |
-//! | `topics`, `feed`, `postponed`, `purge` | topic completion, new entries, expired events |
+//! | `topics`, `suspension`, `feed`, `postponed`, `purge` | topic completion, new entries, expired events |
 //! | `moderator`, `management` | removals and bans, and NIP-86 |
 //! | `import`, `mirror` | events from files, and the client for other relays |
 //! | `running_imports` | the imports during which `finish` is withheld |
@@ -75,6 +75,7 @@ mod settings;
 mod signer;
 mod socket;
 mod stored;
+mod suspension;
 mod target;
 #[cfg(test)]
 mod testing;

@@ -217,6 +217,10 @@ pub const IMPORT_LEASES_MAX: usize = 256;
 /// Bytes of an announced import's name. A longer one is refused.
 pub const IMPORT_NAME_BYTES_MAX: usize = 64;
 
+/// A gap in running time after which `finish` waits for the node's word. It is the node's own limit.
+pub const SUSPENSION_MIN: Duration = Duration::from_secs(5);
+pub const SUSPENSION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
 /// Pauses for the gossip rate limit while the parts of one item are sent. Over it: the item is lost.
 pub const PART_RETRIES_MAX: u32 = 50;
 pub const PART_RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -228,6 +232,9 @@ pub const FORWARDED_REQUESTS_MAX: usize = 256;
 /// How long the deciding node may stay silent. Clients give up on an `OK` after about ten seconds.
 /// Reached: `error:`.
 pub const DECIDER_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Seconds for which the deciding node's offer is valid: its timeout, and one for rounding.
+pub const DECIDER_OFFER_S: u64 = DECIDER_TIMEOUT.as_secs() + 1;
 
 /// Gossip loses messages, so a request is sent again after this long.
 pub const DECIDER_RESEND_AFTER: Duration = Duration::from_secs(1);

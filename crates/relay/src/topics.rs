@@ -17,7 +17,7 @@ use tokio::{
     task::{AbortHandle, JoinSet},
 };
 
-use crate::{feed::LogRange, gossip::Inbound, workers::Workers};
+use crate::{feed::LogRange, gossip::Inbound, limit, suspension::Suspension, workers::Workers};
 
 /// `EOSE` carries `finish` only if every served topic is complete.
 #[derive(Debug)]
@@ -28,6 +28,7 @@ pub(crate) struct Completion {
     changes: watch::Receiver<u64>,
     /// How many topics must be joined: all configured ones, and at least one.
     required: usize,
+    suspension: Suspension,
 }
 
 #[derive(Debug)]
@@ -88,16 +89,21 @@ impl Completion {
             version: AtomicU64::new(u64::MAX),
             changes,
             required: configured.max(1),
+            suspension: Suspension::new(),
         }
     }
 
     pub(crate) fn is_complete(&self) -> bool {
-        let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
+        let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow()
+            && !self.suspension.check();
         let topics = self.topics.lock();
         current && topics.len() >= self.required && topics.values().all(|it| it.state.is_complete())
     }
 
     pub(crate) fn is_topic_complete(&self, topic: TopicId) -> bool {
+        if self.suspension.check() {
+            return false;
+        }
         let topics = self.topics.lock();
         topics.get(&topic).is_some_and(|it| it.state.is_complete())
     }
@@ -108,10 +114,17 @@ impl Completion {
 
     /// The state of the topic that is worst off, as one word.
     pub(crate) fn worst_state(&self) -> &'static str {
+        let is_outdated = self.suspension.check();
         let topics = self.topics.lock();
-        let missing = (topics.len() < self.required).then_some(State::Pending);
+        let missing = (is_outdated || topics.len() < self.required).then_some(State::Pending);
         let states = topics.values().map(|served| served.state).chain(missing);
         states.max().unwrap_or(State::Pending).into()
+    }
+
+    async fn until_suspended(&self) {
+        while !self.suspension.check() {
+            tokio::time::sleep(limit::SUSPENSION_CHECK_INTERVAL).await;
+        }
     }
 
     fn set(&self, topic: TopicId, state: State) {
@@ -184,6 +197,7 @@ impl TopicWatcher {
                 // Reopening a topic in another role ends its stream.
                 Some(_) = self.tasks.join_next() => {}
                 () = tokio::time::sleep(RETRY_DELAY), if !current => {}
+                () = self.completion.until_suspended() => self.start_over().await,
             }
             let refreshed = self.refresh(Start::Beginning).await;
             if let Err(error) = &refreshed {
@@ -192,6 +206,15 @@ impl TopicWatcher {
             }
             current = refreshed.is_ok();
         }
+    }
+
+    /// Drops what was reported before a suspension, so that each topic's state is asked for again.
+    async fn start_over(&mut self) {
+        self.tasks.shutdown().await;
+        for served in self.completion.topics.lock().values_mut() {
+            served.state = State::Pending;
+        }
+        self.completion.suspension.forget();
     }
 
     async fn refresh(&mut self, start: Start) -> osier::Result<()> {
@@ -203,6 +226,8 @@ impl TopicWatcher {
         let ids: Vec<TopicId> = topics.iter().map(Topic::id).collect();
         self.forget(|id| !ids.contains(id));
         for topic in topics {
+            // Following thousands of topics must not look like a suspension.
+            self.completion.suspension.check();
             let ended = |handle: &AbortHandle| handle.is_finished();
             if self.watched.get(&topic.id()).is_none_or(ended) {
                 match self.follow(topic, start).await {
