@@ -215,6 +215,15 @@ fn finish_is_withheld_while_the_relay_key_is_wrong() {
         }
     };
     assert_withheld(&second);
+    let mut client = Client::connect(&second);
+    assert_eq!(
+        client.count(std::slice::from_ref(&chat))["approximate"],
+        true
+    );
+    for (kind, group) in [(9, "club"), (9_007, "new")] {
+        let (_, reason) = client.publish(&testing::event(ADMIN, now(), kind, &[&["h", group]], ""));
+        assert!(reason.contains("lacks the key"), "{reason}");
+    }
     until_warned(&second);
     for command in ["status", "doctor"] {
         let said = crate::support::run(&second.data(), &[command]).stdout;
@@ -256,6 +265,31 @@ fn finish_returns_when_the_groups_of_another_key_are_given_up() {
     let key = until_warned(&second);
     second.ok(&["moderate", "remove", "key", &key, "--local"]);
     until_finish(&second);
+}
+
+/// NOS-61: the queries are there before the node has had time to notice anything.
+#[test]
+fn queries_that_waited_through_a_suspension_get_no_early_finish() {
+    let owner = Node::start();
+    let sleeper = Node::joined(&Program::present(), &owner.ticket("lobby"), "archive");
+    until_finish(&sleeper);
+    let mut clients: Vec<Client> = (0..8).map(|_| Client::connect(&sleeper)).collect();
+    sleeper.suspend();
+    let note = testing::note(1, now(), "meanwhile");
+    Client::connect(&owner).publish_all([&note]);
+    for client in &mut clients {
+        client.ask("REQ", "s", &[notes()]);
+    }
+    thread::sleep(Duration::from_secs(6));
+    sleeper.resume();
+    for client in &mut clients {
+        let answer = client.stored("s");
+        assert!(
+            !is_finished(&answer) || answer.ids == ids([&note]),
+            "{answer:?}"
+        );
+    }
+    until_finish(&sleeper);
 }
 
 /// NOS-61, ACC-5, situation 9: only the kind that lost an event is affected.

@@ -56,7 +56,8 @@ pub(crate) enum Work {
     StartScan(Vec<Page>, Viewer),
     Scan(Box<Cursor>),
     StartCount(Vec<Filter>, Viewer),
-    Count(Box<Count>),
+    /// With whether it leaves out group events that nobody is shown for now.
+    Count(Box<Count>, bool),
     SearchCount(Box<SearchCount>),
     NegOpen(Filter, Viewer, NegFrame),
     /// Collects the records needed to answer the opening frame.
@@ -166,7 +167,7 @@ impl Work {
             Self::StartScan(..) | Self::Scan(_) => {
                 |why| Reply::Scan(Vec::new(), Break(ScanEnd::Failed(why)))
             }
-            Self::StartCount(..) | Self::Count(_) | Self::SearchCount(_) => {
+            Self::StartCount(..) | Self::Count(..) | Self::SearchCount(_) => {
                 |why| Reply::Count(Err(why))
             }
             Self::NegOpen(..) | Self::NegCollect(..) | Self::NegAnswer(..) => {
@@ -206,7 +207,8 @@ impl Reader {
                 let gaps = Gaps {
                     is_importing,
                     // Checked last, so that the groups are at least as new as the snapshot.
-                    hides_group_events: self.may_hide_group_events(&pages),
+                    hides_group_events: self
+                        .may_hide_group_events(pages.iter().map(|it| &it.filter)),
                     // The connection sends those events, and adds this.
                     has_lost_ephemeral: false,
                 };
@@ -229,13 +231,14 @@ impl Reader {
             Work::StartCount(filters, viewer) => {
                 let view = self.index.view()?;
                 let Some(index) = self.search_for(filters.iter()) else {
+                    let has_gap = self.may_hide_group_events(filters.iter());
                     let count = Box::new(view.start_count(filters, &viewer, now));
-                    return self.first_step(peer, &view, Work::Count(count));
+                    return self.first_step(peer, &view, Work::Count(count, has_gap));
                 };
                 let count = SearchCount::new(index, &view, filters, &viewer, now);
                 Ok(Continue(Work::SearchCount(Box::new(count))))
             }
-            Work::Count(count) => count_step(count),
+            Work::Count(count, has_gap) => count_step(count, has_gap),
             Work::SearchCount(mut count) => Ok(match count.next(limit::STEP_ROWS)? {
                 Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
                 None => Continue(Work::SearchCount(count)),
@@ -250,11 +253,11 @@ impl Reader {
         }
     }
 
-    fn may_hide_group_events(&self, pages: &[Page]) -> bool {
+    fn may_hide_group_events<'a>(&self, mut filters: impl Iterator<Item = &'a Filter>) -> bool {
         let Some(groups) = self.index.db().settings().gate.groups() else {
             return false;
         };
-        pages.iter().any(|page| groups.may_hide(&page.filter))
+        filters.any(|filter| groups.may_hide(filter))
     }
 
     /// A quick job starts on the connection's task, which must not wait for a bucket.
@@ -343,10 +346,13 @@ fn scan_step(mut cursor: Box<Cursor>) -> Step {
     Ok(Break(Reply::Scan(events, next)))
 }
 
-fn count_step(mut count: Box<Count>) -> Step {
+fn count_step(mut count: Box<Count>, has_gap: bool) -> Step {
     Ok(match count.next(limit::STEP_ROWS)? {
-        Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
-        None => Continue(Work::Count(count)),
+        Some(mut answer) => {
+            answer.approximate |= has_gap;
+            Break(Reply::Count(Ok(Box::new(answer))))
+        }
+        None => Continue(Work::Count(count, has_gap)),
     })
 }
 

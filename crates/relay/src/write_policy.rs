@@ -23,6 +23,9 @@ impl Relay {
             return Err(refusal);
         }
         self.check_writer(event, client)?;
+        if let Some(groups) = self.index.db().settings().gate.groups() {
+            groups.check_repost(event)?;
+        }
         if nip09::is_exempt_removal(event) {
             return Ok(());
         }

@@ -112,7 +112,7 @@ impl Relay {
             8..12 if world.is_up(node) => return world.crash(node),
             8..24 if !world.is_up(node) => return self.start(world, node),
             _ if !world.is_up(node) => return,
-            12..22 => return self.take_over(world, node),
+            12..22 => return take_over(world, node),
             22..28 => Meaning::Create {
                 is_private: self.rng.chance(80),
             },
@@ -157,16 +157,6 @@ impl Relay {
         identified.expect("memory can be read");
         (self.writing[node], self.checked[node]) = (None, None);
         world.start(node);
-    }
-
-    fn take_over(&mut self, world: &mut World, node: NodeIndex) {
-        if is_complete(world, node) {
-            world
-                .trace
-                .note(world.now, node, format_args!("** takes over"));
-            let claim = groups(world, node).take_over(world.node_id(node), now(world, node));
-            store(world, node, &[claim], None);
-        }
     }
 
     /// Anybody who has seen a request can send it again.
@@ -312,6 +302,16 @@ impl Relay {
         {
             world.fail("the relay's key cannot give a member access".to_owned());
         }
+    }
+}
+
+fn take_over(world: &mut World, node: NodeIndex) {
+    if is_complete(world, node) {
+        world
+            .trace
+            .note(world.now, node, format_args!("** takes over"));
+        let claim = groups(world, node).take_over(world.node_id(node), now(world, node));
+        store(world, node, &[claim], None);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Groups on several nodes, of which one decides (`GRP-7`).
 
-use std::fs;
+use std::{fs, thread, time::Duration};
 
 use osier_nostr::Event;
 use serde_json::json;
@@ -190,6 +190,26 @@ fn after_a_takeover_the_more_private_reading_wins() {
             &json!({ "kinds": [9, 39_000] })
         )
         .is_empty()
+    );
+}
+
+/// GRP-7: the request waits in the socket of the suspended node.
+#[test]
+fn a_request_that_was_refused_does_not_act_later() {
+    let first = start(Folder::new());
+    create(&first, &[&["private"]]).publish_all(&[event(ADMIN, 9, &[])]);
+    let second = joined(&first);
+    insist(&second, &event(ADMIN, 9000, &[&["p", &hex(4)]]));
+    first.suspend();
+    let reason = refusal(&mut login(&second, ADMIN), &event(ADMIN, 9002, &[]));
+    assert!(reason.contains("out of reach"), "{reason}");
+    first.resume();
+    insist(&second, &event(ADMIN, 9000, &[&["p", &hex(5)]]));
+    // Longer than a request waits for the deciding node to be complete.
+    thread::sleep(Duration::from_secs(3));
+    assert_eq!(
+        [&first, &second].map(|node| messages(node, STRANGER)),
+        [0, 0]
     );
 }
 

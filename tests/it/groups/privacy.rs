@@ -206,3 +206,14 @@ fn a_push_sends_private_groups_only_when_asked() {
         "with groups off"
     );
 }
+
+/// GRP-2.
+#[test]
+fn a_private_message_is_reposted_only_in_its_group() {
+    let node = start(Folder::new());
+    let mut admin = create(&node, &[&["private"]]);
+    let message = event(MEMBER, 9, &[]);
+    let repost = |tags: &[&[&str]]| testing::event(ADMIN, now(), 16, tags, message.json());
+    assert!(refusal(&mut admin, &repost(&[])).starts_with("blocked:"));
+    admin.publish_all([&message, &repost(&[&["h", "g"]])]);
+}

@@ -56,6 +56,11 @@ pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replac
             "if the relay had groups or members, copy DATA/relay.key back before the node starts",
         );
     }
+    if context.config.relay.groups {
+        context.out.note(
+            "members who were removed from a group since the backup can read it again, until another node brings the removal or an admin repeats it",
+        );
+    }
     match (text.contains("://") || from.is_dir(), key, replace) {
         (true, _, false) => archive::restore(context, &text, key),
         (false, None, _) => restore_backup(context, from, replace),

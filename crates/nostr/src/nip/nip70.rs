@@ -50,10 +50,15 @@ pub fn check_author(event: &Event, keys: &BTreeSet<PublicKey>) -> Result<(), Rea
 }
 
 fn embeds_protected(event: &Event) -> bool {
-    let reposts = [EventKind::REPOST, EventKind::GENERIC_REPOST].contains(&event.kind());
-    let embedded = reposts.then(|| UnverifiedEvent::parse(event.content()));
-    // No need to verify the embedded event: only its tags are inspected.
-    embedded.is_some_and(|read| read.is_ok_and(|inner| has_mark(inner.claimed_tags())))
+    reposted(event).is_some_and(|inner| has_mark(inner.claimed_tags()))
+}
+
+/// The event that a repost embeds (NIP-18). It is not verified, because only its tags are of interest.
+pub(super) fn reposted(event: &Event) -> Option<UnverifiedEvent> {
+    if ![EventKind::REPOST, EventKind::GENERIC_REPOST].contains(&event.kind()) {
+        return None;
+    }
+    UnverifiedEvent::parse(event.content()).ok()
 }
 
 #[cfg(test)]

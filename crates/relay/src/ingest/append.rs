@@ -213,6 +213,11 @@ pub(crate) fn no_topic() -> Reason {
 
 /// Logs a storage error and returns the reason to give the client.
 pub(super) fn refusal(error: &osier::Error) -> Reason {
+    if error.is_recovering() {
+        let message =
+            "the relay was restored, and stores nothing until it has recovered; ask its operator";
+        return Reason::new(Prefix::Error, message);
+    }
     if error.fault() == Fault::Busy {
         let message = "too much waits to be stored; try again";
         return Reason::new(Prefix::RateLimited, message);

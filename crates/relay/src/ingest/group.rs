@@ -80,7 +80,7 @@ impl GroupHost {
                         self.dispatch(pending, &mut tasks).await;
                     }
                 }
-                Some(item) = messages.recv() => self.on_message(&item, &mut tasks),
+                Some(item) = messages.recv() => self.on_message(&item, &mut tasks).await,
                 Some(_) = tasks.join_next() => {}
             }
         }
@@ -149,13 +149,13 @@ impl GroupHost {
     pub(crate) async fn take_over(&self) -> Result<(), Reason> {
         self.records_topic()?;
         let _deciding = self.backlog.lock().await;
-        if self.groups.decider() == Some(self.me()) {
-            return Ok(());
-        }
         // It might lack the latest claim, and it could decide nothing anyway.
-        let sentence = "this node is not complete, so it may lack changes to groups; `osier status` says what to do";
+        let sentence = "this node is not complete, so it may lack changes to groups; `osier status` says what it waits for; if that is gone for good, run `osier topic declare-complete`";
         if !self.is_complete() {
             return Err(Reason::new(Prefix::Error, sentence));
+        }
+        if self.groups.decider() == Some(self.me()) {
+            return Ok(());
         }
         let claim = self
             .groups

@@ -118,7 +118,14 @@ impl Groups {
         ensure(is_recent, Invalid, "too old for a group; check your clock")?;
 
         let (state, created) = (self.read(), Group::default());
+        // Groups made with a wrong key would be foreign to all other nodes. The key itself adopts one.
+        let has_wrong_key = state.groups.is_empty() && !state.foreign.is_empty();
         let group = match state.groups.get(id) {
+            None if (has_wrong_key || state.foreign.contains_key(id))
+                && event.pubkey() != self.relay() =>
+            {
+                return Err(Reason::new(Prefix::Error, WRONG_KEY));
+            }
             _ if event.kind() == kind::CREATE_GROUP => &created,
             Some(group) => group,
             None if !facts.is_complete => return Err(Reason::new(Prefix::Error, SYNCING)),
@@ -519,5 +526,6 @@ fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
         .ok_or_else(|| Reason::new(prefix, sentence))
 }
 
+const WRONG_KEY: &str = "this node lacks the key of the relay's groups; ask the operator";
 const SYNCING: &str = "this node is still syncing and may not know all groups; try again later";
 const INCOMPLETE: &str = "the node that decides changes to groups is not fully synced; try again later, or ask the operator";

@@ -2,6 +2,16 @@
 //!
 //! They travel by gossip, which every member of the topic can write to. Each is therefore
 //! authenticated with the relay's key: a node without it has not applied the relay's policies.
+//!
+//! ```text
+//!   another node            the deciding node
+//!        | ------- Ask -------> |
+//!        | <------ Offer ------ |    with its time
+//!        | ------ Request ----> |    with that time; dropped if it is no longer recent
+//!        | <------ Answer ----- |
+//! ```
+//!
+//! Without the first exchange, a suspended node would wake up to requests that were refused long ago.
 
 use osier_core::{Kind, NodeId};
 use subtle::ConstantTimeEq;
@@ -11,6 +21,7 @@ use crate::{
     event::{Event, EventKey, UnverifiedEvent},
     key::EventId,
     reason::Reason,
+    time::Seconds,
 };
 
 /// The kind of these ephemeral items.
@@ -18,21 +29,41 @@ pub const KIND: Kind = Kind::from_u16(29);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
-    Request { to: NodeId, event: Event },
-    Answer { id: EventId, outcome: Published },
+    Ask {
+        to: NodeId,
+    },
+    Offer {
+        from: NodeId,
+        at: Seconds,
+    },
+    Request {
+        to: NodeId,
+        offered_at: Seconds,
+        event: Event,
+    },
+    Answer {
+        id: EventId,
+        outcome: Published,
+    },
 }
 
 impl Message {
     pub fn encode(&self, key: &EventKey) -> Vec<u8> {
-        let (tag, subject, text) = match self {
-            Self::Request { to, event } => (REQUEST, to.as_bytes(), event.json()),
+        let (tag, subject, time, text) = match self {
+            Self::Ask { to } => (ASK, to.as_bytes(), 0, ""),
+            Self::Offer { from, at } => (OFFER, from.as_bytes(), at.get(), ""),
+            Self::Request {
+                to,
+                offered_at,
+                event,
+            } => (REQUEST, to.as_bytes(), offered_at.get(), event.json()),
             Self::Answer { id, outcome } => match outcome {
-                Published::Refused(reason) => (REFUSED, id.as_bytes(), reason.text()),
-                Published::Duplicate => (DUPLICATE, id.as_bytes(), ""),
-                _ => (STORED, id.as_bytes(), ""),
+                Published::Refused(reason) => (REFUSED, id.as_bytes(), 0, reason.text()),
+                Published::Duplicate => (DUPLICATE, id.as_bytes(), 0, ""),
+                _ => (STORED, id.as_bytes(), 0, ""),
             },
         };
-        let body = [&[tag][..], subject, text.as_bytes()].concat();
+        let body = [&[tag][..], subject, &time.to_be_bytes(), text.as_bytes()].concat();
         [&key.mac(CONTEXT, &body)[..], &body].concat()
     }
 
@@ -43,12 +74,23 @@ impl Message {
             return None;
         }
         let (tag, rest) = body.split_first()?;
-        let (subject, text) = rest.split_first_chunk::<32>()?;
+        let (subject, rest) = rest.split_first_chunk::<32>()?;
+        let (time, text) = rest.split_first_chunk()?;
+        let node = NodeId::from_bytes(*subject);
+        let time = Seconds::new(u64::from_be_bytes(*time))?;
         let text = std::str::from_utf8(text).ok()?;
         let outcome = match *tag {
+            ASK => return Some(Self::Ask { to: node }),
+            OFFER => {
+                return Some(Self::Offer {
+                    from: node,
+                    at: time,
+                });
+            }
             REQUEST => {
                 return Some(Self::Request {
-                    to: NodeId::from_bytes(*subject),
+                    to: node,
+                    offered_at: time,
                     event: UnverifiedEvent::parse(text).ok()?.verify().ok()?,
                 });
             }
@@ -68,6 +110,8 @@ const REQUEST: u8 = 0;
 const STORED: u8 = 1;
 const DUPLICATE: u8 = 2;
 const REFUSED: u8 = 3;
+const ASK: u8 = 4;
+const OFFER: u8 = 5;
 
 #[cfg(test)]
 mod tests {
@@ -83,7 +127,17 @@ mod tests {
         let answers = [Published::Stored, Published::Duplicate, refusal];
         let answers = answers.map(|outcome| Message::Answer { id, outcome });
         let (key, other) = (testing::key(9), testing::key(8));
-        for message in answers.into_iter().chain([Message::Request { to, event }]) {
+        let at = Seconds::ZERO.after(77);
+        let others = [
+            Message::Ask { to },
+            Message::Offer { from: to, at },
+            Message::Request {
+                to,
+                offered_at: at,
+                event,
+            },
+        ];
+        for message in answers.into_iter().chain(others) {
             let item = message.encode(&key);
             assert_eq!(Message::decode(&item, &key), Some(message));
             assert_eq!(Message::decode(&item, &other), None);

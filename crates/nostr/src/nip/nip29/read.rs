@@ -6,14 +6,16 @@ use super::{
     D, Groups, H,
     group::{Flag, Group, Role},
     group_of, has_code, is_request, kind, limit,
-    record::Slot,
+    record::{self, Slot},
 };
 use crate::{
     event::Event,
     filter::{Filter, TagCondition},
     key::PublicKey,
     kind::EventKind,
-    tag::Letter,
+    nip::nip70,
+    reason::{Prefix, Reason},
+    tag::{Letter, Tag},
 };
 
 type Keys = BTreeSet<PublicKey>;
@@ -25,7 +27,10 @@ impl Groups {
             return true;
         }
         let kind = event.kind();
-        if self.is_record(event) || (kind::is_list(kind) && event.pubkey() != self.relay()) {
+        if record::is_any_record(event)
+            || self.is_record(event)
+            || (kind::is_list(kind) && event.pubkey() != self.relay())
+        {
             return false;
         }
         let state = self.read();
@@ -54,6 +59,23 @@ impl Groups {
         };
         let is_own = is_own && (!has_secret || kind == kind::JOIN);
         exists && (is_own || may_read(group, read_as, keys))
+    }
+
+    /// Refuses a repost that would carry a private group's message out of it (`GRP-2`).
+    pub fn check_repost(&self, event: &Event) -> Result<(), Reason> {
+        let Some(inner) = nip70::reposted(event) else {
+            return Ok(());
+        };
+        let state = self.read();
+        let tags = inner.claimed_tags().iter().filter(|tag| tag.name() == "h");
+        for id in tags.filter_map(Tag::value) {
+            let is_private = state.groups.get(id).is_some_and(|it| it.is(Flag::Private));
+            if is_private && group_of(event) != Some(id) {
+                let sentence = "a message of a private group can only be reposted in that group";
+                return Err(Reason::new(Prefix::Blocked, sentence));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the filter asks only for what these keys may not read.

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::{
     sync::broadcast,
     task::JoinSet,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout_at},
 };
 
 use super::{GroupHost, decide::Standing};
@@ -23,7 +23,8 @@ use crate::{gossip, limit};
 
 #[derive(Debug)]
 pub(super) struct Forwarding {
-    answers: broadcast::Sender<(EventId, Published)>,
+    /// Offers and answers.
+    replies: broadcast::Sender<Message>,
     /// Other nodes' requests that are being decided here.
     deciding: Mutex<BTreeSet<EventId>>,
 }
@@ -31,7 +32,7 @@ pub(super) struct Forwarding {
 impl Default for Forwarding {
     fn default() -> Self {
         Self {
-            answers: broadcast::Sender::new(limit::FORWARDED_REQUESTS_MAX),
+            replies: broadcast::Sender::new(2 * limit::FORWARDED_REQUESTS_MAX),
             deciding: Mutex::default(),
         }
     }
@@ -43,17 +44,27 @@ impl GroupHost {
             return Ok(answer);
         }
         let until = Instant::now() + limit::DECIDER_TIMEOUT;
-        let outcome = match timeout(limit::DECIDER_TIMEOUT, self.ask(event, to)).await {
-            Ok(outcome) => outcome?,
-            Err(_) => None,
+        let offer = |reply| match reply {
+            Message::Offer { from, at } if from == to => Some(at),
+            _ => None,
         };
-        match outcome {
+        let Some(offered_at) = self.exchange(&Message::Ask { to }, until, offer).await? else {
+            return Err(Reason::new(Prefix::Error, OUT_OF_REACH));
+        };
+        let request = Message::Request {
+            to,
+            offered_at,
+            event: event.clone(),
+        };
+        let answer = |reply| match reply {
+            Message::Answer { id, outcome } if id == event.id() => Some(outcome),
+            _ => None,
+        };
+        let until = Instant::now() + limit::DECIDER_TIMEOUT;
+        match self.exchange(&request, until, answer).await? {
             // Only the answer was lost.
             None if self.groups.has_accepted(event) => Ok(Published::Stored),
-            None => Err(Reason::new(
-                Prefix::Error,
-                "the node that decides changes to groups is out of reach; try again later",
-            )),
+            None => Err(Reason::new(Prefix::Error, UNANSWERED)),
             Some(Published::Stored) => {
                 // The client's next request must find the change here too.
                 while !self.shows_change(event) && Instant::now() < until {
@@ -65,25 +76,21 @@ impl GroupHost {
         }
     }
 
-    /// Repeats the request until it is answered. `None` if no other node is connected.
-    async fn ask(&self, event: &Event, to: NodeId) -> Result<Option<Published>, Reason> {
-        let mut answers = self.forwarding.answers.subscribe();
-        let request = Message::Request {
-            to,
-            event: event.clone(),
-        };
-        while self.send(&request).await? != PassedOn::Alone {
-            let answer = async {
-                loop {
-                    if let Ok((id, outcome)) = answers.recv().await
-                        && id == event.id()
-                    {
-                        return outcome;
-                    }
+    /// Repeats a message until `pick` takes a reply. `None` if none comes in time, or no other node
+    /// is connected.
+    async fn exchange<T>(
+        &self,
+        message: &Message,
+        until: Instant,
+        pick: impl Fn(Message) -> Option<T>,
+    ) -> Result<Option<T>, Reason> {
+        let mut replies = self.forwarding.replies.subscribe();
+        while Instant::now() < until && self.send(message).await? != PassedOn::Alone {
+            let resend_at = until.min(Instant::now() + limit::DECIDER_RESEND_AFTER);
+            while let Ok(reply) = timeout_at(resend_at, replies.recv()).await {
+                if let Some(picked) = reply.ok().and_then(&pick) {
+                    return Ok(Some(picked));
                 }
-            };
-            if let Ok(outcome) = timeout(limit::DECIDER_RESEND_AFTER, answer).await {
-                return Ok(Some(outcome));
             }
         }
         Ok(None)
@@ -103,23 +110,41 @@ impl GroupHost {
         }))
     }
 
-    pub(super) fn on_message(self: &Arc<Self>, item: &[u8], tasks: &mut JoinSet<()>) {
+    pub(super) async fn on_message(self: &Arc<Self>, item: &[u8], tasks: &mut JoinSet<()>) {
         let key = self.relay.signer.key().ok();
-        match key.and_then(|key| Message::decode(item, key)) {
-            Some(Message::Answer { id, outcome }) => {
+        let Some(message) = key.and_then(|key| Message::decode(item, key)) else {
+            return;
+        };
+        match message {
+            Message::Offer { .. } | Message::Answer { .. } => {
                 // Usually it is for another node, and nobody listens.
-                let _ = self.forwarding.answers.send((id, outcome));
+                let _ = self.forwarding.replies.send(message);
             }
-            Some(Message::Request { to, event })
-                if to == self.me() && nip29::is_request(&event) =>
-            {
+            Message::Ask { to } if to == self.me() => self.offer().await,
+            Message::Request {
+                to,
+                offered_at,
+                event,
+            } if to == self.me() && nip29::is_request(&event) => {
+                let now = self.relay.clock.now().wall;
+                let is_recent = (now.before(limit::DECIDER_OFFER_S)..=now).contains(&offered_at);
                 let mut deciding = self.forwarding.deciding.lock();
-                if deciding.len() < limit::FORWARDED_REQUESTS_MAX && deciding.insert(event.id()) {
+                let has_room = deciding.len() < limit::FORWARDED_REQUESTS_MAX;
+                if is_recent && has_room && deciding.insert(event.id()) {
                     tasks.spawn(Arc::clone(self).answer(event));
                 }
             }
-            Some(Message::Request { .. }) | None => {}
+            Message::Ask { .. } | Message::Request { .. } => {}
         }
+    }
+
+    async fn offer(&self) {
+        let offer = Message::Offer {
+            from: self.me(),
+            at: self.relay.clock.now().wall,
+        };
+        // If this fails, the other node asks again.
+        let _ = self.send(&offer).await;
     }
 
     async fn answer(self: Arc<Self>, event: Event) {
@@ -135,3 +160,7 @@ impl GroupHost {
         self.forwarding.deciding.lock().remove(&id);
     }
 }
+
+const OUT_OF_REACH: &str =
+    "the node that decides changes to groups is out of reach; try again later";
+const UNANSWERED: &str = "the node that decides changes to groups did not answer, and may have made this one; look before you try again";
