@@ -139,6 +139,8 @@ pub struct World {
     pub(crate) overlay: Overlay,
     pub(crate) disks: Vec<DiskState>,
     buckets: BTreeMap<NodeIndex, Bucket>,
+    /// The events of suspended nodes. A suspension may end earlier than planned.
+    parked: BTreeMap<NodeIndex, Vec<Event>>,
     pub(crate) rng: Rngs,
     pub(crate) trace: Trace,
     pub(crate) checks: Checks,
@@ -188,6 +190,7 @@ impl World {
             dropped_text: BTreeSet::new(),
             announcements: announce::Announcements::default(),
             disks: Vec::new(),
+            parked: BTreeMap::new(),
             buckets: BTreeMap::new(),
             rng: Rngs {
                 node: rng(RngStream::Node),
@@ -334,9 +337,8 @@ impl World {
     fn dispatch(&mut self, event: Event) {
         match event {
             Event::Node(node, epoch, _) if !self.is_current(node, epoch) => {}
-            Event::Node(node, _, event) if !self.is_awake(node) => {
-                let until = self.asleep_until(node).expect("it runs");
-                self.schedule(until + 1, node, event);
+            Event::Node(node, ..) if !self.is_awake(node) => {
+                self.parked.entry(node).or_default().push(event);
             }
             Event::Node(node, _, event) => match event {
                 NodeEvent::Wake => self.wake(node),

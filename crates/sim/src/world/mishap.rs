@@ -92,6 +92,9 @@ impl World {
             return;
         };
         trace!(self, index, "resumes");
+        for event in self.parked.remove(&index).unwrap_or_default() {
+            self.queue.push(self.now + 1, event);
+        }
         self.reconnect(&[index], &sleep.cut_off);
         self.notice_sleep(index, self.nodes[index].clock.read(sleep.since));
         if self.now - sleep.since < STOPPED_AFTER {
