@@ -33,7 +33,7 @@ test('a signer at one node signs a long follow list for an app at another', asyn
   let isUp = false
   for (let tries = 0; tries < 30 && !isUp; tries++) isUp = await Promise.race([ping(), pause()])
 
-  const tags = Array.from({ length: 300 }, (_, n) => ['p', n.toString(16).padStart(64, 'a')])
+  const tags = Array.from({ length: 300 }, (_, n) => ['p', n.toString(16).padStart(64, '0')])
   const signed = await bunker.signEvent({ kind: 3, tags, content: '', created_at: 1 })
   assert.deepEqual([signed.pubkey, signed.tags], [owner.pubkey, tags])
 })
