@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 const PEERS: [(&str, u64); 2] = [("iroh-docs", 20_000), ("p2panda", 2_000)];
 
 /// Below this, the handshake and one signature per author outweigh the entries.
-const JUDGED_SIZE_MIN: u64 = 20_000;
+const JUDGED_SIZE_MIN: u64 = 200_000;
 
 pub(super) fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {

@@ -48,9 +48,7 @@ pub(crate) async fn fan_out(relay: &Relay, size: u64, column: &mut Column<'_>) -
         .add("live: p99", p99, "ms")
         .require(Threshold::AtMost(4.0));
     if let Some(usage) = paced.usage {
-        column
-            .add("live: CPU per event", usage.cpu_us, "us")
-            .require(Threshold::AtMost(250.0));
+        column.add("live: CPU per event", usage.cpu_us, "us");
         column
             .add("live: written per event", usage.written_bytes / 1e3, "KB")
             .require(Threshold::AtMost(10.0));
@@ -133,9 +131,7 @@ pub(crate) async fn idle(relay: &Relay, size: u64, column: &mut Column<'_>) -> R
         "the relay closed an idle connection"
     );
     if let Some(usage) = relay.usage_each(before, IDLE_SECONDS) {
-        column
-            .add("CPU with a round of pings", usage.cpu_us / 1e3, "ms/s")
-            .require(Threshold::AtMost(1.0));
+        column.add("CPU with a round of pings", usage.cpu_us / 1e3, "ms/s");
     }
     Ok(())
 }

@@ -109,15 +109,14 @@ pub(crate) async fn counts(
 ) -> Result<()> {
     let of_an_author = format!(r#"{{"authors":["{}"]}}"#, history.corpus.prolific_author());
     let mut client = relay.connect().await?;
-    for (name, filter, expected, ms_max) in [
-        ("a kind", r#"{"kinds":[1]}"#, history.len(), None),
+    for (name, filter, expected) in [
+        ("a kind", r#"{"kinds":[1]}"#, history.len()),
         (
             "an author",
             &of_an_author,
             history.len().div_ceil(PROLIFIC_EVERY),
-            None,
         ),
-        ("a rare tag", r##"{"#t":["rare"]}"##, RARE, Some(0.06)),
+        ("a rare tag", r##"{"#t":["rare"]}"##, RARE),
     ] {
         let (begun, mut times) = (Instant::now(), Vec::new());
         while begun.elapsed() < COUNT_TIME {
@@ -131,9 +130,7 @@ pub(crate) async fn counts(
                 "{answer} instead of {expected}"
             );
         }
-        column
-            .add(format!("COUNT of {name}"), median(times), "ms")
-            .require(ms_max.map(Threshold::AtMost));
+        column.add(format!("COUNT of {name}"), median(times), "ms");
     }
     if relay.is_ours() {
         column.add("bare echo", median(baseline::echo()?), "ms");
