@@ -85,6 +85,8 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
         api: Some(console.address()),
         relay: relay.as_ref().map(Server::address),
     };
+    // Whoever sees that the node runs may stop it at once.
+    let interruption = interrupted();
     osier.home().write_run(&run)?;
     let link = console.link()?;
     banner::print(context.out, osier, run, link)?;
@@ -96,7 +98,7 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
         }
     };
     let ended = tokio::select! {
-        () = interrupted() => Ok(()),
+        () = interruption => Ok(()),
         () = hangups => Ok(()),
         () = follow_names => Ok(()),
         error = osier.failed() => Err(error.into()),
@@ -240,19 +242,25 @@ fn reload_on_hangup(_: &Running) -> impl Future<Output = ()> {
     pending()
 }
 
-/// Waits for Ctrl-C or SIGTERM.
-async fn interrupted() {
-    #[cfg(unix)]
-    {
-        use tokio::signal::unix::{SignalKind, signal};
-        if let Ok(mut terminate) = signal(SignalKind::terminate()) {
-            tokio::select! {
-                _ = tokio::signal::ctrl_c() => {}
-                _ = terminate.recv() => {}
-            }
+/// Waits for Ctrl-C or SIGTERM. They are caught from the call on, not only once it is awaited.
+#[cfg(unix)]
+fn interrupted() -> impl Future<Output = ()> {
+    use tokio::signal::unix::{SignalKind, signal};
+    let handlers = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
+    async {
+        let [Ok(mut interrupt), Ok(mut terminate)] = handlers else {
+            // Without a handler the process ends at once, which the store survives.
+            let _ = tokio::signal::ctrl_c().await;
             return;
+        };
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = terminate.recv() => {}
         }
     }
-    // Without a handler the process ends at once, which the store survives.
+}
+
+#[cfg(not(unix))]
+async fn interrupted() {
     let _ = tokio::signal::ctrl_c().await;
 }
