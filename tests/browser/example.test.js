@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 import { launch, open } from "./support/browser.js";
 import { Node, lines } from "./support/node.js";
 
-const PAGE = new URL("../../crates/console/examples/history.html", import.meta.url);
+const PAGE = new URL("../../crates/osier-daemon/examples/history.html", import.meta.url);
 
 let browser;
 before(async () => { browser = await launch(); });

@@ -8,7 +8,7 @@ use std::{
 use crate::support::binary;
 
 const README: &str = include_str!("../../README.md");
-const EXAMPLE: &str = include_str!("../../crates/client/examples/hello.rs");
+const EXAMPLE: &str = include_str!("../../crates/osier/examples/hello.rs");
 
 #[test]
 fn the_readmes_program_is_the_example() {

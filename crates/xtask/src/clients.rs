@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use crate::{process::Cmd, report, system, workspace::Workspace};
 
-const DIR: &str = "crates/console/clients";
+const DIR: &str = "sdk";
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     system::node()?;

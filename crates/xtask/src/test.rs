@@ -22,7 +22,7 @@ const UNIT_TESTS: &str = "not package(osier-tests)";
 /// Searches of every path, swarms, and the index's ten thousand cases for each property.
 const LONG_TESTS: &str = "test(/^(model|scenarios::(canary|storm|swarm))::/) \
     | test(a_hundred_thousand_authors) \
-    | (package(osier-eventdb) & test(/^tests::property::/))";
+    | (package(osier-nostr-db) & test(/^tests::property::/))";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {

@@ -3,11 +3,11 @@
 #![no_main]
 #![expect(dead_code, reason = "the relay uses the rest of its modules")]
 
-#[path = "../../../crates/relay/src/socket/inflate.rs"]
+#[path = "../../../crates/osier-relay/src/socket/inflate.rs"]
 mod inflate;
-#[path = "../../../crates/relay/src/socket/negotiation.rs"]
+#[path = "../../../crates/osier-relay/src/socket/negotiation.rs"]
 mod negotiation;
-#[path = "../../../crates/relay/src/socket/receiver.rs"]
+#[path = "../../../crates/osier-relay/src/socket/receiver.rs"]
 mod receiver;
 
 use tokio_tungstenite::tungstenite::{

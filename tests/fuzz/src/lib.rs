@@ -1,7 +1,7 @@
 //! What each fuzz target does with its bytes: read them, and hold what was read to the rules.
 //!
 //! The bodies are plain functions, so that ordinary tests replay the committed corpora with them:
-//! `crates/{core,proto,nostr}/tests/it/corpus.rs` and `crates/policy/tests/it/ledger.rs`. A body
+//! `crates/{core,proto,nostr}/tests/it/corpus.rs` and `crates/osier-policy/tests/it/ledger.rs`. A body
 //! panics when a rule is broken and returns whatever the bytes are otherwise.
 
 pub mod ledger;

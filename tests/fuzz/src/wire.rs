@@ -1,13 +1,13 @@
-//! Decoders of `osier-proto` and `osier-reconcile`.
+//! Decoders of `osier-session` and `osier-reconcile`.
 
 use osier_core::{
     Checkpoint, KeyCache, NodeSecret, Payload, Signed, decode_canonical, encode_canonical, limit,
 };
-use osier_proto::{
+use osier_reconcile::Frame;
+use osier_session::{
     BucketMarker, FrameDecoder, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed,
     Token, TokenSeal, decode_gossip, encode_frame,
 };
-use osier_reconcile::Frame;
 
 /// Bytes of a gossip message.
 const ROOM: usize = 4096 - 39;

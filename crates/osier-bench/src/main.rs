@@ -1,0 +1,60 @@
+//! The benchmarks of `docs/performance.md`: `cargo xtask bench [ROW...]`.
+//!
+//! Each row runs at several sizes, checks its own result and is compared with a baseline from the
+//! same run.
+#![expect(clippy::print_stdout, reason = "the table is the product")]
+#![expect(clippy::print_stderr, reason = "progress goes beside the table")]
+#![expect(
+    clippy::cast_precision_loss,
+    reason = "figures are shown to four digits"
+)]
+#![expect(
+    clippy::cast_possible_truncation,
+    reason = "sizes and digit counts are small"
+)]
+
+#[path = "../../osier-cli/src/allocator.rs"]
+mod allocator;
+mod args;
+mod baseline;
+mod client;
+mod corpus;
+mod dataset;
+mod pair;
+mod process;
+mod relay;
+mod report;
+mod row;
+
+use anyhow::Result;
+use clap::Parser;
+use tokio::runtime::Runtime;
+
+use crate::{args::Args, report::Report};
+
+fn main() -> Result<()> {
+    allocator::configure();
+    let args = Args::parse();
+    if !args.cold_join.is_empty() {
+        return Runtime::new()?.block_on(row::cold_join::child(&args.cold_join));
+    }
+    if let Some(argument) = &args.idle {
+        return row::idle::child(argument);
+    }
+    if let Some(has_bucket) = args.silent_bucket {
+        return Runtime::new()?.block_on(row::silent_bucket::child(has_bucket));
+    }
+    let mut report = Report::default();
+    for row in args.rows() {
+        report.row = format!("{row:?}");
+        row.run(&args, &mut report)?;
+    }
+    report.print();
+    if let Some(path) = &args.write {
+        report.write(path)?;
+    }
+    if let Some(path) = &args.baseline {
+        report.compare(path)?;
+    }
+    report.verdict(args.strict)
+}

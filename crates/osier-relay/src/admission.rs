@@ -1,0 +1,79 @@
+//! Admits a batch of events, checking each against the index and the earlier events of the batch
+//! (`NOS-32`). Otherwise an event hidden by its own batch would get `OK true` and disappear.
+
+use std::collections::BTreeSet;
+
+use osier_nostr::{Event, EventId, Ledger, Seconds, hidden_from_all};
+use osier_nostr_db::{Admission, EventDbError, EventIndex, EventView};
+
+pub(crate) struct BatchAdmission<'i> {
+    index: &'i EventIndex,
+    view: EventView,
+    now: Seconds,
+    admitted: BTreeSet<EventId>,
+    /// Deletions and replacements by the admitted events.
+    effects: Ledger,
+}
+
+impl<'i> BatchAdmission<'i> {
+    pub(crate) fn new(index: &'i EventIndex, now: Seconds) -> Result<Self, EventDbError> {
+        Ok(Self {
+            index,
+            view: index.admission_view()?,
+            now,
+            admitted: BTreeSet::new(),
+            effects: Ledger::default(),
+        })
+    }
+
+    /// Whether the event was new earlier in this batch.
+    pub(crate) fn has_admitted(&self, id: &EventId) -> bool {
+        self.admitted.contains(id)
+    }
+
+    /// A new event counts as stored for the rest of the batch.
+    pub(crate) fn admit(&mut self, event: &Event) -> Result<Admission, EventDbError> {
+        if self.has_admitted(&event.id()) {
+            return Ok(Admission::Duplicate);
+        }
+        let Ok(hidden) = hidden_from_all(event, &self.effects, self.now);
+        if let Some(hidden) = hidden {
+            return Ok(Admission::Hidden(hidden));
+        }
+        let admission = self.view.admit(event, self.now)?;
+        if admission == Admission::New {
+            self.admitted.insert(event.id());
+            let urls = &self.index.db().settings().urls;
+            self.effects.record_event(event, urls);
+        }
+        Ok(admission)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_nostr::{Hidden, testing};
+
+    use super::*;
+    use crate::testing::Fixture;
+
+    /// NOS-32: a backup that is published newest first.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn events_hidden_by_their_batch_are_refused() {
+        let fixture = Fixture::with_notes(1).await;
+        let mut admission = BatchAdmission::new(&fixture.index, Seconds::ZERO).unwrap();
+        let profile = |time: u64| testing::event(1, time, 0, &[], "x");
+        let note = testing::event(2, 5, 1, &[], "x");
+        let id = note.id().to_string();
+        let deletion = testing::event(2, 6, 5, &[&["e", &id]], "");
+        let mut admit = |event: &Event| admission.admit(event).unwrap();
+        assert_eq!(admit(&profile(9)), Admission::New);
+        assert_eq!(admit(&profile(9)), Admission::Duplicate);
+        assert_eq!(admit(&profile(8)), Admission::Hidden(Hidden::Replaced));
+        assert_eq!(admit(&profile(10)), Admission::New);
+        assert_eq!(admit(&deletion), Admission::New);
+        assert_eq!(admit(&note), Admission::Hidden(Hidden::Deleted));
+        drop(admission);
+        fixture.stop().await;
+    }
+}

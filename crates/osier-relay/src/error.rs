@@ -1,0 +1,26 @@
+//! Errors from starting the relay or importing events.
+
+use std::{io, net::SocketAddr};
+
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RelayError {
+    #[error("cannot listen on {listen} for Nostr clients: {cause}")]
+    Bind {
+        listen: SocketAddr,
+        #[source]
+        cause: io::Error,
+    },
+    #[error("cannot start the relay's threads: {0}; check the limit of processes (ulimit -u)")]
+    Thread(#[source] io::Error),
+    #[error("relay.plugin failed: {0}")]
+    Plugin(#[from] crate::PluginError),
+    #[error("the relay's own key and events must stay: they hold its members and groups")]
+    OwnKey,
+    #[error(transparent)]
+    Index(#[from] osier_nostr_db::EventDbError),
+    #[error(transparent)]
+    Search(#[from] osier_search::SearchError),
+    #[error(transparent)]
+    Node(#[from] osier::Error),
+}

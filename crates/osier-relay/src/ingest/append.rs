@@ -1,0 +1,318 @@
+//! Packs admitted events into as few entries as possible and publishes them under the node's key.
+//! `OK` is sent only once they are durable (`NOS-32`).
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    panic::AssertUnwindSafe,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use futures_util::FutureExt;
+use osier::{Fault, TopicId};
+use osier_nostr::{ConnectionId, Event, Prefix, Published, Reason};
+use osier_nostr_db::{Admission, EventIndex};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use super::budget::IngestPermit;
+use crate::{
+    admission::BatchAdmission,
+    clock::Clock,
+    limit,
+    peer::{ConnectionEvent, Peer},
+    scan::index_failure,
+    target::Target,
+};
+
+#[derive(Debug, Default)]
+pub(crate) struct PendingQueue {
+    queue: Mutex<VecDeque<Pending>>,
+    /// The size of the last batch.
+    last: AtomicUsize,
+    notify: Notify,
+}
+
+/// A verified event awaiting its `OK`. Dropping it answers with an error.
+#[derive(Debug)]
+pub(super) struct Pending {
+    peer: Arc<Peer>,
+    event: Event,
+    answered: bool,
+    _permit: IngestPermit,
+}
+
+/// Group commit: events that arrive during one write form the next batch.
+#[derive(Debug)]
+pub(crate) struct Appender {
+    pub(crate) waiting: Arc<PendingQueue>,
+    pub(crate) index: EventIndex,
+    pub(crate) target: watch::Receiver<Target>,
+    pub(crate) clock: Clock,
+}
+
+/// New events by topic. One that came twice is listed twice: neither copy is stored yet.
+type NewEvents = BTreeMap<TopicId, Vec<Pending>>;
+
+impl PendingQueue {
+    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
+        self.enqueue(Pending {
+            peer: Arc::clone(peer),
+            event,
+            answered: false,
+            _permit: permit,
+        });
+    }
+
+    pub(super) fn enqueue(&self, pending: Pending) {
+        self.queue.lock().push_back(pending);
+        self.notify.notify_one();
+    }
+
+    /// Waits for the next batch.
+    pub(super) async fn take(&self) -> Vec<Pending> {
+        loop {
+            let batch = self.take_now();
+            if !batch.is_empty() {
+                return batch;
+            }
+            self.notify.notified().await;
+        }
+    }
+
+    fn take_now(&self) -> Vec<Pending> {
+        let mut queue = self.queue.lock();
+        // Clients send more once they have their `OK`s. With two even batches in turn, one is
+        // verified while the other is written. One large batch would leave the verifiers idle.
+        let even = usize::midpoint(self.last.load(Ordering::Relaxed), queue.len());
+        let mut bytes = 0;
+        let fits = queue
+            .iter()
+            .take(even.clamp(limit::APPEND_EVENTS_UNSPLIT, limit::APPEND_EVENTS_MAX))
+            .take_while(|pending| {
+                bytes += pending.event.json().len();
+                bytes <= limit::APPEND_BYTES_MAX
+            });
+        let count = fits.count().max(1).min(queue.len());
+        self.last.store(count, Ordering::Relaxed);
+        let batch = queue.drain(..count).collect();
+        if queue.is_empty() {
+            *queue = VecDeque::new();
+        }
+        batch
+    }
+}
+
+impl Appender {
+    pub(crate) async fn run(self) {
+        loop {
+            let batch = self.waiting.take().await;
+            // A panic must not stop later batches.
+            let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;
+        }
+    }
+
+    async fn append(&self, batch: Vec<Pending>) {
+        let target = self.target.borrow().clone();
+        // Moving the other tasks to another thread costs more than looking up one event.
+        let fresh = match batch.len() {
+            1 => self.admit_batch(&target, batch),
+            _ => tokio::task::block_in_place(|| self.admit_batch(&target, batch)),
+        };
+        for (topic, events) in fresh {
+            self.write(&target, topic, events).await;
+        }
+    }
+
+    /// Answers duplicates and hidden events, and returns the rest.
+    fn admit_batch(&self, target: &Target, batch: Vec<Pending>) -> NewEvents {
+        let mut admission = match BatchAdmission::new(&self.index, self.clock.now().wall) {
+            Ok(admission) => admission,
+            Err(error) => {
+                let reason = index_failure(&error);
+                for pending in batch {
+                    pending.answer(Published::Refused(reason.clone()));
+                }
+                return NewEvents::new();
+            }
+        };
+        let mut fresh = NewEvents::new();
+        for pending in batch {
+            let event = &pending.event;
+            // First, or a deletion that is refused would still count against its target.
+            let Some(topic) = target.of(event) else {
+                pending.answer(Published::Refused(no_topic()));
+                continue;
+            };
+            let answer = if admission.has_admitted(&event.id()) {
+                Ok(None)
+            } else {
+                admission.admit(event).map(Admission::answer)
+            };
+            match answer {
+                Ok(None) => fresh.entry(topic).or_default().push(pending),
+                Ok(Some(answer)) => pending.answer(answer),
+                Err(error) => pending.answer(Published::Refused(index_failure(&error))),
+            }
+        }
+        fresh
+    }
+
+    async fn write(&self, target: &Target, topic: TopicId, batch: Vec<Pending>) {
+        let mut unanswered = BTreeSet::new();
+        let events = batch.iter().map(Pending::event);
+        let events: Vec<_> = events.filter(|it| unanswered.insert(it.id())).collect();
+        let written = target.store(&self.index, topic, &events).await;
+        let refusal = written.err().map(|error| refusal(&error));
+        for pending in batch {
+            let is_first = unanswered.remove(&pending.event.id());
+            pending.answer(match &refusal {
+                Some(reason) => Published::Refused(reason.clone()),
+                None if is_first => Published::Stored,
+                None => Published::Duplicate,
+            });
+        }
+    }
+}
+
+impl Pending {
+    pub(super) fn event(&self) -> &Event {
+        &self.event
+    }
+
+    pub(super) fn connection(&self) -> ConnectionId {
+        self.peer.id
+    }
+
+    pub(super) fn answer(mut self, outcome: Published) {
+        self.post(outcome);
+    }
+
+    fn post(&mut self, outcome: Published) {
+        self.answered = true;
+        let id = self.event.id();
+        self.peer.post(ConnectionEvent::Published { id, outcome });
+    }
+}
+
+impl Drop for Pending {
+    fn drop(&mut self) {
+        if !self.answered {
+            let message = "the relay failed at this event, or stops; try again";
+            self.post(Published::Refused(Reason::new(Prefix::Error, message)));
+        }
+    }
+}
+
+pub(crate) fn no_topic() -> Reason {
+    let message = "no topic takes this event: the relay's operator has to choose one";
+    Reason::new(Prefix::Blocked, message)
+}
+
+/// Logs a storage error and returns the reason to give the client.
+pub(super) fn refusal(error: &osier::Error) -> Reason {
+    if error.is_recovering() {
+        let message =
+            "the relay was restored, and stores nothing until it has recovered; ask its operator";
+        return Reason::new(Prefix::Error, message);
+    }
+    if error.fault() == Fault::Busy {
+        let message = "too much waits to be stored; try again";
+        return Reason::new(Prefix::RateLimited, message);
+    }
+    tracing::error!(%error, "events cannot be stored");
+    Reason::new(
+        Prefix::Error,
+        "the relay cannot store events now; try again",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_nostr::{nip::nip17::Viewer, testing};
+
+    use super::*;
+    use crate::{ingest::budget::IngestBudget, testing::Fixture};
+
+    /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
+    #[test]
+    fn an_event_that_is_lost_is_answered() {
+        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let budget = Arc::new(IngestBudget::new(9, 9));
+        let waiting = PendingQueue::default();
+        for n in 1..3 {
+            let permit = budget.reserve(&peer, 1);
+            waiting.push(&peer, testing::note(1, n, ""), permit);
+        }
+        let mut batch = waiting.take_now().into_iter();
+        batch.next().unwrap().answer(Published::Stored);
+        drop(batch);
+        let said: Vec<_> = peer.take_events().into_iter().collect();
+        match &said[..] {
+            [
+                ConnectionEvent::Published {
+                    outcome: Published::Stored,
+                    ..
+                },
+                ConnectionEvent::Published {
+                    outcome: Published::Refused(reason),
+                    ..
+                },
+            ] => assert_eq!(reason.prefix(), Some(Prefix::Error)),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// NOS-32: `OK true` must not be given for a duplicate of an event that was refused.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn copies_in_one_batch_share_their_fate() {
+        let fixture = Fixture::with_notes(0).await;
+        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let budget = Arc::new(IngestBudget::new(9, 9));
+        let refused = || Published::Refused(no_topic());
+        for (target, expected) in [
+            (Target::default(), [refused(), refused()]),
+            (fixture.target(), [Published::Stored, Published::Duplicate]),
+        ] {
+            let appender = Appender {
+                waiting: Arc::default(),
+                index: fixture.index.clone(),
+                target: watch::channel(target).1,
+                clock: fixture.clock,
+            };
+            for _ in 0..2 {
+                let permit = budget.reserve(&peer, 1);
+                appender
+                    .waiting
+                    .push(&peer, testing::note(1, 1, ""), permit);
+            }
+            appender.append(appender.waiting.take_now()).await;
+            let answers = peer.take_events().into_iter().map(|event| match event {
+                ConnectionEvent::Published { outcome, .. } => outcome,
+                other => panic!("{other:?}"),
+            });
+            assert_eq!(answers.collect::<Vec<_>>(), expected);
+        }
+        fixture.stop().await;
+    }
+
+    #[test]
+    fn a_closed_loop_of_clients_settles_into_two_even_batches() {
+        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let (budget, waiting) = (Arc::new(IngestBudget::new(9, 9)), PendingQueue::default());
+        let event = testing::note(1, 1, "");
+        let send = |count| {
+            (0..count).for_each(|_| waiting.push(&peer, event.clone(), budget.reserve(&peer, 1)));
+        };
+        send(100);
+        let mut last = waiting.take_now().len();
+        send(3_900);
+        for _ in 0..3 {
+            let size = waiting.take_now().len();
+            assert_eq!(size, 2_000);
+            send(std::mem::replace(&mut last, size));
+        }
+    }
+}

@@ -1,0 +1,366 @@
+//! Starts and stops the relay.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use osier::{Health, Osier, Projection};
+use osier_nostr::{
+    PublicKey,
+    nip::{
+        nip11::{self, Retention},
+        nip29::Groups,
+    },
+};
+use osier_nostr_db::{EventDb, EventIndex};
+use osier_search::Indexer;
+use tokio::{net::TcpListener, sync::watch, task::JoinSet};
+use tokio_util::task::TaskTracker;
+
+use crate::{
+    accept,
+    clock::Clock,
+    connection_limiter::ConnectionLimiter,
+    ephemeral::Ephemeral,
+    error::RelayError,
+    export::Exporter,
+    feed::{Feeder, LogRange},
+    gossip::Inbound,
+    handle::Handle,
+    hub::Hub,
+    import::Importer,
+    ingest::{Appender, EphemeralForwarder, GroupHost, warn_while_exposed},
+    keepalive, limit,
+    management::Replays,
+    membership,
+    metric::Metrics,
+    mirror::Mirror,
+    moderator::{self, Moderator},
+    plugin::Plugin,
+    purge,
+    relay::{Relay, cores},
+    running_imports::RunningImports,
+    search,
+    settings::Settings,
+    target::Target,
+    topics::{Completion, Feed, TopicWatcher},
+    workers::Workers,
+};
+
+/// The event index and relay settings, before the node is opened.
+#[derive(Debug, Clone)]
+pub struct Bridge {
+    settings: Settings,
+    db: Arc<EventDb>,
+}
+
+/// An open node whose event index is up to date.
+#[derive(Debug, Clone)]
+pub struct Attached {
+    pub(crate) settings: Settings,
+    pub(crate) osier: Osier,
+    pub(crate) index: EventIndex,
+    pub(crate) clock: Clock,
+    /// Shared by clients and mirrors.
+    pub(crate) plugin: Arc<Plugin>,
+    pub(crate) imports: Arc<RunningImports>,
+}
+
+/// A running relay. Dropping it closes all connections without waiting for them.
+#[derive(Debug)]
+pub struct Server {
+    target: watch::Sender<Target>,
+    address: SocketAddr,
+    frontend: Arc<Frontend>,
+    tasks: JoinSet<()>,
+    indexer: Option<Indexer>,
+}
+
+/// State of the listener and the HTTP handshake.
+#[derive(Debug)]
+pub(crate) struct Frontend {
+    pub(crate) relay: Arc<Relay>,
+    pub(crate) limiter: Arc<ConnectionLimiter>,
+    /// Connections not yet upgraded.
+    pub(crate) handshakes: Arc<ConnectionLimiter>,
+    /// Handshake and connection tasks.
+    pub(crate) tasks: TaskTracker,
+    pub(crate) replays: Replays,
+    /// `None` while groups are off.
+    pub(crate) groups: Option<Arc<GroupHost>>,
+    completion: Arc<Completion>,
+}
+
+impl Frontend {
+    pub(crate) fn document(&self, is_plain: bool) -> String {
+        let settings = self.relay.settings();
+        let forever = Retention {
+            kinds: Vec::new(),
+            time_s: None,
+            count: None,
+        };
+        // A replay node keeps a number of entries, which is neither a time nor an event count.
+        let retention = self.completion.keeps_everything().then_some(forever);
+        nip11::document(
+            &settings.server.identity,
+            settings.protocol(is_plain),
+            &self.relay.index.lists(),
+            retention.as_slice(),
+            self.completion.worst_state(),
+        )
+    }
+}
+
+impl Bridge {
+    pub fn new(mut settings: Settings) -> Self {
+        if settings.nostr.groups {
+            // Before the first run there is no key yet. Zero signs nothing, so all groups are hidden.
+            let key = settings
+                .identity
+                .relay_key
+                .unwrap_or(PublicKey::from_bytes([0; 32]));
+            settings.nostr.gate = settings.nostr.gate.with_groups(Groups::new(key));
+        }
+        let db = EventDb::new(settings.index());
+        Self { settings, db }
+    }
+
+    /// The event index, for [`osier::Builder::projection`].
+    pub fn projection(&self) -> Arc<dyn Projection> {
+        Arc::clone(&self.db) as Arc<dyn Projection>
+    }
+
+    /// Catches the index up with the log and adds it to the node's integrity check. `progress`
+    /// receives entries done and total. Needs a multi-threaded runtime.
+    pub fn attach(
+        self,
+        osier: &Osier,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<Attached, RelayError> {
+        let Self { settings, db } = self;
+        let store = osier.store()?;
+        let attach = || db.attach(&store, progress);
+        let index = tokio::task::block_in_place(attach)?;
+        tokio::task::block_in_place(|| index.identify(osier.id()))?;
+        let checked = index.clone();
+        osier.check_also(move || check(&checked));
+        Ok(Attached {
+            plugin: Arc::new(Plugin::new(settings.plugin.clone())),
+            settings,
+            osier: osier.clone(),
+            index,
+            clock: Clock::start(),
+            imports: Arc::default(),
+        })
+    }
+}
+
+fn check(index: &EventIndex) -> Result<Vec<String>, String> {
+    let report = index
+        .check(&mut |_, _| {})
+        .map_err(|error| error.to_string())?;
+    let mut faults: Vec<String> = report
+        .findings
+        .iter()
+        .map(|it| format!("event index, table {}: {}", it.table, it.what))
+        .collect();
+    if report.more > 0 {
+        faults.push(format!("and {} more in the event index", report.more));
+    }
+    Ok(faults)
+}
+
+impl Attached {
+    #[must_use]
+    pub fn listen(mut self, listen: SocketAddr) -> Self {
+        self.settings.listen = listen;
+        self
+    }
+
+    /// Replaces the settings. Those of the event index must be the same as before.
+    pub fn configure(&mut self, mut settings: Settings) {
+        settings.nostr.gate = self.settings.nostr.gate.clone();
+        self.plugin.configure(settings.plugin.clone());
+        self.settings = settings;
+    }
+
+    /// See [`Osier::health`].
+    pub fn health(&self, part: &'static str, job: &str) -> Health {
+        self.osier.health(part, job)
+    }
+
+    pub fn importer(&self) -> Importer {
+        Importer::new(
+            self.index.clone(),
+            self.clock,
+            self.settings.nostr.newest_s,
+            Arc::clone(&self.plugin),
+            Arc::clone(&self.imports),
+        )
+    }
+
+    pub fn exporter(&self) -> Exporter {
+        Exporter {
+            index: self.index.clone(),
+            clock: self.clock,
+        }
+    }
+
+    pub fn moderator(&self) -> Moderator {
+        Moderator::new(&self.osier, &self.index, &self.settings)
+    }
+
+    pub fn mirror(&self) -> Mirror {
+        Mirror::new(self.index.clone(), self.importer(), self.clock)
+    }
+
+    /// Starts the server. Clients publish to `target` and read from all served topics. Needs a
+    /// multi-threaded runtime.
+    pub async fn serve(mut self, target: impl Into<Target>) -> Result<Server, RelayError> {
+        let listen = self.settings.listen;
+        let bind = |cause| RelayError::Bind { listen, cause };
+        let listener = TcpListener::bind(listen).await.map_err(bind)?;
+        let address = listener.local_addr().map_err(bind)?;
+        self.settings.listen = address;
+        let (settings, index, clock) = (self.settings.clone(), self.index.clone(), self.clock);
+
+        let hub = Arc::new(Hub::new(cores()));
+        let feed = start_feed(&index, &hub, clock)?;
+        let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
+        let served = settings.topics.clone();
+        let (inbound, group_messages) = Inbound::new(Arc::clone(&ephemeral));
+        let groups = settings.nostr.gate.groups().cloned();
+        let watcher =
+            TopicWatcher::start(self.osier.clone(), served, feed, inbound, groups).await?;
+        let (retarget, target) = watch::channel(target.into());
+        let completion = watcher.completion();
+        let indexer = self.start_search()?;
+        let search = indexer.as_ref().map(Indexer::index);
+        let mut tasks = JoinSet::new();
+        if let Some(search) = search.clone() {
+            tasks.spawn(search::report_faults(search, self.health("search", "")));
+        }
+        let relay = Relay::start(
+            self,
+            target,
+            hub,
+            Arc::clone(&ephemeral),
+            completion,
+            search,
+        );
+        let relay = Arc::new(relay.map_err(RelayError::Thread)?);
+        tokio::task::block_in_place(|| relay.load_members(&settings))?;
+        let purging = purge::run(
+            relay.osier.clone(),
+            index.clone(),
+            clock,
+            settings.drop_hidden,
+        );
+        let forwarder = EphemeralForwarder {
+            waiting: Arc::clone(&relay.ingest.to_forward),
+            target: relay.target.clone(),
+            ephemeral,
+        };
+        let appender = Appender {
+            waiting: Arc::clone(&relay.ingest.to_append),
+            index,
+            target: relay.target.clone(),
+            clock,
+        };
+        let frontend = Arc::new(Frontend {
+            relay: Arc::clone(&relay),
+            limiter: ConnectionLimiter::new(
+                settings.connections_max,
+                settings.connections_per_ip_max,
+            ),
+            handshakes: ConnectionLimiter::new(
+                settings.handshakes_max,
+                settings.handshakes_per_ip_max,
+            ),
+            tasks: TaskTracker::new(),
+            replays: Replays::default(),
+            groups: GroupHost::new(&relay, watcher.completion()),
+            completion: watcher.completion(),
+        });
+        match frontend.groups.clone() {
+            Some(host) => tasks.spawn(host.run(group_messages)),
+            None => tasks.spawn(warn_while_exposed(Arc::clone(&relay))),
+        };
+        tasks.spawn(accept::run(
+            listener,
+            Arc::clone(&frontend),
+            relay.stop.clone(),
+        ));
+        tasks.spawn(watcher.run());
+        tasks.spawn(appender.run());
+        tasks.spawn(forwarder.run());
+        tasks.spawn(purging);
+        tasks.spawn(moderator::refresh_clients(Arc::clone(&relay)));
+        tasks.spawn(membership::publish_lists(Arc::clone(&relay)));
+        tasks.spawn(keepalive::run(relay));
+        Ok(Server {
+            target: retarget,
+            address,
+            frontend,
+            tasks,
+            indexer,
+        })
+    }
+}
+
+fn start_feed(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, RelayError> {
+    let feeder = Feeder {
+        index: index.clone(),
+        hub: Arc::clone(hub),
+        clock,
+    };
+    let run = move |range: LogRange| feeder.run(range);
+    let workers = Workers::start("osier-feed", 1, run).map_err(RelayError::Thread)?;
+    Ok(Arc::new(workers))
+}
+
+impl Server {
+    pub fn handle(&self) -> Handle {
+        Handle {
+            frontend: Arc::clone(&self.frontend),
+            target: self.target.clone(),
+        }
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    pub fn figures(&self) -> Metrics {
+        Metrics::of(&self.frontend.relay)
+    }
+
+    /// Waits until one of the relay's tasks ends, which none should, and says why. Cancel-safe.
+    pub async fn failed(&mut self) -> String {
+        match self.tasks.join_next().await {
+            Some(Err(error)) => error.to_string(),
+            Some(Ok(())) | None => "one of its tasks has ended".to_owned(),
+        }
+    }
+
+    /// Closes all connections and releases the store, within a few seconds.
+    pub async fn shutdown(mut self) {
+        self.end();
+        self.frontend.tasks.close();
+        let patience = limit::CLOSE_TIMEOUT * 2;
+        let _ = tokio::time::timeout(patience, self.frontend.tasks.wait()).await;
+        self.tasks.shutdown().await;
+        if let Some(indexer) = self.indexer.take() {
+            tokio::task::block_in_place(|| indexer.stop());
+        }
+    }
+
+    fn end(&self) {
+        self.frontend.relay.stop.cancel();
+        self.frontend.relay.hub.close();
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.end();
+    }
+}

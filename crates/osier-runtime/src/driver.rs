@@ -1,0 +1,368 @@
+//! The event loop that feeds the engine and executes its outputs.
+//!
+//! It awaits only its queues: writes go to the disk thread, and sessions and gossip run in their
+//! own tasks.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+use osier_core::TopicId;
+use osier_session::{FailureReason, ProviderEnd};
+use osier_sync::{
+    AdmitSession, AskId, CommandError, CommandId, CompletionDetail, Engine, Input, Inspection, Now,
+    OpenSession, Output, ReadBucket, Reply, SessionEvent, SessionKey, TopicState, has_slept,
+    limit::AWAKE_CHECK_EVERY,
+};
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    task::spawn_blocking,
+    time::sleep_until,
+};
+
+use crate::{
+    clock::Clock,
+    disk::Disk,
+    driver_event::{Command, DriverEvent, Responder},
+    ephemeral::Listeners,
+    error::NodeError,
+    gossip::Swarms,
+    limit::{INLINE_PUBLISH_BYTES_MAX, SESSION_COMMANDS_MAX},
+    metric::SharedCounters,
+    net::{
+        BucketSource, Connections, Decision, SessionCommand, SessionRequest, blocking, is_local,
+        open_session, read_bucket, retain_dialable,
+    },
+    watch::Watchers,
+};
+
+/// One queue per source, so that local work takes priority over peers.
+#[derive(Debug)]
+pub(crate) struct DriverQueues {
+    pub(crate) disk: mpsc::Receiver<Input>,
+    pub(crate) commands: mpsc::Receiver<Command>,
+    /// From sessions and connections.
+    pub(crate) network: mpsc::Receiver<DriverEvent>,
+    pub(crate) gossip: mpsc::Receiver<Input>,
+    /// Signalled when a lagging watcher has room again.
+    pub(crate) watchers: Arc<Notify>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Driver {
+    pub(crate) engine: Engine,
+    pub(crate) clock: Clock,
+    /// The last look at the clock.
+    pub(crate) awake_at: Now,
+    pub(crate) disk: Disk,
+    pub(crate) swarms: Swarms,
+    pub(crate) connections: Arc<Connections>,
+    pub(crate) buckets: Option<Arc<dyn BucketSource>>,
+    /// Whether it dials nobody.
+    pub(crate) is_isolated: bool,
+    pub(crate) watchers: Watchers,
+    pub(crate) listeners: Listeners,
+    pub(crate) counters: SharedCounters,
+    pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
+    pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
+    pub(crate) replies: BTreeMap<CommandId, Responder<Reply>>,
+    /// Whether the unanswered commands may amount to more than one small entry.
+    pub(crate) bulk_publish: bool,
+    /// Pending `Close` commands, each with the number of commits that must finish first.
+    pub(crate) closing: VecDeque<(u64, Responder<()>)>,
+}
+
+impl Driver {
+    /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
+    pub(crate) async fn run(&mut self, queues: &mut DriverQueues) {
+        loop {
+            let check = self.awake_at.at.after(AWAKE_CHECK_EVERY);
+            let deadline = self.engine.deadline().map_or(check, |at| at.min(check));
+            let wake = self.clock.wake_at(deadline);
+            let has_room = !self.disk.is_behind();
+            tokio::select! {
+                biased;
+                input = queues.disk.recv() => match input {
+                    Some(input) => self.on_disk(input),
+                    None => return,
+                },
+                () = sleep_until(wake) => self.input(Input::Tick),
+                command = queues.commands.recv() => match command {
+                    Some(Command::Stop) | None => return,
+                    Some(command) => self.on_command(command),
+                },
+                () = queues.watchers.notified() => {
+                    let now = self.now();
+                    let engine = &self.engine;
+                    self.watchers.catch_up(|topic| engine.state(topic, now).zip(engine.detail(topic, now)));
+                }
+                Some(event) = queues.network.recv(), if has_room => self.on_network(event),
+                Some(input) = queues.gossip.recv(), if has_room => self.input(input),
+            }
+        }
+    }
+
+    pub(crate) fn on_disk(&mut self, input: Input) {
+        if matches!(input, Input::Durable { .. }) {
+            self.disk.on_finished();
+        }
+        // The engine may now sign entries that were waiting for the disk.
+        self.signing_input(input);
+        self.acknowledge_closes();
+    }
+
+    pub(crate) fn on_network(&mut self, event: DriverEvent) {
+        match event {
+            DriverEvent::Input(input) => self.input(input),
+            DriverEvent::SessionRequested(ask) => self.on_session_request(ask),
+            DriverEvent::Session { key, event } => self.session(key, event),
+        }
+    }
+
+    fn on_command(&mut self, command: Command) {
+        match command {
+            Command::Apply(input, reply) => {
+                self.input(input);
+                let _ = reply.send(Ok(()));
+            }
+            Command::Request(id, input, reply) => {
+                self.replies.insert(id, reply);
+                if let Input::Publish { entries, .. } = &input {
+                    let items = entries.iter().flatten();
+                    let bytes: usize = items.map(bytes::Bytes::len).sum();
+                    self.bulk_publish |= self.replies.len() > 1
+                        || entries.len() > 1
+                        || bytes > INLINE_PUBLISH_BYTES_MAX;
+                }
+                self.signing_input(input);
+            }
+            Command::Close(topic, reply) => {
+                self.input(Input::Close { topic });
+                self.watchers.remove(topic);
+                self.listeners.remove(topic);
+                self.closing.push_back((self.disk.pushed(), reply));
+                self.acknowledge_closes();
+            }
+            Command::State(topic, reply) => {
+                let _ = reply.send(self.state(topic));
+            }
+            Command::Checkpoint(topic, reply) => {
+                let now = self.now();
+                let stated = self.engine.checkpoint(topic, now);
+                let stated = stated.map(|(completeness, signed)| (completeness, now.wall, signed));
+                let _ = reply.send(stated.ok_or(CommandError::UnknownTopic(topic).into()));
+            }
+            Command::Topics(reply) => {
+                let _ = reply.send(Ok(self.engine.topics().collect()));
+            }
+            Command::Watch(topic, reply) => {
+                let state = self.state(topic);
+                let _ = reply.send(
+                    state.and_then(|(state, detail)| self.watchers.add(topic, state, detail)),
+                );
+            }
+            Command::Listen(topic, reply) => {
+                let _ = reply.send(self.state(topic).map(|_| self.listeners.add(topic)));
+            }
+            Command::Stop => unreachable!("`run` returns on `Stop`"),
+        }
+    }
+
+    fn state(&mut self, topic: TopicId) -> Result<(TopicState, CompletionDetail), NodeError> {
+        let now = self.now();
+        let state = self
+            .engine
+            .state(topic, now)
+            .zip(self.engine.detail(topic, now));
+        state.ok_or(CommandError::UnknownTopic(topic).into())
+    }
+
+    /// Reads the clock. After a suspension the engine hears of that first, so that it answers
+    /// nothing from what it knew before.
+    fn now(&mut self) -> Now {
+        let now = self.clock.now();
+        if has_slept(std::mem::replace(&mut self.awake_at, now), now) {
+            tracing::info!("the node was not running for a while, and compares its topics again");
+            self.handle(now, Input::Slept);
+        }
+        now
+    }
+
+    /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
+    /// topic, and relies on the store being current.
+    fn acknowledge_closes(&mut self) {
+        let disk = &self.disk;
+        while let Some((_, reply)) = self
+            .closing
+            .pop_front_if(|(commits, _)| disk.has_finished(*commits))
+        {
+            let _ = reply.send(Ok(()));
+        }
+    }
+
+    pub(crate) fn input(&mut self, input: Input) {
+        let now = self.now();
+        self.handle(now, input);
+    }
+
+    fn handle(&mut self, now: Now, input: Input) {
+        self.engine.handle(now, input);
+        while let Some(output) = self.engine.poll() {
+            self.execute(output);
+        }
+    }
+
+    /// Signing in bulk must not stall other tasks. But moving them to another thread costs more
+    /// than signing one small entry.
+    fn signing_input(&mut self, input: Input) {
+        if self.bulk_publish {
+            blocking(|| self.input(input));
+            self.bulk_publish = !self.replies.is_empty();
+        } else {
+            self.input(input);
+        }
+    }
+
+    fn on_session_request(&mut self, ask: SessionRequest) {
+        self.asks.insert(ask.id, ask.decide);
+        self.input(Input::SessionRequested {
+            ask: ask.id,
+            peer: ask.peer,
+            binding: ask.binding,
+            hello: ask.hello,
+        });
+        assert!(
+            !self.asks.contains_key(&ask.id),
+            "the engine decides synchronously"
+        );
+    }
+
+    fn session(&mut self, key: SessionKey, mut event: SessionEvent) {
+        if let SessionEvent::Peers(peers) = &mut event {
+            retain_dialable(peers, is_local(&self.connections.endpoint().addr()));
+        }
+        if event.is_end() {
+            self.sessions.remove(&key);
+        }
+        self.input(Input::Session { key, event });
+    }
+
+    fn execute(&mut self, output: Output) {
+        match output {
+            Output::Commit(commit) => self.disk.push(commit),
+            Output::OpenSession(OpenSession { key, .. }) if self.is_isolated => {
+                let cause = "this node is not running".to_owned();
+                let event = SessionEvent::Unreachable { cause };
+                self.engine
+                    .handle(self.awake_at, Input::Session { key, event });
+            }
+            Output::JoinGossip { .. } | Output::JoinPeers { .. } if self.is_isolated => {}
+            Output::OpenSession(open) => self.open(Box::new(open)),
+            Output::AdmitSession(grant) => self.grant(Box::new(grant)),
+            Output::ReadBucket(request) => self.read(request),
+            Output::Inspect(inspection) => self.inspect(inspection),
+            Output::RefuseSession { ask, refuse } => {
+                self.counters.sessions_refused.one();
+                if let Some(decide) = self.asks.remove(&ask) {
+                    let _ = decide.send(Decision::Refuse(refuse));
+                }
+            }
+            Output::SessionDurable {
+                key,
+                batch,
+                ok,
+                withheld,
+            } => {
+                let command = SessionCommand::Durable {
+                    batch,
+                    ok,
+                    withheld,
+                };
+                self.send_to_session(key, command);
+            }
+            Output::CancelSession { key, reason } => {
+                self.send_to_session(key, SessionCommand::Cancel(reason));
+            }
+            Output::JoinGossip {
+                topic,
+                swarm,
+                bootstrap,
+            } => self.swarms.join(topic, swarm, bootstrap),
+            Output::JoinPeers { topic, peers } => self.swarms.join_peers(topic, peers),
+            Output::LeaveGossip { topic } => self.swarms.leave(topic),
+            Output::Broadcast { topic, bytes } => self.swarms.broadcast(topic, bytes),
+            Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, &item),
+            Output::Emit { topic, upto, event } => {
+                let detail = || self.engine.detail(topic, self.awake_at);
+                self.watchers.deliver(topic, upto, &event, detail);
+            }
+            Output::Reply { command, result } => {
+                if let Some(reply) = self.replies.remove(&command) {
+                    let _ = reply.send(result.map_err(NodeError::from));
+                }
+            }
+        }
+    }
+
+    fn open(&mut self, open: Box<OpenSession>) {
+        let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
+        self.sessions.insert(open.key, commands);
+        let task = open_session(Arc::clone(&self.connections), open, receiver);
+        self.connections.net().sessions.spawn(task);
+    }
+
+    fn read(&mut self, request: ReadBucket) {
+        let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
+        self.sessions.insert(request.key, commands);
+        let net = self.connections.net();
+        let task = read_bucket(Arc::clone(net), self.buckets.clone(), request, receiver);
+        net.sessions.spawn(task);
+    }
+
+    fn inspect(&self, inspection: Inspection) {
+        let net = self.connections.net();
+        let (source, to_driver) = (Arc::clone(&net.source), net.to_driver.clone());
+        net.sessions.spawn(async move {
+            if let Ok(input) = spawn_blocking(move || inspection.run(&*source)).await {
+                let _ = to_driver.send(DriverEvent::Input(input)).await;
+            }
+        });
+    }
+
+    fn grant(&mut self, grant: Box<AdmitSession>) {
+        let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
+        let (ask, key) = (grant.ask, grant.key);
+        let decision = Decision::Grant {
+            grant,
+            commands: receiver,
+        };
+        let decide = self.asks.remove(&ask);
+        if decide.is_some_and(|decide| decide.send(decision).is_ok()) {
+            self.sessions.insert(key, commands);
+        } else {
+            // The stream's task has exited and cannot report the end itself.
+            let event = SessionEvent::ProviderEnded(ProviderEnd::Lost);
+            self.engine
+                .handle(self.awake_at, Input::Session { key, event });
+        }
+    }
+
+    /// Sends a command to a session. A full queue means that the session is out of step with the
+    /// engine, so the sender is dropped, which cancels it.
+    fn send_to_session(&mut self, key: SessionKey, command: SessionCommand) {
+        let Some(commands) = self.sessions.get(&key) else {
+            return;
+        };
+        if commands.try_send(command).is_err() {
+            self.sessions.remove(&key);
+        }
+    }
+
+    pub(crate) fn cancel_sessions(&mut self) {
+        let keys: Vec<SessionKey> = self.sessions.keys().copied().collect();
+        for key in keys {
+            self.send_to_session(key, SessionCommand::Cancel(FailureReason::Restarting));
+        }
+    }
+}

@@ -1,0 +1,363 @@
+//! The handle to a running node.
+
+use std::{
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use bytes::Bytes;
+use osier_core::{Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, Signed, TopicId};
+use osier_session::{BucketMarker, StorePoint, View};
+use osier_store::{Store, TopicRecord};
+use osier_sync::{CommandId, CompletionDetail, Input, PassedOn, Rank, Reply, Rule, TopicState};
+use parking_lot::Mutex;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::{
+    config::NodeConfig,
+    driver_event::{Command, Responder},
+    ephemeral::EphemeralStream,
+    error::NodeError,
+    metric::{NodeMetrics, SharedCounters},
+    net::{BucketSource, OwnAddresses},
+    shutdown::StopReason,
+    start, topic,
+    watch::EventStream,
+};
+
+/// A shared handle to a running node, which stops when the last clone is dropped. Call
+/// [`Node::shutdown`] to wait for a clean stop.
+///
+/// Every call is cancel-safe: a queued write completes even if its caller is gone.
+#[derive(Debug, Clone)]
+pub struct Node {
+    inner: Arc<Inner>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Inner {
+    pub(crate) id: NodeId,
+    pub(crate) commands: mpsc::Sender<Command>,
+    pub(crate) next_command: AtomicU64,
+    pub(crate) counters: SharedCounters,
+    pub(crate) stop_reason: StopReason,
+    pub(crate) buckets: Option<Arc<dyn BucketSource>>,
+    /// None once the node has been shut down.
+    pub(crate) resources: Mutex<Option<Resources>>,
+}
+
+/// Resources that `shutdown` must release even while clones of the handle exist.
+#[derive(Debug)]
+pub(crate) struct Resources {
+    pub(crate) own: OwnAddresses,
+    pub(crate) store: Store,
+}
+
+/// What an upload says of a topic.
+#[derive(Debug)]
+pub struct BucketSnapshot {
+    /// Where the log ended.
+    pub point: StorePoint,
+    pub marker: BucketMarker,
+    /// The marker includes all of it.
+    pub checkpoint: Signed<Checkpoint>,
+}
+
+impl Node {
+    /// Binds the socket and opens every topic in the store. Use a multi-threaded runtime, or
+    /// signature checks and disk reads will block other tasks.
+    pub async fn start(config: NodeConfig, store: Store) -> Result<Self, NodeError> {
+        Self::launch(config, store, None).await
+    }
+
+    /// Like [`Node::start`], for a node that can sync from buckets.
+    pub async fn start_with_buckets(
+        config: NodeConfig,
+        store: Store,
+        buckets: Arc<dyn BucketSource>,
+    ) -> Result<Self, NodeError> {
+        Self::launch(config, store, Some(buckets)).await
+    }
+
+    async fn launch(
+        config: NodeConfig,
+        store: Store,
+        buckets: Option<Arc<dyn BucketSource>>,
+    ) -> Result<Self, NodeError> {
+        let (inner, start_accepting) = start::start(config, store, buckets).await?;
+        let node = Self {
+            inner: Arc::new(inner),
+        };
+        let buckets = node.inner.buckets.clone();
+        let loading =
+            node.with_store(move |store, me| topic::load_all(store, me, buckets.as_deref()));
+        for setup in loading.await? {
+            node.apply(Input::Open(Box::new(setup))).await?;
+        }
+        let _ = start_accepting.send(());
+        Ok(node)
+    }
+
+    pub fn id(&self) -> NodeId {
+        self.inner.id
+    }
+
+    /// The node's `ip:port` addresses and relay URLs, best first. Empty after shutdown.
+    pub fn addresses(&self) -> Vec<String> {
+        let resources = self.inner.resources.lock();
+        let texts = resources.as_ref().map(|resources| resources.own.texts());
+        texts.unwrap_or_default()
+    }
+
+    /// The bound address, whose IP may be unspecified. `None` after shutdown.
+    pub fn listens_on(&self) -> Option<SocketAddr> {
+        self.inner
+            .resources
+            .lock()
+            .as_ref()
+            .and_then(|resources| resources.own.socket())
+    }
+
+    /// A clone of the store keeps its file open after [`Node::shutdown`].
+    pub fn store(&self) -> Result<Store, NodeError> {
+        let resources = self.inner.resources.lock();
+        let store = resources.as_ref().map(|resources| resources.store.clone());
+        store.ok_or(NodeError::Stopped)
+    }
+
+    pub fn metrics(&self) -> NodeMetrics {
+        self.inner.counters.read()
+    }
+
+    /// Saves a [`crate::topic_record`] and opens the topic, unless it is already open.
+    pub async fn open(&self, record: TopicRecord) -> Result<(), NodeError> {
+        let buckets = self.inner.buckets.clone();
+        let setup =
+            self.with_store(move |store, me| topic::save(store, me, buckets.as_deref(), &record));
+        self.apply(Input::Open(Box::new(setup.await?))).await
+    }
+
+    /// Closes a topic until the next start and ends its streams. Its data stays in the store.
+    pub async fn close(&self, topic: TopicId) -> Result<(), NodeError> {
+        self.call(|reply| Command::Close(topic, reply)).await
+    }
+
+    /// Signs one entry per list of items, and returns their hashes once they are durable. Entries
+    /// that fail are not stored.
+    pub async fn publish(
+        &self,
+        topic: TopicId,
+        kind: Kind,
+        entries: Vec<Vec<Bytes>>,
+    ) -> Result<Vec<EntryHash>, NodeError> {
+        let publish = |command| Input::Publish {
+            command,
+            topic,
+            kind,
+            entries,
+        };
+        match self.request(publish).await? {
+            Reply::Published(hashes) => Ok(hashes),
+            Reply::Done | Reply::PassedOn(_) => Ok(Vec::new()),
+        }
+    }
+
+    /// Sends an ephemeral item to the topic's current listeners, best effort and without storing
+    /// it.
+    pub async fn pass_on(
+        &self,
+        topic: TopicId,
+        kind: Kind,
+        item: Bytes,
+    ) -> Result<PassedOn, NodeError> {
+        let pass_on = |command| Input::PassOn {
+            command,
+            topic,
+            kind,
+            item,
+        };
+        match self.request(pass_on).await? {
+            Reply::PassedOn(passed) => {
+                if passed == PassedOn::Sent {
+                    self.inner.counters.ephemeral_sent.one();
+                }
+                Ok(passed)
+            }
+            Reply::Done | Reply::Published(_) => Ok(PassedOn::Alone),
+        }
+    }
+
+    /// Subscribes to other nodes' ephemeral items. The caller must validate them.
+    pub async fn ephemeral(&self, topic: TopicId) -> Result<EphemeralStream, NodeError> {
+        self.call(|reply| Command::Listen(topic, reply)).await
+    }
+
+    /// Updates the local trust list; `None` distrusts the node. Durable on return.
+    pub async fn trust(
+        &self,
+        topic: TopicId,
+        node: NodeId,
+        entry: Option<(Rank, Role)>,
+    ) -> Result<(), NodeError> {
+        let trust = |command| Input::Trust {
+            command,
+            topic,
+            node,
+            entry,
+        };
+        self.request(trust).await.map(|_| ())
+    }
+
+    /// Declares the local history complete, for when every node that held more is permanently gone.
+    /// Fails if this node keeps only recent history. Durable on return.
+    pub async fn declare_complete(&self, topic: TopicId) -> Result<(), NodeError> {
+        let declare = |command| Input::DeclareComplete { command, topic };
+        self.request(declare).await.map(|_| ())
+    }
+
+    /// Declares that this node's bucket and its members have all that is left of the history. Fails
+    /// unless this is the only archive, and has read its bucket. Durable on return.
+    pub async fn declare_restored(&self, topic: TopicId) -> Result<(), NodeError> {
+        let declare = |command| Input::DeclareRestored { command, topic };
+        self.request(declare).await.map(|_| ())
+    }
+
+    /// Lets a node that is recovering lost entries write, although that may fork its chain.
+    pub async fn allow_writes(&self, topic: TopicId) -> Result<(), NodeError> {
+        let allow = |command| Input::AllowWrites { command, topic };
+        self.request(allow).await.map(|_| ())
+    }
+
+    /// Reports that this node's bucket at `url` has entries or text that the store lacks.
+    pub async fn bucket_ahead(&self, topic: TopicId, url: String) -> Result<(), NodeError> {
+        self.apply(Input::BucketAhead { topic, url }).await
+    }
+
+    /// Reports that a store check found possible data loss. The node stops claiming the full
+    /// history until another archive confirms it.
+    pub async fn loss_found(&self, topic: TopicId) -> Result<(), NodeError> {
+        self.apply(Input::LossFound { topic }).await
+    }
+
+    /// Reports whether some offloaded entries are in no bucket any more.
+    pub async fn set_unreadable(
+        &self,
+        topic: TopicId,
+        is_unreadable: bool,
+    ) -> Result<(), NodeError> {
+        let input = Input::Unreadable {
+            topic,
+            is_unreadable,
+        };
+        self.apply(input).await
+    }
+
+    /// Asks the archives again for the items that this node has dropped for `reason`, by mistake.
+    pub async fn want_text(&self, topic: TopicId, reason: DropReason) -> Result<(), NodeError> {
+        let want = move |store: &Store, _| {
+            let wanted = store.want_text(topic, reason);
+            wanted.map_err(topic::failed("listing dropped text"))
+        };
+        let missing = self.with_store(want).await?;
+        if missing.items == 0 {
+            return Ok(());
+        }
+        self.apply(Input::TextLost { topic, missing }).await
+    }
+
+    /// Applies and saves a topic's completion rule.
+    pub async fn set_rule(&self, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
+        // The engine ignores a rule for an unknown topic, but the caller should get an error.
+        self.call(|reply| Command::State(topic, reply)).await?;
+        self.apply(Input::SetRule { topic, rule }).await?;
+        self.with_store(move |store, _| topic::keep_rule(store, topic, rule))
+            .await
+    }
+
+    /// Returns `None` if the topic is not open or the node has stopped.
+    pub async fn state(&self, topic: TopicId) -> Option<TopicState> {
+        Some(self.state_in_detail(topic).await?.0)
+    }
+
+    /// Like [`Node::state`], with the evidence behind it.
+    pub async fn state_in_detail(&self, topic: TopicId) -> Option<(TopicState, CompletionDetail)> {
+        self.call(|reply| Command::State(topic, reply)).await.ok()
+    }
+
+    /// Describes the topic as it is now, for a bucket.
+    pub async fn bucket_snapshot(&self, topic: TopicId) -> Result<BucketSnapshot, NodeError> {
+        let (completeness, time, checkpoint) =
+            self.call(|reply| Command::Checkpoint(topic, reply)).await?;
+        let (marker, view) = self
+            .with_store(move |store, _| topic::bucket_marker(store, topic, completeness, time))
+            .await?;
+        Ok(BucketSnapshot {
+            point: view.point(),
+            marker,
+            checkpoint,
+        })
+    }
+
+    /// The open topics, sorted.
+    pub async fn topics(&self) -> Result<Vec<TopicId>, NodeError> {
+        self.call(Command::Topics).await
+    }
+
+    /// Subscribes to a topic's events, starting with its current state.
+    pub async fn events(&self, topic: TopicId) -> Result<EventStream, NodeError> {
+        self.call(|reply| Command::Watch(topic, reply)).await
+    }
+
+    /// Ends sessions, finishes pending writes, and closes the socket and the store, which can then
+    /// be reopened. Idempotent. Unresponsive peers delay it by a few seconds at most.
+    pub async fn shutdown(&self) {
+        let _ = self.inner.commands.send(Command::Stop).await;
+        self.inner.commands.closed().await;
+        let resources = self.inner.resources.lock().take();
+        if let Some(Resources { own, store }) = resources {
+            drop(store);
+            own.release().await;
+        }
+    }
+
+    /// Waits for the node to stop, and returns the error if it failed. Long-running callers should
+    /// watch this: a failed node must be restarted with a reopened store.
+    pub async fn ended(&self) -> Option<NodeError> {
+        self.inner.commands.closed().await;
+        self.inner.stop_reason.get().cloned()
+    }
+
+    fn stopped(&self) -> NodeError {
+        let stop_reason = self.inner.stop_reason.get().cloned();
+        stop_reason.unwrap_or(NodeError::Stopped)
+    }
+
+    async fn apply(&self, input: Input) -> Result<(), NodeError> {
+        self.call(|reply| Command::Apply(input, reply)).await
+    }
+
+    async fn request(&self, input: impl FnOnce(CommandId) -> Input) -> Result<Reply, NodeError> {
+        let id = CommandId(self.inner.next_command.fetch_add(1, Ordering::Relaxed));
+        self.call(|reply| Command::Request(id, input(id), reply))
+            .await
+    }
+
+    async fn call<T>(&self, command: impl FnOnce(Responder<T>) -> Command) -> Result<T, NodeError> {
+        let (reply, response) = oneshot::channel();
+        let sent = self.inner.commands.send(command(reply)).await;
+        sent.map_err(|_| self.stopped())?;
+        response.await.map_err(|_| self.stopped())?
+    }
+
+    async fn with_store<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Store, NodeId) -> Result<T, NodeError> + Send + 'static,
+    ) -> Result<T, NodeError> {
+        let (store, me) = (self.store()?, self.id());
+        let done = tokio::task::spawn_blocking(move || work(&store, me)).await;
+        done.map_err(|_| NodeError::Stopped)?
+    }
+}

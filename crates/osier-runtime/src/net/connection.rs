@@ -1,0 +1,314 @@
+//! The pool of sync connections. Sessions with a peer share its newest live connection.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use iroh::{
+    Endpoint,
+    endpoint::{Connection, ConnectionError},
+};
+use osier_core::NodeId;
+use osier_session::CloseCode;
+use osier_sync::Input;
+use parking_lot::Mutex;
+use tokio::{sync::watch, time::sleep};
+
+use super::{
+    AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::accept_session, endpoint_id,
+    heartbeat, node_id, transport::connect,
+};
+use crate::{
+    driver_event::DriverEvent,
+    limit::{CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
+    net::NetContext,
+};
+
+const PROBE_STEP: Duration = Duration::from_millis(50);
+
+/// The reason for closing a connection in favour of another with the same key (`IR-03`).
+const REPLACED: &str = "replaced by a newer connection";
+
+#[derive(Debug)]
+pub(crate) struct Connections {
+    endpoint: Endpoint,
+    book: AddressBook,
+    net: Arc<NetContext>,
+    peers: Mutex<BTreeMap<NodeId, Peer>>,
+}
+
+#[derive(Debug, Default)]
+struct Peer {
+    /// Oldest first. Simultaneous dials and peer restarts leave more than one.
+    links: Vec<Link>,
+    /// The dial in progress, shared by concurrent sessions.
+    dial: Option<watch::Receiver<Option<Dialed>>>,
+}
+
+/// The error is a message for the user.
+type Dialed = Result<Connection, String>;
+
+#[derive(Debug, Clone)]
+struct Link {
+    connection: Connection,
+    incoming: bool,
+    probation: Probation,
+}
+
+impl Link {
+    fn is_live(&self) -> bool {
+        self.connection.close_reason().is_none()
+    }
+
+    fn close(&self, why: &'static str) {
+        self.connection
+            .close(CloseCode::Cancelled.get().into(), why.as_bytes());
+    }
+}
+
+impl Connections {
+    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<NetContext>) -> Self {
+        Self {
+            endpoint,
+            book,
+            net,
+            peers: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    pub(crate) fn book(&self) -> &AddressBook {
+        &self.book
+    }
+
+    pub(crate) fn net(&self) -> &Arc<NetContext> {
+        &self.net
+    }
+
+    /// Returns the newest live connection to `peer`, dialling if there is none.
+    pub(crate) async fn to(self: &Arc<Self>, peer: NodeId) -> Dialed {
+        let mut dial = {
+            let mut peers = self.peers.lock();
+            let entry = peers.entry(peer).or_default();
+            if let Some(link) = entry.links.iter().rev().find(|link| link.is_live()) {
+                // We chose this peer, so it needs no proof even if it opened the connection.
+                link.probation.pass(&link.connection);
+                return Ok(link.connection.clone());
+            }
+            // A closed channel means that the dial task died without a result.
+            let under_way = entry.dial.clone().filter(|dial| dial.has_changed().is_ok());
+            under_way.unwrap_or_else(|| {
+                let (outcome, dial) = watch::channel(None);
+                entry.dial = Some(dial.clone());
+                let task = Arc::clone(self).dial(peer, outcome);
+                self.net.tasks.spawn(task);
+                dial
+            })
+        };
+        let dialed = dial.wait_for(Option::is_some).await;
+        let dialed = dialed.ok().and_then(|dialed| dialed.clone());
+        dialed.unwrap_or_else(|| Err("the dial has failed".to_owned()))
+    }
+
+    async fn dial(self: Arc<Self>, peer: NodeId, outcome: watch::Sender<Option<Dialed>>) {
+        let dialed = match endpoint_id(peer) {
+            Some(id) => connect(&self.endpoint, id, Protocol::Sync).await,
+            None => Err("the provider's id is no public key".to_owned()),
+        };
+        match &dialed {
+            Ok(connection) => {
+                self.net.counters.connections_dialed.one();
+                self.adopt(connection.clone(), None);
+            }
+            Err(_) => self.net.counters.dials_failed.one(),
+        }
+        if let Some(entry) = self.peers.lock().get_mut(&peer) {
+            entry.dial = None;
+        }
+        self.forget_closed(peer);
+        outcome.send_replace(Some(dialed));
+    }
+
+    /// Serves a new connection and prefers it from now on. Older ones are closed once known to be
+    /// dead (`IR-03`). Only inbound connections have a `permit`.
+    pub(crate) fn adopt(
+        self: &Arc<Self>,
+        connection: Connection,
+        permit: Option<ConnectionPermit>,
+    ) {
+        let peer = node_id(connection.remote_id());
+        let incoming = permit.is_some();
+        let probation = if incoming {
+            Probation::begin(&connection)
+        } else {
+            Probation::none()
+        };
+        let link = Link {
+            connection: connection.clone(),
+            incoming,
+            probation: probation.clone(),
+        };
+        for older in self.insert(peer, link) {
+            // A peer dials only when it has no live connection, so its previous one is dead.
+            if incoming && older.incoming {
+                self.replace(&older);
+            } else {
+                let this = Arc::clone(self);
+                self.net.tasks.spawn(async move { this.probe(older).await });
+            }
+        }
+        let this = Arc::clone(self);
+        self.net.tasks.spawn(async move {
+            this.serve(connection.clone(), probation).await;
+            this.on_closed(peer, was_replaced(&connection)).await;
+            drop(permit);
+        });
+    }
+
+    pub(crate) fn close_all(&self, code: CloseCode) {
+        for link in self.peers.lock().values().flat_map(|peer| &peer.links) {
+            link.connection.close(code.get().into(), b"shutting down");
+        }
+    }
+
+    /// Adds a link and returns the older live ones.
+    fn insert(&self, peer: NodeId, link: Link) -> Vec<Link> {
+        let mut peers = self.peers.lock();
+        let links = &mut peers.entry(peer).or_default().links;
+        links.retain(Link::is_live);
+        let older = links.clone();
+        links.push(link);
+        if links.len() > CONNECTIONS_PER_PEER_MAX {
+            links.remove(0).close("too many connections");
+        }
+        older
+    }
+
+    /// Closes a superseded connection unless the peer responds on it. A live one may still carry
+    /// sessions, and the peer may consider it the newest.
+    async fn probe(&self, older: Link) {
+        let before = older.connection.stats().udp_rx.datagrams;
+        if older.connection.send_datagram(Bytes::new()).is_err() {
+            return;
+        }
+        for _ in 0..PROBE_TIMEOUT.as_millis() / PROBE_STEP.as_millis() {
+            sleep(PROBE_STEP).await;
+            if older.connection.stats().udp_rx.datagrams > before || !older.is_live() {
+                return;
+            }
+        }
+        self.replace(&older);
+    }
+
+    fn replace(&self, older: &Link) {
+        self.net.counters.connections_replaced.one();
+        older.close(REPLACED);
+    }
+
+    /// Accepts streams until the connection closes.
+    async fn serve(&self, connection: Connection, probation: Probation) {
+        let streams = async {
+            while let Ok(stream) = connection.accept_bi().await {
+                let (connection, probation) = (connection.clone(), probation.clone());
+                let ask = accept_session(Arc::clone(&self.net), connection, probation, stream);
+                self.net.sessions.spawn(ask);
+            }
+        };
+        tokio::select! {
+            () = streams => {}
+            () = heartbeat(&connection, &probation, || self.peers.lock().len()) => {}
+            () = probation.failed() => {
+                self.net.counters.connections_unproven.one();
+                connection.close(CloseCode::Silent.get().into(), b"no topic in common");
+            }
+            () = self.net.closing.cancelled() => {
+                connection.closed().await;
+            }
+        }
+    }
+
+    /// Notifies the driver if that was the last connection to `peer`.
+    async fn on_closed(&self, peer: NodeId, was_replaced: bool) {
+        if !self.forget_closed(peer) {
+            return;
+        }
+        let to_driver = &self.net.to_driver;
+        let _ = to_driver
+            .send(DriverEvent::Input(Input::PeerLost { peer }))
+            .await;
+        // The newer connection is not this process's, or it would be among the live ones.
+        if was_replaced {
+            let _ = to_driver
+                .send(DriverEvent::Input(Input::Replaced { peer }))
+                .await;
+        }
+    }
+
+    /// Returns whether no live connection remains.
+    fn forget_closed(&self, peer: NodeId) -> bool {
+        let mut peers = self.peers.lock();
+        let Some(entry) = peers.get_mut(&peer) else {
+            return true;
+        };
+        entry.links.retain(Link::is_live);
+        let gone = entry.links.is_empty();
+        if gone && entry.dial.is_none() {
+            peers.remove(&peer);
+        }
+        gone
+    }
+}
+
+/// Whether the peer has closed the connection in favour of another.
+fn was_replaced(connection: &Connection) -> bool {
+    match connection.close_reason() {
+        Some(ConnectionError::ApplicationClosed(close)) => close.reason == REPLACED,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::secret;
+    use osier_session::StoreId;
+    use osier_store::Store;
+    use tokio::sync::mpsc;
+
+    use super::*;
+    use crate::{
+        clock::Clock,
+        config::NodeConfig,
+        metric::SharedCounters,
+        net::{Bound, bind},
+    };
+
+    /// Anybody in a topic can name providers that do not exist.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_peer_that_cannot_be_reached_is_dialed_once_and_forgotten() {
+        let Bound { endpoint, book, .. } = bind(&NodeConfig::new(secret(1))).await.unwrap();
+        let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
+        let (to_driver, _taken) = mpsc::channel(1);
+        let counters = SharedCounters::default();
+        let net = NetContext::new(
+            secret(1),
+            Arc::new(store),
+            Clock::start(),
+            counters,
+            to_driver,
+        );
+        let connections = Arc::new(Connections::new(endpoint, book, Arc::new(net)));
+        let (peer, silent) = (
+            secret(2).node_id(),
+            std::net::UdpSocket::bind("127.0.0.1:0").unwrap(),
+        );
+        connections
+            .book
+            .add_seen(peer, silent.local_addr().unwrap());
+        let dials = futures_util::future::join_all((0..10).map(|_| connections.to(peer))).await;
+        assert!(dials.iter().all(Result::is_err));
+        assert_eq!(connections.net.counters.read().dials_failed, 1);
+        assert!(connections.peers.lock().is_empty());
+    }
+}

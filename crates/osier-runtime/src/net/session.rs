@@ -1,0 +1,209 @@
+//! Runs one session over a QUIC stream and reports its events to the driver.
+
+use std::{collections::VecDeque, future::ready, sync::Arc};
+
+use osier_core::TopicId;
+use osier_session::{CloseCode, FailureReason, Moved};
+pub(crate) use osier_sync::SessionCommand;
+use osier_sync::{Capacity, SessionAction, SessionDriver, SessionEvent, SessionInput};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    sync::mpsc,
+    time::sleep_until,
+};
+
+use super::{
+    backlog::wait_for_offloading,
+    reporter::SessionReporter,
+    stream::{Exchanged, Wire},
+};
+use crate::{limit::OUTBOX_BYTES_MAX, net::NetContext};
+
+pub(crate) struct Runner {
+    session: SessionDriver,
+    wire: Wire,
+    commands: mpsc::Receiver<SessionCommand>,
+    reporter: SessionReporter,
+    net: Arc<NetContext>,
+    /// Events waiting for the driver. The stream is not read until they are sent.
+    events: VecDeque<SessionEvent>,
+    code: CloseCode,
+    /// Whether the read buffer may hold a complete message.
+    unread: bool,
+    input_closed: bool,
+    /// The topic, if this side fetches its history.
+    download: Option<TopicId>,
+}
+
+impl Runner {
+    /// `wire` may already hold bytes that followed `Hello`.
+    pub(crate) fn new(
+        session: SessionDriver,
+        wire: Wire,
+        commands: mpsc::Receiver<SessionCommand>,
+        reporter: SessionReporter,
+    ) -> Self {
+        Self {
+            session,
+            wire,
+            commands,
+            net: Arc::clone(reporter.net()),
+            reporter,
+            events: VecDeque::new(),
+            code: CloseCode::Cancelled,
+            unread: true,
+            input_closed: false,
+            download: None,
+        }
+    }
+
+    pub(crate) fn downloading(mut self, topic: TopicId) -> Self {
+        self.download = Some(topic);
+        self
+    }
+
+    /// Runs the session to its end and closes the stream.
+    pub(crate) async fn run(mut self) {
+        let mut commands_open = true;
+        loop {
+            if self.has_work() {
+                blocking(|| self.turn());
+            }
+            self.drain();
+            if self.session.machine().is_over() && self.events.is_empty() {
+                break;
+            }
+            let wake = self
+                .session
+                .machine()
+                .deadline()
+                .map(|at| self.net.clock.wake_at(at));
+            let reads = self.reads();
+            let writes = self.wire.waiting_bytes() > 0;
+            tokio::select! {
+                biased;
+                () = self.reporter.send_next(&mut self.events), if !self.events.is_empty() => {}
+                command = self.commands.recv(), if commands_open => {
+                    commands_open = command.is_some();
+                    if let (Some(SessionCommand::Durable { .. }), Some(topic)) = (&command, self.download) {
+                        wait_for_offloading(&self.net, topic).await;
+                    }
+                    blocking(|| self.apply(command));
+                }
+                () = sleep_until(wake.unwrap_or_else(tokio::time::Instant::now)),
+                    if wake.is_some() => {
+                    blocking(|| self.handle(SessionInput::Tick));
+                }
+                exchanged = self.wire.exchange(reads, writes) => self.exchanged(exchanged),
+                () = ready(()), if self.session.machine().has_work() => {
+                    blocking(|| self.handle(SessionInput::Work));
+                }
+            }
+            if self.net.to_driver.is_closed() {
+                return self.wire.abort(CloseCode::Cancelled);
+            }
+        }
+        self.wire.close(self.code).await;
+    }
+
+    /// Partial transfers count as progress, because a large message can take long.
+    fn exchanged(&mut self, exchanged: Exchanged) {
+        match exchanged {
+            Exchanged::Read => self.unread = true,
+            Exchanged::Wrote(bytes) => {
+                let waiting = self.wire.waiting_bytes();
+                self.handle(SessionInput::Moved(Moved::Wrote { bytes, waiting }));
+            }
+            Exchanged::End => {}
+        }
+    }
+
+    /// Backpressure: stops reading while the disk, the driver or the peer is behind.
+    fn reads(&self) -> bool {
+        !self.unread && !self.wire.has_ended() && self.accepts_input()
+    }
+
+    fn accepts_input(&self) -> bool {
+        self.session.machine().wants_input()
+            && self.events.is_empty()
+            && self.wire.waiting_bytes() < OUTBOX_BYTES_MAX
+    }
+
+    /// Whether `turn` has anything to do.
+    fn has_work(&self) -> bool {
+        let feeds = self.unread && self.accepts_input();
+        let closes = self.wire.has_ended() && !self.input_closed;
+        let pulls = self.wire.waiting_bytes() == 0 && !self.wire.is_send_closed();
+        feeds || closes || pulls
+    }
+
+    /// Handles received messages, and pulls bulk data once the write buffer is empty. May verify
+    /// signatures and read the disk.
+    fn turn(&mut self) {
+        self.drain();
+        while self.unread && self.accepts_input() {
+            let input = match self.wire.next_message() {
+                Ok(Some(message)) => SessionInput::Message(message),
+                Ok(None) => SessionInput::Moved(Moved::Read {
+                    partial: self.wire.partial_bytes(),
+                }),
+                Err(error) => SessionInput::Malformed(error),
+            };
+            self.unread = matches!(input, SessionInput::Message(_));
+            self.handle(input);
+        }
+        if self.wire.has_ended() && !self.unread && !self.input_closed {
+            self.input_closed = true;
+            self.handle(SessionInput::Closed);
+        }
+        let capacity = Capacity {
+            send: self.wire.waiting_bytes() == 0 && !self.wire.is_send_closed(),
+            // `run` works in slices, so that commands and keep-alives are not delayed.
+            work: false,
+        };
+        if let Some(action) = self.session.step(capacity, self.net.clock.at()) {
+            self.execute(action);
+        }
+    }
+
+    /// A closed channel means that the driver saw the session end or abandoned it.
+    fn apply(&mut self, command: Option<SessionCommand>) {
+        if command.is_some() || !self.reporter.has_ended() {
+            let command = command.unwrap_or(SessionCommand::Cancel(FailureReason::Cancelled));
+            self.handle(SessionInput::Command(command));
+        }
+    }
+
+    fn handle(&mut self, input: SessionInput) {
+        self.session.handle(input, self.net.clock.at());
+        self.drain();
+    }
+
+    fn drain(&mut self) {
+        while let Some(action) = self.session.poll() {
+            self.execute(action);
+        }
+    }
+
+    fn execute(&mut self, action: SessionAction) {
+        match action {
+            SessionAction::Send(message) => self.wire.push(&message),
+            SessionAction::Report(event) => {
+                match &event {
+                    SessionEvent::ClientEnded(end) => self.code = end.close_code(),
+                    SessionEvent::ProviderEnded(end) => self.code = end.close_code(),
+                    _ => {}
+                }
+                self.events.push_back(event);
+            }
+        }
+    }
+}
+
+/// Runs disk reads or signature checks without stalling other tasks.
+pub(crate) fn blocking<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::current().runtime_flavor() {
+        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+        _ => work(),
+    }
+}

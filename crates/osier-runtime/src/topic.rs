@@ -1,0 +1,279 @@
+//! Stored topic records, and loading a topic's initial state without scanning its log.
+
+use osier_core::{
+    Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
+};
+use osier_session::{BucketMarker, View, ViewError};
+use osier_store::{ControlRow, Retention, Snapshot, Store, StoreError, TopicRecord, TrustRow};
+use osier_sync::{AccessList, Rank, Rule, TopicSetup};
+
+use crate::{clock::Clock, error::NodeError, net::BucketSource};
+
+/// Sentinel rank for a distrusted node. Real ranks fit in a `u16`.
+const DISTRUSTED: u32 = u32::MAX;
+
+/// Version prefix of a record's settings.
+const SETTINGS: &str = "1 ";
+
+/// Suffix that marks a space's control topic.
+const SPACE: &str = " space";
+
+/// Builds the record for [`crate::Node::open`]. Ticket and rule are stored as text.
+pub fn topic_record(ticket: &Ticket, role: Role, retention: Retention, rule: Rule) -> TopicRecord {
+    TopicRecord {
+        ticket: ticket.to_string().into_bytes(),
+        role,
+        retention,
+        policy: settings(rule, false),
+    }
+}
+
+/// Marks a space's control topic, so that the node follows its manifest. The mark is local: the
+/// owner of a plain topic cannot make members join others.
+pub fn mark_space(record: &mut TopicRecord) -> Result<(), NodeError> {
+    record.policy = settings(topic_rule(record)?, true);
+    Ok(())
+}
+
+pub fn is_space(record: &TopicRecord) -> bool {
+    read_settings(record).is_some_and(|(_, space)| space)
+}
+
+pub fn topic_rule(record: &TopicRecord) -> Result<Rule, NodeError> {
+    let settings = read_settings(record);
+    settings
+        .map(|(rule, _)| rule)
+        .ok_or_else(|| damaged("its settings were written by a newer osier"))
+}
+
+/// The ticket includes the topic's secret: anyone who reads it can join.
+pub fn topic_ticket(record: &TopicRecord) -> Result<Ticket, NodeError> {
+    let text =
+        std::str::from_utf8(&record.ticket).map_err(|_| damaged("its ticket is not UTF-8"))?;
+    text.parse().map_err(damaged)
+}
+
+fn settings(rule: Rule, space: bool) -> Vec<u8> {
+    let space = if space { SPACE } else { "" };
+    format!("{SETTINGS}{rule}{space}").into_bytes()
+}
+
+/// Returns the rule, and whether the topic controls a space.
+fn read_settings(record: &TopicRecord) -> Option<(Rule, bool)> {
+    let text = std::str::from_utf8(&record.policy).ok()?;
+    let text = text.strip_prefix(SETTINGS)?;
+    let rule = text.strip_suffix(SPACE);
+    Some((rule.unwrap_or(text).parse().ok()?, rule.is_some()))
+}
+
+fn damaged(cause: impl std::fmt::Display) -> NodeError {
+    NodeError::Store {
+        doing: "reading a topic's record",
+        cause: cause.to_string(),
+    }
+}
+
+pub(crate) fn load_all(
+    store: &Store,
+    me: NodeId,
+    buckets: Option<&dyn BucketSource>,
+) -> Result<Vec<TopicSetup>, NodeError> {
+    let topics = store.topics().map_err(failed("listing topics"))?;
+    let records = topics.into_iter().map(|(_, record)| record);
+    records
+        .map(|record| load(store, me, buckets, &record))
+        .collect()
+}
+
+/// Saves a brand-new topic, whose history is therefore complete. [`crate::Node::open`] opens it.
+pub fn create_topic(store: &Store, record: &TopicRecord) -> Result<(), NodeError> {
+    let now = Clock::start().now().wall;
+    let topic = topic_ticket(record)?.topic();
+    let created = store.create_topic(topic, record, now);
+    created.map_err(failed("making a topic"))
+}
+
+/// Saves a topic's record and loads its initial state.
+pub(crate) fn save(
+    store: &Store,
+    me: NodeId,
+    buckets: Option<&dyn BucketSource>,
+    record: &TopicRecord,
+) -> Result<TopicSetup, NodeError> {
+    topic_rule(record)?;
+    let topic = topic_ticket(record)?.topic();
+    store
+        .set_topic(topic, record)
+        .map_err(failed("saving a topic"))?;
+    load(store, me, buckets, record)
+}
+
+/// Saves a topic's rule for the next start. On a running node, use [`crate::Node::set_rule`].
+pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
+    let known = store.topic(topic).map_err(failed("reading a topic"))?;
+    let Some(mut record) = known else {
+        return Ok(());
+    };
+    record.policy = settings(rule, is_space(&record));
+    store
+        .set_topic(topic, &record)
+        .map_err(failed("saving a topic's rule"))
+}
+
+fn load(
+    store: &Store,
+    me: NodeId,
+    buckets: Option<&dyn BucketSource>,
+    record: &TopicRecord,
+) -> Result<TopicSetup, NodeError> {
+    let ticket = topic_ticket(record)?;
+    let topic = ticket.topic();
+    let trust = store.trust(topic).map_err(failed("reading trust"))?;
+    let control = store.control(topic).map_err(failed("reading grants"))?;
+    let access = AccessList::read(control.iter().map(ControlRow::parts));
+    let tokens = store
+        .tokens(topic)
+        .map_err(failed("reading resume tokens"))?;
+    let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
+    // ENT-40: our chain continues after revoked entries too, or it would fork.
+    let cut_off = store
+        .cut_off_tip(topic, me)
+        .map_err(failed("reading revoked entries"))?;
+    let mut heads = Vec::new();
+    if view.summary().authors <= CHECKPOINT_TIPS_MAX as u64 {
+        heads = view.heads(None, CHECKPOINT_TIPS_MAX).map_err(unreadable)?;
+    }
+    Ok(TopicSetup {
+        heads,
+        missing_text: view.missing_text().map_err(unreadable)?,
+        own_bucket: buckets.and_then(|buckets| buckets.destination(topic, record.role)),
+        role: record.role,
+        rule: topic_rule(record)?,
+        trust: trust.into_iter().map(trust_entry).collect(),
+        tokens,
+        access,
+        summary: view.summary(),
+        point: view.point(),
+        holes: view.hole_count(),
+        newest: view.newest().map_err(unreadable)?,
+        own_tip: view.last_of(&me).map_err(unreadable)?.max(cut_off),
+        notes: store
+            .notes(topic)
+            .map_err(failed("reading a topic's notes"))?,
+        forks: store.forks(topic).map_err(failed("reading forks"))?,
+        ticket,
+    })
+}
+
+pub(crate) fn bucket_marker(
+    store: &Store,
+    topic: TopicId,
+    completeness: Completeness,
+    time: Timestamp,
+) -> Result<(BucketMarker, Snapshot), NodeError> {
+    let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
+    let marker = BucketMarker::of(topic, &view, completeness, time).map_err(unreadable)?;
+    Ok((marker, view))
+}
+
+/// Decodes a row of the local trust list. `None` means distrusted.
+pub fn trust_entry(row: TrustRow) -> (NodeId, Option<(Rank, Role)>) {
+    let rank = u16::try_from(row.rank).ok();
+    (row.node, rank.map(|rank| (Rank::new(rank), row.role)))
+}
+
+/// The inverse of [`trust_entry`].
+pub(crate) fn trust_row(node: NodeId, entry: Option<(Rank, Role)>) -> TrustRow {
+    match entry {
+        Some((rank, role)) => TrustRow {
+            node,
+            rank: u32::from(rank.get()),
+            role,
+        },
+        None => TrustRow {
+            node,
+            rank: DISTRUSTED,
+            role: Role::Peer,
+        },
+    }
+}
+
+pub(crate) fn failed(doing: &'static str) -> impl Fn(StoreError) -> NodeError {
+    move |error| NodeError::Store {
+        doing,
+        cause: error.to_string(),
+    }
+}
+
+fn unreadable(error: ViewError) -> NodeError {
+    NodeError::Store {
+        doing: error.doing,
+        cause: error.cause,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{
+        TopicSecret,
+        testing::{Chain, secret},
+    };
+    use osier_session::StoreId;
+    use osier_store::Batch;
+
+    use super::*;
+
+    fn ticket() -> Ticket {
+        let owner = secret(1).node_id();
+        Ticket::new(owner, TopicSecret::from_bytes([4; 32]), "lobby").unwrap()
+    }
+
+    #[test]
+    fn a_topic_starts_from_what_was_kept_of_it() {
+        let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
+        let (me, other) = (secret(1).node_id(), secret(2).node_id());
+        let topic = ticket().topic();
+        let rule = Rule::FirstTrusted;
+        let record = topic_record(&ticket(), Role::Archive, Retention::All, rule);
+        let fresh = save(&store, me, None, &record).unwrap();
+        assert_eq!((fresh.newest, fresh.own_tip), (None, None));
+
+        let mut batch = Batch::new();
+        let (mut mine, mut theirs) = (Chain::in_topic(1, topic), Chain::in_topic(2, topic));
+        mine.next(b"a");
+        let entries = [mine.clone().next(b"b"), theirs.next(b"c")];
+        let mut chain = Chain::in_topic(1, topic);
+        batch.extend([chain.next(b"a"), chain.next(b"b"), entries[1].clone()]);
+        store.commit(&batch).unwrap();
+        store.set_trust(topic, trust_row(other, None)).unwrap();
+        keep_rule(&store, topic, Rule::StrictMajority).unwrap();
+
+        let [setup] = load_all(&store, me, None).unwrap().try_into().unwrap();
+        assert_eq!(setup.own_tip.map(|(seq, _)| seq.get()), Some(2));
+        assert_eq!(
+            setup.newest.map(|key| key.hash),
+            entries
+                .iter()
+                .map(|e| e.order_key())
+                .max()
+                .map(|key| key.hash)
+        );
+        assert_eq!(setup.trust, [(other, None)]);
+        assert_eq!(setup.rule, Rule::StrictMajority);
+        assert_eq!(setup.summary.set.count(), 3);
+    }
+
+    #[test]
+    fn an_unknown_record_format_is_refused() {
+        let mut record = topic_record(&ticket(), Role::Peer, Retention::All, Rule::default());
+        record.policy = b"2 whatever".to_vec();
+        assert!(
+            topic_rule(&record)
+                .unwrap_err()
+                .to_string()
+                .contains("newer")
+        );
+        record.ticket = b"osier1abc".to_vec();
+        assert!(topic_ticket(&record).is_err());
+    }
+}

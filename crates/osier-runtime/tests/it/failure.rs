@@ -1,0 +1,35 @@
+//! A failed node stops and reports the cause.
+
+use bytes::Bytes;
+use osier_core::{Kind, Role};
+use osier_runtime::NodeError;
+use osier_session::StoreId;
+use osier_store::{
+    StoreOptions,
+    testing::{DiskFault, SimDisk},
+};
+
+use crate::support::{open, publish, start, ticket, topic, within};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_whose_disk_fails_stops_and_says_what_failed() {
+    let disk = SimDisk::new();
+    let store = disk.open(StoreOptions::new(), StoreId::from_bytes([1; 16]));
+    let node = start(1, store.unwrap()).await;
+    open(&node, &ticket(), Role::Archive).await;
+    publish(&node, 10, "before").await;
+
+    disk.fail_after(0, DiskFault::Full);
+    let items = vec![vec![Bytes::from_static(b"too much")]];
+    let refused = node.publish(topic(), Kind::APPLICATION, items);
+    let refused = within("an answer", refused).await.unwrap_err();
+    assert!(
+        refused.to_string().contains("the disk is full"),
+        "{refused}"
+    );
+
+    let why = within("the node's end", node.ended()).await;
+    assert!(matches!(why, Some(NodeError::Store { .. })), "{why:?}");
+    let late = node.topics().await.unwrap_err();
+    assert_eq!(Some(late), why);
+}

@@ -1,0 +1,52 @@
+//! Two nodes that reach each other only through an iroh relay.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use iroh_relay::server::{RelayConfig, Server, ServerConfig};
+use osier_core::{Role, Ticket};
+use osier_runtime::{Discovery, Node, NodeConfig};
+
+use crate::support::{open, publish, secret, store, ticket, topic, wait_held, within};
+
+/// A relay on loopback and its URL; it stops when dropped.
+async fn relay() -> (Server, String) {
+    let mut config = ServerConfig::default();
+    config.relay = Some(RelayConfig::new((Ipv4Addr::LOCALHOST, 0)));
+    let server = Server::spawn(config).await.unwrap();
+    let url = format!("http://{}/", server.http_addr().unwrap());
+    (server, url)
+}
+
+async fn start(n: u8, relay: &str) -> Node {
+    let discovery = Discovery {
+        relays: vec![relay.to_owned()],
+        ..Discovery::default()
+    };
+    let config = NodeConfig::new(secret(n.into())).discovery(discovery);
+    Node::start(config, store(n)).await.unwrap()
+}
+
+/// The ticket names the node's relay before it has connected there, and one it never uses. The
+/// joiner uses yet another.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_ticket_that_names_only_relays_is_enough() {
+    let ((_here, here), (_elsewhere, elsewhere)) = (relay().await, relay().await);
+    let archive = start(1, &here).await;
+    let addresses = archive.addresses();
+    let is_relay = |address: &&String| address.parse::<SocketAddr>().is_err();
+    let relays: Vec<&String> = addresses.iter().filter(is_relay).collect();
+    assert_eq!(relays, [&here], "{addresses:?}");
+    open(&archive, &ticket(), Role::Archive).await;
+    let written = publish(&archive, 10, "entry").await;
+
+    let joiner = start(2, &elsewhere).await;
+    let name = |ticket: Ticket, url: &String| ticket.with_address(archive.id(), url);
+    let through_relays = [&elsewhere, &here].into_iter().fold(ticket(), name);
+    open(&joiner, &through_relays, Role::Peer).await;
+    let mut events = joiner.events(topic()).await.unwrap();
+    wait_held(&joiner, &mut events, *written.last().unwrap()).await;
+    within("goodbyes", async {
+        tokio::join!(archive.shutdown(), joiner.shutdown())
+    })
+    .await;
+}

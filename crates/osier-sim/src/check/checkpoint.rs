@@ -1,0 +1,67 @@
+//! Checks "complete as of" against what the writer, and all other archives, held at that time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, NodeId, OrderKey, Timestamp, TopicId};
+use osier_session::Lsn;
+
+use super::Checks;
+use crate::{clock::Time, event::NodeIndex};
+
+#[derive(Debug, Default)]
+pub(super) struct Checkpoints {
+    uploads: BTreeMap<(NodeId, Timestamp), Upload>,
+    /// The last one reported, by node, its disk's generation, and writer.
+    reported: BTreeMap<(NodeIndex, u32, NodeId), Timestamp>,
+}
+
+#[derive(Debug)]
+struct Upload {
+    writer: NodeIndex,
+    entries: BTreeSet<(OrderKey, EntryHash)>,
+    /// What the writer lacked of the global history.
+    lacked: Option<String>,
+}
+
+impl Checks {
+    pub(crate) fn uploaded(
+        &mut self,
+        now: Time,
+        (writer, id): (NodeIndex, NodeId),
+        topic: TopicId,
+        time: Timestamp,
+    ) {
+        let upload = Upload {
+            writer,
+            entries: self.held(writer, topic),
+            lacked: self.lacks_history(now, writer, topic, Lsn::new(u64::MAX)),
+        };
+        self.checkpoints.uploads.insert((id, time), upload);
+    }
+
+    /// Returns what is wrong with `node` relying on this checkpoint.
+    pub(super) fn refutes_checkpoint(
+        &mut self,
+        (writer, time): (NodeId, Timestamp),
+        (node, topic, upto): (NodeIndex, TopicId, Lsn),
+    ) -> Option<String> {
+        let Some(upload) = self.checkpoints.uploads.get(&(writer, time)) else {
+            return Some("it was never uploaded".to_owned());
+        };
+        let last = self
+            .checkpoints
+            .reported
+            .insert((node, self.disks[node], writer), time);
+        if last > Some(time) {
+            return Some("it is rolled back".to_owned());
+        }
+        let mine = self.holdings.get(&(node, topic))?;
+        let missing = upload.entries.iter().find(|(key, hash)| {
+            let is_needed = Some(*key) >= mine.floor && !self.withdrawn.contains(hash);
+            is_needed && mine.at.get(hash).is_none_or(|at| *at > upto)
+        });
+        let missing =
+            missing.map(|(_, hash)| format!("{hash:?} of n{} is not held", upload.writer));
+        missing.or_else(|| upload.lacked.clone())
+    }
+}

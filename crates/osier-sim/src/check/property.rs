@@ -1,0 +1,262 @@
+//! The property of "complete", checked against every disk and not against the rules.
+//!
+//! When a node reports complete, it holds every entry that was durable on any trusted archive when
+//! its proof began, and everything that any trusted archive has announced to it. It holds their
+//! text too, unless it dropped that itself or reports it as withheld. There are two exceptions:
+//! entries that an archive listed as away took after its `since`, and entries that a person declared
+//! lost. `complete_until` and `as_of` are the same claim about an earlier time.
+//!
+//! A topic's owner may choose a rule that asks for agreement, so that one liar cannot block it. Under
+//! such a rule, the archives that confirm the claim outvote the announcements of fewer that are away.
+//!
+//! "Away since" is a claim too: the archive went out of reach while another one was running. The same
+//! goes for a disk that was wiped or restored, since the new one does not answer for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, Timestamp, TopicId};
+use osier_session::Lsn;
+
+use super::Checks;
+use crate::{
+    clock::{SEC, Time},
+    event::NodeIndex,
+};
+
+/// How long a node may take to store an announcement. A crash before that erases it.
+const REMEMBERED_AFTER: Time = 5 * SEC;
+
+/// What really happened.
+#[derive(Debug, Default)]
+pub(crate) struct Truth {
+    /// When each entry became durable on each node's present disk.
+    taken: BTreeMap<(NodeIndex, TopicId), BTreeMap<EntryHash, Moment>>,
+    /// When an entry that had arrived without its text gained it.
+    filled: BTreeMap<(NodeIndex, EntryHash), Time>,
+    /// By receiver: the archive, an entry that it announced, and when that first arrived.
+    announced: BTreeMap<(NodeIndex, TopicId), BTreeMap<(NodeIndex, EntryHash), Time>>,
+    /// Entries that were not on the node where a person declared the history complete.
+    declared_lost: BTreeSet<EntryHash>,
+    /// Archives that went out of reach while another one was running, or were declared lost.
+    seen_leaving: BTreeSet<NodeIndex>,
+    /// When each node's disk was last wiped or restored.
+    replaced: BTreeMap<NodeIndex, Time>,
+    /// The latest time that each node's wall clock has shown before a jump.
+    clocks: BTreeMap<NodeIndex, Timestamp>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Moment {
+    time: Time,
+    /// The latest time that the node's wall clock had shown by then.
+    wall: Timestamp,
+}
+
+/// What a node tells its application.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    pub(crate) node: NodeIndex,
+    pub(crate) topic: TopicId,
+    /// The last log position that the application has been given.
+    pub(crate) upto: Lsn,
+    /// Every other archive that the node trusts, and the time since which it is listed as away.
+    pub(crate) archives: Vec<(NodeIndex, Option<Timestamp>)>,
+    pub(crate) about: About,
+    /// The nodes that agree on the claim. None, unless the topic's rule asks for agreement.
+    pub(crate) votes: usize,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum About {
+    /// The present. The application has been waiting for it since this time.
+    Now { began: Time },
+    /// This time, as each archive's clock showed it.
+    Earlier(Timestamp),
+}
+
+impl Truth {
+    pub(crate) fn took(
+        &mut self,
+        (node, topic): (NodeIndex, TopicId),
+        hash: EntryHash,
+        time: Time,
+        wall: Timestamp,
+    ) {
+        let wall = wall.max(self.clocks.get(&node).copied().unwrap_or_default());
+        let taken = self.taken.entry((node, topic)).or_default();
+        taken.entry(hash).or_insert(Moment { time, wall });
+    }
+
+    pub(crate) fn filled(&mut self, node: NodeIndex, hash: EntryHash, time: Time) {
+        self.filled.insert((node, hash), time);
+    }
+
+    /// Whether a node gained an entry's text only at or after `time`.
+    pub(crate) fn was_filled_since(&self, node: NodeIndex, hash: EntryHash, time: Time) -> bool {
+        self.filled.get(&(node, hash)).is_some_and(|at| *at >= time)
+    }
+
+    /// Records a clock's reading before it is set.
+    pub(crate) fn clock_showed(&mut self, node: NodeIndex, wall: Timestamp) {
+        let latest = self.clocks.entry(node).or_default();
+        *latest = wall.max(*latest);
+    }
+
+    pub(crate) fn announced(
+        &mut self,
+        (node, topic): (NodeIndex, TopicId),
+        archive: NodeIndex,
+        entries: impl Iterator<Item = EntryHash>,
+        now: Time,
+    ) {
+        let announced = self.announced.entry((node, topic)).or_default();
+        for hash in entries {
+            announced.entry((archive, hash)).or_insert(now);
+        }
+    }
+
+    /// A node stops. Its disk has been failing until `healthy_since`.
+    pub(crate) fn stopped(&mut self, node: NodeIndex, now: Time, healthy_since: Time) {
+        let is_stored =
+            |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
+        for ((of, _), announced) in &mut self.announced {
+            announced.retain(|_, heard| *of != node || is_stored(*heard));
+        }
+    }
+
+    /// A node stops trusting an archive, or loses its disk, and with that what it was told.
+    pub(crate) fn forgot(&mut self, node: NodeIndex, archive: Option<NodeIndex>) {
+        for ((of, _), announced) in &mut self.announced {
+            announced.retain(|(by, _), _| *of != node || archive.is_some_and(|it| it != *by));
+        }
+    }
+
+    pub(super) fn wiped(&mut self, node: NodeIndex) {
+        self.taken.retain(|(of, _), _| *of != node);
+        self.forgot(node, None);
+    }
+
+    pub(crate) fn disk_replaced(&mut self, node: NodeIndex, now: Time) {
+        self.replaced.insert(node, now);
+    }
+
+    pub(crate) fn was_seen_leaving(&mut self, archive: NodeIndex) {
+        self.seen_leaving.insert(archive);
+    }
+
+    /// Whether a node's disk had an entry before `time`.
+    pub(crate) fn had(&self, of: (NodeIndex, TopicId), hash: &EntryHash, time: Time) -> bool {
+        let taken = self.taken.get(&of).and_then(|taken| taken.get(hash));
+        taken.is_some_and(|moment| moment.time < time)
+    }
+}
+
+impl Checks {
+    /// A person gives up everything that `node` lacks.
+    pub(crate) fn declared(&mut self, node: NodeIndex, topic: TopicId) {
+        let lacking = self
+            .known
+            .keys()
+            .filter(|hash| !self.has(node, topic, hash));
+        let lacking: Vec<EntryHash> = lacking.copied().collect();
+        self.truth.declared_lost.extend(lacking);
+        self.truth.seen_leaving.extend(0..self.lies.len());
+    }
+
+    /// Says why a claim is false, if it is.
+    pub(crate) fn refutes(&self, claim: &Claim) -> Option<String> {
+        // A node that vouches falsely, or hides what it holds, is beyond any rule but a majority.
+        if self.has_liars() {
+            return None;
+        }
+        let mut unheard = Vec::new();
+        for (archive, since) in &claim.archives {
+            if let Some(what) = self.lacks_durable(claim, *archive, *since) {
+                return Some(what);
+            }
+            let Some(what) = self.lacks_announced(claim, *archive, *since) else {
+                continue;
+            };
+            if since.is_none() {
+                return Some(what);
+            }
+            unheard.push(what);
+        }
+        if claim.votes > unheard.len() {
+            return None;
+        }
+        unheard.into_iter().next()
+    }
+
+    /// Says why a node that vouches for itself must not list its archives as away.
+    pub(crate) fn refutes_departures(&self, away: &[(NodeIndex, Timestamp)]) -> Option<String> {
+        let mut away = away.iter().filter(|(archive, since)| {
+            *since > Timestamp::default() && !self.truth.seen_leaving.contains(archive)
+        });
+        let (archive, _) = away.next()?;
+        Some(format!("no running archive saw n{archive} go away"))
+    }
+
+    /// Says why a node must not ignore the earlier disk of an archive that it is in sync with.
+    pub(crate) fn refutes_replacements(&self, claim: &Claim) -> Option<String> {
+        let announced = self.truth.announced.get(&(claim.node, claim.topic))?;
+        let mut unaccounted = self.truth.replaced.iter().filter(|(archive, replaced)| {
+            let mut heard = announced.iter();
+            claim.archives.contains(&(**archive, None))
+                && !self.truth.seen_leaving.contains(archive)
+                && heard.any(|((by, _), at)| by == *archive && at < replaced)
+        });
+        let (archive, _) = unaccounted.next().filter(|_| !self.has_liars())?;
+        Some(format!(
+            "no running archive saw the earlier disk of n{archive} go away"
+        ))
+    }
+
+    fn lacks_durable(
+        &self,
+        claim: &Claim,
+        archive: NodeIndex,
+        since: Option<Timestamp>,
+    ) -> Option<String> {
+        let taken = self.truth.taken.get(&(archive, claim.topic))?;
+        let is_claimed = |moment: &Moment| {
+            let is_in_time = match claim.about {
+                About::Now { began } => moment.time < began,
+                About::Earlier(time) => moment.wall < time,
+            };
+            is_in_time && since.is_none_or(|since| moment.wall < since)
+        };
+        let mut claimed = taken.iter().filter(|(_, moment)| is_claimed(moment));
+        let (hash, _) = claimed.find(|(hash, _)| self.is_missing(claim, hash))?;
+        Some(format!(
+            "{hash:?} was durable on n{archive} and is not held"
+        ))
+    }
+
+    /// An archive that is not listed as away was synced with after the proof began. What it has
+    /// announced since then is newer than the proof.
+    fn lacks_announced(
+        &self,
+        claim: &Claim,
+        archive: NodeIndex,
+        since: Option<Timestamp>,
+    ) -> Option<String> {
+        let About::Now { began } = claim.about else {
+            return None;
+        };
+        let announced = self.truth.announced.get(&(claim.node, claim.topic))?;
+        let mut claimed = announced
+            .iter()
+            .filter(|((by, _), heard)| *by == archive && (since.is_some() || **heard < began));
+        let ((_, hash), _) = claimed.find(|((_, hash), _)| self.is_missing(claim, hash))?;
+        Some(format!("n{archive} announced {hash:?}, which is not held"))
+    }
+
+    fn is_missing(&self, claim: &Claim, hash: &EntryHash) -> bool {
+        let holdings = self.holdings.get(&(claim.node, claim.topic));
+        let position = holdings.and_then(|holdings| holdings.at.get(hash));
+        position.is_none_or(|position| *position > claim.upto)
+            && !self.withdrawn.contains(hash)
+            && !self.truth.declared_lost.contains(hash)
+    }
+}

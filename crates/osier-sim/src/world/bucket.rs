@@ -1,0 +1,177 @@
+//! Uploads to the first topic's buckets, and reads of them.
+
+use osier_core::{Completeness, Note};
+use osier_session::{BucketMarker, Lsn, View};
+use osier_store::Batch;
+use osier_sync::{BucketOutcome, Input, ReadBucket, SessionEvent, SessionKey};
+
+use super::{NodeEvent, World, lifecycle::keep_record};
+use crate::{
+    bucket::{Bucket, Download, Upload},
+    clock::{MS, SEC, Time},
+    disk::read_log,
+    event::NodeIndex,
+};
+
+/// The duration of one request.
+const REQUEST: Time = 200 * MS;
+
+pub(super) const BUCKET_URL: &str = "sim:";
+
+impl World {
+    /// Does nothing while the node is not running or has pruned. Like a real upload, it never takes
+    /// entries or text out of the bucket that the node lacks.
+    pub fn upload(&mut self, index: NodeIndex) {
+        let (topic, now) = (self.topic(0), self.nodes[index].clock.read(self.now));
+        let view = self.view(index, 0);
+        if !self.is_awake(index) || !view.summary().coverage.is_complete() {
+            return;
+        }
+        let engine = &mut self.nodes[index].running().driver.engine;
+        let Some((completeness, checkpoint)) = engine.checkpoint(topic, now) else {
+            return;
+        };
+        if self.is_bucket_ahead(index, &*view) {
+            if completeness != Completeness::Partial {
+                let url = BUCKET_URL.to_owned();
+                self.push_input(index, Input::BucketAhead { topic, url });
+                self.settle();
+            }
+            return;
+        }
+        let marker = BucketMarker::of(topic, &*view, completeness, now.wall);
+        let upload = Upload {
+            marker: marker.expect("memory can be read"),
+            checkpoint,
+            log: read_log(&*view, Lsn::START).into_values().collect(),
+        };
+        let is_recovering = self.detail(index, 0).is_some_and(|it| it.is_recovering);
+        let (node, bucket) = (&self.nodes[index], self.buckets.entry(index).or_default());
+        if !is_recovering {
+            bucket.members = node
+                .storage
+                .store
+                .notes(topic)
+                .expect("memory can be read")
+                .peers;
+        }
+        let time = bucket.upload(upload);
+        self.checks
+            .uploaded(self.now, (index, node.id), topic, time);
+    }
+
+    pub(crate) fn has_damaged_bucket(&self) -> bool {
+        self.buckets.values().any(|bucket| bucket.damage.is_some())
+    }
+
+    fn is_bucket_ahead(&self, index: NodeIndex, view: &dyn View) -> bool {
+        let stored = self.buckets.get(&index).map(Bucket::entries);
+        stored.unwrap_or_default().iter().any(|entry| {
+            let hash = entry.hash();
+            let is_held = view.holds(&hash).expect("memory can be read");
+            let missing = view.missing_items(&hash).expect("memory can be read");
+            !is_held && !self.checks.is_withdrawn(&hash)
+                || missing.into_iter().any(|item| entry.has_text(item))
+        })
+    }
+
+    /// Replaces a stopped node's disk with what `osier restore` finds in its bucket, and starts it.
+    pub fn restore_from_bucket(&mut self, index: NodeIndex) {
+        self.wipe(index);
+        let (node, ticket) = (&mut self.nodes[index], &self.topics[0]);
+        keep_record(&node.storage, ticket, &node.spec, false);
+        let mut batch = Batch::new();
+        for member in self.buckets.get(&index).iter().flat_map(|it| &it.members) {
+            batch.keep_note(ticket.topic(), Note::Peer(member.clone()));
+        }
+        node.storage.put(&batch);
+        node.storage.record_loss();
+        self.start(index);
+        self.finish_restoring(index);
+    }
+
+    /// Once the bucket is read, the command declares that it and the members have all that is left.
+    pub(super) fn finish_restoring(&mut self, index: NodeIndex) {
+        let (id, state) = (self.node_id(index), self.state(index, 0).expect("it runs"));
+        let own = state.buckets.iter().find(|it| it.writer == id);
+        match own.map(|it| it.outcome) {
+            _ if state.has_everything => {}
+            Some(BucketOutcome::Verified) => {
+                self.command(index, 0, |command, topic| Input::DeclareRestored {
+                    command,
+                    topic,
+                });
+            }
+            Some(BucketOutcome::Unread | BucketOutcome::Reading) => {
+                self.schedule(self.now + REQUEST, index, NodeEvent::Restoring);
+            }
+            Some(BucketOutcome::Failed) | None => {}
+        }
+    }
+
+    pub(super) fn read_bucket(&mut self, index: NodeIndex, request: &ReadBucket) {
+        let (key, writer) = (request.key, self.index_of(request.writer).expect("a node"));
+        trace!(self, index, "-> read {key:?} of n{writer}'s bucket");
+        let reader = request.reader(self.nodes[index].storage.source());
+        self.nodes[index]
+            .running()
+            .driver
+            .readers
+            .insert(key, reader);
+        self.checks
+            .awaits_bucket(index, self.topic(0), self.now + 5 * SEC);
+        self.schedule(
+            self.now + REQUEST,
+            index,
+            NodeEvent::Manifest { key, writer },
+        );
+    }
+
+    pub(super) fn manifest_arrives(
+        &mut self,
+        index: NodeIndex,
+        key: SessionKey,
+        writer: NodeIndex,
+    ) {
+        let secret = self.nodes[writer].secret.clone();
+        let Some(reader) = self.nodes[index].running().driver.readers.get_mut(&key) else {
+            return;
+        };
+        let bucket = self.buckets.entry(writer).or_default();
+        match bucket.serve(&secret, |marker, checkpoint, parts| {
+            reader.open(marker, Some(checkpoint), parts)
+        }) {
+            Ok(rest) => self.schedule(self.now + REQUEST, index, NodeEvent::Part { key, rest }),
+            Err(fault) => reader.fail(fault),
+        }
+        self.drive_reader(index, key);
+    }
+
+    pub(super) fn part_arrives(&mut self, index: NodeIndex, key: SessionKey, mut rest: Download) {
+        let now = self.instant(index);
+        let Some(reader) = self.nodes[index].running().driver.readers.get_mut(&key) else {
+            return;
+        };
+        if let Some(batch) = rest.pop_front_if(|_| reader.wants_input()) {
+            reader.handle(batch, now);
+            self.drive_reader(index, key);
+        }
+        if !rest.is_empty() {
+            self.schedule(self.now + REQUEST, index, NodeEvent::Part { key, rest });
+        }
+    }
+
+    pub(super) fn drive_reader(&mut self, index: NodeIndex, key: SessionKey) {
+        while let Some(up) = &mut self.nodes[index].up
+            && let Some(reader) = up.driver.readers.get_mut(&key)
+            && let Some(event) = reader.poll()
+        {
+            let event = SessionEvent::Bucket(event);
+            if !event.is_end() {
+                self.checks
+                    .awaits_bucket(index, self.topic(0), self.now + 30 * SEC);
+            }
+            self.push_input(index, Input::Session { key, event });
+        }
+    }
+}

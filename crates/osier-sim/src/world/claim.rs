@@ -1,0 +1,216 @@
+//! Feeds the property of "complete" with what happens, and with what nodes say.
+
+use osier_core::{Away, EntryHash, Role, SessionId, Timestamp, TopicId};
+use osier_policy::Rule;
+use osier_session::Lsn;
+use osier_sync::{SyncEvent, Synced, TopicState};
+
+use super::World;
+use crate::{
+    check::property::{About, Claim},
+    clock::Time,
+    event::NodeIndex,
+};
+
+impl World {
+    /// Checks a `HistorySynced` that is about to be emitted.
+    pub(super) fn check_complete(
+        &mut self,
+        index: NodeIndex,
+        (topic, upto): (TopicId, Lsn),
+        synced: &Synced,
+    ) {
+        let Some(state) = self.topic_state(index, topic) else {
+            return;
+        };
+        if !synced.coverage.is_complete() {
+            return;
+        }
+        let began = self.waiting_since(index, topic);
+        let claim = Claim {
+            node: index,
+            topic,
+            upto,
+            archives: self.archives_in(&state, &synced.away),
+            about: synced.as_of.map_or(About::Now { began }, About::Earlier),
+            votes: self.votes_for(index, &state, &synced.away),
+        };
+        let mut wrong = self.checks.refutes(&claim);
+        if synced.session.is_none() {
+            wrong = wrong.or_else(|| {
+                self.checks
+                    .refutes_departures(&self.out_of_reach(&state, &claim))
+            });
+        }
+        if synced.as_of.is_none() && self.nodes[index].spec.role == Role::Archive {
+            wrong = wrong.or_else(|| self.checks.refutes_replacements(&claim));
+        }
+        if let Some(what) = wrong.or_else(|| self.lacks_text(&claim)) {
+            self.fail(format!("n{index}: HistorySynced, complete, and {what}"));
+        }
+    }
+
+    /// The trusted nodes that stand behind a claim, if the topic's rule counts votes.
+    fn votes_for(&self, index: NodeIndex, state: &TopicState, away: &[Away]) -> usize {
+        let spec = &self.nodes[index].spec;
+        if !matches!(spec.rule, Rule::StrictMajority | Rule::Quorum { .. }) {
+            return 0;
+        }
+        let is_away = |node| away.iter().any(|it| it.node == node);
+        let providers = state.providers.iter();
+        let present = providers.filter(|it| it.trusted && it.connected && !is_away(it.node));
+        present.count() + usize::from(spec.role == Role::Archive)
+    }
+
+    /// The archives that a claim lists as away, without those that are in reach but do not answer.
+    fn out_of_reach(&self, state: &TopicState, claim: &Claim) -> Vec<(NodeIndex, Timestamp)> {
+        let is_connected = |archive: NodeIndex| {
+            let mut providers = state.providers.iter();
+            providers.any(|it| it.node == self.node_id(archive) && it.connected)
+        };
+        let away = claim
+            .archives
+            .iter()
+            .filter_map(|(archive, since)| Some((*archive, (*since)?)));
+        away.filter(|(archive, _)| !is_connected(*archive))
+            .collect()
+    }
+
+    /// Checks a node's `complete_until`, which it reports in every phase.
+    pub(super) fn check_complete_until(&mut self, index: NodeIndex, topic: TopicId) {
+        let (Some(state), Some(detail)) = (
+            self.topic_state(index, topic),
+            self.topic_detail(index, topic),
+        ) else {
+            return;
+        };
+        let Some(until) = detail.complete_until else {
+            return;
+        };
+        let claim = Claim {
+            node: index,
+            topic,
+            upto: state.upto,
+            archives: self.archives_in(&state, &detail.away),
+            about: About::Earlier(until),
+            votes: 0,
+        };
+        if let Some(what) = self.checks.refutes(&claim) {
+            self.fail(format!("n{index}: complete until {until:?}, and {what}"));
+        }
+    }
+
+    /// Finds text that a trusted archive had, and that a complete node lacks.
+    fn lacks_text(&self, claim: &Claim) -> Option<String> {
+        let About::Now { began } = claim.about else {
+            return None;
+        };
+        let (node, topic) = (claim.node, claim.topic);
+        for (_, hash) in &self.dropped_text {
+            let is_own_choice = self.dropped_text.contains(&(node, *hash));
+            let was_held = self.checks.truth.had((node, topic), hash, self.now + 1);
+            if is_own_choice || !was_held || self.has_text(node, topic, hash) {
+                continue;
+            }
+            for (archive, since) in &claim.archives {
+                if since.is_none()
+                    && self.checks.truth.had((*archive, topic), hash, began)
+                    && !self.checks.truth.was_filled_since(*archive, *hash, began)
+                    && self.has_text(*archive, topic, hash)
+                {
+                    return Some(format!(
+                        "n{archive} has the text of {hash:?}, which is not held"
+                    ));
+                }
+            }
+        }
+        None
+    }
+
+    /// Whether a node holds an entry with all its text.
+    pub fn has_text(&self, index: NodeIndex, topic: TopicId, hash: &EntryHash) -> bool {
+        let entry = self.nodes[index].storage.view(topic).entry(hash);
+        let entry = entry.expect("memory can be read").map(crate::disk::parse);
+        entry.is_some_and(|entry| entry.items().iter().all(|item| item.bytes().is_some()))
+    }
+
+    /// When the application last started, or was told that the topic is behind.
+    fn waiting_since(&self, index: NodeIndex, topic: TopicId) -> Time {
+        let mut events = self.checks.events.iter().rev();
+        let last = events.find(|(_, node, of, event)| {
+            let is_doubt = matches!(event, SyncEvent::Behind { .. } | SyncEvent::State(_));
+            (*node, *of) == (index, topic) && is_doubt
+        });
+        last.map_or(0, |(at, ..)| *at)
+    }
+
+    /// The archives that a node trusts, with their times in `away`.
+    fn archives_in(
+        &self,
+        state: &TopicState,
+        away: &[Away],
+    ) -> Vec<(NodeIndex, Option<Timestamp>)> {
+        let providers = state.providers.iter();
+        let archives = providers.filter(|it| it.trusted && it.role == Role::Archive);
+        let listed = archives.filter_map(|archive| {
+            let since = away.iter().find(|it| it.node == archive.node);
+            Some((self.index_of(archive.node)?, since.map(|it| it.since)))
+        });
+        listed.collect()
+    }
+
+    /// Records that a provider has described a session's snapshot to its client.
+    pub(super) fn snapshot_announced(&mut self, client: NodeIndex, session: SessionId) {
+        if let Some((provider, topic, entries)) = self.checks.snapshot(session) {
+            self.announce((client, topic), provider, entries);
+        }
+    }
+
+    pub(super) fn announce(
+        &mut self,
+        (node, topic): (NodeIndex, TopicId),
+        by: NodeIndex,
+        entries: Vec<EntryHash>,
+    ) {
+        let Some(state) = self.topic_state(node, topic) else {
+            return;
+        };
+        if self.archives_in(&state, &[]).contains(&(by, None)) {
+            let truth = &mut self.checks.truth;
+            truth.announced((node, topic), by, entries.into_iter(), self.now);
+        }
+    }
+
+    /// Records that a node goes out of reach of all others, or only of one.
+    pub(super) fn goes_out_of_reach(&mut self, index: NodeIndex, of: Option<NodeIndex>) {
+        for up in self.nodes.iter_mut().filter_map(|node| node.up.as_mut()) {
+            if let Some(sleep) = up.sleep.as_mut().filter(|_| of.is_none()) {
+                sleep.missed.push(index);
+            }
+        }
+        let is_witness = |other: &NodeIndex| {
+            let is_archive = self.nodes[*other].spec.role == Role::Archive || *other == 0;
+            *other != index
+                && of.is_none_or(|of| of == *other)
+                && is_archive
+                && self.is_awake(*other)
+        };
+        if (0..self.nodes.len()).any(|other| is_witness(&other)) {
+            // Nobody can tell a clone from its original by the link.
+            for node in
+                (0..self.nodes.len()).filter(|it| self.nodes[*it].id == self.nodes[index].id)
+            {
+                self.checks.truth.was_seen_leaving(node);
+            }
+        }
+    }
+
+    /// Records trouble on the link between two nodes.
+    pub(super) fn link_fails(&mut self, one: NodeIndex, other: NodeIndex) {
+        self.checks.network_fault(self.now);
+        if self.is_awake(one) && self.is_awake(other) {
+            self.goes_out_of_reach(one, Some(other));
+            self.goes_out_of_reach(other, Some(one));
+        }
+    }
+}

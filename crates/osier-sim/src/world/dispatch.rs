@@ -1,0 +1,175 @@
+//! Feeds engines and executes their outputs.
+
+use std::fmt;
+
+use osier_session::Message;
+use osier_sync::{Input, Inspection, OpenSession, Output, SessionEvent, SyncEvent};
+
+use super::{Flaw, NodeEvent, Work, World};
+use crate::{
+    clock::MS,
+    driver::Effect,
+    event::NodeIndex,
+    gossip::{LEAVE_DELAY, packet, packet_id},
+    network::{CLIENT, PROVIDER, pair},
+};
+
+impl World {
+    pub(super) fn feed_engine(&mut self, index: NodeIndex, input: Input) {
+        let Some(up) = &mut self.nodes[index].up else {
+            return;
+        };
+        if let Some(sleep) = &mut up.sleep {
+            return sleep.inputs.push(input);
+        }
+        self.note_heard(index, &input);
+        let Some(input) = self.flawed_input(index, input) else {
+            return;
+        };
+        trace!(self, index, "<- {}", Brief(&input));
+        let now = self.nodes[index].clock.read(self.now);
+        self.nodes[index].running().driver.handle(input, now);
+        self.poll_driver(index);
+    }
+
+    /// Executes a node's pending effects and schedules its next tick.
+    pub(super) fn poll_driver(&mut self, index: NodeIndex) {
+        let (clock, now) = (self.nodes[index].clock, self.instant(index));
+        while let Some(effect) = self.nodes[index].running().driver.poll(now) {
+            match effect {
+                Effect::Output(output) => self.execute(index, output),
+                Effect::Runnable(key) => self.work.push_back(Work::Drive(index, key)),
+                Effect::Report(key, event) => self.push_input(index, Input::Session { key, event }),
+            }
+        }
+        let up = self.nodes[index].running();
+        let deadline = up.driver.engine.deadline().map(|at| clock.when(at));
+        if let Some(at) = up.timer.arm(deadline, self.now) {
+            self.schedule(at, index, NodeEvent::Wake);
+        }
+    }
+
+    pub(super) fn wake(&mut self, index: NodeIndex) {
+        if self.nodes[index].running().timer.fire(self.now) {
+            self.push_input(index, Input::Tick);
+        }
+    }
+
+    fn execute(&mut self, index: NodeIndex, mut output: Output) {
+        self.note_signed(index, &output);
+        self.apply_flaw(&mut output);
+        match output {
+            Output::Commit(commit) => self.commit(index, commit),
+            Output::OpenSession(open) => self.open_session(index, Box::new(open)),
+            Output::AdmitSession(grant) => self.grant_session(index, grant),
+            Output::ReadBucket(request) => self.read_bucket(index, &request),
+            Output::Inspect(inspection) => {
+                let takes = self.rng.disk.range(0, self.knobs.disk_ms) * MS;
+                self.schedule(self.now + takes, index, NodeEvent::Inspect(inspection));
+            }
+            Output::RefuseSession { ask, refuse } => {
+                trace!(self, index, "-> refuse {:?}", refuse.reason);
+                self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));
+                self.close_end(ask.0, PROVIDER);
+            }
+            Output::SessionDurable { .. } | Output::CancelSession { .. } => {
+                unreachable!("the driver routes session commands")
+            }
+            Output::JoinGossip {
+                topic, bootstrap, ..
+            } => self.join_swarm(index, topic, bootstrap),
+            Output::JoinPeers { topic, peers } => self.join_swarm(index, topic, peers),
+            Output::LeaveGossip { topic } => self.leave_swarm(index, topic, LEAVE_DELAY),
+            Output::Broadcast { topic, bytes } => self.broadcast(index, &packet(topic, bytes)),
+            Output::Ephemeral { item, .. } => {
+                trace!(self, index, "-> ephemeral {item:?}");
+                self.ephemerals.push((index, item));
+            }
+            Output::Emit { topic, upto, event } => {
+                trace!(self, index, "-> {event:?} upto {}", upto.get());
+                if let SyncEvent::HistorySynced(synced) = &event {
+                    self.check_status(index, topic, synced.coverage);
+                    self.check_complete(index, (topic, upto), synced);
+                }
+                if matches!(
+                    event,
+                    SyncEvent::HistorySynced(_) | SyncEvent::HistorySyncFailed { .. }
+                ) {
+                    self.check_complete_until(index, topic);
+                }
+                self.checks.emitted(self.now, index, topic, upto, event);
+            }
+            Output::Reply { command, result } => {
+                trace!(self, index, "-> {command:?} {result:?}");
+                self.checks.replied(self.now, index, command, &result);
+            }
+        }
+    }
+
+    pub(super) fn inspect(&mut self, index: NodeIndex, inspection: Inspection) {
+        let found = if self.has_flaw(Flaw::CoversByCount) {
+            inspection.assume_covered()
+        } else {
+            inspection.run(&*self.nodes[index].storage.source())
+        };
+        self.push_input(index, found);
+    }
+
+    fn open_session(&mut self, index: NodeIndex, open: Box<OpenSession>) {
+        let (key, request, provider) = (open.key, open.request, open.provider);
+        trace!(self, index, "-> open {key:?} {request:?} with {provider:?}");
+        self.checks.asked(self.now, index, open.topic);
+        let handshake = match self.index_of(provider) {
+            Some(peer) if self.network.connections.contains_key(&pair(index, peer)) => 0,
+            _ => 2 * self.network.draw_delay() + MS,
+        };
+        let dial = NodeEvent::Dial { open, tries: 0 };
+        self.schedule(self.now + handshake, index, dial);
+    }
+}
+
+/// Abbreviates an input for the trace.
+struct Brief<'a>(&'a Input);
+
+impl fmt::Display for Brief<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Input::Open(setup) => {
+                let (topic, set) = (setup.ticket.topic(), setup.summary.set);
+                write!(f, "open {topic:?} as {} with {set:?}", setup.role)
+            }
+            Input::Gossip { topic, bytes } => {
+                write!(f, "gossip {topic:?} {:016x}", packet_id(bytes))
+            }
+            Input::SessionRequested {
+                ask, peer, hello, ..
+            } => {
+                write!(f, "asked {ask:?} by {peer:?} {:?}", hello.request)
+            }
+            Input::Session {
+                key,
+                event:
+                    SessionEvent::Ingest {
+                        batch,
+                        entries,
+                        token,
+                    },
+            } => write!(f, "{key:?} ingest {batch}: {} {token:?}", entries.len()),
+            Input::Session {
+                key,
+                event: SessionEvent::Checkpoints(checkpoints),
+            } => {
+                write!(f, "{key:?} checkpoints")?;
+                for signed in checkpoints.passed_on.iter().chain([&checkpoints.own]) {
+                    write!(f, " {:?}", signed.claimed_signer())?;
+                }
+                Ok(())
+            }
+            Input::Session { key, event } => write!(f, "{key:?} {event:?}"),
+            Input::Publish {
+                command, entries, ..
+            } => write!(f, "publish {command:?} {} entries", entries.len()),
+            other => write!(f, "{other:?}"),
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! Deliberate bugs, which show that the checks can fail.
+//!
+//! The engine has no switches. A flaw changes what goes into it or comes out of it instead.
+
+use osier_core::{Checkpoint, Completeness, KeyCache, SetSum, Signed, StateHash, Tips};
+use osier_policy::Ledger;
+use osier_sync::{Input, Output, SessionEvent};
+
+use super::World;
+use crate::event::NodeIndex;
+
+/// The values of the knob `canary`. All but the first two remove one part of `POL-5`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter)]
+pub enum Flaw {
+    /// Batches are acknowledged before they are durable.
+    EarlyAcknowledgement = 1,
+    /// Every provider that has pruned nothing says that it is complete.
+    AlwaysComplete,
+    /// A checkpoint that is passed on does not say what its signer holds.
+    NoSummary,
+    /// A restart forgets the checkpoints of other archives.
+    ForgetsCheckpoints,
+    /// Holding as many entries as a checkpoint counts as covering it.
+    CoversByCount,
+    /// A start takes every archive that it cannot account for as gone.
+    AssumesDepartures,
+    /// The time of a checkpoint is when it arrives.
+    LocalTimes,
+    /// A restored store answers for the one that it replaces.
+    KeepsStoreId,
+    /// A suspension goes unnoticed.
+    NeverSleeps,
+    /// Nobody is asked for missing text.
+    IgnoresText,
+}
+
+impl World {
+    pub(crate) const fn has_flaw(&self, flaw: Flaw) -> bool {
+        self.knobs.canary == flaw as u64
+    }
+
+    /// Returns what the engine gets instead of `input`.
+    pub(super) fn flawed_input(&self, index: NodeIndex, mut input: Input) -> Option<Input> {
+        match &mut input {
+            Input::Slept if self.has_flaw(Flaw::NeverSleeps) => return None,
+            Input::Open(setup) if self.has_flaw(Flaw::ForgetsCheckpoints) => {
+                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
+                setup.notes.ledger = stored.map(|mut ledger| {
+                    ledger.retain(|_| false);
+                    ledger.encode()
+                });
+            }
+            Input::Open(setup) if self.has_flaw(Flaw::AssumesDepartures) => {
+                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
+                setup.notes.ledger = stored.map(|mut ledger| {
+                    ledger.declare_lost(self.wall(index));
+                    ledger.encode()
+                });
+            }
+            Input::Session {
+                event: SessionEvent::Checkpoints(checkpoints),
+                ..
+            } => {
+                for signed in &mut checkpoints.passed_on {
+                    if self.has_flaw(Flaw::NoSummary) {
+                        self.alter(signed, |checkpoint| {
+                            checkpoint.set = SetSum::EMPTY;
+                            checkpoint.state = StateHash::empty();
+                            checkpoint.tips = Tips::default();
+                        });
+                    } else if self.has_flaw(Flaw::LocalTimes) {
+                        self.alter(signed, |checkpoint| checkpoint.time = self.wall(index));
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(input)
+    }
+
+    pub(super) fn apply_flaw(&self, output: &mut Output) {
+        match output {
+            Output::AdmitSession(grant) if self.has_flaw(Flaw::AlwaysComplete) => {
+                grant.completeness = Completeness::Complete { away: Vec::new() };
+            }
+            Output::OpenSession(open) if self.has_flaw(Flaw::IgnoresText) => open.text.asks = false,
+            _ => {}
+        }
+    }
+
+    /// Has a checkpoint's signer sign another in its place.
+    fn alter(&self, signed: &mut Signed<Checkpoint>, change: impl FnOnce(&mut Checkpoint)) {
+        let verified = signed.clone().verify(&mut KeyCache::new());
+        let verified = verified.expect("a node signed it");
+        let signer = self.index_of(verified.signer()).expect("a node");
+        let mut checkpoint = verified.into_inner();
+        change(&mut checkpoint);
+        *signed = Signed::sign(&self.nodes[signer].secret, &checkpoint);
+    }
+}

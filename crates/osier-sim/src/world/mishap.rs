@@ -1,0 +1,200 @@
+//! The mishaps of ordinary life: sleep, copies of a disk, commands on a stopped node, lost text.
+
+use osier_core::{Control, DropReason, EntryHash, Kind, Role};
+use osier_session::{Lsn, StoreId};
+use osier_store::ItemLocation;
+use osier_sync::{Input, Now, has_slept};
+
+use super::{Event, Work, World};
+use crate::{
+    clock::{MS, SEC, Time},
+    disk::read_log,
+    event::NodeIndex,
+    node::{NodeSpec, Sleep},
+    workload::{Action, Mishap},
+};
+
+/// How long a command on a stopped node runs: enough to look at its bucket and to write.
+const COMMAND: Time = 400 * MS;
+
+/// A shorter suspension is no stop: the node finds what it has missed in its sockets.
+const STOPPED_AFTER: Time = 5 * SEC;
+
+impl World {
+    /// Carries out a mishap, unless the node is not in the state for it.
+    pub(crate) fn befall(&mut self, node: NodeIndex, mishap: Mishap) {
+        match mishap {
+            Mishap::Suspend { span } => self.suspend(node, span),
+            Mishap::WriteWhileStopped if !self.is_up(node) => {
+                self.start_for_a_command(node);
+                self.publish(node, 0, 2);
+            }
+            Mishap::Quit if self.is_up(node) => self.stop(node),
+            Mishap::RollBack { span } if self.is_up(node) => {
+                self.stop(node);
+                self.roll_back(node);
+                self.plan(self.now + span, Action::Start { node });
+            }
+            Mishap::RestoreFromBucket if self.is_up(node) && self.buckets.contains_key(&node) => {
+                self.crash(node);
+                self.restore_from_bucket(node);
+            }
+            Mishap::Grant => {
+                let (id, role) = (self.node_id(node), self.nodes[node].spec.role);
+                let grant = Control::Grant {
+                    node: id,
+                    rank: 100,
+                    role,
+                };
+                if !self.is_up(0) {
+                    self.start_for_a_command(0);
+                }
+                self.publish_control(0, 0, &grant);
+            }
+            Mishap::Trust { archive } if self.is_awake(node) && archive != node => {
+                self.trust(node, 0, archive, Some((100, Role::Archive)));
+            }
+            Mishap::DropText { choice } if self.is_awake(node) => _ = self.drop_text(node, choice),
+            _ => {}
+        }
+    }
+
+    fn start_for_a_command(&mut self, node: NodeIndex) {
+        self.start(node);
+        let mishap = Mishap::Quit;
+        self.plan(self.now + COMMAND, Action::Mishap { node, mishap });
+    }
+
+    /// Freezes a node, as a closed lid or a paused virtual machine does. Its clocks go on.
+    pub fn suspend(&mut self, index: NodeIndex, span: Time) {
+        if !self.is_awake(index) {
+            return;
+        }
+        trace!(self, index, "is suspended");
+        self.goes_out_of_reach(index, None);
+        let (until, others) = (self.now + span, self.others(index));
+        self.nodes[index].running().sleep = Some(Sleep {
+            since: self.now,
+            until,
+            inputs: Vec::new(),
+            missed: Vec::new(),
+            cut_off: others.clone(),
+        });
+        self.checks.suspended(index, span);
+        self.partition(&[index], &others);
+        self.queue.push(until, Event::Resume(index));
+    }
+
+    /// Ends a suspension, if there is one.
+    pub(crate) fn resume(&mut self, index: NodeIndex) {
+        let up = self.nodes[index].up.as_mut();
+        let Some(sleep) = up.and_then(|up| up.sleep.take()) else {
+            return;
+        };
+        trace!(self, index, "resumes");
+        for event in self.parked.remove(&index).unwrap_or_default() {
+            self.queue.push(self.now + 1, event);
+        }
+        self.reconnect(&[index], &sleep.cut_off);
+        self.notice_sleep(index, self.nodes[index].clock.read(sleep.since));
+        if self.now - sleep.since < STOPPED_AFTER {
+            for node in sleep.missed {
+                self.goes_out_of_reach(node, Some(index));
+            }
+        }
+        self.push_input(index, Input::Tick);
+        for input in sleep.inputs {
+            self.push_input(index, input);
+        }
+        let sessions = self.nodes[index].running().sessions.keys();
+        let sessions: Vec<Work> = sessions.map(|key| Work::Drive(index, *key)).collect();
+        self.work.extend(sessions);
+        self.settle();
+    }
+
+    /// Does what a real node does when it looks at its clocks. They showed `before` the last time.
+    pub(super) fn notice_sleep(&mut self, index: NodeIndex, before: Now) {
+        if self.is_awake(index) && has_slept(before, self.nodes[index].clock.read(self.now)) {
+            self.push_input(index, Input::Slept);
+        }
+    }
+
+    /// Whether a node is running and not suspended.
+    pub fn is_awake(&self, index: NodeIndex) -> bool {
+        let up = self.nodes[index].up.as_ref();
+        up.is_some_and(|up| up.sleep.is_none())
+    }
+
+    /// When a suspended node resumes.
+    pub(crate) fn asleep_until(&self, index: NodeIndex) -> Option<Time> {
+        Some(self.nodes[index].up.as_ref()?.sleep.as_ref()?.until)
+    }
+
+    pub(crate) fn others(&self, index: NodeIndex) -> Vec<NodeIndex> {
+        (0..self.nodes.len()).filter(|it| *it != index).collect()
+    }
+
+    /// Runs a command as the command line does on a stopped node: it starts, acts and stops.
+    pub fn while_stopped(&mut self, index: NodeIndex, command: impl FnOnce(&mut Self)) {
+        self.start(index);
+        command(self);
+        self.stop(index);
+    }
+
+    /// Puts the last backup in place of a stopped node's disk, and tells the node nothing. The disk
+    /// that it replaces becomes the backup, so the two can take turns like clones.
+    pub fn roll_back(&mut self, index: NodeIndex) {
+        assert!(!self.is_up(index), "n{index} is running");
+        let seed = self.rng.disk.bits();
+        if self.nodes[index].storage.swap_with_backup(seed) {
+            trace!(self, index, "is rolled back");
+            self.checks.wiped(index);
+        }
+    }
+
+    /// Adds a second node with the key of `original` and a copy of its disk. Dials reach only the
+    /// original.
+    pub fn clone_node(&mut self, original: NodeIndex) -> NodeIndex {
+        let spec: NodeSpec = self.nodes[original].spec.clone();
+        let index = self.add_node(spec);
+        let seed = self.rng.disk.bits();
+        let unused = StoreId::from_bytes(self.rng.node.bytes());
+        self.nodes[index].storage = self.nodes[original].storage.copy(seed, unused);
+        self.nodes[index].secret = self.nodes[original].secret.clone();
+        self.nodes[index].id = self.nodes[original].id;
+        self.nodes[index].clock = self.nodes[original].clock;
+        let dropped = self
+            .dropped_text
+            .iter()
+            .filter(|(node, _)| *node == original);
+        let dropped: Vec<_> = dropped.map(|(_, hash)| (index, *hash)).collect();
+        self.dropped_text.extend(dropped);
+        index
+    }
+
+    /// Has a node erase the text of one entry of the first topic for a reason of its own, as a local
+    /// moderation rule does. Returns the entry, unless the node holds none with text.
+    pub fn drop_text(&mut self, index: NodeIndex, choice: usize) -> Option<EntryHash> {
+        let (topic, store) = (self.topic(0), &self.nodes[index].storage.store);
+        let mut log = read_log(&*self.view(index, 0), Lsn::START);
+        log.retain(|_, entry| entry.header().kind() == Kind::APPLICATION);
+        let (lsn, entry) = log.iter().nth(choice % log.len().max(1))?;
+        let txn = store.begin_read().expect("memory can be read");
+        let number = store
+            .topic_number(&txn, &topic)
+            .expect("memory can be read");
+        let location = ItemLocation {
+            topic: number?,
+            lsn: *lsn,
+            item: 0,
+        };
+        let choose =
+            |_: &_, _: &osier_store::LogItems<'_>| Ok(vec![(location, DropReason::Deleted)]);
+        let dropped = store.drop_items("drop text in", choose);
+        if dropped.expect("memory can be written") == 0 {
+            return None;
+        }
+        self.dropped_text.insert((index, entry.hash()));
+        Some(entry.hash())
+    }
+}

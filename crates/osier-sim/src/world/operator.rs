@@ -1,0 +1,70 @@
+//! An operator who does what the status says, and nothing else (`CMP-44`).
+
+use osier_core::{NodeId, Role};
+use osier_sync::NextStep;
+
+use super::World;
+use crate::{
+    clock::{SEC, Time},
+    event::NodeIndex,
+};
+
+/// The longest backoff of a bucket's reader, with its jitter.
+const RETRIED_WITHIN: Time = 120 * SEC;
+
+impl World {
+    /// Takes the first step that any of `nodes` names. Every other node is gone for good.
+    pub fn follow_next_step(&mut self, nodes: &[NodeIndex], topic: usize) {
+        for node in nodes {
+            let step = self.detail(*node, topic).and_then(|it| it.next_step);
+            if step.is_some_and(|step| self.take_step(*node, topic, &step)) {
+                return;
+            }
+        }
+    }
+
+    /// Returns whether there was anything to do but wait.
+    fn take_step(&mut self, node: NodeIndex, topic: usize, step: &NextStep) -> bool {
+        match step {
+            NextStep::ReachArchives(archives) => {
+                // The others are named because another archive waits for them, which says so too.
+                let trusted = self.archives_trusted_by(node, topic);
+                let mut gone = self.stopped(archives);
+                gone.retain(|archive| trusted.contains(archive));
+                for archive in &gone {
+                    self.trust(node, topic, *archive, None);
+                }
+                return !gone.is_empty();
+            }
+            NextStep::ReachMembers(members) if self.stopped(members).len() < members.len() => {
+                return false;
+            }
+            NextStep::ReachMembers(_) | NextStep::DeclareComplete => {
+                self.declare_complete(node, topic);
+            }
+            NextStep::RepairBucket => {
+                let bucket = self.buckets.entry(node).or_default();
+                if bucket.damage.take().is_some() {
+                    bucket.repaired_at = self.now;
+                } else if self.now > bucket.repaired_at + RETRIED_WITHIN {
+                    // Its fault is of another kind, such as a date far ahead. It is given up.
+                    self.declare_complete(node, topic);
+                } else {
+                    return false;
+                }
+            }
+            NextStep::TrustArchive(archive) => {
+                let archive = self.index_of(*archive).expect("a node");
+                self.trust(node, topic, archive, Some((100, Role::Archive)));
+            }
+            _ => return false,
+        }
+        trace!(self, node, "** the operator follows {step:?}");
+        true
+    }
+
+    fn stopped(&self, nodes: &[NodeId]) -> Vec<NodeIndex> {
+        let indexes = nodes.iter().filter_map(|node| self.index_of(*node));
+        indexes.filter(|index| !self.is_up(*index)).collect()
+    }
+}

@@ -1,0 +1,211 @@
+//! Write access in granted topics (`ENT-40`).
+//!
+//! `access` stores each node's latest grant or revocation. Entries without permission go to
+//! `quarantine`, and `revoke` removes those already in the log. The result does not depend on the
+//! order in which entries and control records arrive.
+
+pub(crate) mod access;
+pub(crate) mod quarantine;
+pub(crate) mod revoke;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{Entry, EntryHash, NodeId, RevocationPoint, Ticket, Verified, Writing};
+use osier_session::Lsn;
+
+use crate::{
+    batch::{CommittedTopic, InsertOutcome, TopicBatch},
+    commit,
+    error::Result,
+    key,
+    key::TopicNo,
+    schema::{TableSet, Transaction},
+    table::Scan,
+    topic_txn::TopicTxn,
+};
+
+/// The owner of a granted topic, or `None` for an open one. The ticket is authoritative because the
+/// topic id is derived from it.
+pub(crate) fn owner(tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Option<NodeId>> {
+    let Some(record) = tables.record(no)? else {
+        return Ok(None);
+    };
+    let text = std::str::from_utf8(&record.ticket).ok();
+    let ticket = text.and_then(|text| text.parse::<Ticket>().ok());
+    let granted = ticket.filter(|ticket| ticket.writing() == Writing::Granted);
+    Ok(granted.map(|ticket| ticket.owner()))
+}
+
+/// Applies the batch's grants and revocations, then inserts the permitted entries.
+pub(crate) fn insert_permitted(
+    topic: &mut TopicTxn<'_, '_>,
+    owner: NodeId,
+    batch: &TopicBatch,
+) -> Result<CommittedTopic> {
+    let mut authors: BTreeMap<NodeId, AuthorBatch<'_>> = BTreeMap::new();
+    for row in &batch.controls {
+        if let Some(node) = access::apply_control(topic.tables, topic.no, row)? {
+            authors.entry(node).or_default().access_changed = true;
+        }
+    }
+    for entry in &batch.entries {
+        let author = entry.header().author();
+        authors.entry(author).or_default().entries.push(entry);
+    }
+    // The owner may always write.
+    authors.remove(&owner);
+    let mut decision = AclDecision::default();
+    for (id, batch) in &authors {
+        decision.decide(topic, *id, batch)?;
+    }
+
+    let removed = revoke::remove(topic, &decision.revoked)?;
+    for entry in &decision.withheld {
+        quarantine::put(topic.tables, topic.no, entry)?;
+    }
+    for entry in &decision.released {
+        quarantine::remove(topic.tables, topic.no, entry)?;
+    }
+    let withheld: BTreeSet<_> = decision.withheld.iter().map(|entry| entry.hash()).collect();
+    let mut permitted = batch.entries.clone();
+    permitted.retain(|entry| !withheld.contains(&entry.hash()));
+    permitted.extend(decision.released);
+    let mut report = commit::insert(topic, &permitted)?;
+
+    // Callers expect one outcome per batch entry, in batch order. The rest were released.
+    let mut outcomes = std::mem::take(&mut report.entries).into_iter();
+    for hash in batch.entries.iter().map(|entry| entry.hash()) {
+        if withheld.contains(&hash) {
+            report.entries.push((hash, InsertOutcome::Withheld));
+        } else {
+            report.entries.extend(outcomes.next());
+        }
+    }
+    for (hash, outcome) in outcomes {
+        if let InsertOutcome::New(lsn) = outcome {
+            report.released.push((lsn, hash));
+        }
+    }
+    report.released.sort_unstable();
+    report.removed = removed;
+    report.missed = authors.values().any(|batch| batch.access_changed)
+        && quarantine::usage(topic.tables, topic.no, &quarantine::TOTAL)?.missed;
+    Ok(report)
+}
+
+#[derive(Default)]
+struct AuthorBatch<'b> {
+    entries: Vec<&'b Verified<Entry>>,
+    access_changed: bool,
+}
+
+#[derive(Default)]
+struct AclDecision<'b> {
+    /// Batch entries that go to quarantine.
+    withheld: Vec<&'b Verified<Entry>>,
+    /// Quarantined entries that are now permitted.
+    released: Vec<Verified<Entry>>,
+    /// Stored entries that are no longer permitted, in seq order.
+    revoked: BTreeMap<NodeId, Vec<Lsn>>,
+}
+
+impl<'b> AclDecision<'b> {
+    fn decide(
+        &mut self,
+        topic: &mut TopicTxn<'_, '_>,
+        id: NodeId,
+        batch: &AuthorBatch<'b>,
+    ) -> Result<()> {
+        let (no, tables) = (topic.no, &*topic.tables);
+        let Some(mut access) = access::read(tables, no, &id)? else {
+            self.withheld.extend(&batch.entries);
+            return Ok(());
+        };
+        // Only a control record can release quarantined entries.
+        let quarantined = if batch.access_changed {
+            quarantine::entries(tables, no, id)?
+        } else {
+            Vec::new()
+        };
+        let Some(point) = &mut access.revoked else {
+            self.released.extend(quarantined);
+            return Ok(());
+        };
+
+        // A revocation permits one chain. Stored entries at the seqs that the walk covers are
+        // revoked unless they are on it; a new revocation also covers all later seqs.
+        let last_seq = if batch.access_changed {
+            u64::MAX
+        } else {
+            point.next().0
+        };
+        let candidates = batch.entries.iter().copied().chain(&quarantined);
+        let on_chain = follow_chain(tables, no, id, point, candidates)?;
+        let head = tables.head(no, &id)?;
+        let mut revoked = BTreeSet::new();
+        if let Some(head) = &head
+            && (batch.access_changed || !on_chain.is_empty())
+        {
+            for row in tables.chain(no, head.number, point.next().0..=last_seq)? {
+                let (seq, lsn) = row?;
+                let hash = tables.hash_at(no, lsn)?;
+                if !on_chain.contains(&hash) {
+                    revoked.insert(hash);
+                    self.revoked.entry(id).or_default().push(lsn);
+                    access.last_withheld = access.last_withheld.max((seq.get(), hash));
+                }
+            }
+        }
+
+        let dropped_seq = head.map_or(0, |head| head.dropped_seq);
+        let mut admit = |entry: &Entry| -> Result<bool> {
+            let (seq, key) = (entry.header().seq(), key::clamp(&entry.order_key()));
+            let permitted = on_chain.contains(&key.hash)
+|| point.leaves(seq, key.hash, dropped_seq)
+|| !revoked.contains(&key.hash) && tables.order.contains(&key::order(no, &key))?
+// Possibly pruned already: let retention reject it (`STO-12`).
+|| Some(key) < topic.stats.floor && seq.get() <= dropped_seq;
+            if !permitted {
+                access.last_withheld = access.last_withheld.max((seq.get(), key.hash));
+            }
+            Ok(permitted)
+        };
+        for entry in &batch.entries {
+            if !admit(entry)? {
+                self.withheld.push(entry);
+            }
+        }
+        for entry in quarantined {
+            if admit(&entry)? {
+                self.released.push(entry);
+            }
+        }
+        access::write(topic.tables, no, &id, &access)
+    }
+}
+
+/// Advances `point` along `prev` links through stored entries and `candidates`, until one is
+/// missing. Returns the entries visited.
+pub(crate) fn follow_chain<'e>(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    author: NodeId,
+    point: &mut RevocationPoint,
+    candidates: impl Iterator<Item = &'e Verified<Entry>>,
+) -> Result<BTreeSet<EntryHash>> {
+    let candidates: BTreeMap<_, _> = candidates.map(|entry| (entry.hash(), entry)).collect();
+    let mut visited = BTreeSet::new();
+    while let (1.., hash) = point.next() {
+        let advanced = match candidates.get(&hash) {
+            Some(entry) => point.follow(author, hash, entry.header()),
+            None => tables
+                .find_header(no, &hash)?
+                .is_some_and(|header| point.follow(author, hash, &header)),
+        };
+        if !advanced {
+            break;
+        }
+        visited.insert(hash);
+    }
+    Ok(visited)
+}

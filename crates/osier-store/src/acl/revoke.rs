@@ -1,0 +1,139 @@
+//! Moves revoked entries from the log to quarantine, as if they had never been accepted (`ENT-40`).
+//!
+//! Unlike pruning, this can remove tips, whole authors and linked entries. It therefore rereads the
+//! affected chains, and every header of the topic to find the new holes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, NodeId};
+use osier_session::Lsn;
+
+use super::{quarantine, quarantine::QUARANTINE_PER_AUTHOR_MAX};
+use crate::{
+    error::Result,
+    fork, frontier_tree, hole,
+    hole::Missing,
+    key, log,
+    row::{Fork, HeadRow, Tip},
+    table::{Scan, remove_range},
+    topic_txn::TopicTxn,
+};
+
+/// Removes the entries, given in seq order per author, and returns their hashes.
+pub(super) fn remove(
+    topic: &mut TopicTxn<'_, '_>,
+    revoked: &BTreeMap<NodeId, Vec<Lsn>>,
+) -> Result<Vec<EntryHash>> {
+    if revoked.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    let mut removed = BTreeSet::new();
+    let mut predecessors = BTreeSet::new();
+    for lsns in revoked.values() {
+        for &lsn in lsns {
+            let (header, hash) = tables.header_at(no, lsn)?;
+            removed.insert(hash);
+            predecessors.extend(header.prev());
+        }
+        // One more than fits, so that the overflow is recorded.
+        for &lsn in lsns.iter().take(QUARANTINE_PER_AUTHOR_MAX as usize + 1) {
+            match tables
+                .local_entry_at(no, lsn)?
+                .map(log::trusted)
+                .transpose()?
+            {
+                Some(entry) => quarantine::put(tables, no, &entry)?,
+                None => quarantine::record_missed(tables, no)?,
+            }
+        }
+    }
+    let lsns: Vec<Lsn> = revoked.values().flatten().copied().collect();
+    topic.remove_revoked(&lsns)?;
+    // Reload the authors: `remove_revoked` marked these seqs as pruned, but a grant can bring them
+    // back.
+    topic.authors.clear();
+    let mut all_remain = true;
+    for id in revoked.keys() {
+        all_remain &= rebuild_author(topic, *id, &predecessors)?;
+    }
+    if all_remain {
+        frontier_tree::update(topic)?;
+    } else {
+        // The tree cannot delete leaves.
+        topic.save_authors()?;
+        frontier_tree::rebuild(topic)?;
+    }
+    open_holes(topic, &removed)?;
+    topic.save()?;
+    Ok(removed.into_iter().collect())
+}
+
+/// Recomputes an author's row from the remaining entries. If there are none, deletes it and returns
+/// false.
+pub(crate) fn rebuild_author(
+    topic: &mut TopicTxn<'_, '_>,
+    id: NodeId,
+    predecessors: &BTreeSet<EntryHash>,
+) -> Result<bool> {
+    let (no, is_ring) = (topic.no, topic.stats.floor.is_some());
+    let (author, tables) = topic.author(id)?;
+    let number = author.row.number;
+    let old_tips: BTreeSet<Tip> = tables.tips(no, &author.row)?.collect::<Result<_>>()?;
+    remove_range(&mut tables.tip, key::prefix((no, number)))?;
+    // Saving the author lists it again if a fork remains.
+    fork::set(tables, no, &id, false)?;
+
+    let mut entries = Vec::new();
+    let mut linked = BTreeSet::new();
+    for row in tables.chain(no, number, 0..=u64::MAX)? {
+        let (header, hash) = tables.header_at(no, row?.1)?;
+        entries.push((header.seq(), hash));
+        linked.extend(header.prev());
+    }
+    entries.sort_unstable();
+    let Some(max_seq) = entries.last().map(|(seq, _)| seq.get()) else {
+        tables.head.remove(&key::node(no, &id))?;
+        tables.spare.insert(&key::spare(no, number), ())?;
+        return Ok(false);
+    };
+    let siblings = entries.windows(2).find(|pair| pair[0].0 == pair[1].0);
+    let fork = siblings.map(|pair| Fork {
+        seq: pair[0].0,
+        first: pair[0].1,
+        second: pair[1].1,
+    });
+    author.row = HeadRow {
+        number,
+        max_seq,
+        // The permitted chain may arrive again even if a ring had pruned past its end.
+        dropped_seq: author.row.dropped_seq.min(max_seq),
+        // A ring may have pruned the evidence of a fork.
+        fork: fork.or(author.row.fork.filter(|_| is_ring)),
+        ..HeadRow::default()
+    };
+    entries.retain(|(_, hash)| !linked.contains(hash));
+    for tip in &entries {
+        // In a ring, an entry may be unlinked only because its successor was pruned.
+        if !is_ring || old_tips.contains(tip) || predecessors.contains(&tip.1) {
+            author.add_tip(&mut tables.tip, *tip)?;
+        }
+    }
+    if let Some(tip) = entries.last().filter(|_| author.row.tips.is_empty()) {
+        author.add_tip(&mut tables.tip, *tip)?;
+    }
+    Ok(true)
+}
+
+/// Links to removed entries become holes, as on a node that never had them (`STO-2`).
+fn open_holes(topic: &mut TopicTxn<'_, '_>, removed: &BTreeSet<EntryHash>) -> Result<()> {
+    let mut missing = Missing::default();
+    for row in topic.tables.log.scan(key::prefix(topic.no))? {
+        let (key, row) = row?;
+        let (header, _) = log::decode_header(row.value())?;
+        for hash in hole::links(&header).filter(|hash| removed.contains(hash)) {
+            missing.add(hash, key::fields(key.value())?, &header);
+        }
+    }
+    missing.open_holes(topic).map(drop)
+}

@@ -1,0 +1,119 @@
+//! The write path. `Store::commit` calls [`run`], and [`insert`] lists the steps.
+//!
+//! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-2`).
+
+pub(crate) mod append;
+mod causal;
+pub(crate) mod chain;
+pub(crate) mod pending;
+
+use osier_core::{Entry, Verified};
+use osier_reconcile::Item as RangeItem;
+use osier_session::{Lsn, range_item};
+
+use self::pending::Pending;
+use crate::{
+    acl,
+    batch::{Batch, Committed, CommittedTopic, TopicBatch},
+    control,
+    error::Result,
+    frontier_tree, hole,
+    key::TopicNo,
+    missing_text, note, retention,
+    schema::Tables,
+    store::WriteTxn,
+    token, topic,
+    topic_txn::TopicTxn,
+    trust,
+};
+
+pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
+    let mut committed = Committed::default();
+    for (&id, part) in &batch.topics {
+        let no = topic::number_or_create(&mut txn.tables, &id)?;
+        // Metadata goes first, because retention must recognise the batch's control entries.
+        write_metadata(&mut txn.tables, no, part)?;
+        if part.entries.is_empty() && part.controls.is_empty() {
+            continue;
+        }
+        let topic = &mut TopicTxn::open(txn, id, no)?;
+        let report = match acl::owner(topic.tables, no)? {
+            Some(owner) => acl::insert_permitted(topic, owner, part)?,
+            None if part.entries.is_empty() => continue,
+            None => insert(topic, &part.entries)?,
+        };
+        committed.topics.insert(id, report);
+    }
+    Ok(committed)
+}
+
+/// Stores entries whose authors are allowed to write.
+pub(crate) fn insert(
+    topic: &mut TopicTxn<'_, '_>,
+    entries: &[Verified<Entry>],
+) -> Result<CommittedTopic> {
+    let mut pending = Pending::new(topic, entries)?;
+
+    // 1. Chain: update each author's tips and detect forks. This comes first because a ring decides
+    // by tips which entries to accept.
+    let forked = match topic.stats.floor {
+        None => chain::link(topic, &mut pending)?,
+        Some(floor) => retention::link_or_reject(topic, &mut pending, floor)?,
+    };
+    let stored = pending.assign_lsns(&mut topic.stats.last);
+    if !stored.is_empty() {
+        // 2. Append to the log, its lookup tables and the projections.
+        append::append(topic, &stored)?;
+        // 3. Order: extend the index that reconciliation reads.
+        topic.edit_order(&range_items(&stored), &[])?;
+    }
+    // 4. Frontier: hash the changed tips into the state hash.
+    frontier_tree::update(topic)?;
+    // 5. Holes: record links to missing entries, and close the holes that were filled.
+    let opened = pending.missing_links(topic, &stored)?.open_holes(topic)?;
+    let closed = hole::close(topic, &stored)?;
+    hole::mark_boundaries(topic, pending.rejected().map(|entry| entry.hash()))?;
+
+    topic.remove_entries(&pending.evicted)?;
+    // 6. Text: complete the stored entries of which the batch has fuller copies.
+    missing_text::fill(topic, entries, &mut pending.outcomes)?;
+    topic.save()?;
+    for projection in topic.store.projections() {
+        projection.linked(topic.id, topic.stats.holes);
+    }
+    Ok(CommittedTopic {
+        missing_text: Some(topic.tables.missing_text(topic.no)?),
+        forked,
+        opened,
+        closed,
+        ..CommittedTopic::new(pending.outcomes, &topic.stats, topic.store.id())
+    })
+}
+
+/// A new entry and its position in the log.
+pub(crate) type Stored<'b> = (Lsn, &'b Verified<Entry>);
+
+fn range_items(stored: &[Stored<'_>]) -> Vec<RangeItem> {
+    let mut items: Vec<_> = stored
+        .iter()
+        .map(|(_, entry)| range_item(&entry.order_key()))
+        .collect();
+    items.sort_unstable();
+    items
+}
+
+fn write_metadata(tables: &mut Tables<'_>, no: TopicNo, part: &TopicBatch) -> Result<()> {
+    for row in &part.controls {
+        control::put(tables, no, row)?;
+    }
+    for (provider, token) in &part.tokens {
+        token::put(tables, no, provider, token)?;
+    }
+    for row in &part.trust {
+        trust::put(tables, no, row)?;
+    }
+    for note in &part.notes {
+        note::put(tables, no, note)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,176 @@
+//! Offloading: a ring with a bucket moves old entries there instead of pruning them (`TIE-1`).
+//!
+//! A `sweep` passes over the log, one `step` at a time. The log row becomes a `stub`, which `cold`
+//! resolves on reads. No other row changes, so sessions and the engine see an ordinary log without a
+//! floor.
+
+pub(crate) mod cold;
+mod lift_floor;
+pub(crate) mod step;
+pub(crate) mod stub;
+mod sweep;
+#[cfg(any(test, feature = "testing"))]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
+
+use osier_core::TopicId;
+use osier_session::Lsn;
+use parking_lot::Mutex;
+use redb::ReadableTable;
+
+use self::{cold::ColdStorage, sweep::Sweep};
+use crate::{
+    error::{Result, StoreError},
+    key::TopicNo,
+    retention::Retention,
+    schema::{ReadTables, TableSet, Tables, Transaction},
+    store::Store,
+};
+
+const DOING: &str = "move entries between the bucket and";
+
+/// Offloaded bytes after which free pages are worth returning to the file system.
+const RECLAIM_BYTES_MIN: usize = 16 * 1024 * 1024;
+
+#[derive(Default)]
+pub(crate) struct Offloader {
+    storage: OnceLock<Arc<dyn ColdStorage>>,
+    /// Never locked while the bucket is read. Concurrent steps only repeat work.
+    sweeps: Mutex<BTreeMap<TopicNo, Sweep>>,
+    unreclaimed: Mutex<Unreclaimed>,
+}
+
+/// Bytes offloaded since free space was last reclaimed.
+#[derive(Default)]
+struct Unreclaimed {
+    bytes: usize,
+    /// As of the last [`Store::reclaim_offloaded`].
+    bytes_before: usize,
+}
+
+impl Store {
+    /// Connects the store to its topics' buckets. A second storage is ignored.
+    pub fn set_cold_storage(&self, storage: Arc<dyn ColdStorage>) -> Result<(), StoreError> {
+        let storage = self.offloader().storage.get_or_init(|| storage);
+        for (topic, no) in self.topics_where(has_stubs)? {
+            storage.connect(self, topic, no);
+        }
+        Ok(())
+    }
+
+    /// The topics for which [`Store::offload_step`] can have work: rings, and former ones.
+    pub fn offloading_topics(&self) -> Result<Vec<TopicId>, StoreError> {
+        let topics = self.topics_where(|tables, no| {
+            Ok(retention(tables, no)? != Retention::All || has_stubs(tables, no)?)
+        })?;
+        Ok(topics.into_iter().map(|(topic, _)| topic).collect())
+    }
+
+    /// Whether some of a topic's entries are only in its bucket.
+    pub fn has_offloaded(&self, topic: TopicNo) -> Result<bool, StoreError> {
+        self.read(DOING, |txn| has_stubs(&ReadTables::open(txn)?, topic))
+    }
+
+    /// Whether that is so for any topic.
+    pub fn has_offloaded_topics(&self) -> Result<bool, StoreError> {
+        Ok(!self.topics_where(has_stubs)?.is_empty())
+    }
+
+    fn topics_where(
+        &self,
+        matches: impl Fn(&ReadTables, TopicNo) -> Result<bool>,
+    ) -> Result<Vec<(TopicId, TopicNo)>, StoreError> {
+        self.read("list the topics of", |txn| {
+            let (tables, mut topics) = (ReadTables::open(txn)?, Vec::new());
+            for (topic, no) in tables.numbers()? {
+                topics.extend(matches(&tables, no)?.then_some((topic, no)));
+            }
+            Ok(topics)
+        })
+    }
+
+    /// Returns free pages to the file system once a burst of offloading has calmed down. Call it
+    /// every few seconds.
+    pub fn reclaim_offloaded(&self) -> Result<(), StoreError> {
+        let mut unreclaimed = self.offloader().unreclaimed.lock();
+        let bytes = unreclaimed.bytes;
+        let recent = bytes - std::mem::replace(&mut unreclaimed.bytes_before, bytes);
+        if bytes < RECLAIM_BYTES_MIN || recent > 0 {
+            return Ok(());
+        }
+        *unreclaimed = Unreclaimed::default();
+        drop(unreclaimed);
+        self.scrub()
+    }
+
+    pub(crate) fn is_offloading(&self, topic: TopicId) -> bool {
+        self.offloader().storage.get().is_some() && matches!(self.sweep(topic), Ok(Some(_)))
+    }
+
+    /// Whether a topic's downloads should wait for its offloading, which this call then wakes.
+    pub(crate) fn has_offload_backlog(&self, topic: TopicId) -> bool {
+        let Some(storage) = self.offloader().storage.get() else {
+            return false;
+        };
+        let is_backlogged = matches!(self.sweep(topic), Ok(Some((_, it))) if it.is_backlogged());
+        if is_backlogged {
+            storage.wake();
+        }
+        is_backlogged
+    }
+
+    /// The topic's sweep, unless the topic has no use for one. A ring without one is pruned.
+    pub(crate) fn sweep(&self, topic: TopicId) -> Result<Option<(TopicNo, Sweep)>, StoreError> {
+        self.read_topic(DOING, topic, |tables, no| {
+            let Offloader {
+                storage, sweeps, ..
+            } = self.offloader();
+            let (retention, has_stubs) = (retention(tables, no)?, has_stubs(tables, no)?);
+            let kept = match retention {
+                Retention::Newest { entries } => entries,
+                Retention::All if has_stubs => 0,
+                _ => return Ok(None),
+            };
+            let has_bucket = storage.get().is_some_and(|it| it.connect(self, topic, no));
+            if !has_bucket && !has_stubs {
+                return Ok(None);
+            }
+            let known = sweeps.lock().get(&no).copied();
+            let mut sweep = known
+                .filter(|it| it.retention == retention)
+                .unwrap_or(Sweep::new(retention));
+            if has_bucket || retention == Retention::All {
+                sweep.due = Lsn::new(tables.stats(no)?.last.get().saturating_sub(kept));
+            } else {
+                // A withdrawn bucket may still be read, but nothing more is left to it.
+                sweep.pause();
+            }
+            Ok(Some((no, sweep)))
+        })
+    }
+}
+
+fn retention(tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Retention> {
+    Ok(tables.record(no)?.map_or(Retention::All, |it| it.retention))
+}
+
+pub(crate) fn has_stubs(tables: &ReadTables, no: TopicNo) -> Result<bool> {
+    Ok(ReadableTable::get(&tables.meta, flag(no).as_str())?.is_some())
+}
+
+/// Records that a topic has no stubs left.
+pub(crate) fn forget(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    tables.meta.remove(flag(no).as_str())?;
+    Ok(())
+}
+
+/// The `meta` row that marks a topic with stubs.
+fn flag(no: TopicNo) -> String {
+    format!("offloaded {}", no.get())
+}

@@ -1,0 +1,113 @@
+//! Lets a ring that pruned before it had a bucket accept its older history again (`TIE-3`).
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use osier_core::TopicId;
+use osier_session::Lsn;
+
+use super::stub::Stub;
+use crate::{
+    acl::revoke::rebuild_author,
+    error::{Result, StoreError},
+    frontier_tree, hole,
+    hole::Missing,
+    key,
+    key::TopicNo,
+    log, note,
+    schema::ReadTables,
+    store::Store,
+    table::{Scan, remove_range},
+    topic_txn::TopicTxn,
+};
+
+const DOING: &str = "remove a topic's floor in";
+
+/// Headers written per transaction.
+const STEP_HEADERS: usize = 16_384;
+
+impl Store {
+    /// Removes the floor of a ring that has a bucket, as if the pruned entries had never arrived.
+    /// Leaves any other topic unchanged. The topic must not be syncing.
+    pub fn lift_floor(&self, topic: TopicId) -> Result<(), StoreError> {
+        let Some((no, _)) = self.sweep(topic)? else {
+            return Ok(());
+        };
+        let floor = self.read_topic(DOING, topic, |tables, no| Ok(tables.stats(no)?.floor))?;
+        if floor.is_none() {
+            return Ok(());
+        }
+        let mut after = Lsn::START;
+        while let Some(last) = self.fetch_headers(no, after)? {
+            after = last;
+        }
+        self.write(DOING, |txn| {
+            let topic = &mut TopicTxn::open(txn, topic, no)?;
+            if topic.stats.floor.take().is_none() {
+                return Ok(());
+            }
+            note::clear_completeness(topic.tables, no)?;
+            remove_range(&mut topic.tables.token, key::prefix(no))?;
+            for (id, _) in topic.tables.heads(no)? {
+                topic.author(id)?.0.row.dropped_seq = 0;
+                rebuild_author(topic, id, &BTreeSet::new())?;
+            }
+            frontier_tree::update(topic)?;
+            rebuild_holes(topic)?;
+            topic.save()
+        })
+    }
+
+    /// Gives the next stubs their headers, since chains and holes are rebuilt from those. Returns
+    /// the position of the last, or `None` if there are no more.
+    fn fetch_headers(&self, no: TopicNo, after: Lsn) -> Result<Option<Lsn>, StoreError> {
+        let stubs = self.read(DOING, |txn| {
+            let (tables, mut stubs) = (ReadTables::open(txn)?, Vec::new());
+            for row in tables.log.scan(log::after(no, after))? {
+                let (key, row) = row?;
+                if let Some(stub) = Stub::decode(row.value())?.filter(|it| it.header.is_empty()) {
+                    stubs.push((key::fields::<Lsn>(key.value())?, stub));
+                }
+                if stubs.len() == STEP_HEADERS {
+                    break;
+                }
+            }
+            Ok(stubs)
+        })?;
+        let (cold, mut headers) = (self.cold(), Vec::new());
+        for (lsn, stub) in &stubs {
+            let copy = cold.fetch(no, stub).map_err(|it| self.error(DOING, it))?;
+            // Copied, because the original would keep the whole block in memory.
+            headers.push((*lsn, Bytes::copy_from_slice(copy.header_bytes())));
+        }
+        self.write(DOING, |txn| {
+            for (lsn, header) in headers {
+                if let Some(stub) = txn.tables.stub_at(no, lsn)? {
+                    let row = Stub { header, ..stub }.encode();
+                    txn.tables.log.insert(&key::log(no, lsn), row.as_slice())?;
+                }
+            }
+            Ok(())
+        })?;
+        Ok(stubs.last().map(|(lsn, _)| *lsn))
+    }
+}
+
+/// Without a floor, every link to a pruned entry is a hole.
+fn rebuild_holes(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    remove_range(&mut tables.hole, key::prefix(no))?;
+    remove_range(&mut tables.awaited, key::prefix(no))?;
+    (topic.stats.holes, topic.stats.hole_rows) = (0, 0);
+    let mut missing = Missing::default();
+    for lsn in tables.log.keys(key::prefix(no))? {
+        let lsn = lsn?;
+        let (header, _) = tables.header_at(no, lsn)?;
+        for hash in hole::links(&header) {
+            if tables.find(no, &hash)?.is_none() {
+                missing.add(hash, lsn, &header);
+            }
+        }
+    }
+    missing.open_holes(topic).map(drop)
+}

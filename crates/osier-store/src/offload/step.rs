@@ -1,0 +1,264 @@
+//! One step of offloading or recalling (`TIE-1`, `TIE-3`).
+//!
+//! The store names the entries, its caller reads them back from the bucket, and the store acts on
+//! the answer. No transaction is open in between.
+
+use std::{ops::Bound, sync::Arc};
+
+use osier_core::{Entry, Item, Kind, OrderKey, TopicId, Verified};
+use osier_session::{Copies, LogRow, Lsn};
+
+use super::{DOING, cold::unavailable, flag, forget, retention, stub::Stub, sweep::Sweep};
+use crate::{
+    acl, disk_space,
+    error::{Result, StoreError},
+    format, key,
+    key::TopicNo,
+    log,
+    retention::Retention,
+    schema::ReadTables,
+    store::{Store, WriteTxn},
+    table::{Scan, remove_range},
+    topic_txn::TopicTxn,
+};
+
+/// Log rows visited per step: as many as the largest commit has, because each step rewrites index
+/// pages all over the file.
+const STEP_ROWS: usize = 16_384;
+
+/// Like [`STEP_ROWS`], in bytes of entries.
+const STEP_BYTES: usize = 16 * 1024 * 1024;
+
+/// Entries with their positions, in log order.
+type Entries = Vec<(Lsn, Verified<Entry>)>;
+
+/// The positions that the bucket has answered for, with its copy of each.
+type Answers = Vec<(Lsn, Option<Arc<Verified<Entry>>>)>;
+
+/// Entries that the store wants to have read back from a topic's bucket.
+#[derive(Debug)]
+pub struct OffloadStep {
+    topic: TopicId,
+    no: TopicNo,
+    sweep: Sweep,
+    wanted: Vec<(Lsn, OrderKey)>,
+    /// The position that the step reaches if all are answered.
+    last: Lsn,
+}
+
+impl OffloadStep {
+    /// In log order. If there are none, the store only asks whether the bucket has changed.
+    pub fn keys(&self) -> Vec<OrderKey> {
+        self.wanted.iter().map(|(_, key)| *key).collect()
+    }
+}
+
+impl Store {
+    /// Begins to offload some entries of a ring, or to recall some if the topic now keeps
+    /// everything. Returns `None` if there is nothing to do. Sends no request.
+    pub fn next_offload_step(&self, topic: TopicId) -> Result<Option<OffloadStep>, StoreError> {
+        let Some((no, sweep)) = self.sweep(topic)?.filter(|(_, it)| !it.is_finished()) else {
+            return Ok(None);
+        };
+        let mut step = OffloadStep {
+            topic,
+            no,
+            sweep,
+            wanted: Vec::new(),
+            last: sweep.due,
+        };
+        self.read(DOING, |txn| self.select(&ReadTables::open(txn)?, &mut step))?;
+        Ok(Some(step))
+    }
+
+    /// Ends a step with the bucket's answer, or with why there is none. Returns whether the next
+    /// step can follow at once.
+    #[expect(clippy::needless_pass_by_value, reason = "a step ends only once")]
+    pub fn finish_offload_step(
+        &self,
+        step: OffloadStep,
+        copies: Result<Copies, String>,
+    ) -> Result<bool, StoreError> {
+        let (no, mut sweep) = (step.no, step.sweep);
+        let applied = match copies {
+            Ok(copies) => self.apply(&step, copies),
+            Err(why) => Err(self.error(DOING, unavailable(why))),
+        };
+        match &applied {
+            Ok(advanced) => sweep = *advanced,
+            Err(_) => sweep.has_failed = true,
+        }
+        self.offloader().sweeps.lock().insert(no, sweep);
+        applied.map(|sweep| !sweep.is_at_end())
+    }
+
+    /// Runs both halves of a step, and waits for the bucket between them. Returns whether there is
+    /// more to do.
+    pub fn offload_step(&self, topic: TopicId) -> Result<bool, StoreError> {
+        let Some(step) = self.next_offload_step(topic)? else {
+            return Ok(false);
+        };
+        let copies = match self.offloader().storage.get() {
+            Some(storage) => storage.copies(step.no, &step.keys()),
+            None => Err("the store was opened without its buckets".to_owned()),
+        };
+        self.finish_offload_step(step, copies)
+    }
+
+    /// Lists the entries that are on the wrong side: on disk in a ring, or else in the bucket.
+    fn select(&self, tables: &ReadTables, step: &mut OffloadStep) -> Result<()> {
+        let (no, sweep, mut bytes) = (step.no, step.sweep, 0);
+        let is_recall = sweep.retention == Retention::All;
+        let floor = tables.stats(no)?.floor;
+        for (row, rows) in tables.log.scan(log::after(no, sweep.after))?.zip(1..) {
+            let (key, row) = row?;
+            let lsn: Lsn = key::fields(key.value())?;
+            if lsn > sweep.due {
+                break;
+            }
+            if is_recall {
+                let stub = Stub::decode(row.value())?;
+                step.wanted.extend(stub.map(|stub| (lsn, stub.key)));
+            } else if let LogRow::Local(entry) = log::read_row(&tables.body, no, lsn, row.value())?
+            {
+                let entry = log::trusted(entry)?;
+                bytes += entry.size();
+                // Commits evict tips below a floor, and must not need the bucket for that.
+                if Some(entry.order_key()) >= floor && !self.pins(&entry) {
+                    step.wanted.push((lsn, entry.order_key()));
+                }
+            }
+            if rows >= STEP_ROWS || bytes >= STEP_BYTES {
+                step.last = lsn;
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that govern the topic must be readable while the bucket is not.
+    fn pins(&self, entry: &Entry) -> bool {
+        entry.header().kind() == Kind::CONTROL || self.projections().iter().any(|it| it.pins(entry))
+    }
+
+    /// Returns the sweep after the step.
+    fn apply(&self, step: &OffloadStep, copies: Copies) -> Result<Sweep, StoreError> {
+        let (mut sweep, mut answers) = (step.sweep, Answers::new());
+        for ((lsn, key), copy) in step.wanted.iter().zip(copies.entries) {
+            answers.push((*lsn, copy.filter(|copy| copy.hash() == key.hash)));
+        }
+        let reached = match step.wanted.get(answers.len()) {
+            Some((unanswered, _)) => Lsn::new(unanswered.get() - 1),
+            None => step.last,
+        };
+        let lacked_entries = answers.iter().any(|(_, copy)| copy.is_none());
+        sweep.advance(reached, copies.revision, lacked_entries);
+        if sweep.retention == Retention::All {
+            self.recall(step.no, &answers, sweep.is_finished())?;
+        } else {
+            self.offload(step, &answers)?;
+        }
+        Ok(sweep)
+    }
+
+    fn offload(&self, step: &OffloadStep, answers: &Answers) -> Result<(), StoreError> {
+        let confirmed = self.read(DOING, |txn| {
+            confirmed(&ReadTables::open(txn)?, step.no, answers)
+        })?;
+        if confirmed.is_empty() {
+            return Ok(());
+        }
+        let bytes: usize = confirmed.iter().map(|(_, entry)| entry.size()).sum();
+        self.write(DOING, |txn| {
+            write_stubs(txn, step.topic, step.no, confirmed)
+        })?;
+        self.offloader().unreclaimed.lock().bytes += bytes;
+        Ok(())
+    }
+
+    fn recall(&self, no: TopicNo, answers: &Answers, is_last: bool) -> Result<(), StoreError> {
+        if !is_last && answers.iter().all(|(_, copy)| copy.is_none()) {
+            return Ok(());
+        }
+        self.write(DOING, |WriteTxn { tables, .. }| {
+            disk_space::check(self.path(), disk_space::FREE_BYTES_MIN)?;
+            for (lsn, copy) in answers {
+                // Items may have been dropped since the step began.
+                if let (Some(stub), Some(copy)) = (tables.stub_at(no, *lsn)?, copy) {
+                    let entry = log::trusted(stub.restore(copy))?;
+                    log::rewrite(tables, no, *lsn, &entry)?;
+                }
+            }
+            if is_last {
+                forget(tables, no)?;
+            }
+            Ok(())
+        })
+    }
+}
+
+/// The entries on disk that their copies can stand in for.
+fn confirmed(tables: &ReadTables, no: TopicNo, answers: &Answers) -> Result<Entries> {
+    let mut confirmed = Entries::new();
+    for (lsn, copy) in answers {
+        let Some(copy) = copy else { continue };
+        let Some(entry) = tables.local_entry_at(no, *lsn)? else {
+            continue;
+        };
+        let entry = log::trusted(entry)?;
+        // A stub would hide the copy's text for good. The entry stays until it is filled (`CMP-43`).
+        let has_more_text = !entry.has_all_text() && {
+            let missing = tables.missing_items(no, *lsn)?;
+            missing.into_iter().any(|item| copy.has_text(item))
+        };
+        if reproduces(copy, &entry) && !has_more_text {
+            confirmed.push((*lsn, entry));
+        }
+    }
+    Ok(confirmed)
+}
+
+/// Whether a stub and the bucket's copy yield exactly the bodies that the local entry has.
+fn reproduces(copy: &Entry, local: &Entry) -> bool {
+    let mut items = copy.items().iter().zip(local.items());
+    items.all(|(copy, local)| matches!(local, Item::Gone(..)) || copy.bytes() == local.bytes())
+}
+
+fn write_stubs(txn: &mut WriteTxn<'_>, id: TopicId, no: TopicNo, confirmed: Entries) -> Result<()> {
+    let topic = &mut TopicTxn::open(txn, id, no)?;
+    let tables = &mut *topic.tables;
+    // The topic or its entries may have changed while the bucket was read.
+    if retention(tables, no)? == Retention::All {
+        return Ok(());
+    }
+    let mut entries = Vec::new();
+    for (lsn, entry) in confirmed {
+        match tables.local_entry_at(no, lsn)? {
+            Some(stored) if stored == entry.to_wire() => entries.push((lsn, entry)),
+            Some(stored) => entries.push((lsn, log::trusted(stored)?)),
+            None => {}
+        }
+    }
+    // A revocation reads every header, including those that it has removed from the bucket.
+    let keeps_headers = acl::owner(tables, no)?.is_some();
+    for run in entries.chunk_by(|(a, _), (b, _)| a.get() + 1 == b.get()) {
+        let (first, last) = (run[0].0, run[run.len() - 1].0);
+        // Overwriting the rows would leave their pages nearly empty.
+        remove_range(&mut tables.log, key::between((no, first), (no, last)))?;
+        remove_range(&mut tables.body, key::between((no, first), (no, last)))?;
+        let start = key::log(no, first);
+        let mut cursor = tables.log.lower_bound_mut(Bound::Included(&start))?;
+        for (lsn, entry) in run {
+            let row = Stub::of(entry, keeps_headers).encode();
+            cursor.insert_before(&key::log(no, *lsn), row.as_slice())?;
+        }
+        cursor.close()?;
+    }
+    tables.meta.insert(flag(no).as_str(), [].as_slice())?;
+    let version = format::WITH_STUBS.to_be_bytes();
+    tables.meta.insert(format::FORMAT, version.as_slice())?;
+    for projection in topic.store.projections() {
+        projection.offloaded(&topic.log_change(), &entries)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,219 @@
+//! Retention for *rings*, topics that keep only recent history (`STO-12`).
+//!
+//! Everything at or above the *floor* is kept. Below it only tips and control entries are, so a
+//! ring and an archive that are in sync have the same state hash. The floor never falls: to keep
+//! more, leave the topic and join again. A ring with a bucket offloads instead (`TIE-1`).
+//!
+//! `floor` chooses the floor, this module prunes up to it, and `admit` enforces it on commits.
+
+mod admit;
+mod floor;
+
+use std::collections::{BTreeSet, btree_map::Entry};
+
+use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
+use osier_session::{Lsn, Summary};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::admit::link_or_reject;
+pub use self::floor::{
+    FUTURE_SLACK_MS, UNREPLICATED_EXTRA_MAX, UNREPLICATED_KEPT_MAX, Unreplicated,
+};
+use crate::{
+    author::Author,
+    control,
+    error::{Result, StoreError},
+    frontier_tree, key,
+    store::Store,
+    table::Scan,
+    topic_txn::TopicTxn,
+};
+
+/// Entries removed per transaction, rounded up to a whole millisecond. Bounds how long commits wait
+/// behind a prune.
+const PRUNE_STEP_ENTRIES: usize = 16_384;
+
+/// How much history a topic keeps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Retention {
+    /// Everything.
+    All,
+    /// The newest entries in range order.
+    Newest {
+        /// The target size. Tips below the floor and entries from the future are extra, as is the
+        /// rest of the oldest millisecond, up to twice the size.
+        entries: u64,
+    },
+    /// Entries not older than this by their authors' clocks.
+    Within {
+        /// Milliseconds.
+        ms: u64,
+    },
+}
+
+/// The result of a prune, and the topic's state after it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PruneReport {
+    /// Entries removed.
+    pub removed: u64,
+    /// `None` if nothing was ever pruned.
+    pub floor: Option<OrderKey>,
+    /// The topic's summary.
+    pub summary: Summary,
+    /// The number of holes.
+    pub holes: u64,
+    /// The last LSN assigned.
+    pub last: Lsn,
+    /// Whether nothing is left to prune.
+    pub done: bool,
+}
+
+impl Store {
+    /// Applies the topic's retention, sparing a bounded number of unreplicated entries (`STO-12`).
+    /// Existing snapshots are unaffected.
+    pub fn prune(
+        &self,
+        topic: TopicId,
+        now_ms: u64,
+        unreplicated: Option<Unreplicated>,
+    ) -> Result<PruneReport, StoreError> {
+        let mut removed = 0;
+        loop {
+            let step = self.prune_step(topic, now_ms, unreplicated)?;
+            removed += step.removed;
+            if step.done {
+                return Ok(PruneReport { removed, ..step });
+            }
+        }
+    }
+
+    /// Runs one transaction of [`Store::prune`], which removes up to about 16,000 entries.
+    pub fn prune_step(
+        &self,
+        topic: TopicId,
+        now_ms: u64,
+        unreplicated: Option<Unreplicated>,
+    ) -> Result<PruneReport, StoreError> {
+        let has_bucket = self.sweep(topic)?.is_some();
+        self.write("prune", |txn| {
+            let no = txn.tables.number_or_unknown(&topic)?;
+            let topic = &mut TopicTxn::open(txn, topic, no)?;
+            let pruned_before = topic.stats.pruned;
+            let done = match floor::target(topic, now_ms, unreplicated)? {
+                Some(target) if !has_bucket && Some(target) > topic.stats.floor => {
+                    raise_floor(topic, target)?
+                }
+                _ => true,
+            };
+            let stats = topic.stats;
+            Ok(PruneReport {
+                removed: stats.pruned - pruned_before,
+                floor: stats.floor,
+                summary: stats.summary(),
+                holes: stats.holes,
+                last: stats.last,
+                done,
+            })
+        })
+    }
+}
+
+/// Prunes one step towards `target` and returns whether it is finished.
+fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
+    let (lsns, floor) = sweep(topic, target)?;
+    if lsns.is_empty() {
+        return Ok(true);
+    }
+    topic.stats.floor = Some(floor);
+    topic.remove_entries(&lsns)?;
+    remove_gap_tips(topic, floor)?;
+    frontier_tree::update(topic)?;
+    topic.save()?;
+    Ok(floor == target)
+}
+
+/// Demotes the gap tips that the sweep left, and evicts those below the floor. The sweep misses
+/// tips that were in overflow when it passed them, or below the old floor.
+fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> {
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    let controls = BTreeSet::from_iter(control::retained(tables, no)?);
+    let mut evicted = Vec::new();
+    for author in topic.authors.values_mut() {
+        // Each removal may bring another tip out of overflow.
+        while let Some(&(seq, hash)) = author.gap_tips().first() {
+            author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
+            let lsn = tables.lsn_of(no, &hash)?;
+            if tables.order_key_at(no, lsn)? < floor && !controls.contains(&hash) {
+                evicted.push(lsn);
+            }
+        }
+    }
+    topic.remove_entries(&evicted)
+}
+
+/// Selects one step's entries and returns them with the floor reached. Starts at the old floor,
+/// because commits evict the tips below it.
+fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, OrderKey)> {
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    let controls = BTreeSet::from_iter(control::retained(tables, no)?);
+    let from = key::order(no, &topic.stats.floor.unwrap_or(OrderKey::MIN));
+    let mut lsns = Vec::new();
+    let mut previous_time = None;
+    for key in tables.order.keys(from..key::order(no, &target))? {
+        let (time, hash): (Timestamp, EntryHash) = key?;
+        if lsns.len() >= PRUNE_STEP_ENTRIES && previous_time != Some(time) {
+            return Ok((lsns, floor::start_of(time.as_millis())));
+        }
+        previous_time = Some(time);
+        let lsn = tables.lsn_of(no, &hash)?;
+        let (header, _) = tables.header_at(no, lsn)?;
+        let (id, seq) = (header.author(), header.seq());
+        let author = match topic.authors.entry(id) {
+            Entry::Occupied(slot) => slot.into_mut(),
+            Entry::Vacant(slot) => slot.insert(Author::load(tables, no, &id)?),
+        };
+        if controls.contains(&hash) {
+            continue;
+        }
+        if author.gap_tips().contains(&(seq, hash)) {
+            author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
+        }
+        if !author.has_tip(&tables.tip, (seq, hash))? {
+            lsns.push(lsn);
+        }
+    }
+    Ok((lsns, target))
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{
+        Role,
+        testing::{Chain, topic},
+    };
+    use osier_session::StoreId;
+
+    use super::*;
+    use crate::{Batch, TopicRecord};
+
+    /// STO-12: the author's clock runs backwards, so the sweep meets overflowed tips first.
+    #[test]
+    fn demoted_gap_tips_do_not_stay_below_the_floor() {
+        let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
+        let record = TopicRecord {
+            ticket: Vec::new(),
+            role: Role::Replay,
+            retention: Retention::Newest { entries: 0 },
+            policy: Vec::new(),
+        };
+        store.set_topic(topic(), &record).unwrap();
+        let (mut chain, mut batch) = (Chain::new(1), Batch::new());
+        for n in 0..40 {
+            chain.next(b"missing");
+            batch.push(chain.at(1_000 - 10 * n).next(b"tip"));
+        }
+        store.commit(&batch).unwrap();
+        assert_eq!(store.prune(topic(), 2_000, None).unwrap().removed, 39);
+        assert_eq!(store.check(&mut |_, _| {}).unwrap().findings, []);
+    }
+}

@@ -1,0 +1,305 @@
+//! The read path: one topic as sessions see it.
+
+use std::sync::Arc;
+
+use osier_core::{EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
+use osier_reconcile::Storage;
+use osier_session::{
+    LogPage, LogRow, Lsn, MissingText, RowPage, StorePoint, Summary, View, ViewError,
+};
+use redb::ReadTransaction;
+
+use crate::{
+    codec::Row,
+    control,
+    error::{Cause, Result, view},
+    key,
+    key::TopicNo,
+    log, offload,
+    order::view::OrderView,
+    row::{HeadRow, HoleRow, TopicStats},
+    schema,
+    schema::ReadTables,
+    store::Store,
+    table::Scan,
+};
+
+/// An immutable view of a topic as of one commit. It pins disk pages, so the file grows while it is
+/// alive.
+pub struct Snapshot {
+    store: Store,
+    tables: ReadTables,
+    no: TopicNo,
+    stats: TopicStats,
+    order: OrderView,
+}
+
+impl Snapshot {
+    pub(crate) fn take(store: &Store, txn: &ReadTransaction, topic: TopicId) -> Result<Self> {
+        let tables = ReadTables::open(txn)?.with_buckets(store.cold());
+        let no = tables.number_or_unknown(&topic)?;
+        let stats = tables.stats(no)?;
+        // Pin a cached index now: later commits would evict this version.
+        let cached = store.indexes().cached(no, stats.version);
+        let (handle, chunks) = (store.clone(), txn.open_table(schema::chunk)?);
+        let load = Box::new(move || match &cached {
+            Some(index) => Ok(Arc::clone(index)),
+            None => handle.indexes().get(&chunks, no, stats.version),
+        });
+        Ok(Self {
+            store: store.clone(),
+            tables,
+            no,
+            stats,
+            order: OrderView::new(no, txn.open_table(schema::order)?, load),
+        })
+    }
+
+    /// The last entry in range order.
+    pub fn newest(&self) -> Result<Option<OrderKey>, ViewError> {
+        view("reading the order", || self.tables.newest(self.no))
+    }
+
+    /// An author's last entry. After a fork, it is the tip with the highest seq.
+    pub fn last_of(&self, author: &NodeId) -> Result<Option<(Seq, EntryHash)>, ViewError> {
+        view("reading an author's tips", || {
+            match self.tables.head(self.no, author)? {
+                Some(head) => self.tables.tips(self.no, &head)?.next_back().transpose(),
+                None => Ok(None),
+            }
+        })
+    }
+
+    /// The proof that an author has forked, if any.
+    pub fn fork_of(&self, author: &NodeId) -> Result<Option<ForkProof>, ViewError> {
+        let head = view("reading a fork", || self.tables.head(self.no, author))?;
+        Ok(head.and_then(|head| Some(head.fork?.proof(*author))))
+    }
+
+    /// An author with an entry whose `prev` is `hash`, restricted to `by` if given.
+    fn successor_author(&self, hash: &EntryHash, by: Option<NodeId>) -> Result<Option<NodeId>> {
+        let (no, tables) = (self.no, &self.tables);
+        let Some(header) = tables.find_header(no, hash)? else {
+            let keys = match by {
+                Some(author) => key::prefix((no, *hash, author)),
+                None => key::prefix((no, *hash)),
+            };
+            let first = tables.awaited.keys::<(EntryHash, NodeId)>(keys)?.next();
+            return Ok(first.transpose()?.map(|(_, author)| author));
+        };
+        let author = header.author();
+        let head = tables
+            .head(no, &author)?
+            .ok_or(Cause::Damaged(HeadRow::NAME))?;
+        // The successors of a stored entry are one seq higher in the same chain.
+        if by.is_none_or(|by| by == author)
+            && let Some(seq) = header.seq().get().checked_add(1)
+        {
+            for row in tables.chain(no, head.number, seq..=seq)? {
+                if tables.header_at(no, row?.1)?.0.prev() == Some(*hash) {
+                    return Ok(Some(author));
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl View for Snapshot {
+    fn summary(&self) -> Summary {
+        self.stats.summary()
+    }
+
+    fn point(&self) -> StorePoint {
+        self.stats.point(self.store.id())
+    }
+
+    fn holds(&self, hash: &EntryHash) -> Result<bool, ViewError> {
+        Ok(self.place(hash)?.is_some())
+    }
+
+    fn entry(&self, hash: &EntryHash) -> Result<Option<WireEntry>, ViewError> {
+        self.place(hash)?
+            .map(|lsn| view("reading an entry", || self.tables.entry_at(self.no, lsn)))
+            .transpose()
+    }
+
+    fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError> {
+        view("reading the log", || {
+            let mut page = LogPage::default();
+            let mut bytes = 0;
+            for row in self.tables.log.scan(log::after(self.no, after))? {
+                let (key, row) = row?;
+                if page.entries.len() >= entries_max {
+                    return Ok(page);
+                }
+                let lsn = key::fields(key.value())?;
+                let ReadTables { body, cold, .. } = &self.tables;
+                let entry = log::read(body, cold, self.no, lsn, row.value())?;
+                bytes += entry.size();
+                if bytes > bytes_max && !page.entries.is_empty() {
+                    return Ok(page);
+                }
+                page.entries.push((lsn, entry));
+            }
+            page.done = true;
+            Ok(page)
+        })
+    }
+
+    fn row(&self, hash: &EntryHash) -> Result<Option<LogRow>, ViewError> {
+        self.place(hash)?
+            .map(|lsn| view("reading an entry", || self.tables.log_row_at(self.no, lsn)))
+            .transpose()
+    }
+
+    fn rows(&self, after: Lsn, rows_max: usize, bytes_max: usize) -> Result<RowPage, ViewError> {
+        let tables = (&self.tables.log, &self.tables.body);
+        view("reading the log", || {
+            log::rows(tables, (self.no, after), rows_max, bytes_max)
+        })
+    }
+
+    fn has_offloaded(&self) -> Result<bool, ViewError> {
+        view("reading the log", || {
+            offload::has_stubs(&self.tables, self.no)
+        })
+    }
+
+    fn heads(&self, after: Option<NodeId>, heads_min: usize) -> Result<Vec<Head>, ViewError> {
+        view("reading the heads", || {
+            let keys = key::between((self.no, after.unwrap_or(NodeId::NOBODY)), self.no);
+            let mut heads = Vec::new();
+            for row in self.tables.head.scan(keys)? {
+                let (key, value) = row?;
+                let author = key::fields(key.value())?;
+                if Some(author) == after {
+                    continue;
+                }
+                if heads.len() >= heads_min.max(1) {
+                    break;
+                }
+                for (seq, hash) in HeadRow::decode(value.value())?.tips {
+                    heads.push(Head { author, seq, hash });
+                }
+            }
+            Ok(heads)
+        })
+    }
+
+    fn chain(
+        &self,
+        author: &NodeId,
+        after: Option<Seq>,
+        max: usize,
+    ) -> Result<Vec<(Seq, EntryHash)>, ViewError> {
+        view("reading a chain", || {
+            let first = after.map_or(0, Seq::get).checked_add(1);
+            let (Some(first), Some(head)) = (first, self.tables.head(self.no, author)?) else {
+                return Ok(Vec::new());
+            };
+            let mut chain: Vec<(Seq, EntryHash)> = Vec::new();
+            for row in self.tables.chain(self.no, head.number, first..=u64::MAX)? {
+                let (seq, lsn) = row?;
+                // Finish the current seq: its entries are stored by LSN but returned by hash.
+                if chain.len() >= max && chain.last().is_none_or(|(last, _)| *last < seq) {
+                    break;
+                }
+                chain.push((seq, self.tables.hash_at(self.no, lsn)?));
+                if chain.len() > max.saturating_mul(2).max(1024) {
+                    // A hostile author may have written any number of entries at one seq.
+                    chain.sort_unstable();
+                    chain.truncate(max);
+                }
+            }
+            chain.sort_unstable();
+            chain.truncate(max);
+            Ok(chain)
+        })
+    }
+
+    fn hole_count(&self) -> u64 {
+        self.stats.holes
+    }
+
+    fn holes(&self, after: Option<EntryHash>, max: usize) -> Result<Vec<EntryHash>, ViewError> {
+        view("reading the holes", || {
+            let keys = key::between((self.no, after.unwrap_or(EntryHash::MIN)), self.no);
+            let mut holes = Vec::new();
+            for row in self.tables.hole.scan(keys)? {
+                let (key, value) = row?;
+                let hash = key::fields(key.value())?;
+                if holes.len() >= max {
+                    break;
+                }
+                if Some(hash) != after && !HoleRow::decode(value.value())?.boundary {
+                    holes.push(hash);
+                }
+            }
+            Ok(holes)
+        })
+    }
+
+    fn linked_by(&self, hash: &EntryHash) -> Result<Option<NodeId>, ViewError> {
+        view("reading links", || self.successor_author(hash, None))
+    }
+
+    fn links(&self, author: &NodeId, hash: &EntryHash) -> Result<bool, ViewError> {
+        view("reading links", || {
+            Ok(self.successor_author(hash, Some(*author))?.is_some())
+        })
+    }
+
+    fn place(&self, hash: &EntryHash) -> Result<Option<Lsn>, ViewError> {
+        view("looking an entry up", || self.tables.find(self.no, hash))
+    }
+
+    fn control_below(&self, floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
+        view("reading control entries", || {
+            let mut below = Vec::new();
+            for hash in control::retained(&self.tables, self.no)? {
+                if let Some(lsn) = self.tables.find(self.no, &hash)?
+                    && self.tables.order_key_at(self.no, lsn)? < *floor
+                {
+                    below.push(hash);
+                }
+            }
+            Ok(below)
+        })
+    }
+
+    fn missing_text(&self) -> Result<MissingText, ViewError> {
+        view("counting missing text", || {
+            self.tables.missing_text(self.no)
+        })
+    }
+
+    fn missing_text_after(
+        &self,
+        after: Lsn,
+        max: usize,
+    ) -> Result<Vec<(Lsn, EntryHash)>, ViewError> {
+        view("listing missing text", || {
+            self.tables.missing_text_after(self.no, after, max)
+        })
+    }
+
+    fn missing_items(&self, hash: &EntryHash) -> Result<Vec<u16>, ViewError> {
+        let Some(lsn) = self.place(hash)? else {
+            return Ok(Vec::new());
+        };
+        view("listing missing text", || {
+            self.tables.missing_items(self.no, lsn)
+        })
+    }
+
+    fn order(&self) -> &dyn Storage<Error = ViewError> {
+        &self.order
+    }
+}
+
+impl std::fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Snapshot(of {:?}, {:?})", self.store, self.stats)
+    }
+}

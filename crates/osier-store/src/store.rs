@@ -1,0 +1,416 @@
+//! The store: one redb file, one writer, snapshots for readers.
+
+use std::{
+    collections::BTreeSet,
+    io,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::{Path, PathBuf},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+};
+
+use osier_core::TopicId;
+use osier_session::{Source, StoreId, View, ViewError};
+use parking_lot::{Mutex, MutexGuard};
+use redb::{
+    Database, ReadTransaction, ReadableDatabase, StorageError, TransactionError, WriteTransaction,
+};
+
+use crate::{
+    batch::{Batch, Committed},
+    commit,
+    deferred::{Backlog, ChainEnd},
+    disk_space,
+    error::{Cause, Result, StoreError, StoreFault},
+    format,
+    key::TopicNo,
+    offload::{Offloader, cold::Fetched},
+    open::StoreOptions,
+    order::cache::IndexCache,
+    projection::Projection,
+    schema::{ReadTables, Tables},
+    scrub,
+    scrub::TrackedFile,
+    snapshot::Snapshot,
+    wal,
+    wal::Wal,
+    write_behind::WriteBehind,
+};
+
+/// A handle to a node's store; clones share it. Reads use snapshots and never wait for a sync.
+/// Writes are serialised.
+#[derive(Clone)]
+pub struct Store {
+    pub(crate) inner: Arc<Inner>,
+    /// See [`Store::with_entries`].
+    pub(crate) fetched: Option<Arc<Fetched>>,
+    /// `None` only in the guard's own handle.
+    _guard: Option<Arc<CloseGuard>>,
+}
+
+pub(crate) struct Inner {
+    pub(crate) db: Database,
+    /// The file under `db`, unless it has another backend.
+    pub(crate) file: Mutex<Option<TrackedFile>>,
+    pub(crate) write_behind: Arc<WriteBehind>,
+    /// See [`Store::take_scrub_flag`].
+    pub(crate) scrub_flag: AtomicBool,
+    /// See [`Store::topics_version`].
+    pub(crate) topics_version: AtomicU64,
+    path: PathBuf,
+    id: StoreId,
+    options: StoreOptions,
+    /// Held until a transaction has ended and the projections have been notified.
+    writer: Mutex<Writer>,
+    /// Held while waiting for `writer`, so that a multi-step job cannot starve other writers.
+    next: Mutex<()>,
+    /// Filled only under `writer`, which empties it before it begins a transaction.
+    pub(crate) backlog: Mutex<Option<Backlog>>,
+    indexes: IndexCache,
+    offloader: Offloader,
+    /// Destinations of running backups.
+    backups: Mutex<BTreeSet<PathBuf>>,
+    /// The first disk failure. All writes are refused after it.
+    pub(crate) failure: OnceLock<String>,
+}
+
+pub(crate) struct Writer {
+    pub(crate) wal: Wal,
+    /// Set while the last write was a deferred commit.
+    pub(crate) chain: Option<ChainEnd>,
+}
+
+/// Closes the store with its last handle.
+struct CloseGuard(Store);
+
+impl Drop for CloseGuard {
+    fn drop(&mut self) {
+        let store = &self.0;
+        // If this is skipped or fails, the next open recovers as after a crash.
+        if !std::thread::panicking() {
+            let _ = store.final_scrub();
+            let _ = store.close_wal(&mut store.wait_for_writer());
+        }
+        store.projections().iter().for_each(|it| it.invalidate());
+    }
+}
+
+impl Store {
+    pub(crate) fn new(
+        (db, write_behind): (Database, Arc<WriteBehind>),
+        wal: Wal,
+        path: PathBuf,
+        id: StoreId,
+        options: StoreOptions,
+    ) -> Self {
+        let inner = Arc::new(Inner {
+            db,
+            file: Mutex::new(None),
+            write_behind,
+            scrub_flag: AtomicBool::new(false),
+            topics_version: AtomicU64::new(0),
+            path,
+            id,
+            options,
+            writer: Mutex::new(Writer { wal, chain: None }),
+            next: Mutex::new(()),
+            backlog: Mutex::new(None),
+            indexes: IndexCache::new(),
+            offloader: Offloader::default(),
+            backups: Mutex::new(BTreeSet::new()),
+            failure: OnceLock::new(),
+        });
+        let guard = CloseGuard(Self {
+            inner: Arc::clone(&inner),
+            fetched: None,
+            _guard: None,
+        });
+        Self {
+            inner,
+            fetched: None,
+            _guard: Some(Arc::new(guard)),
+        }
+    }
+
+    /// Replays the write-ahead log after a crash, in one transaction.
+    pub(crate) fn recover(&self) -> Result<()> {
+        let wal = &self.wait_for_writer().wal;
+        let position = format::wal_position(&self.inner.db.begin_read()?)?;
+        if let Some((at, version)) = position {
+            let batches = wal.read(at, version)?;
+            self.transaction(
+                |txn| {
+                    batches
+                        .iter()
+                        .try_for_each(|batch| commit::run(txn, batch).map(drop))
+                },
+                |txn, _| wal::detach(txn),
+            )?;
+        }
+        wal.discard();
+        let is_unscrubbed = scrub::is_unscrubbed(&self.inner.db.begin_read()?)?;
+        self.inner.scrub_flag.store(is_unscrubbed, Ordering::SeqCst);
+        Ok(())
+    }
+
+    /// Leaves the store as one self-contained file.
+    pub(crate) fn close_wal(&self, writer: &mut Writer) -> Result<()> {
+        if !writer.wal.is_active() {
+            return Ok(());
+        }
+        self.apply_backlog()?;
+        self.transaction(|_| Ok(()), |txn, _| writer.wal.close(txn))
+    }
+
+    /// The id assigned when the store was created.
+    pub fn id(&self) -> StoreId {
+        self.inner.id
+    }
+
+    /// The file's path, or a bracketed name for other backends.
+    pub fn path(&self) -> &Path {
+        &self.inner.path
+    }
+
+    /// The disk failure that closed the store, if any. It must be reopened to recover.
+    pub fn failure(&self) -> Option<&str> {
+        self.inner.failure.get().map(String::as_str)
+    }
+
+    /// Like [`Store::failure`], but also detects failed snapshot reads. Cheap.
+    pub fn look_for_failure(&self) -> Option<&str> {
+        // redb reports only that some I/O failed earlier, not which.
+        let begun = self.inner.db.try_begin_write();
+        if let Err(TransactionError::Storage(StorageError::PreviousIo)) = begun {
+            let fault = StoreFault::Disk(io::Error::other("it could not be read"));
+            self.error("read", fault.into());
+        }
+        self.failure()
+    }
+
+    /// Writes a batch in one transaction, which is durable on return (`STO-8`). Refuses if the disk
+    /// is nearly full.
+    ///
+    /// On error nothing is written, unless [`Store::failure`] is set: then the whole batch may
+    /// appear after reopening.
+    pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
+        let run = || {
+            let writer = &mut *self.writer()?;
+            let is_logged = self.projections().iter().all(|it| it.catches_up());
+            if is_logged && let Some(committed) = catch_panic(|| self.defer(writer, batch))? {
+                return Ok(committed);
+            }
+            self.check_disk_space()?;
+            self.write_with(writer, |txn| {
+                txn.redo = wal::record::encode(batch, false).filter(|_| is_logged);
+                commit::run(txn, batch)
+            })
+        };
+        run().map_err(|cause| self.error("commit entries to", cause))
+    }
+
+    pub(crate) fn check_disk_space(&self) -> Result<(), StoreFault> {
+        disk_space::check(&self.inner.path, self.inner.options.leaves_free)
+    }
+
+    /// A snapshot of a topic as of the last durable batch. An unknown topic is an empty one.
+    pub fn snapshot(&self, topic: TopicId) -> Result<Snapshot, StoreError> {
+        self.read("read", |txn| Snapshot::take(self, txn, topic))
+    }
+
+    /// A read transaction over the whole file, for projections and backups.
+    pub fn begin_read(&self) -> Result<ReadTransaction, StoreError> {
+        self.apply_deferred()?;
+        self.inner
+            .db
+            .begin_read()
+            .map_err(|error| self.error("read", error.into()))
+    }
+
+    pub(crate) fn read<T>(
+        &self,
+        doing: &'static str,
+        read: impl FnOnce(&ReadTransaction) -> Result<T>,
+    ) -> Result<T, StoreError> {
+        let run = || {
+            self.apply_backlog()?;
+            read(&self.inner.db.begin_read()?)
+        };
+        run().map_err(|cause| self.error(doing, cause))
+    }
+
+    /// Reads one topic's rows. An unknown topic has none.
+    pub(crate) fn read_topic<T>(
+        &self,
+        doing: &'static str,
+        topic: TopicId,
+        read: impl FnOnce(&ReadTables, TopicNo) -> Result<T>,
+    ) -> Result<T, StoreError> {
+        self.read(doing, |txn| {
+            let tables = ReadTables::open(txn)?;
+            read(&tables, tables.number_or_unknown(&topic)?)
+        })
+    }
+
+    /// Runs a write and commits it, or rolls it back on error.
+    pub(crate) fn write<T>(
+        &self,
+        doing: &'static str,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
+    ) -> Result<T, StoreError> {
+        let run = || self.write_with(&mut *self.writer()?, write);
+        run().map_err(|cause| self.error(doing, cause))
+    }
+
+    pub(crate) fn write_with<T>(
+        &self,
+        writer: &mut Writer,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
+    ) -> Result<T> {
+        writer.chain = None;
+        self.apply_backlog()?;
+        self.transaction(write, |txn, redo| writer.wal.commit(txn, redo))
+    }
+
+    /// Runs a transaction and notifies the projections of its end, even after a panic. `commit`
+    /// gets [`WriteTxn::redo`].
+    pub(crate) fn transaction<T>(
+        &self,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
+        commit: impl FnOnce(WriteTransaction, Option<&[u8]>) -> Result<()>,
+    ) -> Result<T> {
+        self.projections().iter().for_each(|it| it.invalidate());
+        let done = catch_panic(|| {
+            let inner = self.inner.db.begin_write()?;
+            let (value, redo) = {
+                let mut txn = WriteTxn {
+                    store: self,
+                    inner: &inner,
+                    tables: Tables::open(&inner)?.with_buckets(self.cold_in_write()),
+                    redo: None,
+                };
+                let value = write(&mut txn)?;
+                (value, txn.redo.filter(|_| !txn.tables.cold.was_used()))
+            };
+            commit(inner, redo.as_deref()).map(|()| value)
+        });
+        self.projections()
+            .iter()
+            .for_each(|it| it.ended(done.is_ok()));
+        done
+    }
+
+    /// The right to write, unless the store has failed.
+    pub(crate) fn writer(&self) -> Result<MutexGuard<'_, Writer>> {
+        let writer = self.wait_for_writer();
+        match self.failure() {
+            Some(why) => Err(StoreFault::Closed(why.to_owned()).into()),
+            None => Ok(writer),
+        }
+    }
+
+    /// The right to write, if nobody has it now.
+    pub(crate) fn idle_writer(&self) -> Option<MutexGuard<'_, Writer>> {
+        self.inner
+            .writer
+            .try_lock()
+            .filter(|_| self.failure().is_none())
+    }
+
+    fn wait_for_writer(&self) -> MutexGuard<'_, Writer> {
+        let _next = self.inner.next.lock();
+        self.inner.writer.lock()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn has_waiting_writer(&self) -> bool {
+        self.inner.next.is_locked()
+    }
+
+    /// Attaches context to an error. Errors that follow a disk failure report that failure.
+    pub(crate) fn error(&self, doing: &'static str, cause: Cause) -> StoreError {
+        let failure = &self.inner.failure;
+        let mut error = StoreError::new(doing, &self.inner.path, cause);
+        match &mut error.reason {
+            fault @ (StoreFault::Disk(_) | StoreFault::DiskFull(_) | StoreFault::NoAccess(_)) => {
+                failure.get_or_init(|| fault.to_string());
+            }
+            StoreFault::Closed(why) => why.clone_from(failure.get_or_init(|| why.clone())),
+            _ => {}
+        }
+        error
+    }
+
+    pub(crate) fn backups(&self) -> MutexGuard<'_, BTreeSet<PathBuf>> {
+        self.inner.backups.lock()
+    }
+
+    pub(crate) fn projections(&self) -> &[Arc<dyn Projection>] {
+        &self.inner.options.projections
+    }
+
+    pub(crate) fn offloader(&self) -> &Offloader {
+        &self.inner.offloader
+    }
+
+    pub(crate) fn indexes(&self) -> &IndexCache {
+        &self.inner.indexes
+    }
+}
+
+/// A write transaction with all tables open.
+pub(crate) struct WriteTxn<'txn> {
+    pub(crate) store: &'txn Store,
+    pub(crate) inner: &'txn WriteTransaction,
+    pub(crate) tables: Tables<'txn>,
+    /// A record for the write-ahead log that reproduces the whole transaction, if there is one.
+    pub(crate) redo: Option<Vec<u8>>,
+}
+
+/// A panic must not kill the disk thread, which other tasks are waiting on.
+fn catch_panic<T>(run: impl FnOnce() -> Result<T>) -> Result<T> {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err(StoreFault::Panicked.into()))
+}
+
+/// Runs and commits a redb transaction.
+pub(crate) fn transact<T>(
+    db: &Database,
+    write: impl FnOnce(&WriteTransaction) -> Result<T>,
+) -> Result<T> {
+    let txn = db.begin_write()?;
+    let value = write(&txn)?;
+    commit_durably(txn)?;
+    Ok(value)
+}
+
+pub(crate) fn commit_durably(mut txn: WriteTransaction) -> Result<()> {
+    // Otherwise opening after a crash walks the whole file (`STO-8`).
+    txn.set_quick_repair(true);
+    Ok(txn.commit()?)
+}
+
+impl Source for Store {
+    fn offloads(&self, topic: TopicId) -> bool {
+        self.is_offloading(topic)
+    }
+
+    fn is_backlogged(&self, topic: TopicId) -> bool {
+        self.has_offload_backlog(topic)
+    }
+
+    fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError> {
+        let snapshot = self.snapshot(topic).map_err(|error| ViewError {
+            doing: "taking a snapshot",
+            cause: error.to_string(),
+        })?;
+        Ok(Box::new(snapshot))
+    }
+}
+
+impl std::fmt::Debug for Store {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Store({})", self.inner.path.display())
+    }
+}

@@ -1,0 +1,128 @@
+//! Failures are reported and rolled back, and the store continues if it can.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, AtomicUsize, Ordering},
+};
+
+use osier_core::{Entry, Verified, WireEntry, testing::topic};
+use osier_session::{Lsn, StoreId, View};
+use redb::backends::InMemoryBackend;
+
+use super::history::chain;
+use crate::{
+    Batch, LogChange, Projection, Store, StoreFault, StoreOptions,
+    testing::{DiskFault, SimDisk},
+};
+
+const ID: StoreId = StoreId::from_bytes([4; 16]);
+
+fn batch(author: u64, entries: usize) -> Batch {
+    let mut batch = Batch::new();
+    batch.extend(chain(author, topic(), entries));
+    batch
+}
+
+fn count(store: &Store) -> u64 {
+    store.snapshot(topic()).unwrap().summary().set.count()
+}
+
+/// STO-8.
+#[test]
+fn a_nearly_full_disk_takes_no_entries_and_is_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("store");
+    let open = |free| StoreOptions::new().leaves_free(free).open(&path, ID);
+    open(0).unwrap().commit(&batch(1, 3)).unwrap();
+    let store = open(u64::MAX).unwrap();
+    let refused = store.commit(&batch(2, 3)).unwrap_err();
+    assert!(
+        matches!(refused.fault(), StoreFault::NoRoom { .. }),
+        "{refused}"
+    );
+    assert!(refused.is_disk_full());
+    assert_eq!(store.failure(), None, "it goes on when there is room");
+    assert_eq!(count(&store), 3);
+    assert!(store.remove_topic(topic()).unwrap(), "room can be made");
+}
+
+/// Later callers see the original failure.
+#[test]
+fn a_store_that_has_failed_says_what_failed() {
+    let disk = SimDisk::new();
+    let store = disk.open(StoreOptions::new(), ID).unwrap();
+    store.commit(&batch(1, 3)).unwrap();
+    assert_eq!(store.failure(), None);
+    disk.fail_after(0, DiskFault::Full);
+    let first = store.commit(&batch(2, 3)).unwrap_err();
+    let source = std::error::Error::source(&first).unwrap();
+    let kind = source.downcast_ref().map(std::io::Error::kind);
+    assert_eq!(kind, Some(std::io::ErrorKind::StorageFull));
+    disk.heal();
+    let later = store.commit(&batch(2, 3)).unwrap_err();
+    assert!(
+        matches!(later.fault(), StoreFault::Closed(why) if *why == first.fault().to_string()),
+        "{first}, then {later}"
+    );
+    assert!(store.failure().unwrap().contains("free some space"));
+}
+
+/// Snapshot reads bypass the store, so it has to poll for their failures.
+#[test]
+fn a_read_that_fails_is_noticed_without_a_write() {
+    let disk = SimDisk::new();
+    let store = disk.open(StoreOptions::new(), ID).unwrap();
+    store.commit(&batch(1, 500)).unwrap();
+    drop(store);
+    // What is in memory needs no disk.
+    let options = StoreOptions::new().cache_bytes(0);
+    let store = disk.open(options, ID).unwrap();
+    let view = store.snapshot(topic()).unwrap();
+    assert_eq!(store.look_for_failure(), None);
+    disk.fail_reads();
+    assert!(view.log(Lsn::START, 500, usize::MAX).is_err());
+    disk.heal();
+    assert_eq!(store.failure(), None, "nobody has told it");
+    let failure = store.look_for_failure().unwrap();
+    assert!(failure.contains("the disk failed"), "{failure}");
+}
+
+/// A projection that panics once.
+#[derive(Default)]
+struct Faulty {
+    panics: AtomicBool,
+    undone: AtomicUsize,
+}
+
+impl Projection for Faulty {
+    fn stored(&self, _: &LogChange<'_>, _: &[(Lsn, &Verified<Entry>)]) -> Result<(), redb::Error> {
+        assert!(!self.panics.swap(false, Ordering::Relaxed), "a fault");
+        Ok(())
+    }
+
+    fn dropped(&self, _: &LogChange<'_>, _: &[(Lsn, WireEntry)]) -> Result<(), redb::Error> {
+        Ok(())
+    }
+
+    fn ended(&self, kept: bool) {
+        self.undone.fetch_add(usize::from(!kept), Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn a_panic_undoes_its_own_transaction_and_no_more() {
+    let faulty = Arc::new(Faulty::default());
+    let options = StoreOptions::new().projection(Arc::<Faulty>::clone(&faulty));
+    let store = options
+        .open_backend(InMemoryBackend::new(), "memory", ID)
+        .unwrap();
+    store.commit(&batch(1, 3)).unwrap();
+    faulty.panics.store(true, Ordering::Relaxed);
+    let failed = store.commit(&batch(2, 3)).unwrap_err();
+    assert!(matches!(failed.fault(), StoreFault::Panicked), "{failed}");
+    assert_eq!(faulty.undone.load(Ordering::Relaxed), 1);
+    assert_eq!(count(&store), 3);
+    store.commit(&batch(2, 3)).unwrap();
+    assert_eq!(count(&store), 6);
+    assert!(store.check(&mut |_, _| {}).unwrap().is_clean());
+}

@@ -1,0 +1,211 @@
+//! The bytes of the write-ahead log (`STO-23`).
+
+use osier_core::{NodeId, Note, TopicId, WireEntry, decode_canonical, encode_canonical};
+use osier_session::StoreId;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    batch::{Batch, TopicBatch},
+    codec::{Field, Row, struct_fields},
+    error::{Cause, Result},
+    log, note,
+};
+
+/// A disk sector. Records start at multiples of this. The kernel writes whole pages, which rewrites
+/// earlier records with the same bytes, and that is safe only because sector writes are atomic.
+pub(crate) const BLOCK: usize = 512;
+
+const fn block_bytes(version: u32) -> usize {
+    if version == 2 { 4096 } else { BLOCK }
+}
+
+/// Half the file. A larger batch would save no checkpoint, and be written twice.
+const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+// The first byte of each block. Without it, a peer could craft an entry that looks like a record
+// where it crosses into the next block.
+const FIRST: u8 = 1;
+const CONTINUED: u8 = 2;
+
+/// The checksum and the payload's length.
+const PREFIX_BYTES: usize = 32 + 4;
+
+/// Where a record belongs. Its checksum covers this, so a stale or foreign record is never valid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Position {
+    file_id: [u8; 32],
+    file_blocks: u16,
+    /// The number of checkpoints since the file was created.
+    epoch: u64,
+    block: u16,
+}
+struct_fields!(Position: file_id, file_blocks, epoch, block);
+
+impl Row for Position {
+    const NAME: &'static str = "the position in the write-ahead log";
+}
+
+impl Position {
+    /// The position of a new file's header. `seed` tells it from the store's earlier files.
+    pub(crate) fn new(store: StoreId, seed: &[u8], file_bytes: u64) -> Self {
+        Self {
+            file_id: hash(store.as_bytes(), seed),
+            file_blocks: u16::try_from(file_bytes / BLOCK as u64).expect("the WAL is small"),
+            epoch: 0,
+            block: 0,
+        }
+    }
+
+    /// The first position after a checkpoint.
+    pub(crate) fn rewound(self) -> Self {
+        Self {
+            epoch: self.epoch + 1,
+            block: 1,
+            ..self
+        }
+    }
+
+    /// The position after a record here, or `None` if it does not fit.
+    pub(super) fn after(self, payload: &[u8], version: u32) -> Option<Self> {
+        let blocks = (PREFIX_BYTES + payload.len()).div_ceil(block_bytes(version) - 1);
+        let block = u16::try_from(usize::from(self.block) + blocks).ok()?;
+        (block <= self.file_blocks).then_some(Self { block, ..self })
+    }
+
+    pub(super) fn offset(self, version: u32) -> usize {
+        usize::from(self.block) * block_bytes(version)
+    }
+
+    pub(super) fn file_bytes(self, version: u32) -> usize {
+        usize::from(self.file_blocks) * block_bytes(version)
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Payload {
+    entries: Vec<WireEntry>,
+    notes: Vec<(TopicId, NoteRow)>,
+    deferred: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+enum NoteRow {
+    Completeness([u8; 17]),
+    Peer(NodeId, Vec<u8>),
+}
+
+/// The payload for a batch, if it is small and has nothing but entries and notes.
+pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
+    if batch.bytes() > BATCH_BYTES_MAX || batch.topics.values().any(TopicBatch::needs_checkpoint) {
+        return None;
+    }
+    let mut payload = Payload {
+        deferred,
+        ..Payload::default()
+    };
+    for (&topic, part) in &batch.topics {
+        payload
+            .entries
+            .extend(part.entries.iter().map(|entry| entry.to_wire()));
+        for note in &part.notes {
+            let row = match note {
+                Note::Completeness(record) => NoteRow::Completeness(note::encode(record)),
+                Note::Peer(peer) => NoteRow::Peer(peer.node, note::encode_peer(peer)),
+                Note::Ledger(_) => return None,
+            };
+            payload.notes.push((topic, row));
+        }
+    }
+    Some(encode_canonical(&payload))
+}
+
+/// The batches to replay. Only deferred ones are merged: others could get different log positions.
+pub(super) fn decode(payloads: Vec<Vec<u8>>, version: u32) -> Result<Vec<Batch>> {
+    let (mut batches, mut was_deferred) = (Vec::<Batch>::new(), false);
+    for mut bytes in payloads {
+        if version == 2 {
+            // No notes, and not deferred.
+            bytes.extend([0, 0]);
+        }
+        let payload: Payload =
+            decode_canonical("WAL record", &bytes, bytes.len()).map_err(Cause::invalid)?;
+        let mut batch = batches
+            .pop_if(|_| was_deferred && payload.deferred)
+            .unwrap_or_default();
+        was_deferred = payload.deferred;
+        for wire in payload.entries {
+            batch.push(log::trusted(wire)?);
+        }
+        for (topic, row) in payload.notes {
+            let note = match row {
+                NoteRow::Completeness(row) => Note::Completeness(note::decode(row)?),
+                NoteRow::Peer(node, row) => Note::Peer(note::decode_peer(node, &row)?),
+            };
+            batch.keep_note(topic, note);
+        }
+        batches.push(batch);
+    }
+    Ok(batches)
+}
+
+/// The blocks of a record.
+pub(crate) fn frame(at: Position, payload: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(payload.len()).expect("the record fits the file");
+    let record = [
+        &hash(&at.encode(), payload)[..],
+        &length.to_be_bytes(),
+        payload,
+    ]
+    .concat();
+    let mut blocks = Vec::with_capacity(record.len().div_ceil(BLOCK - 1) * BLOCK);
+    for part in record.chunks(BLOCK - 1) {
+        blocks.push(if blocks.is_empty() { FIRST } else { CONTINUED });
+        blocks.extend_from_slice(part);
+    }
+    blocks.resize(blocks.len().next_multiple_of(BLOCK), 0);
+    blocks
+}
+
+/// The payloads from `at` on, or what is wrong with the file.
+pub(super) fn scan(
+    file: &[u8],
+    mut at: Position,
+    version: u32,
+) -> Result<Vec<Vec<u8>>, &'static str> {
+    let read = |at| unframe(file, at, version);
+    let header = Position {
+        epoch: 0,
+        block: 0,
+        ..at
+    };
+    read(header).ok_or("is corrupt or belongs to another store")?;
+    let mut payloads = Vec::new();
+    while let Some(payload) = read(at) {
+        at = at.after(&payload, version).ok_or("is corrupt")?;
+        payloads.push(payload);
+    }
+    // Each record is synced before the next is written, so a crash can tear only the last.
+    if (at.block..at.file_blocks).any(|block| read(Position { block, ..at }).is_some()) {
+        return Err("is corrupt");
+    }
+    Ok(payloads)
+}
+
+fn unframe(file: &[u8], at: Position, version: u32) -> Option<Vec<u8>> {
+    let blocks = file.get(at.offset(version)..)?;
+    let (checksum, length): ([u8; 32], u32) = Field::read(&mut blocks.strip_prefix(&[FIRST])?)?;
+    let record = blocks
+        .chunks(block_bytes(version))
+        .flat_map(|block| &block[1..])
+        .copied();
+    let payload: Vec<u8> = record.skip(PREFIX_BYTES).take(length as usize).collect();
+    (hash(&at.encode(), &payload) == checksum).then_some(payload)
+}
+
+fn hash(prefix: &[u8], bytes: &[u8]) -> [u8; 32] {
+    blake3::Hasher::new()
+        .update(prefix)
+        .update(bytes)
+        .finalize()
+        .into()
+}

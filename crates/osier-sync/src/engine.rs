@@ -1,0 +1,283 @@
+//! Owns the topics and their timers, and routes each [`Input`] to its topic.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use osier_core::{
+    Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, Signed, Timestamp, TopicId,
+};
+use osier_session::{FailureReason, RefuseReason};
+use rand_chacha::ChaCha20Rng;
+use rand_core::SeedableRng;
+
+use crate::{
+    context::Context,
+    detail::CompletionDetail,
+    event::TopicState,
+    input::{BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
+    output::{CommandError, Output, Reply},
+    own_chain::Writes,
+    routes::Routes,
+    schedule::Schedule,
+    topic::{Topic, TopicEvent},
+};
+
+/// The current time on both clocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Now {
+    /// Monotonic time, used for all deadlines.
+    pub at: Instant,
+    /// Wall-clock time, used for timestamps and gossip sequence numbers.
+    pub wall: Timestamp,
+}
+
+/// The identity and random seed of an [`Engine`].
+#[derive(Debug)]
+pub struct EngineConfig {
+    /// Signs local entries and gossip.
+    pub secret: NodeSecret,
+    /// Must be securely random outside the simulator: session and request ids derive from it.
+    pub seed: [u8; 32],
+}
+
+/// The sans-I/O state machine that makes all of a node's sync decisions.
+///
+/// Call [`Engine::handle`] for each input, then drain [`Engine::poll`] and execute the outputs.
+#[derive(Debug)]
+pub struct Engine {
+    me: NodeId,
+    secret: NodeSecret,
+    random: ChaCha20Rng,
+    keys: KeyCache,
+    topics: BTreeMap<TopicId, Box<Topic>>,
+    /// Local writes that were still being committed when their topic closed.
+    orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
+    routes: Routes,
+    schedule: Schedule,
+    outbox: VecDeque<Output>,
+    last: Instant,
+}
+
+impl Engine {
+    /// Creates an engine without topics.
+    pub fn new(config: EngineConfig, now: Now) -> Self {
+        Self {
+            me: config.secret.node_id(),
+            secret: config.secret,
+            random: ChaCha20Rng::from_seed(config.seed),
+            keys: KeyCache::new(),
+            topics: BTreeMap::new(),
+            orphaned: BTreeMap::new(),
+            routes: Routes::default(),
+            schedule: Schedule::default(),
+            outbox: VecDeque::new(),
+            last: now.at,
+        }
+    }
+
+    /// Handles an input, then fires the timers that are due. Panics if time goes backwards.
+    pub fn handle(&mut self, now: Now, input: Input) {
+        assert!(now.at >= self.last, "time does not go backwards");
+        self.last = now.at;
+        match input {
+            Input::Open(setup) => self.open(*setup, now),
+            Input::Close { topic } => self.close(topic, now),
+            Input::PeerLost { peer } => self.dispatch_all(|| Input::PeerLost { peer }, now),
+            Input::Replaced { peer } => self.dispatch_all(|| Input::Replaced { peer }, now),
+            Input::Slept => self.dispatch_all(|| Input::Slept, now),
+            Input::Stop => self.dispatch_all(|| Input::Stop, now),
+            input => match self.recipient(&input) {
+                Some(topic) => self.dispatch(topic, TopicEvent::Input(input), now),
+                None => self.decline(input),
+            },
+        }
+        while let Some((topic, timer)) = self.schedule.pop_due(now.at) {
+            self.dispatch(topic, TopicEvent::Timer(timer), now);
+        }
+    }
+
+    /// Returns the next output to execute.
+    pub fn poll(&mut self) -> Option<Output> {
+        self.outbox.pop_front()
+    }
+
+    /// When the driver must send [`Input::Tick`], unless another input arrives first.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.schedule.deadline()
+    }
+
+    /// Returns `None` if the topic is not open.
+    pub fn state(&self, topic: TopicId, now: Now) -> Option<TopicState> {
+        let topic = self.topics.get(&topic)?;
+        Some(topic.state(self.me, now.at))
+    }
+
+    /// The evidence behind [`Self::state`].
+    pub fn detail(&self, topic: TopicId, now: Now) -> Option<CompletionDetail> {
+        Some(self.topics.get(&topic)?.detail(self.me, now))
+    }
+
+    /// What to state in a bucket, whose snapshot must be taken afterwards.
+    pub fn checkpoint(
+        &mut self,
+        topic: TopicId,
+        now: Now,
+    ) -> Option<(Completeness, Signed<Checkpoint>)> {
+        let topic = self.topics.get_mut(&topic)?;
+        let completeness = topic.completeness_at_rest(self.me, now.at);
+        let signed = topic.sign_checkpoint(&completeness, &self.secret, now.wall);
+        Some((completeness, signed))
+    }
+
+    /// The open topics.
+    pub fn topics(&self) -> impl Iterator<Item = TopicId> + '_ {
+        self.topics.keys().copied()
+    }
+
+    /// Passes an event to a topic, if it is open.
+    fn dispatch(&mut self, id: TopicId, event: TopicEvent, now: Now) {
+        let Some(topic) = self.topics.get_mut(&id) else {
+            return;
+        };
+        let mut context = Context {
+            topic: id,
+            me: self.me,
+            now: now.at,
+            wall: now.wall,
+            secret: &self.secret,
+            keys: &mut self.keys,
+            routes: &mut self.routes,
+            schedule: &mut self.schedule,
+            random: &mut self.random,
+            outbox: &mut self.outbox,
+        };
+        topic.handle(event, &mut context);
+    }
+
+    fn dispatch_all(&mut self, input: impl Fn() -> Input, now: Now) {
+        for id in self.topics().collect::<Vec<_>>() {
+            self.dispatch(id, TopicEvent::Input(input()), now);
+        }
+    }
+
+    /// Finds the open topic that an input belongs to.
+    fn recipient(&mut self, input: &Input) -> Option<TopicId> {
+        let topic = match input {
+            Input::Publish { topic, .. }
+            | Input::PassOn { topic, .. }
+            | Input::Trust { topic, .. }
+            | Input::DeclareComplete { topic, .. }
+            | Input::DeclareRestored { topic, .. }
+            | Input::AllowWrites { topic, .. }
+            | Input::BucketAhead { topic, .. }
+            | Input::Inspected { topic, .. }
+            | Input::SetRule { topic, .. }
+            | Input::Neighbor { topic, .. }
+            | Input::Reached { topic, .. }
+            | Input::Gossip { topic, .. }
+            | Input::GossipLagged { topic }
+            | Input::Forks { topic, .. }
+            | Input::LossFound { topic }
+            | Input::Unreadable { topic, .. }
+            | Input::TextLost { topic, .. }
+            | Input::Close { topic } => *topic,
+            Input::Pruned(report) => report.topic,
+            Input::Session { key, .. } => self.routes.session(*key)?.topic,
+            Input::Durable { batch, .. } => self.routes.end_batch(*batch)?,
+            // A request identifies its topic only by proving knowledge of the secret (`SES-2`).
+            Input::SessionRequested {
+                peer,
+                binding,
+                hello,
+                ..
+            } => {
+                let keys = self.topics.values().map(|topic| topic.keys());
+                osier_session::find_topic(hello, *peer, self.me, binding, keys)?
+            }
+            Input::Open(_)
+            | Input::PeerLost { .. }
+            | Input::Replaced { .. }
+            | Input::Slept
+            | Input::Stop
+            | Input::Tick => return None,
+        };
+        self.topics.contains_key(&topic).then_some(topic)
+    }
+
+    /// Answers an input whose topic is not open, so that its sender does not wait forever.
+    fn decline(&mut self, input: Input) {
+        match input {
+            Input::Publish { command, topic, .. }
+            | Input::PassOn { command, topic, .. }
+            | Input::Trust { command, topic, .. }
+            | Input::DeclareRestored { command, topic }
+            | Input::AllowWrites { command, topic }
+            | Input::DeclareComplete { command, topic } => {
+                self.reply(command, Err(CommandError::UnknownTopic(topic)));
+            }
+            Input::SessionRequested { ask, hello, .. } => {
+                let refusal = Output::refusal(ask, &hello, RefuseReason::UnknownTopic, 0);
+                self.outbox.push_back(refusal);
+            }
+            Input::Durable { batch, result } => self.answer_orphaned(batch, &result),
+            _ => {}
+        }
+    }
+
+    fn reply(&mut self, command: CommandId, result: Result<Reply, CommandError>) {
+        self.outbox.push_back(Output::Reply { command, result });
+    }
+
+    /// Does nothing if the topic is already open.
+    fn open(&mut self, setup: TopicSetup, now: Now) {
+        let id = setup.ticket.topic();
+        if self.topics.contains_key(&id) {
+            return;
+        }
+        let topic = Topic::new(setup, self.me, now, &mut self.random);
+        self.topics.insert(id, Box::new(topic));
+        self.dispatch(id, TopicEvent::Start, now);
+    }
+
+    /// Cancels the topic's sessions and rejects its queued commands.
+    fn close(&mut self, id: TopicId, now: Now) {
+        self.dispatch(id, TopicEvent::Input(Input::Close { topic: id }), now);
+        let Some(mut topic) = self.topics.remove(&id) else {
+            return;
+        };
+        for command in topic.own.refuse_waiting() {
+            self.reply(command, Err(CommandError::UnknownTopic(id)));
+        }
+        if let Some(batch) = topic.own_batch() {
+            self.routes.end_batch(batch);
+            self.orphaned.insert(batch, (id, topic.own.abandon()));
+        }
+        for key in self.routes.close(id) {
+            let reason = FailureReason::NotProvider;
+            self.outbox.push_back(Output::CancelSession { key, reason });
+        }
+        self.schedule.cancel_topic(id);
+        self.outbox.push_back(Output::LeaveGossip { topic: id });
+    }
+
+    /// Replies to publishers whose commit outlived its topic.
+    fn answer_orphaned(&mut self, batch: BatchId, result: &Result<Vec<TopicReport>, DiskError>) {
+        let Some((topic, writes)) = self.orphaned.remove(&batch) else {
+            return;
+        };
+        for (command, hashes) in writes {
+            let reply = match result {
+                Err(error) => Err(CommandError::Disk(error.to_string())),
+                Ok(reports) => {
+                    let appended = || reports.iter().flat_map(|report| &report.appended);
+                    let is_kept = |hash| appended().any(|(_, kept)| kept == hash);
+                    if hashes.iter().all(is_kept) {
+                        Ok(Reply::Published(hashes))
+                    } else {
+                        Err(CommandError::UnknownTopic(topic))
+                    }
+                }
+            };
+            self.reply(command, reply);
+        }
+    }
+}

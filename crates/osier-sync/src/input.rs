@@ -1,0 +1,255 @@
+//! Inputs to the engine: commands and events from peers, sessions and the disk.
+
+use bytes::Bytes;
+use osier_core::{
+    Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
+    TopicId, TopicNotes, Verified,
+};
+use osier_policy::{AccessList, Rank, Rule};
+use osier_session::{
+    Checkpoints, ClientEnd, Hello, Lsn, MissingText, Mode, PeerAddress, ProviderEnd, ReadEvent,
+    StorePoint, Summary, Token,
+};
+
+use crate::inspection::Inspected;
+
+/// Matches a command with its [`crate::Output::Reply`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct CommandId(pub u64);
+
+/// The local id of a session. Unlike the wire id, it exists before the session is granted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SessionKey(pub u64);
+
+/// Matches a commit with its [`Input::Durable`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct BatchId(pub u64);
+
+/// The driver's id for an incoming session request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct AskId(pub u64);
+
+#[derive(Debug)]
+pub enum Input {
+    /// Opens a topic. A closed topic must not be reopened until its pending commits are durable.
+    Open(Box<TopicSetup>),
+    /// Closes a topic and keeps its history.
+    Close { topic: TopicId },
+    /// Writes entries under the node's key. Answered once they are durable.
+    Publish {
+        command: CommandId,
+        topic: TopicId,
+        kind: Kind,
+        /// The items of each entry.
+        entries: Vec<Vec<Bytes>>,
+    },
+    /// Sends an ephemeral item to current listeners (`GOS-10`).
+    PassOn {
+        command: CommandId,
+        topic: TopicId,
+        kind: Kind,
+        item: Bytes,
+    },
+    /// Edits the node's trust list. Answered once durable.
+    Trust {
+        command: CommandId,
+        topic: TopicId,
+        node: NodeId,
+        /// `None` distrusts the node.
+        entry: Option<(Rank, Role)>,
+    },
+    /// Choose the completion rule of a topic.
+    SetRule { topic: TopicId, rule: Rule },
+    /// A gossip neighbour connected or disconnected.
+    Neighbor {
+        topic: TopicId,
+        peer: NodeId,
+        up: bool,
+    },
+    /// A connection closed. Each of its sessions reports its own end.
+    PeerLost { peer: NodeId },
+    /// A peer closed this node's connection because it has a newer one with the same key.
+    Replaced { peer: NodeId },
+    /// A member is reachable at this address, whichever side dialled.
+    Reached {
+        topic: TopicId,
+        peer: NodeId,
+        address: String,
+    },
+    Gossip {
+        topic: TopicId,
+        /// Not yet verified.
+        bytes: Bytes,
+    },
+    /// Gossip of this topic has dropped messages.
+    GossipLagged { topic: TopicId },
+    /// A peer requests a session.
+    SessionRequested {
+        ask: AskId,
+        /// Authenticated by the connection.
+        peer: NodeId,
+        /// The connection's channel binding, equal at both ends.
+        binding: [u8; 32],
+        hello: Box<Hello>,
+    },
+    Session {
+        key: SessionKey,
+        event: SessionEvent,
+    },
+    /// A commit succeeded or failed.
+    Durable {
+        batch: BatchId,
+        result: Result<Vec<TopicReport>, DiskError>,
+    },
+    /// A ring pruned more entries after its last reported commit.
+    Pruned(RingReport),
+    /// The set of forked authors changed.
+    Forks { topic: TopicId, forks: Forks },
+    /// An integrity check found possible data loss, so the node is no longer complete.
+    LossFound { topic: TopicId },
+    /// Whether some offloaded entries are in no bucket any more. The node does not vouch meanwhile.
+    Unreadable { topic: TopicId, is_unreadable: bool },
+    /// Items that were dropped here by mistake now count as missing text.
+    TextLost {
+        topic: TopicId,
+        missing: MissingText,
+    },
+    /// The operator declares the local history complete, because any node that held more is gone.
+    /// Answered once durable.
+    DeclareComplete { command: CommandId, topic: TopicId },
+    /// The operator has restored the only archive from its bucket. It is complete once it has met
+    /// its members. Answered once durable.
+    DeclareRestored { command: CommandId, topic: TopicId },
+    /// The operator lets a recovering node write, although that may fork its chain.
+    AllowWrites { command: CommandId, topic: TopicId },
+    /// An upload found entries or text in this node's bucket that the store lacks.
+    BucketAhead { topic: TopicId, url: String },
+    /// The answer to [`crate::Output::Inspect`].
+    Inspected { topic: TopicId, found: Inspected },
+    /// The node was not running for a while ([`crate::has_slept`]). Must precede all other input.
+    Slept,
+    /// Shutdown has begun: no new sessions, and no peer is blamed for those that end.
+    Stop,
+    /// A deadline may have passed.
+    Tick,
+}
+
+/// A topic's initial state, read from the store in constant time.
+#[derive(Debug, Clone)]
+pub struct TopicSetup {
+    pub ticket: Ticket,
+    pub role: Role,
+    pub rule: Rule,
+    /// The node's trust list. `None` marks a distrusted node.
+    pub trust: Vec<(NodeId, Option<(Rank, Role)>)>,
+    /// Tokens of last sessions, by provider.
+    pub tokens: Vec<(NodeId, Token)>,
+    /// The owner's control records known so far (`ENT-33`).
+    pub access: AccessList,
+    pub summary: Summary,
+    pub point: StorePoint,
+    pub holes: u64,
+    /// The newest entry held, in range order.
+    pub newest: Option<OrderKey>,
+    /// The node's own last entry.
+    pub own_tip: Option<(Seq, EntryHash)>,
+    pub notes: TopicNotes,
+    pub forks: Forks,
+    /// All tips, or none if there are more authors than a checkpoint can list.
+    pub heads: Vec<Head>,
+    pub missing_text: MissingText,
+    /// Where this node uploads the topic.
+    pub own_bucket: Option<String>,
+}
+
+#[derive(Debug)]
+pub enum SessionEvent {
+    /// The provider granted the session.
+    Started {
+        session: SessionId,
+        mode: Mode,
+        /// The provider's snapshot.
+        summary: Summary,
+        /// The role that the provider claims: displayed, never trusted.
+        role: Role,
+        /// The provider could not resume from our token.
+        token_unserviceable: bool,
+    },
+    Progress {
+        /// Entries received so far.
+        received: u64,
+        /// Entries expected in all, once known.
+        expected: Option<u64>,
+    },
+    /// Authenticated entries to store.
+    Ingest {
+        /// Echoed by [`crate::Output::SessionDurable`].
+        batch: u64,
+        entries: Vec<Verified<Entry>>,
+        /// Stored atomically with the entries.
+        token: Option<Token>,
+    },
+    /// Other members that the peer knows.
+    Peers(Vec<PeerAddress>),
+    Checkpoints(Checkpoints),
+    /// A session that this node opened has ended.
+    ClientEnded(ClientEnd),
+    /// A session that this node granted has ended.
+    ProviderEnded(ProviderEnd),
+    /// No connection could be made, or it closed before the session was granted.
+    Unreachable {
+        cause: String,
+    },
+    /// The only event of a session that [`crate::Output::ReadBucket`] started.
+    Bucket(ReadEvent),
+}
+
+impl SessionEvent {
+    /// Whether it is the session's last.
+    pub const fn is_end(&self) -> bool {
+        matches!(
+            self,
+            Self::ClientEnded(_)
+                | Self::ProviderEnded(_)
+                | Self::Unreachable { .. }
+                | Self::Bucket(ReadEvent::Ended(_))
+        )
+    }
+}
+
+/// The effect of one commit, and the topic's state after it.
+#[derive(Debug, Clone)]
+pub struct TopicReport {
+    pub topic: TopicId,
+    /// New entries, in log order.
+    pub appended: Vec<(Lsn, EntryHash)>,
+    /// New entries with a missing `prev` or `dep` (`STO-2`).
+    pub holes_opened: u64,
+    pub forked: Vec<ForkProof>,
+    pub summary: Summary,
+    pub last: Lsn,
+    pub holes: u64,
+    /// Entries whose authors lack write access, at least for now (`ENT-40`).
+    pub withheld: Vec<EntryHash>,
+    /// Entries removed by a revocation.
+    pub removed: Vec<EntryHash>,
+    /// An author's access changed, and entries that may now be valid were dropped earlier.
+    pub missed: bool,
+    /// `None` if it cannot have changed.
+    pub missing_text: Option<MissingText>,
+}
+
+/// A ring's state after pruning.
+#[derive(Debug, Clone, Copy)]
+pub struct RingReport {
+    pub topic: TopicId,
+    pub summary: Summary,
+    /// The end of the log as of the preceding commit.
+    pub last: Lsn,
+    pub holes: u64,
+}
+
+/// A failed commit. None of it was acknowledged.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct DiskError(pub String);

@@ -1,0 +1,230 @@
+//! The engine's limits and timeouts, with the reason for each.
+
+use osier_core::{Duration, Rate};
+use osier_policy::NO_PROVIDER_AFTER;
+pub use osier_session::limit::GOSSIP_PAYLOAD_BYTES_MAX;
+use osier_session::limit::{PEER_STALLED, SESSION_AGE_MAX_MS};
+
+/// Concurrent inbound sessions; each pins a snapshot and a stream window. Further requests are
+/// refused as overloaded.
+pub const SESSIONS_SERVED_MAX: usize = 64;
+
+/// Concurrent inbound sessions per peer. Further requests are refused as overloaded.
+pub const SESSIONS_PER_PEER_MAX: usize = 16;
+
+/// Concurrent outbound sessions per topic: one transfers, the others verify or hedge. Further
+/// providers wait. A lost provider that the rule needs is exempt, so dead peers cannot starve it.
+pub const SESSIONS_ASKED_PER_TOPIC_MAX: usize = 3;
+
+/// The retry delay sent with an overload refusal.
+pub const OVERLOADED_RETRY_MS: u64 = 2_000;
+
+/// Queued publish commands per topic. Further ones are refused as overloaded.
+pub const PUBLISHES_WAITING_MAX: usize = 1024;
+
+/// Local entries per commit: at most about a second of signing.
+pub const PUBLISH_COMMIT_ENTRIES_MAX: usize = 8192;
+
+/// How long a claim waits for a running session that would satisfy it: a few slow round trips.
+pub const CLAIM_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Minimum gap between sessions triggered by an untrusted peer, whose claims may be false.
+pub const UNTRUSTED_RESYNC_GAP: Duration = Duration::from_secs(1);
+
+/// Gossiped entries that await an authenticating successor (`ENT-10`). The oldest is evicted; its
+/// successor would then open a hole, which a session fills.
+pub const GOSSIP_UNAUTHENTIC_MAX: usize = 256;
+
+/// Each author's share of [`GOSSIP_UNAUTHENTIC_MAX`]. Further entries are dropped.
+pub const GOSSIP_UNAUTHENTIC_PER_AUTHOR_MAX: usize = GOSSIP_UNAUTHENTIC_MAX / 16;
+
+/// Peer records per topic. The least recently heard untrusted peer is evicted.
+pub const PEERS_PER_TOPIC_MAX: usize = 512;
+
+/// Authors whose latest entry becomes a dependency of the next local entry.
+pub const DEPS_TRACKED_MAX: usize = osier_core::limit::ENTRY_DEPS_MAX;
+
+/// Most recently reached peers to dial on start or isolation. Older ones are often gone.
+pub const RECENT_PEERS_MAX: usize = 32;
+
+/// Below this many gossip neighbours, join any peer we learn of, to survive losing one.
+pub const NEIGHBORS_WANTED: usize = 3;
+
+/// How stale a reachable peer's stored last-contact time may get.
+pub const PEER_SAVE_EVERY_MS: u64 = 60 * 60_000;
+
+/// How long a new address waits to share a commit. A crash meanwhile loses it.
+pub const PEER_SAVE_DELAY: Duration = Duration::from_secs(2);
+
+/// How stale the stored `complete_until` may get during writes. A crash moves it back this far.
+pub const COMPLETE_SAVE_EVERY_MS: u64 = 60_000;
+
+/// How stale the stored ledger may get while everything in it is covered. Each write is a full
+/// transaction, and a crash only moves `since` back this far.
+pub const LEDGER_SAVE_EVERY: Duration = Duration::from_secs(60);
+
+/// How long "complete" outlasts a checkpoint that is not covered yet. Its entries are usually on
+/// their way, or its tips are being looked up.
+pub const ANNOUNCEMENT_SETTLE: Duration = Duration::from_secs(1);
+
+/// Minimum gap between two lookups of the same tips.
+pub const INSPECTION_GAP: Duration = Duration::from_millis(250);
+
+/// Holes that a lookup examines. With more, only a session or the state hash covers a checkpoint.
+pub const HOLES_INSPECTED_MAX: usize = 64;
+
+/// Checkpoints kept in case their signers are granted. The oldest is dropped; a later session
+/// brings it again.
+pub const UNTRUSTED_CHECKPOINTS_MAX: usize = 32;
+
+/// An archive without news adds a checkpoint to its watermark this often, to refresh its time.
+pub const CHECKPOINT_REPEATED_AFTER: Duration = Duration::from_secs(120);
+
+/// A node adds its role to its watermark at most this often, except for a new neighbour.
+pub const ROLE_REPEATED_AFTER: Duration = Duration::from_secs(120);
+
+/// Connected archives exchange checkpoints this often, so that `since` is less than a minute early.
+/// They do it in a session, because gossip would cost every member.
+pub const CHECKPOINT_EXCHANGE_EVERY: Duration = Duration::from_secs(45);
+
+/// How often a driver looks at its clocks, to notice that the node was not running.
+pub const AWAKE_CHECK_EVERY: Duration = Duration::from_secs(2);
+
+/// A gap this long between two such looks counts as a stop. Peers drop a link only after longer.
+pub const SLEEP_MIN: Duration = Duration::from_secs(5);
+const _: () = assert!(2 * AWAKE_CHECK_EVERY.as_millis() < SLEEP_MIN.as_millis());
+
+/// How long a write waits for a recovery before it is refused: a search and a short session.
+pub const WRITE_HELD_MAX: Duration = Duration::from_secs(10);
+
+/// How long a duplicate of this node's key is reported after its last sign.
+pub const DUPLICATE_REPORTED_FOR: Duration = Duration::from_secs(120);
+
+/// Delay before asking a peer that has given this node's connection to another with the same key.
+/// Two such nodes take turns at this pace.
+pub const REPLACED_RETRY: Duration = Duration::from_secs(2);
+
+/// Initial delay before re-checking an incomplete archive. Doubles up to [`PERIODIC_MIN`].
+pub const INCOMPLETE_RETRY: Duration = Duration::from_millis(500);
+
+/// How far ahead a timestamp may be and still count as a ring's newest. Must match the store.
+pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
+
+/// Delay before a resync, plus up to 100% jitter, so that reordered gossip can arrive first.
+pub const BEHIND_SETTLE: Duration = Duration::from_millis(200);
+
+/// Falling behind this soon after catching up doubles [`BEHIND_SETTLE`]. A burst that overwhelms
+/// gossip then costs a few sessions instead of hundreds.
+pub const RESYNC_BACKOFF_WITHIN: Duration = Duration::from_secs(10);
+
+/// Caps the resync delay at 3.2 s with jitter, below the 5 s deadline for reporting a wait.
+pub const RESYNC_DOUBLINGS_MAX: u32 = 3;
+const _: () = assert!(
+    (BEHIND_SETTLE.as_millis() << RESYNC_DOUBLINGS_MAX) * 2 < NO_PROVIDER_AFTER.as_millis()
+);
+
+/// Initial interval of periodic comparisons. Bounds how long a gossip partition hides a change.
+pub const PERIODIC_MIN: Duration = Duration::from_secs(60);
+
+/// The interval that periodic comparisons back off to while nothing changes.
+pub const PERIODIC_MAX: Duration = Duration::from_secs(480);
+
+/// Compare this often even if watermarks agree, since gossip forwarders can withhold messages.
+pub const PERIODIC_FORCED: Duration = Duration::from_secs(3600);
+const _: () = assert!(PERIODIC_MAX.as_millis() < PERIODIC_FORCED.as_millis());
+
+/// Lifetime of a signer's replay filter, and so how long a signer whose clock went back is ignored.
+/// Longer than the gaps between an archive's watermarks and between comparisons.
+pub const REPLAY_FILTER_TTL_MS: u64 = 10 * 60_000;
+const _: () = assert!(PERIODIC_MAX.as_millis() < REPLAY_FILTER_TTL_MS);
+
+/// Grace period for a stale peer, which needs about 2 s to hear our watermark and ask.
+pub const STALE_PEER_AFTER: Duration = Duration::from_secs(5);
+
+/// Minimum gap between sessions with one stale peer. Limits the cost of a peer that pretends.
+pub const STALE_PEER_GAP: Duration = Duration::from_secs(60);
+
+/// Age at which a client replaces a session, before it expires (`SES-13`).
+pub const SESSION_RENEWED_AFTER: Duration =
+    Duration::from_millis(SESSION_AGE_MAX_MS - PEER_STALLED.as_millis());
+
+/// Age from which a session's rate is checked. Even a slow link has sent a batch by then.
+pub const CRAWLING_AFTER_MS: u64 = 30_000;
+
+/// A transfer projected to take longer is slow, so a trickling provider cannot block failover.
+pub const STREAM_MAX_MS: u64 = 60 * 60_000;
+
+/// Delay before re-checking providers that disagree, so that recent writes can reach them.
+pub const DIVERGENCE_AFTER: Duration = Duration::from_secs(1);
+
+/// Minimum gap between such checks per provider: on a busy topic they always differ a little.
+pub const DIVERGENCE_GAP: Duration = Duration::from_secs(10);
+
+/// How long a session waits for the local disk before reporting it. Matches a provider's timeout.
+pub const DISK_SLOW: Duration = Duration::from_secs(5);
+
+/// Retry delay for a failed provider while another one is transferring.
+pub const REDUNDANT_RETRY: Duration = Duration::from_secs(1);
+
+/// Retry delay for an optional provider that found no free session slot. Failed dials take seconds,
+/// and hundreds of writers may be offline.
+pub const NO_SLOT_RETRY: Duration = Duration::from_secs(10);
+
+/// Timers from which slow ones share wake-ups: those of about a hundred idle topics.
+pub const TIMERS_COALESCED_MIN: usize = 256;
+
+/// The grid of those wake-ups, and so the longest that such a timer is late.
+pub const TIMER_SLACK: Duration = Duration::from_secs(8);
+
+/// A download is split if the rest would take longer than this, which dwarfs the extra round trips.
+pub const SPLIT_TIME_MIN: Duration = Duration::from_secs(5);
+
+/// And if more than this is left: 32 batches, of which about one is sent twice.
+pub const SPLIT_BYTES_MIN: u64 = 8 * 1024 * 1024;
+
+/// Members that send parts of a split download at once. Each can fill 8 MiB of buffers.
+pub const HELPERS_MAX: usize = 3;
+
+/// Members asked to help with one session. In a crowd of newcomers most have nothing to send.
+pub const HELPERS_ASKED_MAX: usize = 8;
+
+/// A helper's slices double until they take this long, since each idles for two round trips.
+pub const SLICE_DURATION: Duration = Duration::from_secs(1);
+
+/// The providers' head start before an empty node reads a bucket: enough for a direct dial.
+pub const BUCKET_COLD_START: Duration = Duration::from_millis(250);
+
+/// How often a node that relies on a bucket looks for a newer checkpoint. Requests cost money.
+pub const BUCKET_POLL: Duration = Duration::from_secs(60);
+
+/// Time without progress after which a download is reported as stalled; after twice this it starts
+/// again. Storage services ask for pauses of many seconds.
+pub const BUCKET_STALLED: Duration = Duration::from_secs(30);
+
+/// Minimum gap between a session's progress events.
+pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
+
+/// Outgoing ephemeral items per topic; overflowing gossip's queues would force a resync. Excess
+/// items are not sent, and the caller is told.
+pub const EPHEMERAL_SENT: Rate = Rate::per_second(200, 100);
+
+/// Incoming items per signer and topic, doubled because gossip is bursty. The excess is dropped.
+pub const EPHEMERAL_RECEIVED: Rate = Rate::per_second(400, 200);
+
+/// How long an archive waits for a new untrusted peer to open the session. A joiner needs only a
+/// few round trips; a passive peer's offline writes are fetched afterwards.
+pub const UNTRUSTED_ASKS_FIRST: Duration = Duration::from_secs(2);
+
+/// The same wait for known peers at startup, where the comparison must finish within 5 s.
+pub const KNOWN_PEER_ASKS_FIRST: Duration = Duration::from_secs(1);
+
+/// Retry delay after yielding to the peer's session: enough for a small sync to finish.
+pub const SUPERSEDED_RETRY_MS: u64 = 500;
+
+/// Caps the delay that a provider may request for that, because the wait is not reported.
+pub const SUPERSEDED_RETRY_MAX_MS: u64 = 2_000;
+
+const _: () = assert!(EPHEMERAL_SENT.count < EPHEMERAL_RECEIVED.count);
+const _: () = assert!(EPHEMERAL_SENT.burst < EPHEMERAL_RECEIVED.burst);
+const _: () = assert!(SUPERSEDED_RETRY_MS <= SUPERSEDED_RETRY_MAX_MS);
+const _: () = assert!(SUPERSEDED_RETRY_MAX_MS < NO_PROVIDER_AFTER.as_millis());

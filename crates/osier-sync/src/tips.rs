@@ -1,0 +1,215 @@
+//! The tips that this node lists in its checkpoints (`CMP-42`).
+//!
+//! They are tracked as entries become durable, so signing a checkpoint never reads the store. A tip
+//! too many only makes a checkpoint longer, but one too few would let others cover it wrongly.
+
+use std::collections::BTreeMap;
+
+use osier_core::{
+    EntryHash, Head, NodeId, Seq, Tips,
+    limit::{AUTHOR_TIPS_MAX, CHECKPOINT_TIPS_MAX},
+};
+use osier_session::Lsn;
+
+#[derive(Debug)]
+pub(crate) struct OwnTips {
+    /// Entries up to here may be missing from `tips`.
+    after: Lsn,
+    /// The last position that is accounted for.
+    upto: Lsn,
+    tips: BTreeMap<EntryHash, Tip>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Tip {
+    /// Its position in the log, or a later one.
+    position: Lsn,
+    /// Unknown for an entry that was released from quarantine.
+    place: Option<(NodeId, Seq)>,
+}
+
+/// An entry's place in its author's chain.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ChainLink {
+    pub(crate) author: NodeId,
+    pub(crate) hash: EntryHash,
+    pub(crate) seq: Seq,
+    pub(crate) prev: Option<EntryHash>,
+}
+
+impl OwnTips {
+    /// `heads` are those of the log that ends at `last`, or none if they were too many to read.
+    pub(crate) fn new(heads: &[Head], last: Lsn) -> Self {
+        let mut tips = Self::unknown_before(last);
+        // The store lists only so many tips of one author.
+        let mut authors = heads.chunk_by(|a, b| a.author == b.author);
+        if heads.is_empty() || authors.any(|heads| heads.len() >= AUTHOR_TIPS_MAX) {
+            return tips;
+        }
+        tips.after = Lsn::START;
+        for head in heads {
+            tips.insert(head.hash, last, Some((head.author, head.seq)));
+        }
+        tips.shorten(false);
+        tips
+    }
+
+    /// Starts afresh, as after a revocation, which turns unknown entries into tips.
+    pub(crate) fn unknown_before(last: Lsn) -> Self {
+        Self {
+            after: last,
+            upto: last,
+            tips: BTreeMap::new(),
+        }
+    }
+
+    /// Adds the entries that a batch has appended. With `is_linear`, no chain has a fork or a gap.
+    pub(crate) fn append(
+        &mut self,
+        batch: &[ChainLink],
+        appended: &[(Lsn, EntryHash)],
+        is_linear: bool,
+    ) {
+        let Some((last, _)) = appended.last() else {
+            return;
+        };
+        let is_whole_batch = batch
+            .iter()
+            .map(|it| it.hash)
+            .eq(appended.iter().map(|it| it.1));
+        if is_whole_batch {
+            for (link, (position, _)) in batch.iter().zip(appended) {
+                self.extend_chain(link, *position);
+            }
+        } else {
+            let links: BTreeMap<_, _> = batch.iter().map(|link| (link.hash, link)).collect();
+            for (position, hash) in appended {
+                match links.get(hash) {
+                    Some(link) => self.extend_chain(link, *position),
+                    None => self.insert(*hash, *position, None),
+                }
+            }
+        }
+        self.upto = self.upto.max(*last);
+        self.shorten(is_linear);
+    }
+
+    /// The tips of the log that ends at `last`.
+    pub(crate) fn list(&self, last: Lsn) -> Tips {
+        // The disk merges commits, so a report can count entries whose own report is yet to come.
+        if self.upto < last {
+            return Tips {
+                after: last.get(),
+                hashes: Vec::new(),
+            };
+        }
+        Tips {
+            after: self.after.get(),
+            hashes: self.tips.keys().copied().collect(),
+        }
+    }
+
+    fn extend_chain(&mut self, link: &ChainLink, position: Lsn) {
+        if let Some(prev) = link.prev {
+            self.tips.remove(&prev);
+        }
+        self.insert(link.hash, position, Some((link.author, link.seq)));
+    }
+
+    fn insert(&mut self, hash: EntryHash, position: Lsn, place: Option<(NodeId, Seq)>) {
+        self.tips.insert(hash, Tip { position, place });
+    }
+
+    fn shorten(&mut self, is_linear: bool) {
+        if is_linear && self.tips.len() > 1 {
+            self.drop_superseded();
+        }
+        if self.tips.len() <= CHECKPOINT_TIPS_MAX {
+            return;
+        }
+        let mut positions: Vec<Lsn> = self.tips.values().map(|tip| tip.position).collect();
+        positions.sort_unstable();
+        let cut = positions[positions.len() - CHECKPOINT_TIPS_MAX - 1];
+        self.tips.retain(|_, tip| tip.position > cut);
+        self.after = self.after.max(cut);
+    }
+
+    /// An entry that arrived after its successor looks like a tip. The successor takes over its
+    /// position, so that it is not evicted before that is.
+    fn drop_superseded(&mut self) {
+        let mut latest: BTreeMap<NodeId, (Seq, Lsn)> = BTreeMap::new();
+        for tip in self.tips.values() {
+            if let Some((author, seq)) = tip.place {
+                let known = latest.entry(author).or_insert((seq, tip.position));
+                *known = (known.0.max(seq), known.1.max(tip.position));
+            }
+        }
+        self.tips.retain(|_, tip| {
+            let Some((author, seq)) = tip.place else {
+                return true;
+            };
+            let (last_seq, position) = latest[&author];
+            tip.position = position;
+            seq == last_seq
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::Chain;
+
+    use super::*;
+
+    fn link(entry: &osier_core::Verified<osier_core::Entry>) -> ChainLink {
+        ChainLink {
+            author: entry.signer(),
+            hash: entry.hash(),
+            seq: entry.header().seq(),
+            prev: entry.header().prev(),
+        }
+    }
+
+    fn append(tips: &mut OwnTips, link: ChainLink, position: u64, is_linear: bool) {
+        tips.append(&[link], &[(Lsn::new(position), link.hash)], is_linear);
+    }
+
+    #[test]
+    fn an_entry_that_fills_a_gap_is_a_tip_only_until_the_chain_is_known_to_be_whole() {
+        let mut chain = Chain::new(1);
+        let [first, second, third] = [b"1", b"2", b"3"].map(|it| link(&chain.next(it)));
+        let mut tips = OwnTips::new(&[], Lsn::START);
+        append(&mut tips, first, 1, true);
+        append(&mut tips, third, 2, false);
+        assert_eq!(tips.list(Lsn::new(2)).hashes.len(), 2);
+        append(&mut tips, second, 3, true);
+        let listed = tips.list(Lsn::new(3));
+        assert_eq!((listed.after, listed.hashes), (0, vec![third.hash]));
+    }
+
+    #[test]
+    fn beyond_the_limit_the_tips_speak_only_for_the_newest_entries() {
+        let mut tips = OwnTips::new(&[], Lsn::START);
+        let authors = CHECKPOINT_TIPS_MAX as u64 + 2;
+        for author in 1..=authors {
+            append(
+                &mut tips,
+                link(&Chain::new(author).next(b"x")),
+                author,
+                true,
+            );
+        }
+        let listed = tips.list(Lsn::new(authors));
+        assert_eq!(
+            (listed.after, listed.hashes.len()),
+            (2, CHECKPOINT_TIPS_MAX)
+        );
+    }
+
+    #[test]
+    fn tips_that_lag_behind_the_log_speak_for_nothing() {
+        let mut tips = OwnTips::new(&[], Lsn::START);
+        append(&mut tips, link(&Chain::new(1).next(b"x")), 1, true);
+        assert_eq!(tips.list(Lsn::new(2)).after, 2);
+    }
+}

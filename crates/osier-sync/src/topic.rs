@@ -1,0 +1,457 @@
+//! The state machine of one topic.
+//!
+//! [`Topic::handle`] passes each event to a handler in a submodule. Handlers only update facts;
+//! completion is evaluated once, afterwards.
+
+mod access;
+mod as_of;
+mod behind;
+mod bucket;
+mod checkpoint;
+mod claim;
+mod compare;
+mod completeness;
+mod completion;
+mod covering;
+mod gossip;
+mod inbound;
+mod ingest;
+mod known_peer;
+mod link;
+mod local;
+mod next_step;
+mod outbound;
+mod own_bucket;
+mod peer;
+mod recovery;
+mod replicated;
+mod session_result;
+mod split;
+mod status;
+mod text;
+mod wall_clock;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use osier_core::{
+    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
+    Timestamp, TopicId, TopicKeys, Verified,
+};
+use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
+use osier_session::{Lsn, MissingText, Summary, Token};
+use rand_chacha::ChaCha20Rng;
+use rand_core::Rng;
+
+use self::{
+    bucket::RemoteBucket,
+    checkpoint::Run,
+    compare::Comparisons,
+    completeness::Declaration,
+    completion::Completion,
+    covering::{Inspections, LedgerFile},
+    inbound::InboundSession,
+    ingest::Batch,
+    own_bucket::OwnBucket,
+    peer::Peer,
+    split::Split,
+};
+use crate::{
+    context::Context,
+    engine::Now,
+    event::{BehindCause, SyncEvent},
+    input::{BatchId, Input, SessionKey, TopicSetup},
+    limit::PEERS_PER_TOPIC_MAX,
+    output::Output,
+    own_chain::{OwnChain, Write},
+    schedule::TopicTimer,
+    sequence::Sequencer,
+    tips::OwnTips,
+    trickle::Trickle,
+    unauthentic::Unauthentic,
+};
+
+#[derive(Debug)]
+pub(crate) enum TopicEvent {
+    /// The topic was just opened.
+    Start,
+    Input(Input),
+    Timer(TopicTimer),
+}
+
+/// The store's state as of the last durable batch.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct StoreState {
+    pub(crate) summary: Summary,
+    pub(crate) last: Lsn,
+    pub(crate) holes: u64,
+    pub(crate) missing_text: MissingText,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Loss {
+    /// It was restored, or found damaged.
+    Entries,
+    /// The owner has joined its own topic, so its disk is new.
+    Everything,
+}
+
+#[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub(crate) struct Topic {
+    keys: TopicKeys,
+    ticket: Ticket,
+    role: Role,
+    rule: Rule,
+    trust: TrustList,
+    access: AccessList,
+    tokens: BTreeMap<NodeId, Token>,
+    /// Boxed, because a map allocates for 11 values at once and most topics have few peers.
+    peers: BTreeMap<NodeId, Box<Peer>>,
+    /// By writer.
+    buckets: BTreeMap<NodeId, RemoteBucket>,
+    own_bucket: OwnBucket,
+    /// The time of the newest head seen in each writer's bucket. An older one is a rollback.
+    bucket_times: BTreeMap<NodeId, Timestamp>,
+    /// Peers whose record goes to disk with the next commit.
+    unsaved: BTreeSet<NodeId>,
+    inbound: BTreeMap<SessionKey, InboundSession>,
+    /// Each client's checkpoint that counts as covered once a commit has been reported.
+    awaited_covers: BTreeMap<NodeId, (BatchId, Arc<Heard>)>,
+    split: Option<Split>,
+    /// Commits in flight.
+    batches: BTreeMap<BatchId, Batch>,
+    held: StoreState,
+    pub(crate) own: OwnChain,
+    completion: Completion,
+    completeness: CompletenessRecord,
+    /// The `complete_until` that was last written to disk.
+    completeness_saved_ms: u64,
+    ledger: Ledger,
+    ledger_file: LedgerFile,
+    /// What the notes say that this store has lost. Acted on when the topic starts.
+    loss: Option<Loss>,
+    run: Run,
+    tips: OwnTips,
+    inspections: Inspections,
+    /// The last sign of another process with this node's key.
+    duplicate_seen: Option<Instant>,
+    /// When this node last gossiped its role. `None` if a neighbour has yet to hear it.
+    role_gossiped: Option<Instant>,
+    comparisons: Comparisons,
+    trickle: Trickle,
+    unauthentic: Unauthentic,
+    sequencer: Sequencer,
+    /// Rate limiter for outgoing ephemeral items.
+    ephemeral: Bucket,
+    /// The newest entry held, in range order.
+    newest: Option<OrderKey>,
+    /// The latest timestamp committed, ignoring those that were in the future on arrival.
+    recent: Option<Timestamp>,
+    /// Local entries to gossip once they are durable.
+    own_in_flight: Vec<Verified<Entry>>,
+    forks: Forks,
+    /// Whether any chain has forked. `forks` follows a commit only after a while.
+    has_forks: bool,
+    /// The wall clock at the last event.
+    last_wall: Option<Timestamp>,
+    /// Whether an offloaded entry cannot be read any more (`TIE-2`).
+    is_unreadable: bool,
+    /// Set by a handler to have completion evaluated after the current event.
+    facts_changed: bool,
+    /// During shutdown no session starts, and no peer is blamed for one that ends.
+    stopping: bool,
+}
+
+impl Topic {
+    pub(crate) fn new(setup: TopicSetup, me: NodeId, now: Now, random: &mut ChaCha20Rng) -> Self {
+        let keys = setup.ticket.keys();
+        let owner = setup.ticket.owner();
+        let trust = access::trust_list(owner, setup.trust, &setup.access);
+        // Older stores have no completeness record. Assume that the owner's is the original.
+        let made_here = owner == me && setup.role == Role::Archive;
+        let completeness = setup
+            .notes
+            .completeness
+            .unwrap_or(CompletenessRecord::new(made_here, now.wall));
+        let stored = setup.notes.ledger.as_deref().map(Ledger::decode);
+        let is_upgraded = stored.is_none() && completeness.has_everything;
+        let loss = match &stored {
+            _ if setup.notes.has_lost_entries => Some(Loss::Entries),
+            // A later release wrote it, so nothing is known of what this store has announced.
+            Some(None) => Some(Loss::Entries),
+            None if owner == me
+                && !completeness.has_everything
+                && setup.summary.coverage.is_complete() =>
+            {
+                Some(Loss::Everything)
+            }
+            _ => None,
+        };
+        let ledger = stored
+            .flatten()
+            .unwrap_or_else(|| Ledger::new(setup.point.store));
+        let mut own = OwnChain::new(keys.topic(), setup.own_tip);
+        for head in setup.heads.iter().filter(|head| head.author != me) {
+            own.add_dependency(*head);
+        }
+        let mut topic = Self {
+            run: Run::new(
+                random.next_u64(),
+                ledger.sequence(),
+                now.wall,
+                setup.point.last,
+            ),
+            ledger,
+            ledger_file: LedgerFile::default(),
+            loss,
+            tips: OwnTips::new(&setup.heads, setup.point.last),
+            inspections: Inspections::default(),
+            duplicate_seen: None,
+            role_gossiped: None,
+            own_bucket: OwnBucket::new(setup.own_bucket),
+            trust,
+            access: setup.access,
+            own,
+            keys,
+            role: setup.role,
+            rule: setup.rule,
+            tokens: setup.tokens.into_iter().collect(),
+            peers: BTreeMap::new(),
+            buckets: BTreeMap::new(),
+            bucket_times: BTreeMap::new(),
+            unsaved: BTreeSet::new(),
+            inbound: BTreeMap::new(),
+            awaited_covers: BTreeMap::new(),
+            split: None,
+            batches: BTreeMap::new(),
+            held: StoreState {
+                summary: setup.summary,
+                last: setup.point.last,
+                holes: setup.holes,
+                missing_text: setup.missing_text,
+            },
+            completion: Completion::new(contiguous(setup.newest), setup.holes, now.at),
+            completeness,
+            completeness_saved_ms: completeness.complete_until.as_millis(),
+            comparisons: Comparisons::new(now.at),
+            newest: setup.newest,
+            recent: setup.newest.map(|newest| newest.time),
+            trickle: Trickle::new(now.at, setup.role == Role::Archive, random.next_u64()),
+            unauthentic: Unauthentic::default(),
+            sequencer: Sequencer::new(random.next_u64()),
+            ephemeral: Bucket::default(),
+            own_in_flight: Vec::new(),
+            has_forks: !setup.forks.shown.is_empty(),
+            forks: setup.forks,
+            last_wall: None,
+            is_unreadable: false,
+            facts_changed: true,
+            stopping: false,
+            ticket: setup.ticket,
+        };
+        if !topic.is_whole() {
+            topic.ledger.forget_coverage();
+        } else if is_upgraded {
+            topic.migrate_archives(&setup.notes.peers);
+        }
+        topic.load_peers(setup.notes.peers, me, now.at);
+        topic
+    }
+
+    /// Applies an event, then evaluates completion if any fact changed.
+    pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
+        self.follow_wall_clock(cx);
+        let was_awake = !matches!(event, TopicEvent::Input(Input::Slept));
+        if was_awake && self.completion.is_complete() {
+            self.completeness.complete_until = self.ledger.proven_until(cx.wall);
+        }
+        match event {
+            TopicEvent::Start => self.start(cx),
+            TopicEvent::Input(input) => self.on_input(input, cx),
+            TopicEvent::Timer(TopicTimer::Watermark) => self.watermark_due(cx),
+            TopicEvent::Timer(TopicTimer::Evaluate) => self.facts_changed = true,
+            TopicEvent::Timer(TopicTimer::Compare(peer)) => self.comparison_due(peer, cx),
+            TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
+            TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
+            TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
+            TopicEvent::Timer(TopicTimer::Inspect) => {}
+            TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
+            TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
+            TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
+            TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
+            TopicEvent::Timer(TopicTimer::Silence(peer)) => self.on_session_timeout(peer, cx),
+            TopicEvent::Timer(TopicTimer::Bucket(writer)) => self.bucket_due(writer, cx),
+        }
+        self.inspect(cx);
+        if std::mem::take(&mut self.facts_changed) && !self.stopping {
+            self.evaluate_completion(cx);
+            self.release_writes(cx);
+        }
+        self.store_ledger(cx);
+    }
+
+    fn on_input(&mut self, input: Input, cx: &mut Context<'_>) {
+        match input {
+            Input::Stop | Input::Close { .. } => self.stop(cx),
+            Input::Publish {
+                command,
+                kind,
+                entries,
+                ..
+            } => self.publish(
+                Write {
+                    command,
+                    kind,
+                    entries,
+                },
+                cx,
+            ),
+            Input::PassOn {
+                command,
+                kind,
+                item,
+                ..
+            } => self.send_ephemeral(command, kind, item, cx),
+            Input::Trust {
+                command,
+                node,
+                entry,
+                ..
+            } => self.change_trust(command, (node, entry), cx),
+            Input::DeclareComplete { command, .. } => {
+                self.declare(command, Declaration::Complete, cx);
+            }
+            Input::DeclareRestored { command, .. } => {
+                self.declare(command, Declaration::Restored, cx);
+            }
+            Input::AllowWrites { command, .. } => self.allow_writes(command, cx),
+            Input::BucketAhead { url, .. } => self.on_bucket_ahead(url, cx),
+            Input::Inspected { found, .. } => self.on_inspected(found),
+            Input::Slept => self.on_wake(cx),
+            Input::Replaced { peer } => self.connection_replaced(peer, cx),
+            Input::SetRule { rule, .. } => (self.rule, self.facts_changed) = (rule, true),
+            Input::Neighbor { peer, up: true, .. } => self.neighbor_up(peer, cx),
+            Input::Neighbor { peer, .. } => self.neighbor_down(peer, cx),
+            Input::Reached { peer, address, .. } => self.reached_at(peer, address, cx),
+            Input::PeerLost { peer } => self.connection_lost(peer, cx),
+            Input::Gossip { bytes, .. } => self.on_gossip(&bytes, cx),
+            Input::GossipLagged { .. } => self.fall_behind(BehindCause::GossipLagged, cx),
+            Input::SessionRequested {
+                ask, peer, hello, ..
+            } => self.on_session_request(ask, peer, &hello, cx),
+            Input::Session { key, event } => self.on_session_event(key, event, cx),
+            Input::Durable { batch, result } => self.durable(batch, result, cx),
+            Input::Pruned(report) => self.pruned(&report),
+            Input::Forks { forks, .. } => self.forks = forks,
+            Input::LossFound { .. } => self.on_loss(cx),
+            Input::Unreadable { is_unreadable, .. } => {
+                self.facts_changed |= self.is_unreadable != is_unreadable;
+                self.is_unreadable = is_unreadable;
+            }
+            Input::TextLost { missing, .. } => self.on_text_lost(missing, cx),
+            Input::Open(_) | Input::Tick => {}
+        }
+    }
+
+    fn start(&mut self, cx: &mut Context<'_>) {
+        match self.loss.take() {
+            Some(Loss::Entries) => self.on_loss(cx),
+            Some(Loss::Everything) => self.begin_recovery(cx),
+            None => {}
+        }
+        self.pace_restart(cx);
+        self.update_buckets(cx);
+        self.check_own_bucket(cx);
+        cx.push(Output::JoinGossip {
+            topic: self.id(),
+            swarm: self.keys.gossip_topic(),
+            bootstrap: self.addresses_of(&self.recent_peers()),
+        });
+        self.schedule_watermark(cx);
+        self.schedule_periodic(cx);
+        let state = self.state(cx.me, cx.now);
+        self.emit(SyncEvent::State(Box::new(state)), cx);
+    }
+
+    fn stop(&mut self, cx: &mut Context<'_>) {
+        if std::mem::replace(&mut self.stopping, true) {
+            return;
+        }
+        self.refuse_held_writes(cx);
+        self.end_own_check(cx);
+        self.cancel_reads(cx);
+        // If gossip lost our last writes, peers must not conclude that they were in sync.
+        self.broadcast_watermark(cx);
+        self.save_at_stop(cx);
+    }
+
+    /// Collects ids, so that the caller can mutate `self` while iterating.
+    fn peers_where(&self, matches: impl Fn(NodeId, &Peer) -> bool) -> Vec<NodeId> {
+        let matching = self.peers.iter().filter(|(id, peer)| matches(**id, peer));
+        matching.map(|(id, _)| *id).collect()
+    }
+
+    pub(crate) fn id(&self) -> TopicId {
+        self.keys.topic()
+    }
+
+    pub(crate) fn keys(&self) -> &TopicKeys {
+        &self.keys
+    }
+
+    /// Emits an event that watchers will see after all entries now in the log.
+    fn emit(&self, event: SyncEvent, cx: &mut Context<'_>) {
+        cx.push(Output::Emit {
+            topic: self.id(),
+            upto: self.held.last,
+            event,
+        });
+    }
+
+    /// Returns or creates a peer's record. A full table evicts an idle untrusted peer, preferring
+    /// one without an address: gossip signers are free to create.
+    fn peer_mut(&mut self, node: NodeId, now: Instant) -> &mut Peer {
+        if !self.peers.contains_key(&node) && self.peers.len() >= PEERS_PER_TOPIC_MAX {
+            let idle = self.peers.iter().filter(|(id, peer)| {
+                !peer.is_reached() && peer.session.is_none() && self.trust.trusted(**id).is_none()
+            });
+            let oldest = idle.min_by_key(|(_, peer)| (!peer.addresses.is_empty(), peer.heard));
+            if let Some(oldest) = oldest.map(|(id, _)| *id) {
+                self.peers.remove(&oldest);
+            }
+        }
+        self.peers
+            .entry(node)
+            .or_insert_with(|| Box::new(Peer::new(now)))
+    }
+
+    /// The timestamp for local entries, normally `wall` (`STO-12`). A ring with a slow clock would
+    /// prune its own writes at once, so it stamps them above its floor and its newest entry.
+    fn stamp(&self, wall: Timestamp) -> Timestamp {
+        let floor = match self.held.summary.coverage {
+            Coverage::From { floor } => floor.time,
+            Coverage::Complete if self.role == Role::Replay => Timestamp::default(),
+            Coverage::Complete => return wall,
+        };
+        let near = self.recent.filter(|recent| *recent <= near_future(wall));
+        // The floor can rise to one millisecond past the newest entry.
+        let after = near.map(|recent| Timestamp::from_millis(recent.as_millis().saturating_add(1)));
+        wall.max(floor).max(after.unwrap_or_default())
+    }
+}
+
+/// The latest timestamp that a ring does not treat as being in the future.
+const fn near_future(wall: Timestamp) -> Timestamp {
+    Timestamp::from_millis(
+        wall.as_millis()
+            .saturating_add(crate::limit::FUTURE_SLACK_MS),
+    )
+}
+
+/// Treats history as contiguous up to the newest entry.
+fn contiguous(newest: Option<OrderKey>) -> Contiguous {
+    newest.map_or(Contiguous::Nothing, Contiguous::UpTo)
+}

@@ -1,0 +1,203 @@
+//! Sends and receives gossip (`GOS-4`). It is best effort; sessions repair any loss.
+
+use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
+use osier_session::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
+
+use super::{
+    Topic,
+    claim::{Claim, agree},
+    ingest::Origin,
+};
+use crate::{
+    context::Context,
+    limit::{EPHEMERAL_RECEIVED, GOSSIP_PAYLOAD_BYTES_MAX, ROLE_REPEATED_AFTER},
+    output::Output,
+    schedule::TopicTimer,
+};
+
+/// How much a matching watermark counts towards suppressing ours (`GOS-8`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum WatermarkWeight {
+    /// One suppresses ours.
+    Enough,
+    /// Two suppress ours.
+    Half,
+    /// Never suppresses ours.
+    Nothing,
+}
+
+impl Topic {
+    /// Broadcasts durable local entries, or only announces those that are too large (`GOS-4`).
+    pub(super) fn gossip_own(&mut self, entries: Vec<Verified<Entry>>, cx: &mut Context<'_>) {
+        // Nobody would hear it, and a new neighbour is sent a watermark.
+        if self.neighbors() == 0 {
+            return;
+        }
+        for entry in entries {
+            let is_large = entry.size() > GOSSIP_PAYLOAD_BYTES_MAX;
+            if is_large || !self.broadcast(Gossip::Live(entry.to_wire()), cx) {
+                let header = entry.header();
+                let announce = Gossip::Announce {
+                    hash: entry.hash(),
+                    author: header.author(),
+                    seq: header.seq(),
+                    len: header.body_len(),
+                };
+                self.broadcast(announce, cx);
+            }
+        }
+    }
+
+    /// Signs and sends a message. Returns `false` if it is too large.
+    pub(super) fn broadcast(&mut self, body: Gossip, cx: &mut Context<'_>) -> bool {
+        let message = GossipMessage {
+            topic: self.id(),
+            sequence: self.sequencer.next(cx.wall),
+            body,
+        };
+        let room = GOSSIP_PAYLOAD_BYTES_MAX;
+        let Some(bytes) = encode_gossip(cx.secret, &message, room) else {
+            return false;
+        };
+        assert!(
+            bytes.len() <= room,
+            "an oversize broadcast stops every topic of a node"
+        );
+        let topic = self.id();
+        cx.push(Output::Broadcast { topic, bytes });
+        true
+    }
+
+    pub(super) fn watermark_due(&mut self, cx: &mut Context<'_>) {
+        if self.trickle.on_time(cx.now, cx.random_u64()) && self.neighbors() > 0 {
+            self.broadcast_watermark(cx);
+            let last = self.role_gossiped;
+            if last.is_none_or(|at| cx.now.since(at) >= ROLE_REPEATED_AFTER) {
+                self.role_gossiped = Some(cx.now);
+                self.broadcast(Gossip::Provider { role: self.role }, cx);
+            }
+        }
+        self.schedule_watermark(cx);
+    }
+
+    pub(super) fn broadcast_watermark(&mut self, cx: &mut Context<'_>) {
+        // First, so that receivers need not remember the watermark as an unsigned announcement.
+        self.gossip_checkpoint(cx);
+        let (summary, last) = (self.held.summary, self.held.last);
+        self.broadcast(Gossip::Watermark(Watermark { summary, last }), cx);
+    }
+
+    pub(super) fn schedule_watermark(&self, cx: &mut Context<'_>) {
+        let at = cx.schedule.coalesce(self.trickle.deadline(), cx.now);
+        cx.wake_at(TopicTimer::Watermark, at);
+    }
+
+    /// Brings the next watermark forward.
+    pub(super) fn reset_trickle(&mut self, cx: &mut Context<'_>) {
+        self.trickle.reset(cx.now, cx.random_u64());
+        self.schedule_watermark(cx);
+    }
+
+    /// Handles incoming gossip. Invalid messages blame nobody: the last hop only forwarded them.
+    pub(super) fn on_gossip(&mut self, bytes: &[u8], cx: &mut Context<'_>) {
+        let Ok(message) = decode_gossip(bytes, GOSSIP_PAYLOAD_BYTES_MAX, cx.keys) else {
+            return;
+        };
+        let signer = message.signer();
+        if message.topic != self.id() || signer == cx.me {
+            return;
+        }
+        let message = message.into_inner();
+        let peer = self.peer_mut(signer, cx.now);
+        if peer.is_replay(&message, cx.now) {
+            return;
+        }
+        peer.heard = cx.now;
+        match message.body {
+            Gossip::Live(wire) => self.on_gossip_entry(wire, cx),
+            Gossip::Announce { .. } => {
+                self.note_announced_entry(signer, cx.now);
+                self.record_claim(signer, Claim::entry(cx.now), cx);
+            }
+            Gossip::Watermark(watermark) => self.on_watermark(signer, &watermark, cx),
+            Gossip::Checkpoint(signed) => self.on_checkpoint(signed, cx),
+            Gossip::Provider { role } => peer.claimed_role = role,
+            Gossip::Ephemeral { kind, item } => {
+                // Excess items cost us only the signature check.
+                if peer.ephemeral.take(EPHEMERAL_RECEIVED, cx.now) {
+                    let topic = message.topic;
+                    cx.push(Output::Ephemeral { topic, kind, item });
+                }
+            }
+        }
+    }
+
+    fn on_gossip_entry(&mut self, wire: WireEntry, cx: &mut Context<'_>) {
+        let Ok(entry) = SignedEntry::parse(wire) else {
+            return;
+        };
+        if entry.claimed_topic() != self.id() {
+            return;
+        }
+        let judged = authenticate(vec![entry], cx.keys, &|_, _| false);
+        let mut accepted = judged.verified;
+        // An authentic entry also authenticates its waiting predecessors (`ENT-10`).
+        let mut next = accepted
+            .first()
+            .and_then(|e| Some((e.header().prev()?, e.signer())));
+        while let Some((prev, author)) = next {
+            let Some(vouched) = self.unauthentic.take(&prev, author) else {
+                break;
+            };
+            next = vouched.claimed_prev().map(|prev| (prev, author));
+            let linked = authenticate(vec![vouched], cx.keys, &|_, by| *by == author);
+            accepted.splice(0..0, linked.verified);
+        }
+        for entry in judged.waiting {
+            self.unauthentic.wait(entry);
+        }
+        if !accepted.is_empty() {
+            self.commit(accepted, Origin::Gossip, cx);
+        }
+    }
+
+    fn on_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
+        let (mine, theirs) = (self.held.summary, heard.summary);
+        if theirs.set.count() >= mine.set.count() {
+            self.note_summary(signer, &theirs, cx.now);
+        }
+        if agree(&mine, &theirs) {
+            match self.weight_of(signer) {
+                WatermarkWeight::Enough => self.trickle.hear_enough(),
+                WatermarkWeight::Half => self.trickle.hear_consistent(),
+                WatermarkWeight::Nothing => {}
+            }
+            return self.on_matching_watermark(signer, cx);
+        }
+        let claim = Claim::all(cx.now, theirs);
+        let is_answered = self.unanswered(signer, claim).is_none();
+        let differ = Some((theirs.state, mine.state));
+        let peer = self.peer_mut(signer, cx.now);
+        // React only to a new difference, or a permanent one would keep the swarm busy.
+        if std::mem::replace(&mut peer.comparison.differed, differ) != differ {
+            self.reset_trickle(cx);
+        }
+        // A peer with fewer entries will hear our watermark and open the session itself.
+        if theirs.set.count() < mine.set.count() {
+            self.on_stale_watermark(signer, &theirs, cx);
+        } else if !is_answered {
+            self.record_claim(signer, claim, cx);
+        }
+    }
+
+    /// Members skip periodic comparisons only while they hear their archives, so only other archives
+    /// may suppress an archive's watermark. For everyone else one archive's is enough, which keeps
+    /// traffic per node independent of the swarm's size.
+    fn weight_of(&self, signer: NodeId) -> WatermarkWeight {
+        match (self.role, self.is_archive(signer)) {
+            (Role::Archive, true) | (Role::Peer | Role::Replay, false) => WatermarkWeight::Half,
+            (Role::Archive, false) => WatermarkWeight::Nothing,
+            (Role::Peer | Role::Replay, true) => WatermarkWeight::Enough,
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! The commit path for entries and all other writes.
+//!
+//! A batch leaves as `Output::Commit` and returns as `Input::Durable`. Nothing is acknowledged,
+//! gossiped or shown to watchers before that.
+
+use osier_core::{
+    CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
+};
+use osier_session::{BucketEvidence, Summary, Token, ViewError};
+
+use super::{Topic, access::TrustChange, completeness::Declaration, near_future};
+use crate::{
+    context::Context,
+    event::{BehindCause, EntryPhase, SyncEvent},
+    input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
+    output::{CommandError, Commit, ControlRecord, Output, Reply},
+    tips::{ChainLink, OwnTips},
+};
+
+/// The source of a batch, which is notified of the result.
+#[derive(Debug)]
+pub(super) enum Origin {
+    Own,
+    Gossip,
+    /// A session, its own batch number, and the resume token.
+    Session((NodeId, SessionKey), u64, Option<Token>),
+    /// The final resume token of a drained session.
+    Token(NodeId, Token),
+    /// The end of a read that verified a bucket.
+    BucketRead(SessionKey, Box<BucketEvidence>),
+    Trust(CommandId, TrustChange),
+    /// An operator's declaration that history is complete.
+    Declared(CommandId, CompletenessRecord, Declaration),
+    /// Only the completeness record and known peers.
+    Notes,
+    /// Those and the ledger.
+    Ledger,
+}
+
+/// A commit in flight.
+#[derive(Debug)]
+pub(super) struct Batch {
+    origin: Origin,
+    /// Its entries may be on disk from this time on.
+    issued: Timestamp,
+    /// Each entry's place, for this node's tips and the dependencies of its later entries.
+    links: Vec<ChainLink>,
+    /// The greatest order key among the entries.
+    newest: Option<OrderKey>,
+    /// Applied once the batch is durable.
+    control: Vec<ControlRecord>,
+}
+
+impl Batch {
+    pub(super) fn is_of(&self, session: SessionKey) -> bool {
+        match self.origin {
+            Origin::Session((_, key), ..) | Origin::BucketRead(key, _) => key == session,
+            _ => false,
+        }
+    }
+}
+
+impl Topic {
+    /// Emits [`Output::Commit`]. Unsaved peer records ride along, which saves a disk sync.
+    pub(super) fn commit(
+        &mut self,
+        entries: Vec<Verified<Entry>>,
+        origin: Origin,
+        cx: &mut Context<'_>,
+    ) {
+        let batch = cx.next_batch();
+        let places = || entries.iter().map(|entry| entry.order_key());
+        let near = near_future(cx.wall);
+        let recent = places().map(|key| key.time).filter(|time| *time <= near);
+        self.recent = self.recent.max(recent.max());
+        let (mut token, mut trust, mut notes) = (None, None, self.take_unsaved(cx));
+        match &origin {
+            Origin::Session((peer, _), _, it) => token = it.clone().map(|it| (*peer, it)),
+            Origin::Token(peer, last) => token = Some((*peer, last.clone())),
+            Origin::Trust(_, change) => trust = Some(*change),
+            Origin::Declared(_, record, what) => {
+                notes.extend(self.declaration_notes(*record, *what));
+            }
+            Origin::Ledger => notes.extend([
+                Note::Completeness(self.completeness),
+                Note::Ledger(self.ledger.encode()),
+            ]),
+            Origin::BucketRead(..) => {}
+            Origin::Notes => notes.push(Note::Completeness(self.completeness)),
+            Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
+        }
+        let control = self.control_records(&entries);
+        let pending = Batch {
+            origin,
+            issued: cx.wall,
+            links: entries
+                .iter()
+                .map(|entry| ChainLink {
+                    author: entry.signer(),
+                    hash: entry.hash(),
+                    seq: entry.header().seq(),
+                    prev: entry.header().prev(),
+                })
+                .collect(),
+            newest: places().max(),
+            control: control.clone(),
+        };
+        self.batches.insert(batch, pending);
+        cx.push(Output::Commit(Commit {
+            batch,
+            topic: self.id(),
+            entries,
+            token,
+            control,
+            trust,
+            unreplicated: self.unreplicated(cx.me),
+            notes,
+        }));
+    }
+
+    pub(super) fn save_notes(&mut self, cx: &mut Context<'_>) {
+        self.commit(Vec::new(), Origin::Notes, cx);
+    }
+
+    /// The commit of local entries in flight; there is at most one.
+    pub(crate) fn own_batch(&self) -> Option<BatchId> {
+        let mut batches = self.batches.iter();
+        batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own).then_some(*id))
+    }
+
+    /// The commits in flight that contain entries, oldest first.
+    pub(super) fn batches_with_entries(&self) -> impl DoubleEndedIterator<Item = BatchId> {
+        let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.links.is_empty();
+        let pending = self.batches.iter().filter(with_entries);
+        pending.map(|(batch, _)| *batch)
+    }
+
+    /// The last time at which the store is known to have held no more than has been reported.
+    pub(super) fn reported_until(&self, now: Timestamp) -> Timestamp {
+        let pending = self
+            .batches
+            .values()
+            .filter(|batch| !batch.links.is_empty());
+        pending.map(|batch| batch.issued).fold(now, Timestamp::min)
+    }
+
+    /// Handles `Input::Durable`, which also reports a failed commit.
+    pub(super) fn durable(
+        &mut self,
+        batch: BatchId,
+        result: Result<Vec<TopicReport>, DiskError>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(pending) = self.batches.remove(&batch) else {
+            return;
+        };
+        match result {
+            Ok(reports) => {
+                let report = reports.into_iter().find(|report| report.topic == self.id());
+                self.on_committed(pending, report, cx);
+            }
+            Err(error) => self.on_commit_failed(&pending.origin, &error, cx),
+        }
+        self.cover_reported();
+        self.end_settled_sessions(cx);
+    }
+
+    fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
+        let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
+        let (mut opened_holes, mut missed) = (false, false);
+        let mut withheld = Vec::new();
+        let mut dropped = Vec::new();
+        let mut missing_text = None;
+        let (sent, mut known) = (pending.links.len() as u64, 0);
+        if let Some(mut report) = report {
+            (opened_holes, missed) = (report.holes_opened > 0, report.missed);
+            missing_text = report.missing_text;
+            withheld = std::mem::take(&mut report.withheld);
+            known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
+            if matches!(pending.origin, Origin::Own) {
+                dropped = not_appended(&pending, &report, &withheld);
+            }
+            self.apply_report(report, is_live, &pending, &withheld, cx);
+        }
+        if let Some(missing) = missing_text {
+            let sender = match &pending.origin {
+                Origin::Session((peer, key), ..) if !self.inbound.contains_key(key) => Some(*peer),
+                _ => None,
+            };
+            self.set_missing_text(missing, sender, cx);
+        }
+        self.apply_control(pending.control, cx);
+        match pending.origin {
+            Origin::Own => self.on_own_committed(&withheld, &dropped, cx),
+            Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
+            Origin::Gossip | Origin::Notes | Origin::Ledger => {}
+            Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
+            Origin::Session(session, batch, token) => {
+                self.tokens.extend(token.map(|token| (session.0, token)));
+                self.session_stored(session, batch, Ok(withheld), cx);
+                self.update_split(session, sent, known, cx);
+            }
+            Origin::BucketRead(key, evidence) => self.read_stored(key, Ok(*evidence), cx),
+            Origin::Trust(command, change) => self.trust_stored(command, change, cx),
+            Origin::Declared(command, record, what) => {
+                self.declared(record, what, cx);
+                cx.reply(command, Ok(Reply::Done));
+            }
+        }
+        if missed {
+            // A new grant admits entries that were dropped earlier, so fetch them again.
+            self.reset_buckets(cx);
+            self.facts_changed = true;
+            self.fall_behind(BehindCause::Gap, cx);
+        }
+    }
+
+    /// Applies a pruning report, unless it dates from before the topic was reopened.
+    pub(super) fn pruned(&mut self, report: &RingReport) {
+        if self.held.last == report.last {
+            self.set_store_state(report.summary, report.holes);
+        }
+    }
+
+    /// Updates the cached store state and announces new entries to watchers.
+    fn apply_report(
+        &mut self,
+        report: TopicReport,
+        is_live: bool,
+        pending: &Batch,
+        withheld: &[EntryHash],
+        cx: &mut Context<'_>,
+    ) {
+        assert!(report.last >= self.held.last, "the log only grows");
+        self.held.last = report.last;
+        self.set_store_state(report.summary, report.holes);
+        self.newest = self.newest.max(pending.newest);
+        let has_removed = !report.removed.is_empty();
+        if has_removed {
+            self.own.forget_deps();
+            self.tips = OwnTips::unknown_before(report.last);
+        } else {
+            self.has_forks |= !report.forked.is_empty();
+            let is_linear = report.holes == 0 && !self.has_forks;
+            self.tips
+                .append(&pending.links, &report.appended, is_linear);
+        }
+        for ChainLink {
+            author, hash, seq, ..
+        } in &pending.links
+        {
+            if withheld.contains(hash) {
+                continue;
+            }
+            if *author == cx.me {
+                self.own.advance_tip(*seq, *hash);
+            } else {
+                self.own.add_dependency(Head {
+                    author: *author,
+                    seq: *seq,
+                    hash: *hash,
+                });
+            }
+        }
+        if has_removed || !report.appended.is_empty() {
+            self.on_history_changed(cx);
+        }
+        if has_removed {
+            let entries = report.removed.len() as u64;
+            self.emit(SyncEvent::Withdrawn { entries }, cx);
+        }
+        let (Some((from, _)), Some((upto, _))) = (report.appended.first(), report.appended.last())
+        else {
+            return;
+        };
+        let phase = if is_live && self.completion.is_synced() {
+            EntryPhase::Live
+        } else {
+            EntryPhase::Backfill
+        };
+        let (from, upto) = (*from, *upto);
+        self.emit(SyncEvent::Appended { from, upto, phase }, cx);
+        for fork in report.forked {
+            let event = SyncEvent::AuthorForked {
+                author: fork.author,
+                one: fork.first,
+                other: fork.second,
+            };
+            self.emit(event, cx);
+        }
+    }
+
+    fn on_commit_failed(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
+        let failed = || Err(CommandError::Disk(error.to_string()));
+        match *origin {
+            Origin::Own => {
+                for (command, _) in self.own.abandon() {
+                    cx.reply(command, failed());
+                }
+                self.write_own(cx);
+            }
+            Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
+            Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
+            Origin::Trust(command, _) | Origin::Declared(command, ..) => {
+                cx.reply(command, failed());
+            }
+            Origin::BucketRead(key, _) => {
+                let (doing, cause) = ("recording a bucket's marker", error.to_string());
+                self.read_stored(key, Err(ViewError { doing, cause }.into()), cx);
+            }
+            Origin::Ledger => self.ledger_not_saved(cx),
+            // Losing a token or a note only slows down a later start.
+            Origin::Token(..) | Origin::Notes => {}
+        }
+    }
+
+    fn set_store_state(&mut self, summary: Summary, holes: u64) {
+        if self.is_whole() && !summary.coverage.is_complete() {
+            // The first floor ends "complete".
+            self.ledger.forget_coverage();
+            self.facts_changed = true;
+        }
+        self.held.summary = summary;
+        self.held.holes = holes;
+        // A closed hole must not leave an allowance for a new one.
+        self.completion.holes_accepted = self.completion.holes_accepted.min(holes);
+        self.settle_claims();
+        self.cover_by_state();
+    }
+}
+
+/// The entries that a ring rejected as older than its floor (`STO-12`).
+fn not_appended(pending: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
+    let hashes = pending.links.iter().map(|link| &link.hash);
+    let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);
+    let missing = hashes.filter(|hash| !is_taken(hash) && !withheld.contains(hash));
+    missing.copied().collect()
+}

@@ -1,0 +1,105 @@
+//! Publishing: local entries, and ephemeral items, which are only gossiped (`GOS-10`).
+
+use bytes::Bytes;
+use osier_core::{Entry, EntryHash, Kind, Verified};
+use osier_session::{Gossip, limit::EPHEMERAL_BYTES_MAX};
+
+use super::{Topic, ingest::Origin};
+use crate::{
+    context::Context,
+    input::CommandId,
+    limit::EPHEMERAL_SENT,
+    output::{CommandError, NotGranted, NotGrantedBecause, PassedOn, Reply},
+    own_chain::Write,
+};
+
+impl Topic {
+    pub(super) fn publish(&mut self, write: Write, cx: &mut Context<'_>) {
+        let command = write.command;
+        if let Some(why) = self.write_denial(cx.me) {
+            cx.reply(command, Err(CommandError::MayNotWrite(why)));
+        } else if write.entries.is_empty() {
+            cx.reply(command, Ok(Reply::Published(Vec::new())));
+        } else if let Err(error) = self.own.queue(write) {
+            cx.reply(command, Err(error));
+        } else {
+            self.release_writes(cx);
+        }
+    }
+
+    /// Signs and commits the queued writes, unless a local commit is in flight.
+    pub(super) fn write_own(&mut self, cx: &mut Context<'_>) {
+        // A revocation may have arrived while the writes were queued.
+        if let Some(why) = self.write_denial(cx.me) {
+            for command in self.own.refuse_waiting() {
+                cx.reply(command, Err(CommandError::MayNotWrite(why)));
+            }
+            return;
+        }
+        if self.holds_writes() {
+            return;
+        }
+        let written = self.own.next_commit(cx.secret, self.stamp(cx.wall));
+        for (command, error) in written.refused {
+            cx.reply(command, Err(error));
+        }
+        if !written.entries.is_empty() {
+            self.own_in_flight.clone_from(&written.entries);
+            self.commit(written.entries, Origin::Own, cx);
+        }
+    }
+
+    /// Runs once local entries are durable: replies, gossips them, and starts the next commit.
+    pub(super) fn on_own_committed(
+        &mut self,
+        withheld: &[EntryHash],
+        dropped: &[EntryHash],
+        cx: &mut Context<'_>,
+    ) {
+        let mut entries: Vec<Verified<Entry>> = std::mem::take(&mut self.own_in_flight);
+        let is_kept = |hash| !withheld.contains(&hash) && !dropped.contains(&hash);
+        entries.retain(|entry| is_kept(entry.hash()));
+        // The tip also advances past quarantined entries, or a later grant would reveal a fork.
+        for (command, hashes) in self.own.durable() {
+            let is_among = |of: &[EntryHash]| hashes.iter().any(|hash| of.contains(hash));
+            let result = if is_among(withheld) {
+                Err(CommandError::MayNotWrite(NotGranted {
+                    topic: self.id(),
+                    owner: self.ticket.owner(),
+                    node: cx.me,
+                    why: NotGrantedBecause::RevokedMeanwhile,
+                }))
+            } else if is_among(dropped) {
+                let cause = "this node's clock is behind what it still keeps of the topic: write \
+                             it again, and set the clock if that does not help";
+                Err(CommandError::Invalid(cause.to_owned()))
+            } else {
+                Ok(Reply::Published(hashes))
+            };
+            cx.reply(command, result);
+        }
+        self.gossip_own(entries, cx);
+        self.write_own(cx);
+    }
+
+    pub(super) fn send_ephemeral(
+        &mut self,
+        command: CommandId,
+        kind: Kind,
+        item: Bytes,
+        cx: &mut Context<'_>,
+    ) {
+        let passed = if item.len() > EPHEMERAL_BYTES_MAX {
+            PassedOn::TooLarge
+        } else if self.neighbors() == 0 {
+            PassedOn::Alone
+        } else if !self.ephemeral.take(EPHEMERAL_SENT, cx.now) {
+            PassedOn::TooMany
+        } else {
+            let fits = self.broadcast(Gossip::Ephemeral { kind, item }, cx);
+            assert!(fits, "an item of this size fits whatever its envelope");
+            PassedOn::Sent
+        };
+        cx.reply(command, Ok(Reply::PassedOn(passed)));
+    }
+}

@@ -1,0 +1,139 @@
+//! The texts of the reasons that events carry.
+
+use chrono::{DateTime, SecondsFormat};
+use osier_core::{Completeness, NodeId, Timestamp};
+use osier_policy::{CutReason, RefuseReason};
+use osier_session::{BucketFault, CutReason as Cut, WIRE_VERSION_1};
+
+use crate::{event::DegradedReason, proof::Drained};
+
+impl std::fmt::Display for DegradedReason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Timeout => f.write_str("it did not answer in time"),
+            Self::ProviderLost { cause } => write!(f, "unreachable: {cause}"),
+            Self::Refused { reason } => write!(f, "refused: {reason}"),
+            Self::Cut { reason } | Self::Failed { reason } => f.write_str(reason),
+            Self::Misbehaved { rule } => write!(f, "protocol violation: {rule}"),
+            Self::LocalDisk { cause } => write!(f, "local disk: {cause}"),
+        }
+    }
+}
+
+pub(crate) fn cut(reason: CutReason) -> String {
+    match reason {
+        CutReason::Truncated { floor: Some(floor) } => {
+            let time = time(floor.time);
+            format!("it no longer holds the entries before {time}")
+        }
+        CutReason::Truncated { floor: None } => {
+            "it no longer holds a part that is needed".to_owned()
+        }
+        CutReason::Missing { entries: 1 } => "1 entry that it vouched for has not come".to_owned(),
+        CutReason::Missing { entries } => {
+            format!("{entries} entries that it vouched for have not come")
+        }
+        CutReason::Rejected => "its marker does not match what it sent".to_owned(),
+        CutReason::Closed => "it closed the stream before its marker".to_owned(),
+        CutReason::Cancelled => "it cancelled the session".to_owned(),
+        CutReason::Fault => "the protocol was violated".to_owned(),
+        CutReason::Disk => {
+            "this node could not store its entries; check the free disk space".to_owned()
+        }
+    }
+}
+
+/// Why a marker did not prove what it says.
+pub(crate) fn unproven(cut: Cut) -> String {
+    match cut {
+        Cut::Count { said, received } => {
+            format!("the marker counts {said} entries and {received} came")
+        }
+        Cut::Holes { open } => format!("{open} entries that others build on did not come"),
+        Cut::Last => "the last entry does not match the marker".to_owned(),
+        Cut::Set => "the received entries do not match the marker".to_owned(),
+        Cut::Wants => "it did not finish asking".to_owned(),
+        Cut::Head => "the last entry of an author that it vouches for did not come".to_owned(),
+        Cut::Withheld => "it sent entries whose authors may not write here, as far as this node \
+                          knows; one of the two does not know all grants and revocations yet"
+            .to_owned(),
+        Cut::Unauthentic => "it sent entries that their authors did not sign".to_owned(),
+    }
+}
+
+pub(crate) fn away(since: Timestamp) -> String {
+    format!(
+        "it has been away since {}, and nothing was missing then",
+        time(since)
+    )
+}
+
+pub(crate) fn ahead(showed: u64) -> String {
+    let showed = entries(showed);
+    format!("it showed {showed}, and this node lacks some of them")
+}
+
+pub(crate) fn entries(count: u64) -> String {
+    format!("{count} {}", if count == 1 { "entry" } else { "entries" })
+}
+
+/// Why an archive's history does not complete that of others; none if it does.
+pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
+    Some(match &proof.completeness {
+        Completeness::Complete { .. } => return None,
+        _ if proof.evidence.version() == WIRE_VERSION_1 => {
+            "it runs a release that cannot say whether it has everything: upgrade it".to_owned()
+        }
+        Completeness::Partial => "it is still syncing itself".to_owned(),
+        Completeness::Outdated { unseen, .. } if unseen.is_empty() => {
+            "it is making sure that it has not lost entries".to_owned()
+        }
+        Completeness::Outdated {
+            complete_until,
+            unseen,
+        } => {
+            let unseen: Vec<String> = unseen.iter().map(NodeId::short).collect();
+            let (until, unseen) = (time(*complete_until), unseen.join(", "));
+            format!("it was last complete at {until} and has not synced with {unseen} since")
+        }
+    })
+}
+
+pub(crate) fn bucket_fault(fault: &BucketFault) -> String {
+    // The text may quote a storage service's answer.
+    format!("its bucket {fault}").replace(char::is_control, " ")
+}
+
+/// A time for people, in UTC.
+pub(crate) fn time(at: Timestamp) -> String {
+    let ms = i64::try_from(at.as_millis()).ok();
+    let utc = ms.and_then(DateTime::from_timestamp_millis);
+    utc.map_or_else(
+        || format!("{} ms after 1970", at.as_millis()),
+        |utc| utc.to_rfc3339_opts(SecondsFormat::Secs, true),
+    )
+}
+
+pub(crate) const fn refused(reason: RefuseReason) -> &'static str {
+    match reason {
+        RefuseReason::UnknownTopic => "it does not know the topic, or will not say",
+        RefuseReason::Version => "it has no protocol version in common with this node",
+        RefuseReason::Overloaded => "it is overloaded",
+        RefuseReason::NotProvider => "it does not serve this topic",
+        RefuseReason::Restarting => "it is starting or stopping",
+        RefuseReason::StoreError => "it cannot read its store",
+        RefuseReason::Superseded => "it is already syncing with this node",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_missing_is_counted() {
+        let cut_short = |entries| cut(CutReason::Missing { entries });
+        assert_eq!(cut_short(1), "1 entry that it vouched for has not come");
+        assert_eq!(cut_short(5), "5 entries that it vouched for have not come");
+    }
+}

@@ -1,0 +1,245 @@
+//! Archiving a topic to a bucket, and checking the result.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use osier_bucket::{BucketError, Manifest, Uploaded};
+use osier_core::{Control, NodeId, Role, Ticket, Timestamp, limit::TICKET_BUCKETS_MAX};
+use osier_runtime::{random_bytes, wall_clock};
+use tokio::time::timeout;
+
+use super::{BucketUrl, Destination, upload::Sent};
+use crate::{
+    error::{Error, Result},
+    topic::Topic,
+};
+
+/// How long a move waits for the bucket that it leaves.
+const MOVE_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// A topic's copy in a bucket, after an upload or a check.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ArchiveReport {
+    /// The bucket.
+    pub url: String,
+    /// The node that signed the copy.
+    pub writer: NodeId,
+    /// When it did so.
+    pub as_of: Timestamp,
+    /// Whether the writer knew its history to be complete. Otherwise the copy confirms nothing.
+    pub complete: bool,
+    /// Entries in the copy.
+    pub entries: u64,
+    /// Segments that hold them.
+    pub segments: u64,
+    /// The segments' stored size.
+    pub bytes: u64,
+    /// Bytes of segments that this upload sent, or this check read.
+    pub transferred_bytes: u64,
+    /// One sentence per fault that was found.
+    pub faults: Vec<String>,
+}
+
+impl ArchiveReport {
+    fn new(url: String, writer: NodeId, manifest: &Manifest, transferred_bytes: u64) -> Self {
+        let mut faults = Vec::new();
+        if manifest.marker.time.is_far_ahead_of(wall_clock()) {
+            faults.push(
+                "its head is dated in the future, so other nodes refuse it; check this clock and \
+                 its writer's, and run `osier archive` there"
+                    .to_owned(),
+            );
+        }
+        if let lost @ 1.. = manifest.lost_entries() {
+            faults.push(format!("its writer has lost {lost} of the entries"));
+        }
+        Self {
+            url,
+            writer,
+            as_of: manifest.marker.time,
+            complete: manifest.marker.completeness.is_complete(),
+            entries: manifest.marker.summary.set.count(),
+            segments: manifest.segments.len() as u64,
+            bytes: manifest.bytes(),
+            transferred_bytes,
+            faults,
+        }
+    }
+}
+
+impl Topic {
+    /// Uploads the history to a bucket, and keeps it up to date whenever this node runs. Tickets
+    /// then name the bucket. `None` means the present destination.
+    ///
+    /// # Errors
+    /// If this node lacks part of the history, or the bucket fails. The next call resumes.
+    pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
+        let (buckets, uploads) = (&self.inner.buckets, self.uploads());
+        let mut sent = uploads.sent.lock().await;
+        let former = self.destination();
+        let destination = if let Some(to) = &to {
+            to.clone()
+        } else {
+            let present = self.destination()?.ok_or(Error::NoBucket(self.id()))?;
+            self.require_present(&present)?;
+            present
+        };
+        let uploaded = self.upload_now(&destination, &mut sent).await;
+        // A bucket that is ahead is this node's own, and the node now reads it there.
+        if to.is_some() && matches!(uploaded, Ok(_) | Err(Error::Bucket(BucketError::Ahead(_)))) {
+            buckets.home.set_destination(self.id(), to.as_ref())?;
+            self.inner.start_uploads();
+            self.record_move(former.ok().flatten(), &destination).await;
+        }
+        let Uploaded {
+            manifest,
+            sent_bytes,
+            ..
+        } = self.report_if_ahead(&destination, uploaded).await?;
+        self.report_upload(&destination, None);
+        Ok(ArchiveReport::new(
+            destination.url.to_string(),
+            buckets.me,
+            &manifest,
+            sent_bytes,
+        ))
+    }
+
+    /// Leaves word in the former bucket, so that a restore does not take it for the whole history.
+    async fn record_move(&self, former: Option<Destination>, to: &Destination) {
+        let recorded = timeout(MOVE_TIME_MAX, async {
+            let present = self.recovery(to)?;
+            if present.load_successor(self.id()).await != Ok(None) {
+                present.save_successor(self.id(), None).await?;
+            }
+            if let Some(former) = former.filter(|it| it.url != to.url) {
+                self.require_present(&former)?;
+                let (left, url) = (self.recovery(&former)?, to.url.to_string());
+                left.save_successor(self.id(), Some(&url)).await?;
+            }
+            Ok::<_, Error>(())
+        });
+        // The former bucket's failure is often the reason for the move.
+        if !matches!(recorded.await, Ok(Ok(()))) {
+            tracing::warn!(topic = ?self.id(), "the former bucket does not say that it is outdated");
+        }
+    }
+
+    /// Undoes [`Topic::archive`], and returns the former destination. Its objects stay.
+    ///
+    /// # Errors
+    /// If there is none, the node's settings require one, or the disk fails.
+    pub async fn stop_archiving(&self) -> Result<Destination> {
+        let (buckets, uploads) = (&self.inner.buckets, self.uploads());
+        let mut sent = uploads.sent.lock().await;
+        if buckets.settings.destination.is_some() && self.role() == Role::Archive {
+            let why = "the setting bucket.url archives this topic; unset it first";
+            return Err(BucketError::Invalid(why.to_owned()).into());
+        }
+        if self
+            .inner
+            .store()?
+            .offloading_topics()?
+            .contains(&self.id())
+        {
+            let why = "older entries may be only in the bucket; join the topic with another role, \
+                       and let the node fetch them first";
+            return Err(BucketError::Invalid(why.to_owned()).into());
+        }
+        let named = self.named_buckets()?.remove(&buckets.me);
+        let former = match (self.destination()?, &named) {
+            (Some(destination), _) => destination,
+            (None, Some(url)) => Destination {
+                url: url.parse()?,
+                read_url: None,
+            },
+            (None, None) => return Err(Error::NoBucket(self.id())),
+        };
+        if self.owner() == buckets.me && named.is_some() {
+            self.name_bucket(buckets.me, None).await?;
+        }
+        *sent = Sent::default();
+        self.forget_upload_failures();
+        buckets.home.set_destination(self.id(), None)?;
+        Ok(former)
+    }
+
+    /// Tells all members where `writer` keeps the history, or with `None` that it no longer does.
+    ///
+    /// # Errors
+    /// As [`Topic::grant`].
+    pub async fn name_bucket(&self, writer: NodeId, url: Option<&BucketUrl>) -> Result<()> {
+        let url = url.map(BucketUrl::to_string);
+        self.publish_control(&Control::Bucket { writer, url })
+            .await?;
+        Ok(())
+    }
+
+    /// Verifies this node's copy, or else the owner's, or else another writer's, optionally at
+    /// another `url`. Unless `full` is set, it downloads one random block of each segment.
+    ///
+    /// # Errors
+    /// If there is no bucket, it fails, or its manifest is missing or corrupt.
+    pub async fn check_archive(
+        &self,
+        url: Option<&BucketUrl>,
+        full: bool,
+    ) -> Result<ArchiveReport> {
+        let (buckets, known) = (&self.inner.buckets, self.buckets()?);
+        let preference = |it: &NodeId| (*it == buckets.me, *it == self.owner());
+        let writer = known
+            .keys()
+            .copied()
+            .max_by_key(preference)
+            .unwrap_or(self.owner());
+        let chosen = url.cloned().or(buckets.chosen(self.id(), writer)?);
+        let (url, archive) = match (chosen, known.get(&writer)) {
+            (Some(url), _) => (
+                url.to_string(),
+                buckets.open_trusted(&self.ticket, writer, &url)?,
+            ),
+            (None, Some(url)) => (url.clone(), buckets.open_named(&self.ticket, writer, url)?),
+            (None, None) => return Err(Error::NoBucket(self.id())),
+        };
+        let sample = usize::from_le_bytes(random_bytes()?);
+        let checked = archive.check((!full).then_some(sample)).await?;
+        let mut report = ArchiveReport::new(url, writer, &checked.manifest, checked.read_bytes);
+        report
+            .faults
+            .extend(checked.faults.iter().map(ToString::to_string));
+        Ok(report)
+    }
+
+    /// Names this topic's buckets in a ticket, as far as they fit.
+    pub(crate) fn with_buckets(&self, mut ticket: Ticket) -> Result<Ticket> {
+        let mut buckets = Vec::from_iter(self.buckets()?);
+        // A new member trusts only the owner at first.
+        buckets.sort_by_key(|(writer, _)| (*writer != self.owner(), *writer != self.inner.id()));
+        for (writer, url) in buckets.iter().take(TICKET_BUCKETS_MAX) {
+            ticket = ticket.with_bucket(*writer, url)?;
+        }
+        Ok(ticket)
+    }
+
+    /// Each writer's URL for readers, this node's included.
+    fn buckets(&self) -> Result<BTreeMap<NodeId, String>> {
+        let mut buckets = self.named_buckets()?;
+        if self.owner() != self.inner.id() {
+            // Only the owner can withdraw a bucket, so this one may be abandoned.
+            buckets.remove(&self.inner.id());
+        }
+        buckets.extend(
+            self.destination()?
+                .map(|it| (self.inner.id(), it.announced().to_owned())),
+        );
+        Ok(buckets)
+    }
+
+    pub(super) fn named_buckets(&self) -> Result<BTreeMap<NodeId, String>> {
+        Ok(self.access_list()?.buckets(&self.ticket))
+    }
+
+    pub(super) fn destination(&self) -> Result<Option<Destination>> {
+        self.inner.buckets.destination(self.id(), self.role())
+    }
+}

@@ -1,0 +1,376 @@
+//! Carries out a topic's uploads. `osier_bucket` decides what to send.
+
+use std::{
+    collections::BTreeMap,
+    pin::pin,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use osier_bucket::{
+    Audit, BucketError, Log, Recovery, Revocation, Statement, Upload, Uploaded, Uploader,
+};
+use osier_core::{Completeness, Control, TopicId, Writing};
+use osier_runtime::BucketSnapshot;
+use osier_session::{Source, View, ViewError};
+use osier_sync::{BucketOutcome, BucketState, TopicPhase, TopicState};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Destination, members::Members, restore::RecoveryRecord};
+use crate::{
+    error::{Error, Result},
+    node::Inner,
+    problem::{guarded, with_hint},
+    topic::Topic,
+};
+
+/// How long an explicit upload waits for the other archives to answer: their search, and a moment.
+const VERDICT_WAIT_MAX: Duration = Duration::from_secs(6);
+
+const VERDICT_POLL: Duration = Duration::from_millis(100);
+
+/// Attempts of one upload, while entries keep leaving the log.
+const ATTEMPTS_MAX: usize = 4;
+
+/// How long the small records may take before the bucket is reported. Its retries take minutes.
+const SLOW_AFTER: Duration = Duration::from_secs(10);
+
+const PART: &str = "upload";
+
+/// The state of one topic's uploads.
+#[derive(Debug, Default)]
+pub(super) struct Uploads {
+    /// Locked during an upload.
+    pub(super) sent: tokio::sync::Mutex<Sent>,
+    /// Set while scheduled uploads fail.
+    failure: Mutex<Option<BucketState>>,
+}
+
+/// What the bucket is known to hold, so that an idle topic costs no requests.
+#[derive(Debug, Default)]
+pub(super) struct Sent {
+    uploader: Option<Uploader>,
+    records: Option<Records>,
+}
+
+/// What a restore needs besides the entries.
+#[derive(Debug, PartialEq)]
+struct Records {
+    topic: RecoveryRecord,
+    members: Option<Members>,
+}
+
+/// The node's store, without keeping it open while a request hangs.
+struct WeakStore(Weak<Inner>);
+
+impl Source for WeakStore {
+    fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError> {
+        let node = self.0.upgrade().ok_or(Error::Stopped);
+        let store = node.and_then(|node| node.store());
+        let stopped = |error: Error| ViewError {
+            doing: "taking a snapshot",
+            cause: error.to_string(),
+        };
+        store.map_err(stopped)?.view(topic)
+    }
+}
+
+impl Topic {
+    /// Uploads and audits everything, as a person has asked.
+    pub(super) async fn upload_now(&self, to: &Destination, sent: &mut Sent) -> Result<Uploaded> {
+        // A failure below may leave the topic announced elsewhere, which the schedule then undoes.
+        *sent = Sent::default();
+        self.wait_for_verdict().await?;
+        let records = self.records(to).await?;
+        self.save_records(to, &records).await?;
+        let uploaded = self.upload_and_announce(to, sent, Audit::Now).await?;
+        // A member that has just joined reaches the store a moment later.
+        let latest = self.records(to).await?;
+        if latest != records {
+            self.save_records(to, &latest).await?;
+        }
+        sent.records = Some(latest);
+        Ok(uploaded)
+    }
+
+    /// Uploads whatever has changed, if the topic has a destination. Returns whether an audit has
+    /// steps left.
+    pub(super) async fn refresh_archive(&self, audit: Audit) -> bool {
+        let destination = match self.destination() {
+            Ok(None) => return false,
+            Ok(Some(destination)) => destination,
+            Err(error) => {
+                self.upload_health("").fail(with_hint(&error));
+                return false;
+            }
+        };
+        let uploads = self.uploads();
+        // An explicit upload is under way.
+        let Ok(mut sent) = uploads.sent.try_lock() else {
+            return false;
+        };
+        let result = guarded(self.upload_changes(&destination, &mut sent, audit)).await;
+        self.report_upload(&destination, result.as_ref().err());
+        let stranded = sent.uploader.as_ref().and_then(Uploader::stranded);
+        match stranded {
+            None => self.upload_health("stranded").succeed(),
+            Some(path) => self.upload_health("stranded").warn(format_args!(
+                "{path} in the bucket has entries that this node lacks, and no head lists it; see \
+                 \"Repair\" in docs/guide/bucket.md"
+            )),
+        }
+        result.unwrap_or(false)
+    }
+
+    pub(super) fn report_upload(&self, to: &Destination, error: Option<&Error>) {
+        *self.uploads().failure.lock() = error.map(|error| BucketState {
+            writer: self.inner.id(),
+            url: to.url.to_string(),
+            outcome: BucketOutcome::Failed,
+            as_of: None,
+            received: 0,
+            expected: None,
+            problem: Some(format!("cannot upload: {error}")),
+            retry_ms: None,
+        });
+        let health = self.upload_health("");
+        let Some(error) = error else {
+            return health.succeed();
+        };
+        let text = format!("cannot upload to {}: {}", to.url, with_hint(error));
+        match error {
+            // The topic's own status says what these wait for.
+            Error::Bucket(BucketError::Incomplete | BucketError::Changed) => health.warn(text),
+            _ => health.fail(text),
+        }
+    }
+
+    /// Forgets the failures of a destination that is given up.
+    pub(super) fn forget_upload_failures(&self) {
+        *self.uploads().failure.lock() = None;
+        self.inner.problems.forget(self.id(), Some(PART));
+    }
+
+    /// Adds a failing upload to the engine's state, which knows only of reads.
+    pub(crate) fn with_upload_failure(&self, mut state: TopicState) -> TopicState {
+        let uploads = self.inner.buckets.uploads.lock().get(&self.id()).cloned();
+        if let Some(failure) = uploads.and_then(|it| it.failure.lock().clone()) {
+            state
+                .buckets
+                .retain(|it| it.writer != failure.writer || it.outcome != BucketOutcome::Unread);
+            state.buckets.push(failure);
+        }
+        state
+    }
+
+    pub(super) fn uploads(&self) -> Arc<Uploads> {
+        let mut uploads = self.inner.buckets.uploads.lock();
+        Arc::clone(uploads.entry(self.id()).or_default())
+    }
+
+    /// Returns whether an audit has steps left.
+    async fn upload_changes(
+        &self,
+        to: &Destination,
+        sent: &mut Sent,
+        audit: Audit,
+    ) -> Result<bool> {
+        self.require_present(to)?;
+        let records = self.records(to).await?;
+        let (uploader, marker) = (self.uploader(to, sent)?, self.statement().await?.marker);
+        let (is_current, archive) = (
+            uploader.is_current(&marker, audit),
+            uploader.archive().clone(),
+        );
+        let has_records = sent.records.as_ref() == Some(&records);
+        if is_current && has_records {
+            return Ok(false);
+        }
+        let small_requests = async {
+            // A bucket that has lost its objects has lost these too.
+            if !has_records || archive.checkpoint().await?.is_none() {
+                self.save_records(to, &records).await?;
+            }
+            Ok(())
+        };
+        self.saying_if_slow(to, small_requests).await?;
+        // Other settings may change the URL that members are told.
+        let is_announced = sent
+            .records
+            .as_ref()
+            .is_some_and(|it| it.topic == records.topic);
+        let mut is_auditing = false;
+        if !is_announced || !is_current {
+            let uploaded = self.upload_and_announce(to, sent, audit).await;
+            is_auditing = self.report_if_ahead(to, uploaded).await?.is_auditing;
+        }
+        sent.records = Some(records);
+        Ok(is_auditing)
+    }
+
+    /// Runs a few small requests, and reports a bucket that keeps them waiting.
+    async fn saying_if_slow(
+        &self,
+        to: &Destination,
+        requests: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
+        let mut requests = pin!(requests);
+        if let Ok(result) = timeout(SLOW_AFTER, &mut requests).await {
+            return result;
+        }
+        let silent = BucketError::Unreachable("it does not answer".to_owned());
+        self.report_upload(to, Some(&silent.into()));
+        requests.await
+    }
+
+    /// A node that has just started may need an answer from the other archives. Without it, the
+    /// copy would confirm nothing.
+    async fn wait_for_verdict(&self) -> Result<()> {
+        let (node, deadline) = (self.inner.node().await?, Instant::now() + VERDICT_WAIT_MAX);
+        while Instant::now() < deadline {
+            let marker = node.bucket_snapshot(self.id()).await?.marker;
+            let phase = node.state(self.id()).await.map(|state| state.phase);
+            let is_open = matches!(phase, Some(TopicPhase::Syncing | TopicPhase::Behind));
+            if !is_open || !matches!(marker.completeness, Completeness::Outdated { .. }) {
+                break;
+            }
+            sleep(VERDICT_POLL).await;
+        }
+        Ok(())
+    }
+
+    /// A bucket that has more than the store proves that the store has lost entries (`STO-22`).
+    pub(super) async fn report_if_ahead(
+        &self,
+        to: &Destination,
+        result: Result<Uploaded>,
+    ) -> Result<Uploaded> {
+        if let Err(Error::Bucket(BucketError::Ahead(_))) = &result {
+            let node = self.inner.node().await?;
+            node.bucket_ahead(self.id(), to.announced().to_owned())
+                .await?;
+        }
+        result
+    }
+
+    /// Members hear of a bucket only once it holds the history.
+    async fn upload_and_announce(
+        &self,
+        to: &Destination,
+        sent: &mut Sent,
+        audit: Audit,
+    ) -> Result<Uploaded> {
+        let (writer, url) = (self.inner.id(), Some(to.announced().to_owned()));
+        let uploader = self.uploader(to, sent)?;
+        let history = self.upload(uploader, audit).await?;
+        // An empty topic stays empty, so that it still yields its name to a joined one.
+        if self.owner() != writer
+            || history.manifest.segments.is_empty()
+            || self.named_buckets()?.remove(&writer) == url
+        {
+            return Ok(history);
+        }
+        self.publish_control(&Control::Bucket { writer, url })
+            .await?;
+        let mut all = self.upload(uploader, Audit::Later).await?;
+        all.sent_bytes += history.sent_bytes;
+        Ok(all)
+    }
+
+    async fn upload(&self, uploader: &mut Uploader, audit: Audit) -> Result<Uploaded> {
+        for _ in 0..ATTEMPTS_MAX {
+            let source = Arc::new(WeakStore(Arc::downgrade(&self.inner)));
+            let upload = Upload {
+                log: Log::new(source, self.id(), self.inner.buckets.tier(self.id())),
+                statement: self.statement().await?,
+                revocations: self.revocations()?,
+                audit,
+            };
+            match uploader.upload(self.inner.secret(), upload).await {
+                Err(BucketError::Changed) => {}
+                result => return Ok(result?),
+            }
+        }
+        Err(BucketError::Changed.into())
+    }
+
+    fn uploader<'a>(&self, to: &Destination, sent: &'a mut Sent) -> Result<&'a mut Uploader> {
+        let buckets = &self.inner.buckets;
+        let archive = buckets.open_trusted(&self.ticket, buckets.me, &to.url)?;
+        sent.uploader.take_if(|known| !known.writes(&archive));
+        Ok(sent.uploader.get_or_insert_with(|| Uploader::new(archive)))
+    }
+
+    async fn statement(&self) -> Result<Statement> {
+        let node = self.inner.node().await?;
+        let BucketSnapshot {
+            point,
+            marker,
+            checkpoint,
+        } = node.bucket_snapshot(self.id()).await?;
+        Ok(Statement {
+            marker,
+            point,
+            checkpoint,
+        })
+    }
+
+    /// The revocations that no later grant has taken back. Only they remove entries (`ENT-40`).
+    fn revocations(&self) -> Result<Arc<[Revocation]>> {
+        let mut in_force = BTreeMap::new();
+        if self.ticket.writing() == Writing::Granted {
+            for row in self.inner.store()?.control(self.id())? {
+                match Control::parse(&row.bytes) {
+                    Ok(Control::Revoke { node, last }) => {
+                        let last = last.map(|(_, hash)| hash);
+                        in_force.insert(node, Revocation { author: node, last })
+                    }
+                    Ok(Control::Grant { node, .. }) => in_force.remove(&node),
+                    _ => None,
+                };
+            }
+        }
+        Ok(in_force.into_values().collect())
+    }
+
+    async fn records(&self, to: &Destination) -> Result<Records> {
+        // A node that has lost entries may have forgotten members too, and the bucket has not.
+        let is_recovering = self.completion().await.is_some_and(|it| it.is_recovering);
+        let members = Members::of(&self.inner.store()?, self.id())?;
+        Ok(Records {
+            topic: RecoveryRecord::of(self, to)?,
+            members: (!is_recovering).then_some(members),
+        })
+    }
+
+    async fn save_records(&self, to: &Destination, records: &Records) -> Result<()> {
+        let recovery = self.recovery(to)?;
+        recovery.save(self.id(), &records.topic).await?;
+        if let Some(members) = &records.members {
+            recovery.save_members(self.id(), members).await?;
+        }
+        if to.url.0.is_directory() {
+            self.inner.buckets.home.remember_written(&to.url)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a directory that was written to has vanished, as with its drive.
+    pub(super) fn require_present(&self, to: &Destination) -> Result<()> {
+        if to.url.0.is_directory() && self.inner.buckets.home.has_written_to(&to.url) {
+            self.recovery(to)?.require_present()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn recovery(&self, to: &Destination) -> Result<Recovery> {
+        let buckets = &self.inner.buckets;
+        let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
+        Ok(Recovery::new(&bucket, self.inner.secret())?)
+    }
+
+    fn upload_health(&self, job: &str) -> crate::Health {
+        self.inner.problems.health(PART, Some(self.id()), job)
+    }
+}

@@ -1,0 +1,217 @@
+//! Configuring and opening a node.
+
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
+
+use osier_runtime::{Discovery, NodeConfig, new_secret, random_bytes};
+use osier_session::StoreId;
+use osier_store::{Projection, StoreOptions};
+
+use crate::{
+    bucket::{BucketSettings, Buckets, lookups::Lookups},
+    error::Result,
+    feature,
+    home::Home,
+    node::Osier,
+    page, port,
+};
+
+/// A replay node's default retention, per topic.
+const REPLAY_ENTRIES: u64 = 100_000;
+
+/// Node settings. With the defaults, the node is reachable only from this machine.
+#[derive(Debug, Clone)]
+pub struct Builder {
+    pub(crate) data_dir: PathBuf,
+    pub(crate) buckets: BucketSettings,
+    store: StoreOptions,
+    listen: SocketAddr,
+    keeps_port: bool,
+    announce: Vec<SocketAddr>,
+    discovery: Discovery,
+    offline: bool,
+    is_isolated: bool,
+    pub(crate) replay_entries: u64,
+}
+
+impl Default for Builder {
+    fn default() -> Self {
+        Self {
+            data_dir: PathBuf::from("osier-data"),
+            buckets: BucketSettings::default(),
+            store: StoreOptions::new(),
+            listen: ([127, 0, 0, 1], 0).into(),
+            keeps_port: false,
+            announce: Vec::new(),
+            discovery: Discovery::default(),
+            offline: false,
+            is_isolated: false,
+            replay_entries: REPLAY_ENTRIES,
+        }
+    }
+}
+
+impl Builder {
+    /// The directory of key and store, created on first use. Default: `osier-data`.
+    #[must_use]
+    pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.data_dir = dir.into();
+        self
+    }
+
+    /// Registers an index that is updated in the log's transactions. It falls behind whenever the
+    /// store is opened without it.
+    #[must_use]
+    pub fn projection(mut self, projection: Arc<dyn Projection>) -> Self {
+        self.store = self.store.projection(projection);
+        self
+    }
+
+    /// The UDP address for peers. Default: a free port on loopback.
+    #[must_use]
+    pub fn listen(mut self, address: SocketAddr) -> Self {
+        self.listen = address;
+        self
+    }
+
+    /// Makes port 0 mean the port of the last run, if it is free. Tickets then stay valid across
+    /// restarts, and members find a restored node again. Default: off.
+    #[must_use]
+    pub fn keep_port(mut self, on: bool) -> Self {
+        self.keeps_port = on;
+        self
+    }
+
+    /// External addresses, such as a router's. Tickets list them first.
+    #[must_use]
+    pub fn announce(mut self, addresses: impl IntoIterator<Item = SocketAddr>) -> Self {
+        self.announce = addresses.into_iter().collect();
+        self
+    }
+
+    /// Enables discovery on the local network. Default: on, unless listening on loopback or
+    /// built without the feature `mdns`.
+    #[must_use]
+    pub fn mdns(mut self, on: bool) -> Self {
+        self.discovery.mdns = Some(on);
+        self
+    }
+
+    /// URLs of iroh relays, which tickets list. By default no relay is used, not even a peer's.
+    #[must_use]
+    pub fn relays(mut self, relays: impl IntoIterator<Item = String>) -> Self {
+        self.discovery.relays = relays.into_iter().collect();
+        self
+    }
+
+    /// Publishes and looks up home relays in n0's public DNS. Needs relays. Default: off.
+    #[must_use]
+    pub fn dns(mut self, on: bool) -> Self {
+        self.discovery.dns = on;
+        self
+    }
+
+    /// Asks the router to forward a port. Default: off.
+    #[must_use]
+    pub fn port_mapping(mut self, on: bool) -> Self {
+        self.discovery.port_mapping = on;
+        self
+    }
+
+    /// How many entries to keep per topic in the replay role.
+    #[must_use]
+    pub fn replay_entries(mut self, entries: u64) -> Self {
+        self.replay_entries = entries;
+        self
+    }
+
+    /// How to use object storage.
+    #[must_use]
+    pub fn buckets(mut self, settings: BucketSettings) -> Self {
+        self.buckets = settings;
+        self
+    }
+
+    /// Opens the store without starting to sync.
+    #[must_use]
+    pub fn offline(mut self) -> Self {
+        self.offline = true;
+        self
+    }
+
+    /// Like [`Builder::offline`], but a write does not make the node dial its peers either. For
+    /// programs that end at once.
+    #[must_use]
+    pub fn isolated(mut self) -> Self {
+        self.is_isolated = true;
+        self.offline()
+    }
+
+    /// Creates directory, key and store if necessary, and resumes all known topics. Needs a
+    /// multi-threaded tokio runtime.
+    ///
+    /// # Errors
+    /// If the directory is unusable, the store is damaged, in use or without its key, the
+    /// address cannot be bound, a setting needs a cargo feature that this build lacks, or an
+    /// environment variable for the configured bucket is malformed.
+    pub async fn open(self) -> Result<Osier> {
+        self.require_features()?;
+        if !self.offline {
+            self.buckets.check_environment()?;
+        }
+        let home = Home::at(&self.data_dir);
+        let (opened, options) = (home.clone(), self.store);
+        let (secret, store) = page::blocking(move || {
+            opened.create()?;
+            let secret = opened.key(|| Ok(new_secret()?))?;
+            let fresh = StoreId::from_bytes(random_bytes()?);
+            let store = options.open(&opened.store_path(), fresh)?;
+            // Without its bucket, such a store could not read its own history.
+            let needed_for = "a store whose older entries are in a bucket";
+            if let Err(missing) = feature::OBJECT_STORAGE.require(needed_for)
+                && store.has_offloaded_topics()?
+            {
+                return Err(missing);
+            }
+            Ok((secret, store))
+        })
+        .await?;
+        let buckets = Buckets::new(home.clone(), secret.clone(), self.buckets, !self.offline);
+        let mut listen = self.listen;
+        if self.keeps_port {
+            listen = port::with_last(listen, &home, &store)?;
+        }
+        let config = NodeConfig::new(secret)
+            .listen(listen)
+            .announce(self.announce)
+            .discovery(self.discovery)
+            .isolated(self.is_isolated);
+        let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
+        Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
+        if !self.offline {
+            osier.inner.node().await?;
+            if let Some(bound) = osier.listens_on().filter(|_| self.keeps_port) {
+                port::remember(bound.port(), osier.home(), &osier.store()?);
+            }
+            osier.inner.start_uploads();
+            osier.start_offloading();
+        }
+        Ok(osier)
+    }
+
+    fn require_features(&self) -> Result<()> {
+        if self.discovery.mdns == Some(true) {
+            feature::MDNS.require("discovery on the local network")?;
+        }
+        if self.discovery.port_mapping {
+            feature::PORT_MAPPING.require("port mapping")?;
+        }
+        let buckets = &self.buckets;
+        if buckets.destination.is_some()
+            || !buckets.allow.is_empty()
+            || buckets.instance_credentials
+        {
+            feature::OBJECT_STORAGE.require("using a bucket")?;
+        }
+        Ok(())
+    }
+}

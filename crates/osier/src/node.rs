@@ -1,0 +1,491 @@
+//! An open node.
+
+use std::{net::SocketAddr, path::Path, sync::Arc};
+
+use osier_core::{NodeId, NodeSecret, Role, Ticket, TopicId, TopicSecret, Writing};
+use osier_runtime::{
+    Node, NodeConfig, NodeMetrics, create_topic, is_space, mark_space, random_bytes, topic_rule,
+};
+use osier_store::{Store, TopicRecord};
+use parking_lot::Mutex;
+use tokio::sync::{OnceCell, watch};
+
+use crate::{
+    bucket::{self, Buckets},
+    builder::Builder,
+    error::{Error, Result},
+    home::Home,
+    page::{self, blocking},
+    problem::Problems,
+    record,
+    resolve::LabelCache,
+    topic::Topic,
+};
+
+/// The most topics that a node has: 10,000, and the one that it makes at its first start. Each costs
+/// some memory and traffic even while it is idle.
+pub const TOPICS_MAX: u64 = 10_001;
+
+/// A handle to an open node, cheap to clone.
+///
+/// Close it with [`Osier::shutdown`], which notifies peers and releases the store.
+#[derive(Debug, Clone)]
+pub struct Osier {
+    pub(crate) inner: Arc<Inner>,
+}
+
+pub(crate) struct Inner {
+    home: Home,
+    config: NodeConfig,
+    /// Taken at shutdown, which closes the file.
+    store: Mutex<Option<Store>>,
+    pub(crate) buckets: Arc<Buckets>,
+    replay_entries: u64,
+    /// Started on open, or by the first write if opened offline.
+    node: OnceCell<Node>,
+    topic_changes: watch::Sender<u64>,
+    pub(crate) labels: LabelCache,
+    pub(crate) problems: Problems,
+    checks: Mutex<Vec<IndexCheck>>,
+    /// Serialises the read-modify-write of space manifests.
+    pub(crate) manifest_lock: tokio::sync::Mutex<()>,
+    /// Striped by topic id. A topic must not be opened while its history is being removed.
+    topic_locks: [tokio::sync::Mutex<()>; 32],
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct JoinOptions {
+    /// If `None`, a known topic keeps its role and a new one gets [`Role::Peer`].
+    pub(crate) role: Option<Role>,
+    pub(crate) is_space: bool,
+    /// The topic is being created, so no history exists elsewhere.
+    pub(crate) is_new: bool,
+}
+
+impl JoinOptions {
+    pub(crate) const CREATE: Self = Self {
+        role: Some(Role::Archive),
+        is_space: false,
+        is_new: true,
+    };
+}
+
+/// Compares an index with the log and describes each fault.
+type IndexCheck = Arc<dyn Fn() -> std::result::Result<Vec<String>, String> + Send + Sync>;
+
+/// The result of [`Osier::check`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CheckReport {
+    /// Entries whose signatures were verified.
+    pub entries: u64,
+    /// Topics checked.
+    pub topics: u64,
+    /// One sentence per fault.
+    pub faults: Vec<String>,
+}
+
+impl Osier {
+    /// Starts configuring a node.
+    pub fn builder() -> Builder {
+        Builder::default()
+    }
+
+    pub(crate) fn new(
+        home: Home,
+        config: NodeConfig,
+        store: Store,
+        buckets: Arc<Buckets>,
+        replay_entries: u64,
+    ) -> Self {
+        let inner = Inner {
+            home,
+            config,
+            store: Mutex::new(Some(store)),
+            buckets,
+            replay_entries,
+            node: OnceCell::new(),
+            topic_changes: watch::Sender::default(),
+            labels: LabelCache::default(),
+            problems: Problems::default(),
+            checks: Mutex::default(),
+            manifest_lock: tokio::sync::Mutex::default(),
+            topic_locks: Default::default(),
+        };
+        Self {
+            inner: Arc::new(inner),
+        }
+    }
+
+    /// The node's public key.
+    pub fn id(&self) -> NodeId {
+        self.inner.config.secret.node_id()
+    }
+
+    /// The advertised addresses, as `ip:port` or iroh relay URLs. Empty while offline.
+    pub fn addresses(&self) -> Vec<String> {
+        self.inner
+            .running()
+            .map(Node::addresses)
+            .unwrap_or_default()
+    }
+
+    /// The bound peer-to-peer address, whose IP may be unspecified. `None` while offline.
+    pub fn listens_on(&self) -> Option<SocketAddr> {
+        self.inner.running().and_then(Node::listens_on)
+    }
+
+    /// Whether the node is syncing. An offline node starts at its first write.
+    pub fn is_running(&self) -> bool {
+        self.inner.running().is_some()
+    }
+
+    /// Its data directory.
+    pub fn home(&self) -> &Home {
+        &self.inner.home
+    }
+
+    /// Creates a topic that this node owns and archives.
+    ///
+    /// # Errors
+    /// If the name is empty or longer than 128 bytes, or the store cannot be written.
+    pub async fn create_topic(&self, name: &str) -> Result<Topic> {
+        self.create_topic_for(Writing::Open, name).await
+    }
+
+    /// Like [`Osier::create_topic`], with a write policy. The policy cannot change later.
+    ///
+    /// # Errors
+    /// As [`Osier::create_topic`].
+    pub async fn create_topic_for(&self, writing: Writing, name: &str) -> Result<Topic> {
+        let ticket = self.new_ticket(writing, name)?;
+        self.join_with(&ticket, JoinOptions::CREATE).await
+    }
+
+    pub(crate) fn new_ticket(&self, writing: Writing, name: &str) -> Result<Ticket> {
+        let secret = TopicSecret::from_bytes(random_bytes()?);
+        Ok(Ticket::of(writing, self.id(), secret, name)?)
+    }
+
+    /// Joins a topic as a peer. A known topic keeps its role and takes the new addresses.
+    ///
+    /// # Errors
+    /// If the store cannot be written, or the node has [`TOPICS_MAX`] topics.
+    pub async fn join(&self, ticket: &Ticket) -> Result<Topic> {
+        self.join_with(ticket, JoinOptions::default()).await
+    }
+
+    /// Joins a topic in a role, or changes a known topic's role and addresses. Changing to
+    /// [`Role::Replay`] deletes all but the newest entries, unless the topic has a bucket.
+    ///
+    /// # Errors
+    /// If the store cannot be written.
+    pub async fn join_as(&self, ticket: &Ticket, role: Role) -> Result<Topic> {
+        let options = JoinOptions {
+            role: Some(role),
+            ..JoinOptions::default()
+        };
+        self.join_with(ticket, options).await
+    }
+
+    pub(crate) async fn join_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
+        // Spawned so that cancellation cannot leave the topic closed.
+        let (node, ticket) = (self.clone(), ticket.clone());
+        let joining = async move {
+            let _guard = node.inner.lock_topic(ticket.topic()).await;
+            node.reopen(&ticket, options).await
+        };
+        tokio::spawn(joining).await.map_err(|_| Error::Stopped)?
+    }
+
+    async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
+        let known = self.inner.store()?.topic(ticket.topic())?;
+        if known.is_none() && self.inner.store()?.topic_count()? >= TOPICS_MAX {
+            let name = ticket.name().to_owned();
+            return Err(Error::TooManyTopics { name });
+        }
+        let record = self.record(ticket, options, known.as_ref())?;
+        let topic = Topic::new(&self.inner, &record)?;
+        if options.is_new {
+            let (store, record) = (self.inner.store()?, record.clone());
+            blocking(move || Ok(create_topic(&store, &record)?)).await?;
+        }
+        let (running, id) = (self.inner.running(), ticket.topic());
+        if known.is_none() && self.home().has_left(id) {
+            let (store, record) = (self.inner.store()?, record.clone());
+            let save = move || {
+                store.set_topic(id, &record)?;
+                Ok(store.lose_completeness(&[id].into())?)
+            };
+            blocking(save).await?;
+        }
+        if let Some(node) = running.filter(|_| known.is_some()) {
+            // An open topic keeps its role and addresses until it is closed.
+            node.close(id).await?;
+        }
+        let mut saved = Ok(());
+        if running.is_none() || known.is_some_and(|it| it.role == Role::Replay) {
+            let (store, record) = (self.inner.store()?, record.clone());
+            let save = move || {
+                store
+                    .set_topic(id, &record)
+                    .and_then(|()| store.lift_floor(id))
+            };
+            saved = blocking(move || Ok(save()?)).await;
+        }
+        if let Some(node) = running {
+            node.open(record).await?;
+        }
+        self.inner.topics_changed();
+        saved.map(|()| topic)
+    }
+
+    /// Applies `options` on top of the stored record.
+    fn record(
+        &self,
+        ticket: &Ticket,
+        options: JoinOptions,
+        known: Option<&TopicRecord>,
+    ) -> Result<TopicRecord> {
+        let kept = known.filter(|_| options.role.is_none());
+        let role = options
+            .role
+            .or(kept.map(|it| it.role))
+            .unwrap_or(Role::Peer);
+        let rule = known.and_then(|it| topic_rule(it).ok()).unwrap_or_default();
+        let mut record = record::encode(ticket, role, rule, self.inner.replay_entries);
+        if let Some(kept) = kept {
+            record.retention = kept.retention;
+        }
+        if options.is_space || known.is_some_and(is_space) {
+            mark_space(&mut record)?;
+        }
+        Ok(record)
+    }
+
+    /// All joined topics, sorted by name.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn topics(&self) -> Result<Vec<Topic>> {
+        let mut topics = Vec::new();
+        for (_, record) in self.inner.store()?.topics()? {
+            topics.push(Topic::new(&self.inner, &record)?);
+        }
+        topics.sort_by(|a, b| (a.name(), a.id()).cmp(&(b.name(), b.id())));
+        Ok(topics)
+    }
+
+    /// Looks up a joined topic.
+    ///
+    /// # Errors
+    /// If the topic is unknown or the store cannot be read.
+    pub fn topic(&self, id: TopicId) -> Result<Topic> {
+        let record = self.inner.store()?.topic(id)?;
+        Topic::new(&self.inner, &record.ok_or(Error::UnknownTopic(id))?)
+    }
+
+    /// Leaves a topic and deletes its local history. A node that has written in it, and joins again,
+    /// holds back writes until it has fetched its entries.
+    ///
+    /// # Errors
+    /// If the topic is unknown, a space lists it, or the store cannot be written.
+    pub async fn leave(&self, id: TopicId) -> Result<()> {
+        self.topic(id)?;
+        if let Some(space) = self.listed_in(id)? {
+            // The space would join it again.
+            let space = space.name().to_owned();
+            return Err(Error::Listed { topic: id, space });
+        }
+        let inner = Arc::clone(&self.inner);
+        // Spawned so that cancellation cannot leave the topic half removed.
+        let leaving = async move {
+            let _guard = inner.lock_topic(id).await;
+            if let Some(node) = inner.running() {
+                node.close(id).await?;
+            }
+            inner.buckets.forget(id)?;
+            let (store, home, me) = (inner.store()?, inner.home.clone(), inner.id());
+            let remove = move || {
+                // A topic that cannot be read must still be removable.
+                let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
+                if !matches!(own, Ok(None)) {
+                    home.remember_left(id)?;
+                }
+                Ok(store.remove_topic(id)?)
+            };
+            blocking(remove).await?;
+            inner.problems.forget(id, None);
+            inner.topics_changed();
+            Ok(())
+        };
+        tokio::spawn(leaving).await.map_err(|_| Error::Stopped)?
+    }
+
+    /// Signals each change to [`Osier::topics`].
+    pub fn topic_changes(&self) -> watch::Receiver<u64> {
+        self.inner.topic_changes.subscribe()
+    }
+
+    /// The store, for reading an index registered with [`Builder::projection`]. A clone keeps the
+    /// file open after [`Osier::shutdown`].
+    ///
+    /// # Errors
+    /// After a shutdown.
+    pub fn store(&self) -> Result<Store> {
+        self.inner.store()
+    }
+
+    /// Adds a step to [`Osier::check`]. It returns one sentence per fault, or a read error.
+    pub fn check_also(
+        &self,
+        check: impl Fn() -> std::result::Result<Vec<String>, String> + Send + Sync + 'static,
+    ) {
+        self.inner.checks.lock().push(Arc::new(check));
+    }
+
+    /// Verifies every signature, derived table and registered index.
+    ///
+    /// # Errors
+    /// If the store cannot be read at all.
+    pub async fn check(&self) -> Result<CheckReport> {
+        let (store, inner) = (self.inner.store()?, Arc::clone(&self.inner));
+        let checked = blocking(move || {
+            let report = store.check(&mut |_, _| {})?;
+            let listed = report.findings.into_iter();
+            let mut faults: Vec<String> = listed
+                .map(|it| format!("topic {}: {}; {}", it.topic, it.what, it.advice))
+                .collect();
+            if report.more > 0 {
+                faults.push(format!("and {} more", report.more));
+            }
+            if let Err(error) = store.lose_completeness(&report.damaged) {
+                faults.push(error.to_string());
+            }
+            // Cloned so that a shutdown does not wait for the checks.
+            let checks = inner.checks.lock().clone();
+            for check in checks {
+                faults.extend(check().map_err(Error::Read)?);
+            }
+            let checked = CheckReport {
+                entries: report.entries,
+                topics: report.topics,
+                faults,
+            };
+            Ok((checked, report.damaged))
+        });
+        let (report, damaged) = checked.await?;
+        if let Some(node) = self.inner.running() {
+            for topic in damaged {
+                node.loss_found(topic).await?;
+            }
+        }
+        Ok(report)
+    }
+
+    /// Counters since the node started. `None` while offline.
+    pub fn metrics(&self) -> Option<NodeMetrics> {
+        self.inner.running().map(Node::metrics)
+    }
+
+    /// Copies a snapshot of the store to a new file and returns its size in bytes.
+    ///
+    /// # Errors
+    /// If the file is there already or cannot be written.
+    pub async fn backup(&self, to: &Path) -> Result<u64> {
+        let (store, to) = (self.inner.store()?, to.to_owned());
+        blocking(move || {
+            store.backup(&to)?;
+            let found = std::fs::metadata(&to);
+            Ok(found
+                .map_err(|cause| Error::file("read", &to, cause))?
+                .len())
+        })
+        .await
+    }
+
+    /// Generates a token for the local API and writes it to the data directory.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn new_token(&self) -> Result<String> {
+        let token = Self::random_text()?;
+        self.inner.home.write_token(&token)?;
+        Ok(token)
+    }
+
+    /// 32 cryptographically random bytes, in hex.
+    ///
+    /// # Errors
+    /// If the operating system gives no randomness.
+    pub fn random_text() -> Result<String> {
+        Ok(data_encoding::HEXLOWER.encode(&random_bytes::<32>()?))
+    }
+
+    /// Resolves with the cause when the node stops, for example after a disk failure. Long-running
+    /// programs should await this, then exit or reopen. Never resolves while offline.
+    pub async fn failed(&self) -> Error {
+        match self.inner.running() {
+            Some(node) => node.ended().await.map_or(Error::Stopped, Error::Node),
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Notifies peers, flushes pending writes and stops, within a few seconds. The data directory
+    /// is then free, unless a check or backup is running. Later calls fail with [`Error::Stopped`].
+    pub async fn shutdown(&self) {
+        if let Some(node) = self.inner.running() {
+            self.stop_offloading().await;
+            self.finish_uploads().await;
+            node.shutdown().await;
+        }
+        // Indexes hold the store too.
+        self.inner.checks.lock().clear();
+        *self.inner.store.lock() = None;
+        drop(self.inner.buckets.offloading.lock().await);
+    }
+}
+
+impl Inner {
+    /// Returns the node, starting it if necessary.
+    pub(crate) async fn node(&self) -> Result<&Node> {
+        let start = async || {
+            let buckets = Arc::new(bucket::Reader(Arc::clone(&self.buckets)));
+            Ok(Node::start_with_buckets(self.config.clone(), self.store()?, buckets).await?)
+        };
+        self.node.get_or_try_init(start).await
+    }
+
+    pub(crate) fn running(&self) -> Option<&Node> {
+        self.node.get()
+    }
+
+    pub(crate) fn store(&self) -> Result<Store> {
+        self.store.lock().clone().ok_or(Error::Stopped)
+    }
+
+    fn topics_changed(&self) {
+        self.topic_changes.send_modify(|changes| *changes += 1);
+    }
+
+    async fn lock_topic(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
+        let at = usize::from(id.as_bytes()[0]) % self.topic_locks.len();
+        self.topic_locks[at].lock().await
+    }
+
+    pub(crate) fn secret(&self) -> &NodeSecret {
+        &self.config.secret
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        self.config.secret.node_id()
+    }
+}
+
+impl std::fmt::Debug for Inner {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Node({} in {})", self.id(), self.home.dir().display())
+    }
+}
+
+#[cfg(test)]
+mod tests;

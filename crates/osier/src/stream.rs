@@ -1,0 +1,263 @@
+//! The stream of a topic: events from the node, entries from the log.
+//!
+//! Entries are read from the log when an event says that they are there, a page at a time, so a
+//! slow watcher costs one page of memory and misses none.
+
+use std::{
+    collections::VecDeque,
+    pin::Pin,
+    sync::{Arc, Weak},
+    task::{Context, Poll},
+};
+
+use futures_util::{FutureExt, Stream, StreamExt};
+use osier_core::TopicId;
+use osier_runtime::EventStream;
+use osier_session::Lsn;
+use osier_sync::{CompletionDetail, EntryPhase, SyncEvent};
+
+use crate::{
+    cursor::Cursor,
+    error::{Error, Result},
+    event::Event,
+    node::Inner,
+    page::{LogEntry, LogReader},
+    position::Position,
+};
+
+/// Entries read from the log at once.
+const PAGE_ENTRIES: usize = 256;
+
+/// Log ranges whose phase is remembered. Entries of older ranges count as backfill.
+const RANGES_MAX: usize = 1024;
+
+/// A topic's stream: the current state, then entries and sync events in order.
+///
+/// Ends when the topic is left or the node is shut down. Dropping it stops watching.
+pub struct Watch {
+    events: Pin<Box<dyn Stream<Item = Step> + Send>>,
+    cursor: Cursor,
+    completion: Arc<CompletionDetail>,
+}
+
+struct Step {
+    position: Position,
+    event: Event,
+    /// Set with each sync event.
+    completion: Option<Arc<CompletionDetail>>,
+}
+
+impl Watch {
+    pub(crate) fn new(
+        node: &Arc<Inner>,
+        topic: TopicId,
+        cursor: Cursor,
+        events: EventStream,
+        entries: bool,
+    ) -> Self {
+        let from = cursor.position();
+        let completion = Arc::clone(events.completion());
+        let reader = Reader {
+            node: Arc::downgrade(node),
+            topic,
+            events,
+            entries,
+            at: from,
+            read: from,
+            upto: from,
+            page: VecDeque::new(),
+            waiting: None,
+            ranges: VecDeque::new(),
+            broken: false,
+        };
+        let events = futures_util::stream::unfold(reader, |mut reader| async move {
+            let (position, event) = reader.next().await?;
+            // The reader takes no further event while a sync event waits.
+            let is_sync = matches!(event, Event::Sync(_));
+            let completion = is_sync.then(|| Arc::clone(reader.events.completion()));
+            Some((
+                Step {
+                    position,
+                    event,
+                    completion,
+                },
+                reader,
+            ))
+        });
+        Self {
+            events: Box::pin(events),
+            cursor,
+            completion,
+        }
+    }
+
+    /// The next event; none when the stream has ended. Cancel-safe.
+    pub async fn next(&mut self) -> Option<Event> {
+        StreamExt::next(self).await
+    }
+
+    /// The resume point: a watch from here neither repeats nor misses an entry.
+    pub fn position(&self) -> Position {
+        self.cursor.position()
+    }
+
+    /// Like [`Watch::position`], for a watch after this node has stopped and may have been
+    /// restored. Pass it to [`Topic::resume`](crate::Topic::resume).
+    pub fn cursor(&self) -> Cursor {
+        self.cursor
+    }
+
+    /// The evidence behind the last event that reported a phase.
+    pub fn completion(&self) -> &CompletionDetail {
+        &self.completion
+    }
+}
+
+impl Stream for Watch {
+    type Item = Event;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event>> {
+        let item = std::task::ready!(self.events.as_mut().poll_next(cx));
+        let Some(step) = item else {
+            return Poll::Ready(None);
+        };
+        let entry = match &step.event {
+            Event::Entry { entry, .. } => Some(entry.hash()),
+            _ => None,
+        };
+        self.cursor = self.cursor.advanced(step.position, entry);
+        if let Some(completion) = step.completion {
+            self.completion = completion;
+        }
+        Poll::Ready(Some(step.event))
+    }
+}
+
+impl std::fmt::Debug for Watch {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Watch(at {})", self.position())
+    }
+}
+
+struct Reader {
+    /// Weak, so that a watcher keeps neither the node running nor its store open.
+    node: Weak<Inner>,
+    topic: TopicId,
+    events: EventStream,
+    entries: bool,
+    /// The last position delivered or skipped.
+    at: Position,
+    /// The last position read into `page`.
+    read: Position,
+    /// The last position to deliver before `waiting`.
+    upto: Position,
+    page: VecDeque<LogEntry>,
+    /// The next event, held back until its entries are delivered.
+    waiting: Option<SyncEvent>,
+    /// Inclusive log ranges with their phase, ascending.
+    ranges: VecDeque<(Position, Position, EntryPhase)>,
+    broken: bool,
+}
+
+impl Reader {
+    async fn next(&mut self) -> Option<(Position, Event)> {
+        while !self.broken {
+            if let Some(entry) = self.page.pop_front() {
+                return Some(self.deliver(entry));
+            }
+            if !self.entries {
+                self.read = self.upto;
+            }
+            self.at = self.read;
+            if self.read < self.upto {
+                match self.read_page().await {
+                    Ok(()) => {}
+                    Err(Error::Stopped) => return None,
+                    Err(error) => {
+                        self.broken = true;
+                        return Some((self.at, Event::Broken(error)));
+                    }
+                }
+            } else if let Some(event) = self.waiting.take() {
+                return Some((self.at, Event::Sync(event)));
+            } else {
+                let (upto, event) = self.events.next().await?;
+                if let Some(state) = self.take(upto, event) {
+                    return Some((self.at, Event::Sync(state)));
+                }
+                self.drain_appended();
+            }
+        }
+        None
+    }
+
+    /// Queues an event, or returns it if it is due immediately.
+    fn take(&mut self, upto: Lsn, event: SyncEvent) -> Option<SyncEvent> {
+        self.upto = self.upto.max(Position::new(upto));
+        match event {
+            // A state is a summary, so it need not wait for entries.
+            SyncEvent::State(_) => return Some(event),
+            SyncEvent::Appended { from, upto, phase } => self.record_range(from, upto, phase),
+            _ => self.waiting = Some(event),
+        }
+        None
+    }
+
+    /// Drains queued `Appended` events, so that a burst of small writes does not make this watcher
+    /// lag.
+    fn drain_appended(&mut self) {
+        while self.waiting.is_none() {
+            let Some(Some((upto, event))) = self.events.next().now_or_never() else {
+                return;
+            };
+            if let Some(state) = self.take(upto, event) {
+                // Entries are already queued ahead of this state.
+                self.waiting = Some(state);
+            }
+        }
+    }
+
+    fn record_range(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
+        let range = (Position::new(from), Position::new(upto), phase);
+        self.ranges.push_back(range);
+        if self.ranges.len() > RANGES_MAX {
+            self.ranges.pop_front();
+        }
+        self.upto = self.upto.max(Position::new(upto));
+    }
+
+    fn deliver(&mut self, (position, entry): LogEntry) -> (Position, Event) {
+        self.at = position;
+        let event = Event::Entry {
+            entry,
+            position,
+            phase: self.phase(position),
+        };
+        (position, event)
+    }
+
+    async fn read_page(&mut self) -> Result<()> {
+        let node = self.node.upgrade().ok_or(Error::Stopped)?;
+        let log = LogReader::of(&node, self.topic)?;
+        drop(node);
+        let (mut entries, done) = log.arrival(self.read, PAGE_ENTRIES).await?;
+        self.read = match entries.last() {
+            Some((last, _)) if !done => self.upto.min(*last),
+            // Anything between the last entry and `upto` was pruned.
+            _ => self.upto,
+        };
+        entries.retain(|(position, _)| *position <= self.upto);
+        self.page.extend(entries);
+        Ok(())
+    }
+
+    fn phase(&mut self, position: Position) -> EntryPhase {
+        while self.ranges.front().is_some_and(|(_, to, _)| *to < position) {
+            self.ranges.pop_front();
+        }
+        match self.ranges.front() {
+            Some((from, _, phase)) if *from <= position => *phase,
+            _ => EntryPhase::Backfill,
+        }
+    }
+}

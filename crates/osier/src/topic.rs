@@ -1,0 +1,479 @@
+//! One topic of a node: write, read, follow, trust.
+
+use std::{cmp::Reverse, sync::Arc};
+
+use bytes::Bytes;
+use osier_core::{
+    Coverage, DropReason, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId,
+    Writing, limit::TICKET_ADDRESSES_MAX,
+};
+use osier_policy::{Rank, Standing};
+use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
+use osier_session::{Lsn, View};
+use osier_store::{Store, TopicRecord};
+use osier_sync::{AccessList, CompletionDetail, PassedOn, Rule, TopicState};
+
+use crate::{
+    error::{Error, Result},
+    node::Inner,
+    page::{self, LogReader, Order, Page, blocking},
+    position::Position,
+    record,
+    stream::Watch,
+};
+
+/// A handle to a joined topic, cheap to clone.
+#[derive(Debug, Clone)]
+pub struct Topic {
+    pub(crate) inner: Arc<Inner>,
+    pub(crate) ticket: Ticket,
+    id: TopicId,
+    role: Role,
+    rule: Rule,
+}
+
+/// A snapshot of a topic.
+#[derive(Debug, Clone)]
+pub struct TopicInfo {
+    /// The topic's id.
+    pub id: TopicId,
+    /// The display name, which need not be unique.
+    pub name: String,
+    /// The node that created the topic.
+    pub owner: NodeId,
+    /// Whether this node owns it.
+    pub owned: bool,
+    /// Who may write in it.
+    pub writing: Writing,
+    /// Whether this node may write, according to the grants it has seen.
+    pub may_write: bool,
+    /// This node's role in it.
+    pub role: Role,
+    /// When its history counts as complete.
+    pub rule: Rule,
+    /// Entries held.
+    pub entries: u64,
+    /// Authors known.
+    pub authors: u64,
+    /// Entries that are referenced but not held.
+    pub holes: u64,
+    /// Hash over all tips.
+    pub state_hash: StateHash,
+    /// How far back this node itself holds history.
+    pub coverage: Coverage,
+    /// The end of the log.
+    pub end: Position,
+    /// How many entries this node itself has written.
+    pub own_seq: u64,
+    /// The sync state. `None` while offline.
+    pub state: Option<TopicState>,
+}
+
+/// A row of a topic's trust list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Trusted {
+    /// The provider.
+    pub node: NodeId,
+    /// Lower is asked first. `None` if distrusted.
+    pub rank: Option<Rank>,
+    /// The role it is trusted in.
+    pub role: Option<Role>,
+    /// Where the row comes from: `owner`, `grant` or `own`.
+    pub source: &'static str,
+}
+
+impl Topic {
+    pub(crate) fn new(inner: &Arc<Inner>, record: &TopicRecord) -> Result<Self> {
+        let (ticket, rule) = record::decode(record)?;
+        Ok(Self {
+            inner: Arc::clone(inner),
+            id: ticket.topic(),
+            ticket,
+            role: record.role,
+            rule,
+        })
+    }
+
+    /// Runs `read` on a snapshot of the topic, on a blocking thread.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn View) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (store, id) = (self.inner.store()?, self.id);
+        blocking(move || read(&*page::view(&store, id)?)).await
+    }
+
+    /// The topic's id.
+    pub fn id(&self) -> TopicId {
+        self.id
+    }
+
+    /// The display name, which need not be unique.
+    pub fn name(&self) -> &str {
+        self.ticket.name()
+    }
+
+    /// The node that created the topic.
+    pub fn owner(&self) -> NodeId {
+        self.ticket.owner()
+    }
+
+    /// This node's role in the topic when the handle was obtained.
+    pub fn role(&self) -> Role {
+        self.role
+    }
+
+    /// A ticket that lets its holder join and read. It lists this node, the known archives and
+    /// their buckets, so it also works while this node is away.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn ticket(&self) -> Result<Ticket> {
+        let mut bare = Ticket::of(
+            self.ticket.writing(),
+            self.ticket.owner(),
+            self.ticket.secret().clone(),
+            self.name(),
+        )?;
+        if let Some(kind) = self.kind()? {
+            bare = bare.with_kind(kind);
+        }
+        let me = self.inner.id();
+        let bare = self.with_buckets(bare)?;
+        let own = self.inner.running().map(Node::addresses);
+        let own = own.unwrap_or_default().into_iter();
+        let mut known: Vec<(NodeId, String)> = own.map(|address| (me, address)).collect();
+        known.extend(self.archives()?);
+        let given = self.ticket.bootstrap().filter(|(node, _)| *node != me);
+        known.extend(given.map(|(node, address)| (node, address.to_owned())));
+        Ok(with_addresses(bare, &known))
+    }
+
+    /// Only the owner can conclude from a missing manifest that this is not a space.
+    fn kind(&self) -> Result<Option<TicketKind>> {
+        if self.access_list()?.manifest().is_some() {
+            return Ok(Some(TicketKind::Space));
+        }
+        let is_owner = self.ticket.owner() == self.inner.id();
+        Ok(self.ticket.kind().or(is_owner.then_some(TicketKind::Topic)))
+    }
+
+    /// Addresses of the other archives, most recently reached first.
+    fn archives(&self) -> Result<Vec<(NodeId, String)>> {
+        let trusted = self.trust_list()?;
+        let is_archive = |node: NodeId| {
+            let mut trusted = trusted.iter();
+            trusted.any(|it| it.node == node && it.role == Some(Role::Archive))
+        };
+        let mut peers = self.inner.store()?.notes(self.id)?.peers;
+        peers.retain(|peer| is_archive(peer.node));
+        peers.sort_by_key(|peer| Reverse(peer.reached));
+        let mut addresses = Vec::new();
+        for peer in peers {
+            addresses.extend(peer.addresses.into_iter().map(|it| (peer.node, it)));
+        }
+        Ok(addresses)
+    }
+
+    /// Takes a snapshot of the topic.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn info(&self) -> Result<TopicInfo> {
+        Ok(self.info_with_completion().await?.0)
+    }
+
+    /// How far the history is proven, and what would complete it. `None` while offline.
+    pub async fn completion(&self) -> Option<CompletionDetail> {
+        let (_, completion) = self.inner.running()?.state_in_detail(self.id).await?;
+        Some(completion)
+    }
+
+    /// [`Topic::info`] and [`Topic::completion`] of the same moment.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn info_with_completion(&self) -> Result<(TopicInfo, Option<CompletionDetail>)> {
+        let (state, completion) = match self.inner.running() {
+            Some(node) => node.state_in_detail(self.id).await.unzip(),
+            None => (None, None),
+        };
+        let (store, id, me) = (self.inner.store()?, self.id, self.inner.id());
+        let (summary, point, holes, own_seq) = blocking(move || {
+            let view = page::view(&store, id)?;
+            let own_seq = page::last_of(&*view, me)?.map_or(0, |(seq, _)| seq.get());
+            Ok((view.summary(), view.point(), view.hole_count(), own_seq))
+        })
+        .await?;
+        let info = TopicInfo {
+            id: self.id,
+            name: self.name().to_owned(),
+            owner: self.ticket.owner(),
+            owned: self.ticket.owner() == self.inner.id(),
+            writing: self.ticket.writing(),
+            may_write: self.may_write().await?,
+            role: self.role,
+            rule: state.as_ref().map_or(self.rule, |state| state.rule),
+            entries: summary.set.count(),
+            authors: summary.authors,
+            holes,
+            state_hash: summary.state,
+            coverage: summary.coverage,
+            end: Position::new(point.last),
+            own_seq,
+            state: state.map(|state| self.with_upload_failure(state)),
+        };
+        Ok((info, completion))
+    }
+
+    /// Writes an entry of one item under the node's key. Durable when this returns.
+    ///
+    /// # Errors
+    /// If it exceeds 1 MiB, this node may not write, or the disk fails. A node that has lost entries
+    /// waits up to ten seconds to get them back, and then fails with [`Error::is_recovering`].
+    pub async fn publish(&self, bytes: impl Into<Bytes>) -> Result<EntryHash> {
+        let hashes = self.publish_many(vec![bytes.into()]).await?;
+        hashes.first().copied().ok_or(Error::Stopped)
+    }
+
+    /// Writes several entries atomically, in order. Durable when this returns.
+    ///
+    /// # Errors
+    /// As [`Topic::publish`].
+    pub async fn publish_many(&self, entries: Vec<Bytes>) -> Result<Vec<EntryHash>> {
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+        let entries = entries.into_iter().map(|bytes| vec![bytes]).collect();
+        self.publish_entries(Kind::APPLICATION, entries).await
+    }
+
+    /// Like [`Topic::publish_many`], with a kind and several items per entry. Concurrent writes
+    /// share a transaction.
+    ///
+    /// # Errors
+    /// If an entry has no items, more than 256 or more than 1 MiB of them, too many writes are
+    /// pending, or the disk fails.
+    pub async fn publish_entries(
+        &self,
+        kind: Kind,
+        entries: Vec<Vec<Bytes>>,
+    ) -> Result<Vec<EntryHash>> {
+        let node = self.inner.node().await?;
+        Ok(node.publish(self.id, kind, entries).await?)
+    }
+
+    /// Gossips an ephemeral item of at most 3,840 bytes, such as a typing indicator. It is not
+    /// stored, and may be lost or duplicated.
+    ///
+    /// # Errors
+    /// If the node is offline.
+    pub async fn pass_on(&self, kind: Kind, item: impl Into<Bytes>) -> Result<PassedOn> {
+        let node = self.inner.running().ok_or(Error::Offline)?;
+        Ok(node.pass_on(self.id, kind, item.into()).await?)
+    }
+
+    /// Receives ephemeral items. They are unauthenticated: any member can forge one.
+    ///
+    /// # Errors
+    /// If the node is offline.
+    pub async fn ephemeral(&self) -> Result<EphemeralStream> {
+        let node = self.inner.running().ok_or(Error::Offline)?;
+        Ok(node.ephemeral(self.id).await?)
+    }
+
+    /// Streams the current state, then all entries after `from` and sync events, in order.
+    ///
+    /// # Errors
+    /// If the node is offline, the position is beyond the log, or there are too many watchers.
+    pub async fn watch(&self, from: Position) -> Result<Watch> {
+        let node = self.inner.running().ok_or(Error::Offline)?;
+        let from = self.cursor(from).await?;
+        let events = node.events(self.id).await?;
+        Ok(Watch::new(&self.inner, self.id, from, events, true))
+    }
+
+    /// Like [`Topic::watch`], without entries.
+    ///
+    /// # Errors
+    /// If the node is offline, or there are too many watchers.
+    pub async fn watch_events(&self) -> Result<Watch> {
+        let node = self.inner.running().ok_or(Error::Offline)?;
+        let end = self.cursor(self.before_last(0).await?).await?;
+        let events = node.events(self.id).await?;
+        Ok(Watch::new(&self.inner, self.id, end, events, false))
+    }
+
+    /// A position that at most `entries` entries follow.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn before_last(&self, entries: u64) -> Result<Position> {
+        let last = self.read(|view| Ok(view.point().last.get())).await?;
+        Ok(Position::new(Lsn::new(last.saturating_sub(entries))))
+    }
+
+    /// The raw sync events with their log positions, for indexers. Unlike [`Topic::watch`], this
+    /// includes an [`osier_sync::SyncEvent::Appended`] for every durable range of entries.
+    ///
+    /// # Errors
+    /// If the node is offline, or there are too many watchers.
+    pub async fn events(&self) -> Result<EventStream> {
+        let node = self.inner.running().ok_or(Error::Offline)?;
+        Ok(node.events(self.id).await?)
+    }
+
+    /// Reads a page of at most `limit` entries.
+    ///
+    /// # Errors
+    /// If the cursor is beyond the log, or the store cannot be read.
+    pub async fn page(&self, order: Order, limit: usize) -> Result<Page> {
+        let log = LogReader::of(&self.inner, self.id)?;
+        log.page(order, limit).await
+    }
+
+    /// The effective trust list: local rows, then the owner's grants, then the owner.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn trust_list(&self) -> Result<Vec<Trusted>> {
+        trust_list(&self.inner.store()?, &self.ticket, &self.access_list()?)
+    }
+
+    /// Trusts a provider, on this node only. Durable when this returns.
+    ///
+    /// # Errors
+    /// If the list is full, or the disk fails.
+    pub async fn trust(&self, node: NodeId, rank: Rank, role: Role) -> Result<()> {
+        let running = self.inner.node().await?;
+        Ok(running.trust(self.id, node, Some((rank, role))).await?)
+    }
+
+    /// Distrusts a provider, on this node only. Durable when this returns.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub async fn distrust(&self, node: NodeId) -> Result<()> {
+        let running = self.inner.node().await?;
+        Ok(running.trust(self.id, node, None).await?)
+    }
+
+    /// Declares the local history complete, giving up entries that only lost nodes had. Other nodes
+    /// will believe it. [`TopicState::declared`] records the declaration.
+    ///
+    /// # Errors
+    /// If this node keeps only the newest part of the topic, or the disk fails.
+    pub async fn declare_complete(&self) -> Result<()> {
+        let node = self.inner.node().await?;
+        Ok(node.declare_complete(self.id).await?)
+    }
+
+    /// Lets a node write before it has recovered the entries that it lost. If one of those is its
+    /// own, the next write forks its chain for good. Lasts until the recovery ends.
+    ///
+    /// # Errors
+    /// If the topic was left, or the node cannot start.
+    pub async fn allow_writes(&self) -> Result<()> {
+        let node = self.inner.node().await?;
+        Ok(node.allow_writes(self.id).await?)
+    }
+
+    /// Asks the archives again for the items that this node has dropped for `reason`, by mistake.
+    ///
+    /// # Errors
+    /// If the disk fails, or the node cannot start.
+    #[doc(hidden)]
+    pub async fn want_text(&self, reason: DropReason) -> Result<()> {
+        let node = self.inner.node().await?;
+        Ok(node.want_text(self.id, reason).await?)
+    }
+
+    /// Sets and stores the completion rule.
+    ///
+    /// # Errors
+    /// If the topic was left, or the store cannot be written.
+    pub async fn set_rule(&self, rule: Rule) -> Result<()> {
+        if let Some(node) = self.inner.running() {
+            return Ok(node.set_rule(self.id, rule).await?);
+        }
+        let (store, id) = (self.inner.store()?, self.id);
+        blocking(move || {
+            store.topic(id)?.ok_or(Error::UnknownTopic(id))?;
+            Ok(keep_rule(&store, id, rule)?)
+        })
+        .await
+    }
+}
+
+/// Adds addresses round-robin by node: not all may fit, and any node may be the only one online.
+fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
+    let mut rounds: Vec<(usize, &(NodeId, String))> = Vec::new();
+    for address in known {
+        if rounds.iter().all(|(_, listed)| *listed != address) {
+            let of_node = rounds.iter().filter(|(_, listed)| listed.0 == address.0);
+            rounds.push((of_node.count(), address));
+        }
+    }
+    rounds.sort_by_key(|(round, _)| *round);
+    let best = rounds.iter().take(TICKET_ADDRESSES_MAX);
+    best.fold(bare, |ticket, (_, (node, address))| {
+        ticket.with_address(*node, address)
+    })
+}
+
+pub(crate) fn trust_list(
+    store: &Store,
+    ticket: &Ticket,
+    access: &AccessList,
+) -> Result<Vec<Trusted>> {
+    let mut list: Vec<Trusted> = Vec::new();
+    let mut add = |node, standing: Option<(Rank, Role)>, source| {
+        // The first row for a node wins.
+        if list.iter().all(|it| it.node != node) {
+            let (rank, role) = standing.unzip();
+            list.push(Trusted {
+                node,
+                rank,
+                role,
+                source,
+            });
+        }
+    };
+    for row in store.trust(ticket.topic())? {
+        let (node, standing) = trust_entry(row);
+        add(node, standing, "own");
+    }
+    for (node, standing) in access.grants() {
+        add(node, Some((standing.rank, standing.role)), "grant");
+    }
+    if ticket.owner() != NodeId::NOBODY {
+        let owner = Standing::OWNER;
+        add(ticket.owner(), Some((owner.rank, owner.role)), "owner");
+    }
+    Ok(list)
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::secret;
+
+    use super::*;
+
+    #[test]
+    fn every_node_has_an_address_before_one_has_two() {
+        let me = secret(1).node_id();
+        let address = |node: NodeId, n: usize| (node, format!("192.0.2.{n}:1"));
+        let mut known: Vec<_> = (1..=20).map(|n| address(me, n)).collect();
+        let ticket = |known: &[(NodeId, String)]| -> Vec<NodeId> {
+            let ticket = with_addresses(Ticket::public("lobby").unwrap(), known);
+            ticket.bootstrap().map(|(node, _)| node).collect()
+        };
+        assert_eq!(ticket(&known), [me; 8]);
+        let archives = [2, 3, 4].map(|n| secret(n).node_id());
+        for archive in archives {
+            known.extend([address(archive, 50), address(archive, 50)]);
+        }
+        let expected = [&[me], &archives[..], &[me; 4]].concat();
+        assert_eq!(ticket(&known), expected);
+    }
+}
