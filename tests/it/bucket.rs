@@ -4,6 +4,7 @@
 
 mod azure;
 mod damage;
+pub(crate) mod offload;
 mod proxy;
 mod s3;
 mod seaweed;

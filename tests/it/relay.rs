@@ -1,5 +1,26 @@
 //! A Nostr client and the relay of one node.
 
+pub(crate) mod access;
+pub(crate) mod cases;
+pub(crate) mod compression;
+pub(crate) mod coverage;
+pub(crate) mod ephemeral;
+pub(crate) mod erasure;
+pub(crate) mod faulty_relays;
+pub(crate) mod finish;
+pub(crate) mod frames;
+pub(crate) mod groups;
+pub(crate) mod mirror;
+pub(crate) mod moderation;
+pub(crate) mod nips;
+pub(crate) mod quota;
+pub(crate) mod routes;
+pub(crate) mod search;
+pub(crate) mod strfry;
+pub(crate) mod swarm;
+pub(crate) mod tester;
+pub(crate) mod transfer;
+
 use std::{collections::BTreeSet, time::Duration};
 
 use osier_nostr::{Event, limit, testing};

@@ -14,7 +14,9 @@ use tempfile::TempDir;
 
 use crate::{
     client::Client,
-    process::{self, Server},
+    process::{
+        Server, {self},
+    },
     report::OSIER,
 };
 

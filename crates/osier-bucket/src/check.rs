@@ -4,11 +4,11 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use osier_core::{SetSum, WireEntry};
 
 use crate::{
-    archive::Archive,
     error::{BucketError, Result},
     limit::REQUESTS_MAX,
     manifest::Manifest,
     segment::Segment,
+    topic_copy::Archive,
 };
 
 #[derive(Debug)]

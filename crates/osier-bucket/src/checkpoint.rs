@@ -5,9 +5,9 @@
 use osier_core::{Checkpoint, Signed};
 
 use crate::{
-    archive::Archive,
     error::{BucketError, Result},
     seal::Purpose,
+    topic_copy::Archive,
 };
 
 const CHECKPOINT: &str = "checkpoint";

@@ -15,11 +15,9 @@
 //! Entries that are read here are the ones that the writer listed. The engine authenticates them
 //! and decides whether they are complete.
 
-mod archive;
 mod blocking;
 #[cfg_attr(not(feature = "object-storage"), path = "bucket/absent.rs")]
 mod bucket;
-mod cache;
 mod check;
 mod checkpoint;
 mod credentials;
@@ -30,32 +28,34 @@ mod error;
 )]
 mod limit;
 mod location;
-mod lookup;
 mod manifest;
 mod merge;
+mod offload;
 mod rebuild;
 mod recovery;
 mod seal;
 mod segment;
 #[cfg(feature = "testing")]
 pub mod testing;
-mod tier;
+mod topic_copy;
 mod upload;
 
 pub use self::{
-    archive::Archive,
     bucket::Bucket,
-    cache::Cache,
     check::Checked,
     credentials::Credentials,
     error::{BucketError, Result},
     location::Location,
-    lookup::{Lookup, Origin},
     manifest::Manifest,
+    offload::{
+        Tier,
+        cache::Cache,
+        lookup::{Lookup, Origin},
+    },
     recovery::Recovery,
     seal::{Hash, VERSION as FORMAT_VERSION},
     segment::{Block, Extent, Segment, Span},
-    tier::Tier,
+    topic_copy::Archive,
     upload::{Audit, Log, Revocation, Statement, Upload, Uploaded, Uploader},
 };
 

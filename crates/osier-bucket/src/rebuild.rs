@@ -10,13 +10,15 @@ use osier_core::{NodeSecret, Signed, Timestamp};
 use osier_session::{BucketMarker, Lsn};
 
 use crate::{
-    archive::Archive,
     error::{BucketError, Result},
     limit::{INDEX_SEARCH_BYTES, REQUESTS_MAX},
     location::Listed,
-    manifest::{self, Manifest},
+    manifest::{
+        Manifest, {self},
+    },
     seal::{Hash, NEWER_FORMAT, Purpose},
     segment::{Block, Extent, Segment},
+    topic_copy::Archive,
 };
 
 /// A segment in the directory's listing.

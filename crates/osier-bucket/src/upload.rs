@@ -35,10 +35,10 @@ use tokio::time::Instant;
 pub use self::log::Log;
 use self::publish::Published;
 use crate::{
-    archive::Archive,
     error::{BucketError, Result},
     limit::AUDIT_EVERY_MS,
     manifest::Manifest,
+    topic_copy::Archive,
 };
 
 /// Keeps one archive up to date. There must be no other for the same archive.

@@ -25,7 +25,9 @@ use serde_json::{Value, json};
 pub(crate) use self::{mirror::mirrors, settings::settings};
 use crate::{
     config::{Config, RelayConfig},
-    destination::{self, FIRST_TOPIC},
+    destination::{
+        FIRST_TOPIC, {self},
+    },
     exit::Exit,
     failure::{Failure, Result},
     output::Output,

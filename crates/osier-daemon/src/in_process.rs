@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::{
     Router,
-    body::{self, Body},
+    body::{
+        Body, {self},
+    },
     extract::DefaultBodyLimit,
     http::{Request, Response},
 };

@@ -8,9 +8,10 @@ use serde_json::Value;
 use utoipa::{
     OpenApi, ToSchema,
     openapi::{
-        self, ContentBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
+        ContentBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
         path::{Operation, ParameterBuilder, ParameterIn},
         security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme},
+        {self},
     },
 };
 

@@ -6,7 +6,9 @@ use axum::{
     Router,
     extract::{DefaultBodyLimit, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
-    middleware::{self, Next},
+    middleware::{
+        Next, {self},
+    },
     response::Response,
 };
 use bytes::Bytes;
@@ -25,7 +27,9 @@ use tower_http::cors::CorsLayer;
 
 use crate::{
     Control, Moderation, api,
-    auth::{self, Guard, Origins},
+    auth::{
+        Guard, Origins, {self},
+    },
     limit,
     login_link::LoginLinks,
     metric::Metrics,

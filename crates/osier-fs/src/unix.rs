@@ -1,8 +1,12 @@
 //! Privacy by permission bits.
 
 use std::{
-    fs::{self, DirBuilder, File, Metadata},
-    io::{self, ErrorKind},
+    fs::{
+        DirBuilder, File, Metadata, {self},
+    },
+    io::{
+        ErrorKind, {self},
+    },
     os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
     path::Path,
     time::SystemTime,

@@ -1,7 +1,9 @@
 //! Privacy by access control lists.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     path::Path,
 };

@@ -15,16 +15,23 @@ use redb::ReadableTableMetadata;
 
 use self::purge::PurgeChecker;
 use crate::{
-    build::{Entries, read_entries},
     db::{indexed_through, items},
+    erase::request,
     error::{Context, EventDbError},
-    facet,
     index::EventIndex,
-    key, limit, meta, postdated, request,
-    row::{EventRow, FacetRow},
-    schema, sets,
-    verify::LoggedEvent,
-    view::{EventView, Snapshot},
+    layout::{
+        facet, key, meta,
+        row::{EventRow, FacetRow},
+        sets,
+    },
+    limit,
+    query::view::{EventView, Snapshot},
+    schema,
+    write::{
+        build::{Entries, read_entries},
+        postdated,
+        verify::LoggedEvent,
+    },
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

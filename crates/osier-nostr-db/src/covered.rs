@@ -12,9 +12,11 @@ use redb::{ReadableTable, TableDefinition, TableError};
 use crate::{
     error::{Context, EventDbError},
     index::EventIndex,
-    key::{concat, part},
+    layout::{
+        key::{concat, part},
+        row::damaged,
+    },
     limit::COVERED_SPANS_MAX,
-    row::damaged,
 };
 
 /// Source digest and first second to last second. Created on first write, so not in `schema`.

@@ -17,22 +17,24 @@ use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
 
 use crate::{
-    apply::Writer,
-    build::read_entries,
     cache::EventCache,
-    cold::demote,
-    deferred::Epoch,
-    effect,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
-    journal::Recorder,
-    key, limit, meta, moderation,
-    moved::{Brought, Leaving, Moves},
-    postdated::is_postdated_in,
-    row::EntryRow,
+    layout::{key, meta, row::EntryRow},
+    limit, moderation,
+    offload::demote,
     schema,
     settings::Settings,
-    verify::{LoggedEvent, Verifier},
+    write::{
+        apply::Writer,
+        build::read_entries,
+        deferred::Epoch,
+        effect,
+        journal::Recorder,
+        moved::{Brought, Leaving, Moves},
+        postdated::is_postdated_in,
+        verify::{LoggedEvent, Verifier},
+    },
 };
 
 /// The event index of one store. Give it to [`osier_store::StoreOptions::projection`] before the

@@ -8,25 +8,31 @@ use std::collections::BTreeSet;
 use osier_core::TopicId;
 use osier_nostr::{
     Event, EventId, Filter, Page, Seconds, Tag,
-    nip::{
-        nip09,
-        nip17::Viewer,
-        nip29::{self, Facts, Groups, kind},
+    groups::{
+        Facts, Groups, kind, {self},
     },
+    nip::{nip09, nip17::Viewer},
 };
 use osier_store::{TopicNo, View};
 
 use crate::{
-    cursor::{Cursor, FacetCursor, Kinds, Window},
     error::{Cause, Context, EventDbError},
-    facet,
     index::EventIndex,
-    key::{self, Facet},
-    limit, plan,
-    row::damaged,
-    scan::Budget,
-    view::{EventView, Snapshot},
-    work_budget::WorkBudget,
+    layout::{
+        facet,
+        key::{
+            Facet, {self},
+        },
+        row::damaged,
+    },
+    limit,
+    query::{
+        cursor::{Cursor, FacetCursor, Kinds, Window},
+        plan,
+        scan::Budget,
+        view::{EventView, Snapshot},
+        work_budget::WorkBudget,
+    },
 };
 
 /// The facet of all group events.
@@ -165,8 +171,8 @@ impl EventIndex {
         facts.found = view
             .scan_as_relay(named, facts.now)
             .collect::<Result<_, _>>()?;
-        if let Some(id) = nip29::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
-            let first = nip29::timeline_filter(id).with_limit(Some(2));
+        if let Some(id) = groups::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
+            let first = groups::timeline_filter(id).with_limit(Some(2));
             for stored in view.scan_as_relay(first, facts.now) {
                 facts.has_history |= stored?.id() != event.id();
             }

@@ -8,13 +8,18 @@ use osier_store::{ItemLocation, ItemSource, LogItems, Lsn, Store};
 use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
-    apply::{Writer, read_event},
     db::EventDb,
     error::{Cause, Context, EventDbError},
-    key, limit, meta,
-    moved::Brought,
-    row::{EntryRow, Expires},
-    view::{EventView, Snapshot},
+    layout::{
+        key, meta,
+        row::{EntryRow, Expires},
+    },
+    limit,
+    query::view::{EventView, Snapshot},
+    write::{
+        apply::{Writer, read_event},
+        moved::Brought,
+    },
 };
 
 /// A shared handle to the index of an open store.

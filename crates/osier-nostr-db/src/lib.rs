@@ -47,72 +47,49 @@
 //!
 //! Queries never read a clock: each brings its `now`. Threads are used only for signatures.
 
-mod apply;
-mod build;
 mod cache;
 mod check;
-mod clock;
-mod cold;
-mod collect;
-mod count;
 mod covered;
-mod cursor;
 mod db;
-mod deferred;
-mod effect;
+mod erase;
 mod error;
-mod expired;
-mod facet;
-mod grace;
+pub mod fulltext;
 mod group;
 mod index;
-mod journal;
-mod key;
+mod layout;
 pub mod limit;
-mod merge;
-mod meta;
 mod moderation;
-mod moved;
-mod outbox;
-mod overlay;
-mod plan;
-mod postdated;
-mod purge;
-mod query_context;
-mod records;
-mod request;
-mod row;
-mod scan;
+mod offload;
+mod query;
 mod schema;
-mod search;
-mod sets;
 mod settings;
-mod sketch;
-mod topic_effect;
-mod topic_view;
-mod verify;
-mod view;
-mod walk;
-mod work_budget;
+mod write;
 
-pub use build::RebuildReport;
 pub use check::{CheckReport, Finding};
-pub use collect::RecordCollector;
-pub use count::Count;
 pub use covered::{CoverageKey, Logs};
 pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};
-pub use journal::{Changes, Journal};
-pub use meta::FORMAT as FORMAT_VERSION;
 pub use moderation::{Decision, LogCursor, Moderated, Reported, Reports};
-pub use outbox::OutboxBatch;
-pub use records::Records;
-pub use scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome};
 pub use settings::{CACHE_BYTES_DEFAULT, Settings};
-pub use topic_view::TopicView;
-pub use verify::verify_in_parallel;
-pub use view::{Admission, EventView};
+
+pub use self::{
+    erase::outbox::OutboxBatch,
+    layout::meta::FORMAT as FORMAT_VERSION,
+    query::{
+        collect::RecordCollector,
+        count::Count,
+        records::Records,
+        scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome},
+        topic_view::TopicView,
+        view::{Admission, EventView},
+    },
+    write::{
+        build::RebuildReport,
+        journal::{Changes, Journal},
+        verify::verify_in_parallel,
+    },
+};
 
 #[cfg(test)]
 mod tests;

@@ -38,9 +38,10 @@ use crate::{
     db::EventDb,
     error::{Context, EventDbError},
     index::EventIndex,
-    key, limit,
+    layout::key,
+    limit,
+    query::view::EventView,
     schema::open_if_exists,
-    view::EventView,
 };
 
 const READING: &str = "read the moderation records of";

@@ -7,8 +7,9 @@ use redb::{
     TableError, Value, WriteTransaction,
 };
 
-use crate::{
-    key::{self, FacetKey},
+use crate::layout::{
+    key,
+    key::FacetKey,
     row::{EVENT_BYTES, EventRow, FACET_BYTES, FacetRow, SKETCH_BYTES},
 };
 
@@ -60,7 +61,7 @@ macro_rules! tables {
 }
 
 tables! {
-    /// See [`crate::meta`].
+    /// See [`crate::layout::meta`].
     meta = "nostr_meta": &'static str => Bytes;
     /// Topic number to the last indexed lsn.
     topic = "nostr_topic": Fixed<4> => Fixed<8>;
@@ -84,7 +85,7 @@ tables! {
     deleted_address = "nostr_deleted_address": Fixed<16> => Fixed<8>;
     /// Public key to the second up to which it has vanished.
     vanished = "nostr_vanished": Fixed<32> => Fixed<8>;
-    /// See [`crate::topic_effect::Slot`].
+    /// See [`crate::write::topic_effect::Slot`].
     topic_effect = "nostr_topic_effect": Fixed<21> => Fixed<40>;
     /// Deletion of an event by a key, to that event's time if it was seen.
     deleted_time = "nostr_deleted_time": Fixed<16> => Fixed<8>;

@@ -14,7 +14,9 @@ use crate::{
     key::{EventId, PublicKey},
     nip::{
         nip01::Version,
-        nip09::{self, Deletion},
+        nip09::{
+            Deletion, {self},
+        },
         nip42::RelayUrls,
         nip62,
     },

@@ -16,7 +16,9 @@ pub(crate) use recover_id::recover_id;
 use sha2::{Digest, Sha256};
 
 use crate::{
-    bip340::{self, SignedMessage},
+    bip340::{
+        SignedMessage, {self},
+    },
     escape,
     filter::Filter,
     key::{EventId, PublicKey, Signature},

@@ -4,12 +4,12 @@
 //! kinds, or none. An event looks up its own id, author, tag values and kind, and only the filters
 //! found there are evaluated (`NOS-40`). Unrelated subscriptions therefore cost nothing.
 
-mod bucket;
+mod slot;
 mod update;
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
-use self::bucket::{Bucket, Slot, cost, values_of};
+use self::slot::{Bucket, Slot, cost, values_of};
 pub use self::update::FanoutUpdate;
 use crate::{
     event::Event,

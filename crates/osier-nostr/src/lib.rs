@@ -42,6 +42,7 @@ mod escape;
 mod event;
 mod fanout;
 mod filter;
+pub mod groups;
 pub mod inbox;
 mod json;
 mod key;
@@ -78,7 +79,8 @@ pub use kind::{Class, EventKind};
 pub use mapping::{ENTRY_KIND, ItemInvalid, Routes, bodies, read_ephemeral_item, read_item};
 pub use message::{ClientMessage, CountAnswer, Refusal, RelayMessage, RelayMessageInvalid, Target};
 // Re-exported because the relay crate does not depend on `osier_core`.
-pub use osier_core::{Bucket, Rate};
+pub use osier_core::Bucket;
+pub use osier_core::Rate;
 pub use outgoing::{Ending, OutboundRequest, Step};
 pub use reason::{Prefix, Reason};
 pub use sketch::{CommonQuery, REGISTERS, Sketch};

@@ -8,7 +8,9 @@ use std::cmp::Reverse;
 use osier_core::{Instant, NodeId, Role};
 
 use crate::{
-    candidate::{self, Candidate},
+    candidate::{
+        Candidate, {self},
+    },
     deadline::{hedge_at, silent_at},
     facts::{Facts, ProviderFacts, Search},
     limit,

@@ -5,7 +5,9 @@ use std::{fmt, num::NonZeroU32, str::FromStr};
 use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
-    candidate::{self, Candidate},
+    candidate::{
+        Candidate, {self},
+    },
     facts::Contiguous,
     outcome::Proof,
 };

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
-    candidate::{self, Candidate},
+    candidate::{
+        Candidate, {self},
+    },
     facts::{Facts, Search},
     ledger::Account,
     outcome::Proof,

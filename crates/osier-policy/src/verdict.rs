@@ -3,7 +3,9 @@
 use osier_core::{Coverage, NodeId, StateHash};
 
 use crate::{
-    candidate::{self, Candidate},
+    candidate::{
+        Candidate, {self},
+    },
     facts::{Facts, Search},
     ledger::Account,
     outcome::Proof,

@@ -2,7 +2,9 @@
 //!
 //! Neither owns its set. Every call of one exchange must be given the same snapshot.
 
-use std::ops::{self, ControlFlow};
+use std::ops::{
+    ControlFlow, {self},
+};
 
 use crate::{
     BUCKETS, BUCKETS_MAX, Frame, FrameLimit, Id, Malformed, Misbehaved, Payload, Progress,

@@ -53,6 +53,8 @@ pub use storage::Storage;
 pub use subrange::SubRange;
 pub use summary::{Fingerprint, Sum, Summary};
 #[cfg(feature = "testing")]
-pub use testing::reference::{MemoryInitiator, MemoryResponder};
+pub use testing::reference::MemoryInitiator;
+#[cfg(feature = "testing")]
+pub use testing::reference::MemoryResponder;
 pub use vector::VectorStorage;
 pub use writer::FrameWriter;

@@ -20,7 +20,7 @@ pub enum RelayError {
     #[error(transparent)]
     Index(#[from] osier_nostr_db::EventDbError),
     #[error(transparent)]
-    Search(#[from] osier_search::SearchError),
+    Search(#[from] osier_nostr_db::fulltext::SearchError),
     #[error(transparent)]
     Node(#[from] osier::Error),
 }

@@ -6,10 +6,19 @@
 //!                                        (in a group) -> group host -> one of the above
 //! ```
 
+pub(crate) mod admission;
 mod append;
 mod budget;
+pub(crate) mod ephemeral;
 mod forward;
+pub(crate) mod gossip;
 mod group;
+pub(crate) mod import;
+pub(crate) mod propagate;
+pub(crate) mod purge;
+pub(crate) mod running_imports;
+pub(crate) mod signer;
+pub(crate) mod target;
 mod verify;
 
 use std::{
@@ -17,7 +26,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent, nip::nip29};
+use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent, groups};
 
 use self::{
     append::PendingQueue,
@@ -29,7 +38,10 @@ pub(crate) use self::{
     forward::EphemeralForwarder,
     group::{GroupHost, warn_while_exposed},
 };
-use crate::{limit, peer::Peer, workers::Workers};
+use crate::{
+    limit,
+    server::{connection_handle::Peer, workers::Workers},
+};
 
 #[derive(Debug)]
 pub(crate) struct Ingest {
@@ -86,7 +98,7 @@ impl Ingest {
     pub(crate) fn publish(&self, peer: &Arc<Peer>, event: Event) {
         let permit = self.budget.reserve(peer, event.json().len());
         let queue = match self.to_groups.get() {
-            Some(queue) if nip29::is_group_event(&event) => queue,
+            Some(queue) if groups::is_group_event(&event) => queue,
             _ => self.queue_for(&event),
         };
         queue.push(peer, event, permit);

@@ -32,67 +32,26 @@
 //! An idle connection has no timer and no write buffer. Nothing is acknowledged before it is
 //! durable.
 
-mod accept;
-mod admission;
+mod access;
 mod clock;
-mod connection;
-mod connection_limiter;
-mod ephemeral;
 mod error;
-mod export;
-mod fair_queue;
-mod feed;
-mod gossip;
-mod handle;
-mod http;
-mod hub;
-mod import;
 mod ingest;
-mod keepalive;
 pub mod limit;
-mod management;
-mod membership;
-mod memory_budget;
+mod live;
 mod metric;
 mod mirror;
-mod moderator;
-mod observers;
-mod origins;
-mod peer;
-mod plugin;
-mod postponed;
-mod propagate;
-mod proxies;
-mod purge;
-mod quota;
-mod rate_limiter;
+mod query;
 mod relay;
-mod running_imports;
-mod scan;
-mod search;
 mod server;
 mod settings;
-mod signer;
-mod socket;
-mod stored;
-mod suspension;
-mod target;
 #[cfg(test)]
 mod testing;
-mod topics;
-mod workers;
-mod write_policy;
 
 pub use error::RelayError;
-pub use export::Exporter;
-pub use handle::Handle;
-pub use import::{EventSource, Imported, Importer, is_authentic};
 pub use metric::{Metrics, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
-pub use moderator::{Acted, Moderator};
-pub use origins::{NotAnOrigin, Origin};
 pub use osier_nostr::{
     Audience, EventKey, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
     limit as nostr_limit, moderation,
@@ -104,15 +63,29 @@ pub use osier_nostr::{
     },
 };
 pub use osier_nostr_db::Decision;
-pub use plugin::{PluginError, PluginSettings};
-pub use proxies::{Network, NotANetwork, Proxies};
-pub use running_imports::LeaseRefused;
 pub use server::{Attached, Bridge, Server};
 pub use settings::Settings;
-pub use target::Target;
+
+pub use self::{
+    access::{
+        moderator::{Acted, Moderator},
+        origins::{NotAnOrigin, Origin},
+        plugin::{PluginError, PluginSettings},
+    },
+    ingest::{
+        import::{EventSource, Imported, Importer, is_authentic},
+        running_imports::LeaseRefused,
+        target::Target,
+    },
+    query::export::Exporter,
+    server::{
+        handle::Handle,
+        proxies::{Network, NotANetwork, Proxies},
+    },
+};
 
 /// The version of each index that the relay keeps, for `osier --version`.
 pub const FORMATS: &[(&str, u32)] = &[
     ("event index", osier_nostr_db::FORMAT_VERSION),
-    ("search index", osier_search::FORMAT_VERSION),
+    ("search index", osier_nostr_db::fulltext::FORMAT_VERSION),
 ];

@@ -7,7 +7,7 @@ use std::sync::{
 
 use osier_nostr::{Frame, Prefix, Verdict};
 
-use crate::{hub::Hub, relay::Relay};
+use crate::{live::hub::Hub, relay::Relay};
 
 /// A handle to the metrics. Reading a gauge briefly locks each hub shard.
 #[derive(Debug, Clone)]

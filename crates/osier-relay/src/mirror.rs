@@ -5,7 +5,6 @@
 //! relay withholds or rejects is named and skipped. A refused request, a timeout or a lost
 //! connection is an error (`NOS-72`).
 
-mod checkpoint;
 mod compare;
 mod count;
 mod error;
@@ -14,6 +13,7 @@ mod follow;
 mod link;
 mod pager;
 mod paging;
+mod progress;
 mod push;
 mod request;
 
@@ -23,12 +23,15 @@ use osier_nostr::{EventId, EventKey, Filter, Reason, Seconds, nip::nip17::Viewer
 use osier_nostr_db::EventIndex;
 use tokio::task::block_in_place;
 
-use self::{checkpoint::Checkpoint, compare::Difference, error::Result, link::Link};
+use self::{compare::Difference, error::Result, link::Link, progress::Checkpoint};
 pub use self::{
     count::{Answer, Counted, count},
     error::MirrorError,
 };
-use crate::{clock::Clock, import::Importer, target::Target};
+use crate::{
+    clock::Clock,
+    ingest::{import::Importer, target::Target},
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {

@@ -11,30 +11,25 @@ use std::{
 
 use osier::Osier;
 use osier_nostr::{Audience, ConnectionId, PublicKey};
-use osier_nostr_db::{EventDbError, EventIndex};
-use osier_search::SearchIndex;
+use osier_nostr_db::{EventDbError, EventIndex, fulltext::SearchIndex};
 use parking_lot::RwLock;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    access::{membership::Membership, plugin::Plugin, quota::Quota},
     clock::Clock,
-    ephemeral::Ephemeral,
-    hub::Hub,
-    ingest::Ingest,
+    ingest::{Ingest, ephemeral::Ephemeral, signer::Signer, target::Target},
     limit,
-    membership::Membership,
-    memory_budget::MemoryBudget,
+    live::hub::Hub,
     metric::Counters,
-    plugin::Plugin,
-    quota::Quota,
-    scan::{Read, Reader},
-    server::Attached,
+    query::{
+        memory_budget::MemoryBudget,
+        scan::{Read, Reader},
+        topics::Completion,
+    },
+    server::{Attached, workers::Workers},
     settings::{Effective, Settings},
-    signer::Signer,
-    target::Target,
-    topics::Completion,
-    workers::Workers,
 };
 
 #[derive(Debug)]

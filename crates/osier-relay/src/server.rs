@@ -1,48 +1,62 @@
 //! Starts and stops the relay.
 
+pub(crate) mod accept;
+pub(crate) mod connection;
+pub(crate) mod connection_handle;
+pub(crate) mod connection_limiter;
+pub(crate) mod fair_queue;
+pub(crate) mod handle;
+pub(crate) mod http;
+pub(crate) mod keepalive;
+pub(crate) mod proxies;
+pub(crate) mod socket;
+pub(crate) mod workers;
+
 use std::{net::SocketAddr, sync::Arc};
 
 use osier::{Health, Osier, Projection};
 use osier_nostr::{
     PublicKey,
-    nip::{
-        nip11::{self, Retention},
-        nip29::Groups,
+    groups::Groups,
+    nip::nip11::{
+        Retention, {self},
     },
 };
-use osier_nostr_db::{EventDb, EventIndex};
-use osier_search::Indexer;
+use osier_nostr_db::{EventDb, EventIndex, fulltext::Indexer};
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 
 use crate::{
-    accept,
+    access::{
+        management::Replays,
+        membership,
+        moderator::{
+            Moderator, {self},
+        },
+        plugin::Plugin,
+    },
     clock::Clock,
-    connection_limiter::ConnectionLimiter,
-    ephemeral::Ephemeral,
     error::RelayError,
-    export::Exporter,
-    feed::{Feeder, LogRange},
-    gossip::Inbound,
-    handle::Handle,
-    hub::Hub,
-    import::Importer,
-    ingest::{Appender, EphemeralForwarder, GroupHost, warn_while_exposed},
-    keepalive, limit,
-    management::Replays,
-    membership,
+    ingest::{
+        Appender, EphemeralForwarder, GroupHost, ephemeral::Ephemeral, gossip::Inbound,
+        import::Importer, purge, running_imports::RunningImports, target::Target,
+        warn_while_exposed,
+    },
+    limit,
+    live::{
+        feed::{Feeder, LogRange},
+        hub::Hub,
+    },
     metric::Metrics,
     mirror::Mirror,
-    moderator::{self, Moderator},
-    plugin::Plugin,
-    purge,
+    query::{
+        export::Exporter,
+        search,
+        topics::{Completion, Feed, TopicWatcher},
+    },
     relay::{Relay, cores},
-    running_imports::RunningImports,
-    search,
+    server::{connection_limiter::ConnectionLimiter, handle::Handle, workers::Workers},
     settings::Settings,
-    target::Target,
-    topics::{Completion, Feed, TopicWatcher},
-    workers::Workers,
 };
 
 /// The event index and relay settings, before the node is opened.

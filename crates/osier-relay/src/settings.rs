@@ -11,7 +11,11 @@ use osier_nostr::{
     },
 };
 
-use crate::{limit, origins::Origin, plugin::PluginSettings, proxies::Proxies};
+use crate::{
+    access::{origins::Origin, plugin::PluginSettings},
+    limit,
+    server::proxies::Proxies,
+};
 
 #[derive(Debug, Clone)]
 pub struct Settings {

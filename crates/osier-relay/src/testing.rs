@@ -12,8 +12,13 @@ use tokio::{
 };
 
 use crate::{
-    Bridge, EventSource, Settings, Target, clock::Clock, connection::Connection,
-    ephemeral::Ephemeral, hub::Hub, relay::Relay, socket::Socket, topics::Completion,
+    Bridge, EventSource, Settings, Target,
+    clock::Clock,
+    ingest::ephemeral::Ephemeral,
+    live::hub::Hub,
+    query::topics::Completion,
+    relay::Relay,
+    server::{connection::Connection, socket::Socket},
 };
 
 pub(crate) struct Fixture {

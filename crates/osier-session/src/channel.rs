@@ -11,7 +11,9 @@ use crate::{
     liveness::Liveness,
     message::Message,
     output::SessionOutput,
-    peer_address::{self, PeerAddress},
+    peer_address::{
+        PeerAddress, {self},
+    },
     version::{WIRE_VERSION_1, WIRE_VERSION_2},
 };
 

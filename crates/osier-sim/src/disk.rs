@@ -18,7 +18,9 @@ use osier_sync::{BatchId, Commit, DiskError, TopicReport};
 
 use crate::{
     clock::Time,
-    relay::{self, Indexing},
+    relay::{
+        Indexing, {self},
+    },
 };
 
 /// Far more than a run writes.

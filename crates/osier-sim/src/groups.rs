@@ -8,7 +8,9 @@ mod oracle;
 use osier_core::{Kind, Role};
 use osier_nostr::{
     Commit, Event, EventDraft, Seconds, bodies,
-    nip::nip29::{self, Facts, Groups, Policy},
+    groups::{
+        Facts, Groups, Policy, {self},
+    },
     testing,
 };
 use osier_nostr_db::EventIndex;
@@ -22,7 +24,9 @@ use crate::{
     node::NodeSpec,
     relay::Indexing,
     rng::{Rng, RngStream},
-    run::{self, Outcome, converge},
+    run::{
+        Outcome, converge, {self},
+    },
     trace::TraceMode,
     world::World,
 };
@@ -193,7 +197,7 @@ impl Relay {
         event: &Event,
         meaning: Meaning,
     ) -> bool {
-        let is_request = nip29::is_request(event);
+        let is_request = groups::is_request(event);
         let decides_anywhere = !is_request || self.flaw == Some(Flaw::LastWriterWins);
         let decider = groups(world, to).decider().filter(|_| !decides_anywhere);
         let node = decider.and_then(|id| world.index_of(id)).unwrap_or(to);

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use osier_core::TopicId;
 use osier_nostr::{
     ENTRY_KIND, Event, EventId, Filter, Page, Seconds,
-    nip::{
-        nip17::{Gate, Viewer},
-        nip29::Groups,
+    groups::Groups,
+    nip::nip17::{Gate, Viewer},
+    testing::{
+        Oracle, {self},
     },
-    testing::{self, Oracle},
 };
 use osier_nostr_db::{Budget, EventDb, EventIndex, Settings};
 use osier_session::Lsn;

@@ -1,6 +1,8 @@
 //! The trace of a run, one line per transition. A seed always produces the same bytes.
 
-use std::fmt::{self, Write};
+use std::fmt::{
+    Write, {self},
+};
 
 use crate::clock::Time;
 

@@ -14,14 +14,13 @@ use osier_core::{Entry, EntryHash, NodeId, RevocationPoint, Ticket, Verified, Wr
 use osier_session::Lsn;
 
 use crate::{
-    batch::{CommittedTopic, InsertOutcome, TopicBatch},
     commit,
+    commit::{
+        batch::{CommittedTopic, InsertOutcome, TopicBatch},
+        topic_txn::TopicTxn,
+    },
     error::Result,
-    key,
-    key::TopicNo,
-    schema::{TableSet, Transaction},
-    table::Scan,
-    topic_txn::TopicTxn,
+    schema::{TableSet, Transaction, key, key::TopicNo, table::Scan},
 };
 
 /// The owner of a granted topic, or `None` for an open one. The ticket is authoritative because the

@@ -3,9 +3,11 @@
 //! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-2`).
 
 pub(crate) mod append;
+pub(crate) mod batch;
 mod causal;
 pub(crate) mod chain;
 pub(crate) mod pending;
+pub(crate) mod topic_txn;
 
 use osier_core::{Entry, Verified};
 use osier_reconcile::Item as RangeItem;
@@ -14,17 +16,18 @@ use osier_session::{Lsn, range_item};
 use self::pending::Pending;
 use crate::{
     acl,
-    batch::{Batch, Committed, CommittedTopic, TopicBatch},
-    control,
+    commit::{
+        batch::{Batch, Committed, CommittedTopic, TopicBatch},
+        topic_txn::TopicTxn,
+    },
     error::Result,
-    frontier_tree, hole,
-    key::TopicNo,
-    missing_text, note, retention,
-    schema::Tables,
+    index::{frontier_tree, hole},
+    log::missing_text,
+    retention,
+    schema::{Tables, key::TopicNo},
     store::WriteTxn,
-    token, topic,
-    topic_txn::TopicTxn,
-    trust,
+    topic,
+    topic::{control, note, token, trust},
 };
 
 pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {

@@ -9,7 +9,7 @@ use std::{
 
 use osier_session::ViewError;
 
-use crate::offload::cold::ColdFault;
+use crate::offload::storage::ColdFault;
 
 pub(crate) type Result<T, E = Cause> = std::result::Result<T, E>;
 

@@ -1,15 +1,22 @@
 //! Crash-safe file operations. Every file is private, because stores contain topic secrets.
 
+pub(crate) mod disk_space;
+pub(crate) mod format;
+pub(crate) mod open;
+pub(crate) mod probe;
+
 use std::{
     fs,
     fs::File,
-    io::{self, ErrorKind},
+    io::{
+        ErrorKind, {self},
+    },
     path::{Path, PathBuf},
 };
 
 use osier_fs::{create_private_file, sync_parent};
 
-use crate::{error::Result, format::foreign};
+use crate::{error::Result, file::format::foreign};
 
 /// Refuses anything but a non-empty regular file.
 pub(crate) fn check_kind(path: &Path) -> Result<()> {

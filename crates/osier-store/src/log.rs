@@ -12,6 +12,11 @@
 //!       3 gone        32 hash    1 reason
 //! ```
 
+pub(crate) mod drop_items;
+pub(crate) mod item;
+pub(crate) mod missing_text;
+pub(crate) mod want_text;
+
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
@@ -22,14 +27,16 @@ use osier_session::{LogRow, Lsn, RowPage};
 use redb::Table;
 
 use crate::{
-    codec::Field,
     error::{Cause, Result, ensure},
-    item::ItemLocation,
-    key,
-    key::TopicNo,
-    offload::{cold::Cold, stub::Stub},
-    schema::{Blob, Fixed, Tables},
-    table::{Scan, remove_range},
+    log::item::ItemLocation,
+    offload::{storage::Cold, stub::Stub},
+    schema::{
+        Blob, Fixed, Tables,
+        codec::Field,
+        key,
+        key::TopicNo,
+        table::{Scan, remove_range},
+    },
 };
 
 const WHAT: &str = "log row";

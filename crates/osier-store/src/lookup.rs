@@ -7,19 +7,21 @@ use osier_session::{LogRow, Lsn};
 use redb::{AccessGuard, ReadableTable};
 
 use crate::{
-    author,
-    codec::Row,
     error::{Cause, Result},
-    key,
-    key::{AuthorNo, TopicNo},
+    index::author,
     log,
     offload::{
-        cold::Cold,
+        storage::Cold,
         stub::{Stub, is_stub},
     },
-    row::{HeadRow, Tip, TopicStats},
-    schema::{Blob, TableSet, Transaction},
-    table::Scan,
+    schema::{
+        Blob, TableSet, Transaction,
+        codec::Row,
+        key,
+        key::{AuthorNo, TopicNo},
+        row::{HeadRow, Tip, TopicStats},
+        table::Scan,
+    },
 };
 
 impl<T: Transaction> TableSet<T> {

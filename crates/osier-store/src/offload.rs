@@ -4,9 +4,9 @@
 //! resolves on reads. No other row changes, so sessions and the engine see an ordinary log without a
 //! floor.
 
-pub(crate) mod cold;
 mod lift_floor;
 pub(crate) mod step;
+pub(crate) mod storage;
 pub(crate) mod stub;
 mod sweep;
 #[cfg(any(test, feature = "testing"))]
@@ -24,12 +24,11 @@ use osier_session::Lsn;
 use parking_lot::Mutex;
 use redb::ReadableTable;
 
-use self::{cold::ColdStorage, sweep::Sweep};
+use self::{storage::ColdStorage, sweep::Sweep};
 use crate::{
     error::{Result, StoreError},
-    key::TopicNo,
     retention::Retention,
-    schema::{ReadTables, TableSet, Tables, Transaction},
+    schema::{ReadTables, TableSet, Tables, Transaction, key::TopicNo},
     store::Store,
 };
 

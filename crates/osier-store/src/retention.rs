@@ -20,13 +20,12 @@ pub use self::floor::{
     FUTURE_SLACK_MS, UNREPLICATED_EXTRA_MAX, UNREPLICATED_KEPT_MAX, Unreplicated,
 };
 use crate::{
-    author::Author,
-    control,
+    commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
-    frontier_tree, key,
+    index::{author::Author, frontier_tree},
+    schema::{key, table::Scan},
     store::Store,
-    table::Scan,
-    topic_txn::TopicTxn,
+    topic::control,
 };
 
 /// Entries removed per transaction, rounded up to a whole millisecond. Bounds how long commits wait

@@ -1,11 +1,16 @@
 //! The tables. `specs/06-store.md` gives their keys and values byte by byte.
 
+pub(crate) mod codec;
+pub(crate) mod key;
+pub(crate) mod row;
+pub(crate) mod table;
+
 use redb::{
     Key, ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, TableError, Value,
     WriteTransaction,
 };
 
-use crate::{error::Result, offload::cold::Cold};
+use crate::{error::Result, offload::storage::Cold};
 
 pub(crate) type Fixed<const N: usize> = &'static [u8; N];
 pub(crate) type Blob = &'static [u8];

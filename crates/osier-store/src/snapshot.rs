@@ -10,18 +10,19 @@ use osier_session::{
 use redb::ReadTransaction;
 
 use crate::{
-    codec::Row,
-    control,
     error::{Cause, Result, view},
-    key,
-    key::TopicNo,
-    log, offload,
-    order::view::OrderView,
-    row::{HeadRow, HoleRow, TopicStats},
-    schema,
-    schema::ReadTables,
+    index::order::view::OrderView,
+    log, offload, schema,
+    schema::{
+        ReadTables,
+        codec::Row,
+        key,
+        key::TopicNo,
+        row::{HeadRow, HoleRow, TopicStats},
+        table::Scan,
+    },
     store::Store,
-    table::Scan,
+    topic::control,
 };
 
 /// An immutable view of a topic as of one commit. It pins disk pages, so the file grows while it is

@@ -19,24 +19,21 @@ use redb::{
 };
 
 use crate::{
-    batch::{Batch, Committed},
     commit,
-    deferred::{Backlog, ChainEnd},
-    disk_space,
+    commit::batch::{Batch, Committed},
     error::{Cause, Result, StoreError, StoreFault},
-    format,
-    key::TopicNo,
-    offload::{Offloader, cold::Fetched},
-    open::StoreOptions,
-    order::cache::IndexCache,
-    projection::Projection,
-    schema::{ReadTables, Tables},
-    scrub,
-    scrub::TrackedFile,
+    file::{disk_space, format, open::StoreOptions},
+    index::{order::cache::IndexCache, projection::Projection},
+    maintenance::{scrub, scrub::TrackedFile},
+    offload::{Offloader, storage::Fetched},
+    schema::{ReadTables, Tables, key::TopicNo},
     snapshot::Snapshot,
     wal,
-    wal::Wal,
-    write_behind::WriteBehind,
+    wal::{
+        Wal,
+        deferred::{Backlog, ChainEnd},
+        write_behind::WriteBehind,
+    },
 };
 
 /// A handle to a node's store; clones share it. Reads use snapshots and never wait for a sync.

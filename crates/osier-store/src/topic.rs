@@ -1,5 +1,10 @@
 //! Topic numbers and settings.
 
+pub(crate) mod control;
+pub(crate) mod note;
+pub(crate) mod token;
+pub(crate) mod trust;
+
 use std::sync::atomic::Ordering;
 
 use osier_core::{
@@ -9,14 +14,11 @@ use redb::{ReadableDatabase, ReadableTable};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    codec,
-    codec::fixed,
     error::{Cause, Result, StoreError, ensure},
-    key,
-    key::TopicNo,
-    note,
     retention::Retention,
-    schema::{Fixed, ReadTables, TableSet, Tables, Transaction},
+    schema::{
+        Fixed, ReadTables, TableSet, Tables, Transaction, codec, codec::fixed, key, key::TopicNo,
+    },
     store::{Store, WriteTxn},
 };
 

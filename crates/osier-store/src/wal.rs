@@ -8,7 +8,10 @@
 //! Each transaction stores the [`Position`] of the next record. Whichever of them survives a crash
 //! therefore says exactly what remains to be replayed.
 
+pub(crate) mod deferred;
+pub(crate) mod flush;
 pub(crate) mod record;
+pub(crate) mod write_behind;
 
 use std::{
     fs::File,
@@ -21,13 +24,11 @@ use redb::{Durability, StorageBackend, WriteTransaction, backends::FileBackend};
 
 use self::record::Position;
 use crate::{
-    batch::Batch,
-    checkpoint::Progress,
+    commit::batch::Batch,
     error::{Cause, Result, StoreFault},
-    file::{remove_if_exists, with_suffix},
-    format,
-    format::VERSION,
+    file::{format, format::VERSION, remove_if_exists, with_suffix},
     store::commit_durably,
+    wal::flush::Progress,
 };
 
 /// The file's size. It bounds the pause for a checkpoint, and the replay after a crash.

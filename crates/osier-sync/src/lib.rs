@@ -46,6 +46,7 @@ mod output;
 mod own_chain;
 mod pace;
 mod proof;
+mod reason;
 mod routes;
 mod schedule;
 mod sequence;
@@ -56,7 +57,6 @@ mod tips;
 mod topic;
 mod trickle;
 mod unauthentic;
-mod word;
 
 pub use detail::{CompletionDetail, NextStep};
 pub use engine::{Engine, EngineConfig, Now};
@@ -70,7 +70,8 @@ pub use input::{
 };
 pub use inspection::{Inspected, Inspection};
 // The driver and the application's library name these without depending on the policy.
-pub use osier_policy::{AccessList, Rank, Rule, RuleTextInvalid};
+pub use osier_policy::AccessList;
+pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{
     AdmitSession, CommandError, Commit, ControlRecord, NotGranted, NotGrantedBecause, OpenSession,
     Output, PassedOn, ReadBucket, Reply,

@@ -4,31 +4,14 @@
 //! completion is evaluated once, afterwards.
 
 mod access;
-mod as_of;
-mod behind;
 mod bucket;
-mod checkpoint;
-mod claim;
-mod compare;
-mod completeness;
 mod completion;
-mod covering;
 mod gossip;
-mod inbound;
 mod ingest;
-mod known_peer;
-mod link;
 mod local;
-mod next_step;
-mod outbound;
-mod own_bucket;
-mod peer;
-mod recovery;
+pub(crate) mod peers;
 mod replicated;
-mod session_result;
-mod split;
-mod status;
-mod text;
+pub(crate) mod sessions;
 mod wall_clock;
 
 use std::{
@@ -46,17 +29,16 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
 use self::{
-    bucket::RemoteBucket,
-    checkpoint::Run,
-    compare::Comparisons,
-    completeness::Declaration,
-    completion::Completion,
-    covering::{Inspections, LedgerFile},
-    inbound::InboundSession,
+    bucket::{RemoteBucket, own::OwnBucket},
+    completion::{
+        Completion,
+        checkpoint::Run,
+        completeness::Declaration,
+        covering::{Inspections, LedgerFile},
+    },
     ingest::Batch,
-    own_bucket::OwnBucket,
-    peer::Peer,
-    split::Split,
+    peers::{compare::Comparisons, peer::Peer},
+    sessions::{inbound::InboundSession, split::Split},
 };
 use crate::{
     context::Context,

@@ -9,7 +9,9 @@ use osier_store::Store;
 
 use crate::{
     error::{Error, Result},
-    page::{self, blocking},
+    page::{
+        blocking, {self},
+    },
     position::Position,
     topic::Topic,
 };

@@ -1,8 +1,12 @@
 //! The data directory: key, store, API token and run file.
 
 use std::{
-    fs::{self, File},
-    io::{self, Read, Write},
+    fs::{
+        File, {self},
+    },
+    io::{
+        Read, Write, {self},
+    },
     net::SocketAddr,
     path::{Path, PathBuf},
 };

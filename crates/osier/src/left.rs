@@ -4,7 +4,9 @@
 //! or it would fork its chain.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     path::PathBuf,
 };

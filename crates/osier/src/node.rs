@@ -11,11 +11,15 @@ use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
 use crate::{
-    bucket::{self, Buckets},
+    bucket::{
+        Buckets, {self},
+    },
     builder::Builder,
     error::{Error, Result},
     home::Home,
-    page::{self, blocking},
+    page::{
+        blocking, {self},
+    },
     problem::Problems,
     record,
     resolve::LabelCache,

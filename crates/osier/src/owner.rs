@@ -7,7 +7,9 @@ use osier_store::ControlRow;
 
 use crate::{
     error::{Error, Result},
-    page::{self, blocking},
+    page::{
+        blocking, {self},
+    },
     topic::Topic,
 };
 

@@ -8,7 +8,9 @@ use osier_store::Store;
 
 use crate::{
     bucket::Buckets,
-    causal::{self, CausalMark},
+    causal::{
+        CausalMark, {self},
+    },
     error::{Error, Result},
     node::Inner,
     position::Position,

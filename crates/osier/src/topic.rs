@@ -16,7 +16,9 @@ use osier_sync::{AccessList, CompletionDetail, PassedOn, Rule, TopicState};
 use crate::{
     error::{Error, Result},
     node::Inner,
-    page::{self, LogReader, Order, Page, blocking},
+    page::{
+        LogReader, Order, Page, blocking, {self},
+    },
     position::Position,
     record,
     stream::Watch,

@@ -5,25 +5,25 @@ use anyhow::Result;
 use crate::{left_out::LeftOut, released, report, system, test, tool, workspace::Workspace};
 
 /// The tests that call `Network::new`, or otherwise need root.
-const NEED_NAMESPACES: &str = "test(/^local_network::/) \
-    | test(=outage::a_node_that_loses_its_address_does_not_stay_deaf) \
-    | test(=outage::what_root_writes_belongs_to_the_owner_of_the_directory) \
-    | test(=members::a_partition_heals_while_the_owner_is_away)";
+const NEED_NAMESPACES: &str = "test(/^sync::local_network::/) \
+    | test(=sync::outage::a_node_that_loses_its_address_does_not_stay_deaf) \
+    | test(=sync::outage::what_root_writes_belongs_to_the_owner_of_the_directory) \
+    | test(=sync::members::a_partition_heals_while_the_owner_is_away)";
 
 /// The tests that run a release, such as `Program::released`.
 const NEED_A_RELEASE: &str = "(test(/^compat::/) - test(/^compat::kept::/)) \
-    | test(=moderation::one_command_removes_a_post_from_three_nodes_for_good) \
-    | test(=relay_transfer::case_n2_25_progress_saved_by_the_release_hides_nothing) \
-    | test(=ticket::an_unlabelled_topic_joined_as_a_space_does_not_wait_forever) \
-    | test(=ticket::space_tickets_work_across_versions) \
-    | test(=tier::readers_peers_and_nostr_clients_get_everything_or_an_error)";
+    | test(=relay::moderation::one_command_removes_a_post_from_three_nodes_for_good) \
+    | test(=relay::transfer::case_n2_25_progress_saved_by_the_release_hides_nothing) \
+    | test(=sync::ticket::an_unlabelled_topic_joined_as_a_space_does_not_wait_forever) \
+    | test(=sync::ticket::space_tickets_work_across_versions) \
+    | test(=bucket::offload::readers_peers_and_nostr_clients_get_everything_or_an_error)";
 
 /// The tests that start an S3 server.
 const NEED_S3: &str = "test(/^bucket::s3::/)";
 
 const NEED_AZURE: &str = "test(/^bucket::azure::/)";
 
-const NEED_FAKETIME: &str = "test(/^clock::/)";
+const NEED_FAKETIME: &str = "test(/^sync::clock::/)";
 
 /// Tests that run at once, for each core. They spend most of their time waiting for real clocks.
 const TESTS_PER_CORE: usize = 3;

@@ -3,11 +3,11 @@
 #![no_main]
 #![expect(dead_code, reason = "the relay uses the rest of its modules")]
 
-#[path = "../../../crates/osier-relay/src/socket/inflate.rs"]
+#[path = "../../../crates/osier-relay/src/server/socket/inflate.rs"]
 mod inflate;
-#[path = "../../../crates/osier-relay/src/socket/negotiation.rs"]
+#[path = "../../../crates/osier-relay/src/server/socket/negotiation.rs"]
 mod negotiation;
-#[path = "../../../crates/osier-relay/src/socket/receiver.rs"]
+#[path = "../../../crates/osier-relay/src/server/socket/receiver.rs"]
 mod receiver;
 
 use tokio_tungstenite::tungstenite::{

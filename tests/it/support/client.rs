@@ -10,8 +10,9 @@ use std::{
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::{
-    self, ClientRequestBuilder, Error, Message, WebSocket,
+    ClientRequestBuilder, Error, Message, WebSocket,
     protocol::{CloseFrame, frame::Frame},
+    {self},
 };
 
 use super::{PATIENCE, node::Node};

@@ -8,9 +8,13 @@ mod fixture;
 use fixture::{context, every_event, floor, node, provider as drained, state};
 use osier::{
     BehindCause, BehindState, Convergence, Position,
-    ProviderOutcome::{self, Lost, Refused, Silent, Streaming, Unasked},
+    ProviderOutcome::{
+        Lost, Refused, Silent, Streaming, Unasked, {self},
+    },
     ProviderState, Role,
-    SessionPhase::{self, Hello, Sending},
+    SessionPhase::{
+        Hello, Sending, {self},
+    },
     StateHash, TopicId, TopicInfo, TopicPhase, TopicState,
 };
 use osier_api::{BadgeKind, Message, Topic};

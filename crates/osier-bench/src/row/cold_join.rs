@@ -17,7 +17,9 @@ use crate::{
     args::Args,
     baseline,
     dataset::{Writer, secret, ticket},
-    process::{self, Server},
+    process::{
+        Server, {self},
+    },
     report::{Column, OSIER, Report, Threshold},
 };
 

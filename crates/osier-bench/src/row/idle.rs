@@ -7,7 +7,9 @@ use osier::{Osier, Role, Ticket, Topic, TopicPhase};
 use tokio::{runtime::Runtime, time::sleep};
 
 use crate::{
-    process::{self, Server},
+    process::{
+        Server, {self},
+    },
     report::{Report, Threshold},
 };
 

@@ -9,13 +9,13 @@ use osier_core::{OrderKey, SetSum, TopicId};
 use osier_session::{LogRow, Lsn, Source, View};
 
 use crate::{
-    archive::Archive,
     blocking::blocking,
     error::Result,
     limit::{BLOCK_BYTES, BLOCK_ENTRIES_MAX},
+    offload::Tier,
     seal::Hash,
     segment::{Row, RowDigest, Segment, SegmentBuilder},
-    tier::Tier,
+    topic_copy::Archive,
 };
 
 /// Lost entries per placeholder: as many as a segment of the smallest ones has.

@@ -7,7 +7,9 @@ use super::Job;
 use crate::{
     bucket::UpdateVersion,
     error::{BucketError, Result},
-    manifest::{self, HEAD, Head, Manifest, list_path},
+    manifest::{
+        HEAD, Head, Manifest, list_path, {self},
+    },
     rebuild::{is_lost_head, without_overlaps},
     seal::{Hash, Purpose},
     segment::Segment,

@@ -9,8 +9,12 @@ use ureq::http::Request;
 
 use super::Response;
 use crate::{
-    bridge::{self, Intake},
-    command::{self, Context},
+    bridge::{
+        Intake, {self},
+    },
+    command::{
+        Context, {self},
+    },
     failure::Result,
 };
 

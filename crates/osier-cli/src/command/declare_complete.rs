@@ -1,6 +1,8 @@
 //! `osier topic declare-complete`, with its confirmation prompt.
 
-use std::io::{self, IsTerminal};
+use std::io::{
+    IsTerminal, {self},
+};
 
 use osier_api::{Role, Topic};
 

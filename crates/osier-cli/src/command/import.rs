@@ -3,28 +3,30 @@
 //! Input flows through [`decode`] and [`scan`] to the writers in [`events`] and [`text`]. Text is
 //! opt-in: an entry replicates to every node and cannot be taken back.
 
-mod checkpoint;
 mod decode;
 mod events;
 mod lease;
 mod record;
 mod repair;
 mod report;
+mod saved_progress;
 mod scan;
 mod text;
 mod zstd;
 
 use std::{
-    io::{self, Read},
+    io::{
+        Read, {self},
+    },
     path::Path,
 };
 
 use self::{
-    checkpoint::CheckpointFile,
     events::EventWriter,
     lease::Lease,
     record::{Content, Record},
     report::Report,
+    saved_progress::CheckpointFile,
     scan::Scanner,
     text::TextWriter,
 };

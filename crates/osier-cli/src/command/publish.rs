@@ -4,7 +4,9 @@ mod source;
 
 use std::{
     fs::File,
-    io::{self, BufRead, BufReader, IsTerminal, Read},
+    io::{
+        BufRead, BufReader, IsTerminal, Read, {self},
+    },
     path::Path,
 };
 

@@ -9,7 +9,9 @@ use crate::{
     failure::Result,
     output::{Output, Tone},
     table,
-    text::{self, one_line, or_dash},
+    text::{
+        one_line, or_dash, {self},
+    },
 };
 
 pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {

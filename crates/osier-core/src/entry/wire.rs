@@ -5,7 +5,9 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{
     Deserialize, Deserializer, Serialize,
-    de::{self, SeqAccess, Visitor},
+    de::{
+        SeqAccess, Visitor, {self},
+    },
 };
 
 use super::entry_hash;

@@ -7,7 +7,9 @@ use axum::{
     http::{HeaderMap, StatusCode},
     response::{
         IntoResponse, Response,
-        sse::{self, KeepAlive, Sse},
+        sse::{
+            KeepAlive, Sse, {self},
+        },
     },
 };
 use futures_util::{Stream, StreamExt, stream::unfold};

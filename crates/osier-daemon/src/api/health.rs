@@ -13,7 +13,9 @@ use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
 use super::Body;
 use crate::{
     error::{ApiError, ApiResult},
-    metric::{self, Scrape},
+    metric::{
+        Scrape, {self},
+    },
     server::{RelayFigures, Shared},
 };
 

@@ -7,7 +7,11 @@ use osier_store::{RangeSet, Storage, Summary, ViewError};
 use redb::ReadableTable;
 
 use super::CheckReport;
-use crate::{cursor::Window, row::SketchRow, schema, sketch, view::Snapshot};
+use crate::{
+    layout::{row::SketchRow, sketch},
+    query::{cursor::Window, view::Snapshot},
+    schema,
+};
 
 /// Items per compared summary. Spans several chunks.
 const STRETCH: u64 = 2_048;

@@ -11,13 +11,19 @@ use redb::{ReadableTable, ReadableTableMetadata};
 
 use super::CheckReport;
 use crate::{
-    key::{self, Facet},
+    erase::request::{
+        POSTDATED, REQUESTS, {self},
+    },
+    layout::{
+        key::{
+            Facet, {self},
+        },
+        row,
+    },
     moderation::table::ERASE_QUEUE,
-    request::{self, POSTDATED, REQUESTS},
-    row,
+    query::view::Snapshot,
     schema::open_if_exists,
-    topic_effect::{Action, Slot},
-    view::Snapshot,
+    write::topic_effect::{Action, Slot},
 };
 
 pub(super) struct PurgeChecker<'a> {

@@ -1,6 +1,6 @@
 //! Erases the text of removed events from the log (`MOD-3`).
 //!
-//! Unlike [`crate::purge`], this is not optional, and does not wait for the topic to hold the cause.
+//! Unlike [`crate::erase::purge`], this is not optional, and does not wait for the topic to hold the cause.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,14 @@ use redb::{ReadableTable, ReadableTableMetadata};
 
 use super::{Moderated, table::ERASE_QUEUE};
 use crate::{
-    apply::Writer,
+    erase::purge::held_event,
     error::{Cause, Context, EventDbError},
     index::EventIndex,
-    key, limit, meta,
-    purge::held_event,
+    layout::{key, meta},
+    limit,
+    query::view::EventView,
     schema::open_if_exists,
-    view::EventView,
+    write::apply::Writer,
 };
 
 const DOING: &str = "erase removed events from";

@@ -12,12 +12,14 @@ use osier_nostr::{
 };
 
 use crate::{
-    cursor::Window,
     error::{Context, EventDbError},
     group::grouped,
-    key, limit,
-    row::damaged,
-    view::{EventView, Snapshot},
+    layout::{key, row::damaged},
+    limit,
+    query::{
+        cursor::Window,
+        view::{EventView, Snapshot},
+    },
 };
 
 #[derive(Debug, Clone, Default)]

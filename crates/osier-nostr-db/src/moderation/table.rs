@@ -8,8 +8,10 @@ use osier_nostr::moderation::{Category, Record, Subject, Verb};
 use redb::{ReadTransaction, ReadableTable, StorageError, TableDefinition};
 
 use crate::{
-    key::{concat, part},
-    row::damaged,
+    layout::{
+        key::{concat, part},
+        row::damaged,
+    },
     schema::{TableSet, Transaction, open_if_exists},
 };
 

@@ -10,8 +10,12 @@ use osier_nostr::{
 use osier_store::{LogItems, TopicNo};
 use redb::{ReadableTable, Table, WriteTransaction};
 
-use super::table::{self, Decision, Key};
-use crate::{apply::Writer, cursor::Window, db::EventDb, group::grouped, key};
+use super::table::{
+    Decision, Key, {self},
+};
+use crate::{
+    db::EventDb, group::grouped, layout::key, query::cursor::Window, write::apply::Writer,
+};
 
 /// The result of this node's own actions.
 #[derive(Debug, Clone, Default)]

@@ -16,10 +16,12 @@ use osier_store::{
 use proptest::prelude::*;
 
 use super::{
-    generate::{self, arrange, arrival, filter_draft, history},
+    generate::{
+        arrange, arrival, filter_draft, history, {self},
+    },
     support::{Fixture, author, event, filter, page, scan, seconds, viewer},
 };
-use crate::{Budget, Settings, build::read_entries};
+use crate::{Budget, Settings, write::build::read_entries};
 
 /// Keeps one entry on disk.
 fn ring(settings: Settings) -> (Fixture, Arc<MemoryBucket>) {

@@ -5,7 +5,7 @@ use osier_nostr::{Event, EventId, Hidden, testing};
 use osier_store::{Retention, TopicRecord, testing::SimDisk};
 
 use super::support::{Fixture, dump, seconds, viewer};
-use crate::{Admission, Settings, meta, schema};
+use crate::{Admission, Settings, layout::meta, schema};
 
 /// The time of the fixture's entries.
 const NOW: u64 = 1_700_000_000;

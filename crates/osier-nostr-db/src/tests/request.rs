@@ -7,7 +7,7 @@ use super::{
     drop::gone,
     support::{Fixture, seconds, viewer},
 };
-use crate::{limit, request::REQUESTS, schema::Tables};
+use crate::{erase::request::REQUESTS, limit, schema::Tables};
 
 const OTHER: TopicId = TopicId::from_bytes([8; 32]);
 

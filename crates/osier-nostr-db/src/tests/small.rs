@@ -12,9 +12,12 @@ use osier_store::{
 
 use super::support::{EntryWriter, Fixture, ID, author, event, filter, page, seconds, viewer};
 use crate::{
-    EventDb, EventIndex, EventView, Scan, Settings, key, limit,
-    row::SketchRow,
-    schema::{self, Tables},
+    EventDb, EventIndex, EventView, Scan, Settings,
+    layout::{key, row::SketchRow},
+    limit,
+    schema::{
+        Tables, {self},
+    },
 };
 
 const OTHER: TopicId = TopicId::from_bytes([8; 32]);
@@ -230,7 +233,7 @@ fn an_index_that_is_behind_says_so() {
     fixture.commit(&[testing::note(1, 1, "")]);
     let behind = |behind| {
         let write = |txn: &redb::WriteTransaction, _: &osier_store::LogItems<'_>| {
-            crate::meta::set_behind(&mut txn.open_table(schema::meta)?, behind)
+            crate::layout::meta::set_behind(&mut txn.open_table(schema::meta)?, behind)
         };
         fixture.store().project("test", write).unwrap();
     };
@@ -395,7 +398,8 @@ fn large_counts_are_kept_and_stay_exact() {
     let cached = |fixture: &Fixture| {
         let facet = key::tag(osier_nostr::Letter::P, &p);
         let asked = Some(CommonQuery::Followers);
-        crate::sketch::cached(&fixture.view().snapshot().tables.sketch, asked, &facet).unwrap()
+        crate::layout::sketch::cached(&fixture.view().snapshot().tables.sketch, asked, &facet)
+            .unwrap()
     };
     assert!(cached(&fixture).is_some(), "the row is there");
     for text in [&text, &any, r#"{"kinds":[3]}"#] {

@@ -10,9 +10,11 @@ use osier_store::{ItemLocation, Lsn, TopicNo};
 use serde_json::{Value, json};
 
 use super::support::{event, seconds};
-use crate::{
+use crate::layout::{
     key,
-    row::{self, EntryRow, EventRow, Expires, FacetRow, SketchRow},
+    row::{
+        EntryRow, EventRow, Expires, FacetRow, SketchRow, {self},
+    },
 };
 
 const PUBKEY: PublicKey = PublicKey::from_bytes([0xcd; 32]);

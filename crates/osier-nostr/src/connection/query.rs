@@ -8,12 +8,13 @@ use super::{Commit, Connection, Frame, Now, Output, Page, ScanEnd, send};
 use crate::{
     event::Event,
     filter::{Filter, FilterInvalid},
+    groups,
     kind::EventKind,
     limit,
     message::{Refusal, RelayMessage, Target},
     nip::{
         nip17::Access,
-        nip29, nip40,
+        nip40,
         nip67::{Hints, ScanSummary, Withheld},
     },
     reason::{Prefix, Reason},
@@ -144,7 +145,7 @@ impl Connection {
             head: format!("[\"EVENT\",{},", id.to_json()).into(),
             weight,
             mixed: (unread && !pages.is_empty()).then_some(filters),
-            of_groups: (self.settings.groups && live.iter().all(nip29::names_groups))
+            of_groups: (self.settings.groups && live.iter().all(groups::names_groups))
                 .then(|| Arc::clone(&live)),
             state: State::Scanning(Scanning {
                 started_at: now.instant,

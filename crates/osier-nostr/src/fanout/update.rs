@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use super::{
-    Dimension,
-    bucket::{Bucket, Slot},
+use super::Dimension;
+use crate::{
+    fanout::slot::{Bucket, Slot},
+    filter::Filter,
 };
-use crate::filter::Filter;
 
 /// An unfinished insertion or removal. A long filter takes milliseconds, so the owner of the index
 /// can release its lock between calls to [`super::Fanout::go_on`].

@@ -11,10 +11,12 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use crate::{
     event::Event,
     filter::Filter,
+    groups::{
+        Groups, {self},
+    },
     key::PublicKey,
     kind::EventKind,
     moderation::Lists,
-    nip::nip29::{self, Groups},
     reason::{Prefix, Reason},
     tag::Letter,
 };
@@ -63,7 +65,7 @@ impl Gate {
 
     /// Whether groups are on and the event is subject to their rules.
     pub fn is_group_event(&self, event: &Event) -> bool {
-        self.groups.is_some() && nip29::is_group_event(event)
+        self.groups.is_some() && groups::is_group_event(event)
     }
 
     pub fn covers(&self, kind: EventKind) -> bool {
@@ -163,7 +165,7 @@ impl Viewer {
     /// Whether this viewer may see the event. For a gated kind, one of the keys must have signed it
     /// or be named in a `p` tag (`NOS-27`). In a group, its rules apply too (`GRP-4`).
     pub fn sees(&self, event: &Event) -> bool {
-        let groups = self.gate.groups().filter(|_| nip29::is_group_event(event));
+        let groups = self.gate.groups().filter(|_| groups::is_group_event(event));
         let nobody = BTreeSet::new();
         let members = if self.is_outside_groups {
             &nobody

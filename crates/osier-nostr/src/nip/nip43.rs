@@ -227,7 +227,9 @@ fn protected(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{self, key, pubkey};
+    use crate::testing::{
+        key, pubkey, {self},
+    };
 
     /// ACC-2: nodes agree after a partition, and a removal wins a tie.
     #[test]

@@ -54,7 +54,7 @@ fn embeds_protected(event: &Event) -> bool {
 }
 
 /// The event that a repost embeds (NIP-18). It is not verified, because only its tags are of interest.
-pub(super) fn reposted(event: &Event) -> Option<UnverifiedEvent> {
+pub(crate) fn reposted(event: &Event) -> Option<UnverifiedEvent> {
     if ![EventKind::REPOST, EventKind::GENERIC_REPOST].contains(&event.kind()) {
         return None;
     }

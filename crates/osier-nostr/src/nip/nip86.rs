@@ -4,9 +4,13 @@ use serde_json::{Value, json};
 
 use crate::moderation::{
     Action,
-    Category::{self, Address, Event, Key, Kind},
+    Category::{
+        Address, Event, Key, Kind, {self},
+    },
     Lists, Subject,
-    Verb::{self, Allow, Ban, Clear, Dismiss, Remove},
+    Verb::{
+        Allow, Ban, Clear, Dismiss, Remove, {self},
+    },
 };
 
 pub const MEDIA_TYPE: &str = "application/nostr+json+rpc";

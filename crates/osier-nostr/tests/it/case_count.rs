@@ -8,7 +8,9 @@ use osier_nostr::{
         nip45::{HllRule, RelayCount, total},
         nip67::Hints,
     },
-    testing::{self, World},
+    testing::{
+        World, {self},
+    },
 };
 
 use crate::support::{count, event_ids, filter, named, world};

@@ -9,7 +9,9 @@ use osier_nostr::{
         nip17::{Gate, Viewer},
         nip77::{NegSession, item},
     },
-    testing::{self, Oracle, World},
+    testing::{
+        Oracle, World, {self},
+    },
 };
 use osier_reconcile::{FrameLimit, Initiator, Item, VectorStorage};
 

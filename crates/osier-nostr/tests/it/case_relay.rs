@@ -2,7 +2,9 @@
 
 use osier_nostr::{
     Event,
-    testing::{self, World},
+    testing::{
+        World, {self},
+    },
 };
 
 use crate::support::{count, event_ids, ids, is_ok, named, world};

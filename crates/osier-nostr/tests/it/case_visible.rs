@@ -3,10 +3,14 @@
 use osier_nostr::{
     Event, Published, Seconds, Settings,
     nip::{
-        nip11::{self, Identity},
+        nip11::{
+            Identity, {self},
+        },
         nip17::{Gate, Viewer},
     },
-    testing::{self, Oracle},
+    testing::{
+        Oracle, {self},
+    },
 };
 use serde_json::Value;
 

@@ -9,7 +9,9 @@ use osier_nostr::{
         nip42::RelayUrls,
         nip45::HllRule,
     },
-    testing::{self, Matcher, Oracle},
+    testing::{
+        Matcher, Oracle, {self},
+    },
 };
 use proptest::prelude::*;
 

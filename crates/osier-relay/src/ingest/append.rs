@@ -19,12 +19,11 @@ use tokio::sync::{Notify, watch};
 
 use super::budget::IngestPermit;
 use crate::{
-    admission::BatchAdmission,
     clock::Clock,
+    ingest::{admission::BatchAdmission, target::Target},
     limit,
-    peer::{ConnectionEvent, Peer},
-    scan::index_failure,
-    target::Target,
+    query::scan::index_failure,
+    server::connection_handle::{ConnectionEvent, Peer},
 };
 
 #[derive(Debug, Default)]

@@ -11,7 +11,7 @@ use std::{
 use osier_nostr::ConnectionId;
 use parking_lot::Mutex;
 
-use crate::peer::Peer;
+use crate::server::connection_handle::Peer;
 
 /// A soft limit: it is checked before reading, so each client may overshoot by one frame.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use osier_nostr::{Event, Forwarding, Published};
 use tokio::sync::watch;
 
 use super::append::{Pending, PendingQueue};
-use crate::{ephemeral::Ephemeral, gossip, target::Target};
+use crate::ingest::{ephemeral::Ephemeral, gossip, target::Target};
 
 #[derive(Debug)]
 pub(crate) struct EphemeralForwarder {

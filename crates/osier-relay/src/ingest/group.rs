@@ -19,7 +19,9 @@ use futures_util::FutureExt;
 use osier::NodeId;
 use osier_nostr::{
     ConnectionId, Event, EventDraft, Prefix, Published, Reason, Tag,
-    nip::nip29::{self, Groups, kind},
+    groups::{
+        Groups, kind, {self},
+    },
 };
 use osier_nostr_db::EventDbError;
 use parking_lot::Mutex;
@@ -31,7 +33,10 @@ use tokio::{
 pub(crate) use self::upkeep::warn_while_exposed;
 use self::{forward::Forwarding, upkeep::Backlog};
 use super::append::{Pending, PendingQueue};
-use crate::{relay::Relay, scan::index_failure, topics::Completion};
+use crate::{
+    query::{scan::index_failure, topics::Completion},
+    relay::Relay,
+};
 
 #[derive(Debug)]
 pub(crate) struct GroupHost {
@@ -89,7 +94,7 @@ impl GroupHost {
     async fn dispatch(self: &Arc<Self>, pending: Pending, tasks: &mut JoinSet<()>) {
         let message = match self.lanes.lock().entry(pending.connection()) {
             Entry::Occupied(lane) => return lane.into_mut().push_back(pending),
-            Entry::Vacant(lane) if nip29::is_request(pending.event()) => {
+            Entry::Vacant(lane) if groups::is_request(pending.event()) => {
                 lane.insert(VecDeque::new());
                 tasks.spawn(Arc::clone(self).run_lane(pending));
                 return;
@@ -115,7 +120,7 @@ impl GroupHost {
     async fn handle(&self, pending: Pending) {
         let work = async {
             let event = pending.event();
-            if nip29::is_request(event) {
+            if groups::is_request(event) {
                 let outcome = self.request(event).await;
                 return pending.answer(outcome.unwrap_or_else(Published::Refused));
             }
@@ -130,7 +135,7 @@ impl GroupHost {
 
     /// Has a request carried out, here or by the deciding node.
     async fn request(&self, event: &Event) -> Result<Published, Reason> {
-        nip29::check_size(event)?;
+        groups::check_size(event)?;
         match self.groups.decider() {
             Some(node) if node != self.me() => self.forward(event, node).await,
             _ => self.carry_out(event).await,

@@ -8,8 +8,8 @@ use std::{
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
 
 use super::budget::IngestPermit;
-use crate::{
-    peer::{ConnectionEvent, Peer},
+use crate::server::{
+    connection_handle::{ConnectionEvent, Peer},
     workers::Job,
 };
 

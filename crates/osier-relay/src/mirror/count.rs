@@ -3,7 +3,9 @@
 use futures_util::future::join_all;
 use osier_nostr::{
     CountAnswer, EventKey, Filter, OutboundRequest, Step,
-    nip::nip45::{self, RelayCount, Total},
+    nip::nip45::{
+        RelayCount, Total, {self},
+    },
 };
 
 use super::{Link, Result};

@@ -21,7 +21,7 @@ use tokio_tungstenite::{
 };
 
 use super::{MirrorError, Result, reason_text};
-use crate::{clock::Clock, import::EventSource, limit};
+use crate::{clock::Clock, ingest::import::EventSource, limit};
 
 /// How much of an unreadable answer its error quotes.
 const EXCERPT_CHARS: usize = 80;

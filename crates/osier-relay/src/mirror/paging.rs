@@ -4,10 +4,10 @@ use osier_nostr::Filter;
 
 use super::{
     Extent, Link, MirrorError, Result, Transfer,
-    checkpoint::Checkpoint,
     pager::{Next, Pager},
     request::{Page, PageEnd},
 };
+use crate::mirror::progress::Checkpoint;
 
 const ACTION: &str = "to send stored events";
 

@@ -7,8 +7,7 @@ use std::{
 
 use osier_nostr::{
     ClientMessage, Event, EventId, EventKind, Filter, Letter, Page, Prefix, Reason, RelayMessage,
-    UnverifiedEvent,
-    nip::{nip29, nip70},
+    UnverifiedEvent, groups, nip::nip70,
 };
 use osier_nostr_db::{Budget, Hit};
 
@@ -22,7 +21,7 @@ impl Transfer<'_> {
         for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
             let mut events = self.events(ids)?;
             if self.skips_groups {
-                for event in events.extract_if(.., |it| nip29::is_group_event(it)) {
+                for event in events.extract_if(.., |it| groups::is_group_event(it)) {
                     self.report.reason(
                         event.id(),
                         "left out: relay.groups is off, so its group may be private",

@@ -9,8 +9,9 @@ use std::{
 use bytes::Bytes;
 use iroh::EndpointId;
 use iroh_gossip::proto::{
-    self, Command, Config, Event, InEvent, Message, OutEvent, PeerData, Scope, State,
+    Command, Config, Event, InEvent, Message, OutEvent, PeerData, Scope, State,
     util::TimerMap,
+    {self},
 };
 use osier_core::TopicId;
 use osier_sync::Input;

@@ -6,7 +6,11 @@ use iroh::{
     EndpointId,
     endpoint::{Connection, RecvStream, SendStream, VarInt, WriteError},
 };
-use iroh_gossip::proto::{self, Message, state::MessageKind};
+use iroh_gossip::proto::{
+    Message,
+    state::MessageKind,
+    {self},
+};
 use lru::LruCache;
 use tokio::{sync::mpsc, time::timeout};
 

@@ -10,7 +10,9 @@ use std::{
 
 use futures_util::{
     StreamExt,
-    stream::{self, BoxStream},
+    stream::{
+        BoxStream, {self},
+    },
 };
 use iroh::{
     EndpointAddr, EndpointId, RelayUrl, TransportAddr,

@@ -5,7 +5,9 @@ use std::{fmt, sync::Arc};
 use futures_util::{
     StreamExt,
     future::BoxFuture,
-    stream::{self, BoxStream},
+    stream::{
+        BoxStream, {self},
+    },
 };
 use osier_core::{Checkpoint, NodeId, Role, Signed, Ticket, TopicId, WireEntry};
 use osier_session::{BucketFault, BucketMarker, Part, ReadGoal};

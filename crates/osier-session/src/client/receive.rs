@@ -10,7 +10,9 @@ use super::{
 use crate::{
     channel::Channel,
     fault::{Fault, Rule},
-    heads::{self, TailsWalk, WalkStep},
+    heads::{
+        TailsWalk, WalkStep, {self},
+    },
     limit::{
         HOLES_MAX, PLANNED_HASHES_MAX, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WANT_HASHES_MAX,
         WORK_SLICE,

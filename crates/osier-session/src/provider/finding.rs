@@ -14,7 +14,9 @@ use super::{
 };
 use crate::{
     fault::{Fault, Rule},
-    heads::{self, Tails, TailsWalk, WalkStep},
+    heads::{
+        Tails, TailsWalk, WalkStep, {self},
+    },
     limit::{
         PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WORK_SLICE,
     },

@@ -4,14 +4,16 @@ use bytes::BufMut;
 use osier_core::{Control, EntryHash, NodeId, RevocationPoint, Seq, TopicId, WriteAccess};
 
 use crate::{
-    codec::{Field, Row, fixed},
-    control::ControlRow,
     error::{Result, StoreError},
-    key,
-    key::TopicNo,
-    schema::{TableSet, Tables, Transaction},
+    schema::{
+        TableSet, Tables, Transaction,
+        codec::{Field, Row, fixed},
+        key,
+        key::TopicNo,
+        table::Scan,
+    },
     store::Store,
-    table::Scan,
+    topic::control::ControlRow,
 };
 
 /// The seq and hash of an entry.

@@ -7,13 +7,15 @@
 use osier_core::{Entry, NodeId, Verified, decode_canonical, limit};
 
 use crate::{
-    codec::{Row, fixed, struct_fields},
     error::{Cause, Result},
-    key,
-    key::TopicNo,
     log,
-    schema::{TableSet, Tables, Transaction},
-    table::Scan,
+    schema::{
+        TableSet, Tables, Transaction,
+        codec::{Row, fixed, struct_fields},
+        key,
+        key::TopicNo,
+        table::Scan,
+    },
 };
 
 /// Entries per author and topic: enough for what a node writes before its grant arrives.

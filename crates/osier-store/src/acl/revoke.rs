@@ -10,13 +10,15 @@ use osier_session::Lsn;
 
 use super::{quarantine, quarantine::QUARANTINE_PER_AUTHOR_MAX};
 use crate::{
+    commit::topic_txn::TopicTxn,
     error::Result,
-    fork, frontier_tree, hole,
-    hole::Missing,
-    key, log,
-    row::{Fork, HeadRow, Tip},
-    table::{Scan, remove_range},
-    topic_txn::TopicTxn,
+    index::{fork, frontier_tree, hole, hole::Missing},
+    log,
+    schema::{
+        key,
+        row::{Fork, HeadRow, Tip},
+        table::{Scan, remove_range},
+    },
 };
 
 /// Removes the entries, given in seq order per author, and returns their hashes.

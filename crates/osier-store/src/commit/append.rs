@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use super::Stored;
-use crate::{error::Result, key, log, missing_text, topic_txn::TopicTxn};
+use crate::{commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, schema::key};
 
 /// Writes `log`, `body`, `by_hash`, `chain` and `missing_text`, then notifies the projections.
 pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {

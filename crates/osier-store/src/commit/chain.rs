@@ -4,13 +4,14 @@ use osier_core::{EntryHash, EntryHeader, ForkProof, NodeId, Seq};
 
 use super::pending::Pending;
 use crate::{
+    commit::topic_txn::TopicTxn,
     error::Result,
-    key,
-    key::TopicNo,
-    row::{Fork, HeadRow},
-    schema::Tables,
-    table::Scan,
-    topic_txn::TopicTxn,
+    schema::{
+        Tables, key,
+        key::TopicNo,
+        row::{Fork, HeadRow},
+        table::Scan,
+    },
 };
 
 /// Updates tips and returns the newly detected forks.

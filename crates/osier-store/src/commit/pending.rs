@@ -7,15 +7,10 @@ use osier_session::Lsn;
 
 use super::{Stored, causal};
 use crate::{
-    batch::InsertOutcome,
+    commit::{batch::InsertOutcome, topic_txn::TopicTxn},
     error::{Cause, Result},
-    hole,
-    hole::Missing,
-    key,
-    key::AuthorNo,
-    row::Tip,
-    table::Scan,
-    topic_txn::TopicTxn,
+    index::{hole, hole::Missing},
+    schema::{key, key::AuthorNo, row::Tip, table::Scan},
 };
 
 /// Indexes into a batch by hash. Never iterate over it: the order is random.

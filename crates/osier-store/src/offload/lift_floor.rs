@@ -9,16 +9,17 @@ use osier_session::Lsn;
 use super::stub::Stub;
 use crate::{
     acl::revoke::rebuild_author,
+    commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
-    frontier_tree, hole,
-    hole::Missing,
-    key,
-    key::TopicNo,
-    log, note,
-    schema::ReadTables,
+    index::{frontier_tree, hole, hole::Missing},
+    log,
+    schema::{
+        ReadTables, key,
+        key::TopicNo,
+        table::{Scan, remove_range},
+    },
     store::Store,
-    table::{Scan, remove_range},
-    topic_txn::TopicTxn,
+    topic::note,
 };
 
 const DOING: &str = "remove a topic's floor in";

@@ -8,18 +8,21 @@ use std::{ops::Bound, sync::Arc};
 use osier_core::{Entry, Item, Kind, OrderKey, TopicId, Verified};
 use osier_session::{Copies, LogRow, Lsn};
 
-use super::{DOING, cold::unavailable, flag, forget, retention, stub::Stub, sweep::Sweep};
+use super::{DOING, flag, forget, retention, stub::Stub, sweep::Sweep};
 use crate::{
-    acl, disk_space,
+    acl,
+    commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
-    format, key,
-    key::TopicNo,
+    file::{disk_space, format},
     log,
+    offload::storage::unavailable,
     retention::Retention,
-    schema::ReadTables,
+    schema::{
+        ReadTables, key,
+        key::TopicNo,
+        table::{Scan, remove_range},
+    },
     store::{Store, WriteTxn},
-    table::{Scan, remove_range},
-    topic_txn::TopicTxn,
 };
 
 /// Log rows visited per step: as many as the largest commit has, because each step rewrites index

@@ -16,8 +16,8 @@ use osier_core::{DropReason, Entry, OrderKey, WireEntry};
 use osier_session::Offloaded;
 
 use crate::{
-    codec::Field,
     error::{Cause, Result},
+    schema::codec::Field,
 };
 
 const VERSION: u8 = 2;

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use osier_core::{ForkProof, OrderKey};
 
 use crate::{
-    commit::{chain, pending::Pending},
-    control,
+    commit::{chain, pending::Pending, topic_txn::TopicTxn},
     error::{Cause, Result},
-    key,
-    topic_txn::TopicTxn,
+    schema::key,
+    topic::control,
 };
 
 /// The chain step of a commit, for a topic with a floor. Below the floor it rejects new entries

@@ -7,9 +7,9 @@ use osier_core::{EntryHash, NodeId, OrderKey, Seq, Timestamp};
 use osier_reconcile::Item as RangeItem;
 
 use crate::{
+    commit::topic_txn::TopicTxn,
     error::{Cause, Result},
     retention::Retention,
-    topic_txn::TopicTxn,
 };
 
 /// Entries further in the future don't count towards a ring's size, so an author with a wrong clock

@@ -10,7 +10,7 @@ use osier_session::{Lsn, StoreId, View};
 use redb::{ReadTransaction, WriteTransaction, backends::InMemoryBackend};
 
 use super::history::chain;
-use crate::{Batch, LogChange, Projection, Store, StoreFault, StoreOptions, backup};
+use crate::{Batch, LogChange, Projection, Store, StoreFault, StoreOptions, maintenance::backup};
 
 const ID: StoreId = StoreId::from_bytes([5; 16]);
 

@@ -9,7 +9,9 @@ use redb::{Database, TableDefinition};
 use super::history::chain;
 use crate::{
     Batch, Store, StoreError, StoreFault,
-    format::{self, FORMAT},
+    file::format::{
+        FORMAT, {self},
+    },
 };
 
 const ID: StoreId = StoreId::from_bytes([1; 16]);

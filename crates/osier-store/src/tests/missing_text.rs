@@ -14,8 +14,8 @@ use redb::{WriteTransaction, backends::InMemoryBackend};
 use super::history::{chain, deal, steps, write};
 use crate::{
     Batch, Committed, InsertOutcome, ItemLocation, LogChange, Projection, Retention, Store,
-    StoreOptions, TopicNo, TopicRecord, key, log, missing_text, offload::testing::MemoryBucket,
-    schema, testing::SimDisk,
+    StoreOptions, TopicNo, TopicRecord, log, log::missing_text, offload::testing::MemoryBucket,
+    schema, schema::key, testing::SimDisk,
 };
 
 const ID: StoreId = StoreId::from_bytes([4; 16]);
@@ -362,7 +362,7 @@ fn the_new_tables_change_no_format() {
     drop(store);
     edit(&path, |txn| {
         let meta = txn.open_table(schema::meta).unwrap();
-        let format = redb::ReadableTable::get(&meta, crate::format::FORMAT).unwrap();
+        let format = redb::ReadableTable::get(&meta, crate::file::format::FORMAT).unwrap();
         assert_eq!(format.unwrap().value(), [0, 0, 0, 1]);
     });
 }

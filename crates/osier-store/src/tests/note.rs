@@ -152,7 +152,7 @@ fn a_removed_topic_leaves_neither_ledger_nor_loss() {
     store.remove_topic(topic()).unwrap();
     while store.clear_removed().unwrap() {}
     let tables = crate::schema::ReadTables::open(&store.begin_read().unwrap()).unwrap();
-    let left = crate::note::read(&tables, crate::TopicNo(1)).unwrap();
+    let left = crate::topic::note::read(&tables, crate::TopicNo(1)).unwrap();
     assert_eq!(left, TopicNotes::default());
 }
 

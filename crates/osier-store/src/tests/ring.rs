@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use super::history::{chain, deal, honest, steps, write};
 use crate::{
     Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, UNREPLICATED_KEPT_MAX,
-    Unreplicated, key,
+    Unreplicated, schema::key,
 };
 
 const ID: StoreId = StoreId::from_bytes([6; 16]);

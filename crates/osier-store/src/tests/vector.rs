@@ -15,10 +15,16 @@ use serde_json::{Value, json};
 use crate::{
     Batch, Retention, TopicRecord, TrustRow,
     acl::{access::AccessRow, quarantine::QuarantineUsage},
-    codec::Row,
-    frontier_tree::{Leaf, rows_of},
-    key::{self, AuthorNo, TopicNo},
-    log, note, row, trust,
+    index::frontier_tree::{Leaf, rows_of},
+    log,
+    schema::{
+        codec::Row,
+        key::{
+            AuthorNo, TopicNo, {self},
+        },
+        row,
+    },
+    topic::{note, trust},
     wal::record,
 };
 

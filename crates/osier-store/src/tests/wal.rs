@@ -16,11 +16,10 @@ use redb::{Database, ReadableDatabase};
 
 use super::{history::chain, missing_text::report_in_full};
 use crate::{
-    Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord,
-    codec::Row,
-    compact,
-    format::FORMAT,
+    Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord, compact,
+    file::format::FORMAT,
     restore, schema,
+    schema::codec::Row,
     testing::{DiskFault, SimDisk},
     wal::{
         path_of,

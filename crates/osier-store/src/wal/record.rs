@@ -5,10 +5,11 @@ use osier_session::StoreId;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    batch::{Batch, TopicBatch},
-    codec::{Field, Row, struct_fields},
+    commit::batch::{Batch, TopicBatch},
     error::{Cause, Result},
-    log, note,
+    log,
+    schema::codec::{Field, Row, struct_fields},
+    topic::note,
 };
 
 /// A disk sector. Records start at multiples of this. The kernel writes whole pages, which rewrites

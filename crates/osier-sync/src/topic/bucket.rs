@@ -3,6 +3,9 @@
 //! To the driver and to watchers, a read is a session with the bucket's writer. What its result is
 //! worth is decided in `as_of`.
 
+pub(crate) mod as_of;
+pub(crate) mod own;
+
 use std::collections::BTreeMap;
 
 use osier_core::{Instant, NodeId, SessionId, Timestamp};
@@ -11,16 +14,17 @@ use osier_session::{
     BucketEvidence, BucketFault, FailureReason, LastRead, Lsn, Mode, ReadEnd, ReadEvent, ReadGoal,
 };
 
-use super::{Topic, ingest::Origin, peer::SessionProgress};
+use super::{Topic, ingest::Origin};
 use crate::{
     context::Context,
     event::{DegradedReason, ProviderOutcome, SyncEvent},
     input::SessionKey,
     limit,
     output::{Output, ReadBucket},
+    reason,
     routes::Side,
     schedule::TopicTimer,
-    word,
+    topic::peers::peer::SessionProgress,
 };
 
 /// One writer's bucket, as a source of history.
@@ -202,7 +206,7 @@ impl Topic {
                 }
             }
             ReadEvent::Opened { time, .. } if time.is_far_ahead_of(cx.wall) => {
-                let time = word::time(time);
+                let time = reason::time(time);
                 let why = format!("it is dated {time}; check this node's clock and its writer's");
                 self.read_failed(writer, BucketFault::Denied(why), cx);
             }
@@ -369,7 +373,7 @@ impl Topic {
 
     fn report_fault(&mut self, writer: NodeId, fault: BucketFault, cx: &mut Context<'_>) {
         let bucket = self.bucket_mut(writer);
-        let (session, reason) = (bucket.progress.session, word::bucket_fault(&fault));
+        let (session, reason) = (bucket.progress.session, reason::bucket_fault(&fault));
         if session.is_some() {
             // There is a newer snapshot, whose entries we are known to lack.
             bucket.evidence = None;

@@ -4,26 +4,32 @@
 //! change is emitted once (`CMP-30`). Whether this node itself has the whole history is tracked in
 //! `completeness`.
 
+pub(crate) mod checkpoint;
+pub(crate) mod completeness;
+pub(crate) mod covering;
+pub(crate) mod next_step;
+pub(crate) mod recovery;
+pub(crate) mod status;
+pub(crate) mod text;
+
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
     Account, AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof,
     ProviderFacts, Reason, Search, Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
 
-use super::{
-    Topic,
-    behind::{Behind, ResyncBackoff},
-    bucket::RemoteBucket,
-    contiguous,
-    peer::Peer,
-};
+use super::{Topic, bucket::RemoteBucket, contiguous};
 use crate::{
     context::Context,
     event::{BehindCause, BehindState, Convergence, DegradedReason, SyncEvent, Synced, TopicPhase},
     limit,
     proof::Drained,
+    reason,
     schedule::TopicTimer,
-    word,
+    topic::peers::{
+        behind::{Behind, ResyncBackoff},
+        peer::Peer,
+    },
 };
 
 /// The last verdict reported to watchers.
@@ -486,7 +492,7 @@ impl Topic {
         };
         match reason {
             Reason::NotConnected | Reason::Lost if self.account(node) == Account::Ahead => {
-                let showed = word::ahead(self.ledger.announced(node));
+                let showed = reason::ahead(self.ledger.announced(node));
                 lost(&format!("it is not connected; {showed}"))
             }
             Reason::Outdone => cut("it lacks entries that another archive has shown".to_owned()),
@@ -494,16 +500,17 @@ impl Topic {
             Reason::Lost => lost("the connection went"),
             Reason::Silent { .. } => DegradedReason::Timeout,
             Reason::Cut(CutReason::Disk) => DegradedReason::LocalDisk {
-                cause: word::cut(CutReason::Disk),
+                cause: reason::cut(CutReason::Disk),
             },
-            Reason::Cut(reason) => cut(word::cut(*reason)),
+            Reason::Cut(reason) => cut(reason::cut(*reason)),
             Reason::Refused { reason, .. } => DegradedReason::Refused {
-                reason: word::refused(*reason).to_owned(),
+                reason: reason::refused(*reason).to_owned(),
             },
             Reason::Incomplete => cut(self.caveat(node).unwrap_or_default()),
-            Reason::TooShallow { floor } => {
-                cut(format!("its history begins at {}", word::time(floor.time)))
-            }
+            Reason::TooShallow { floor } => cut(format!(
+                "its history begins at {}",
+                reason::time(floor.time)
+            )),
             Reason::NotEnough => failed("too few agree for the rule"),
             Reason::RoleNotCounted => failed("its role does not count for the rule"),
         }

@@ -3,16 +3,13 @@
 use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
 use osier_session::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
 
-use super::{
-    Topic,
-    claim::{Claim, agree},
-    ingest::Origin,
-};
+use super::{Topic, ingest::Origin};
 use crate::{
     context::Context,
     limit::{EPHEMERAL_RECEIVED, GOSSIP_PAYLOAD_BYTES_MAX, ROLE_REPEATED_AFTER},
     output::Output,
     schedule::TopicTimer,
+    topic::peers::claim::{Claim, agree},
 };
 
 /// How much a matching watermark counts towards suppressing ours (`GOS-8`).

@@ -8,13 +8,14 @@ use osier_core::{
 };
 use osier_session::{BucketEvidence, Summary, Token, ViewError};
 
-use super::{Topic, access::TrustChange, completeness::Declaration, near_future};
+use super::{Topic, access::TrustChange, near_future};
 use crate::{
     context::Context,
     event::{BehindCause, EntryPhase, SyncEvent},
     input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
     output::{CommandError, Commit, ControlRecord, Output, Reply},
     tips::{ChainLink, OwnTips},
+    topic::completion::completeness::Declaration,
 };
 
 /// The source of a batch, which is notified of the result.

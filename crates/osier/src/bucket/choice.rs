@@ -4,8 +4,12 @@
 
 use std::{
     fmt,
-    fs::{self, File},
-    io::{self, Write},
+    fs::{
+        File, {self},
+    },
+    io::{
+        Write, {self},
+    },
     path::{Path, PathBuf},
     str::FromStr,
 };

@@ -14,7 +14,9 @@ use super::{BucketUrl, Destination, members::Members};
 use crate::{
     builder::Builder,
     error::{Error, Result},
-    home::{self, Home},
+    home::{
+        Home, {self},
+    },
     node::Osier,
     page::blocking,
     topic::Topic,

@@ -1,6 +1,8 @@
 //! Undoes compression and text encoding. Both are recognised by content, so pipes work like files.
 
-use std::io::{self, Cursor, Read};
+use std::io::{
+    Cursor, Read, {self},
+};
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;

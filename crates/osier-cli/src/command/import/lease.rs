@@ -3,8 +3,12 @@
 //! A thread renews the lease, because the input may be silent for longer than a lease lasts.
 
 use std::{
-    sync::mpsc::{self, RecvTimeoutError, SyncSender},
-    thread::{self, JoinHandle},
+    sync::mpsc::{
+        RecvTimeoutError, SyncSender, {self},
+    },
+    thread::{
+        JoinHandle, {self},
+    },
 };
 
 use data_encoding::HEXLOWER;

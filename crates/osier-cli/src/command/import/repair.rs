@@ -1,7 +1,9 @@
 //! Recovers events that a tool or an editor wrote as not quite JSON. A repair is a guess, so it
 //! counts only if the event's signature then verifies.
 
-use std::io::{self, Read};
+use std::io::{
+    Read, {self},
+};
 
 use serde_json::{Deserializer, Value};
 

@@ -5,11 +5,15 @@
 
 use std::{
     collections::VecDeque,
-    io::{self, Read},
+    io::{
+        Read, {self},
+    },
     mem,
 };
 
-use super::record::{self, Content, ITEM_BYTES_MAX, Record};
+use super::record::{
+    Content, ITEM_BYTES_MAX, Record, {self},
+};
 
 /// Bytes that one JSON object may span. An exported entry holds 1 MiB, and an escape takes up to
 /// six bytes for one. A longer object is searched for events instead.

@@ -9,13 +9,10 @@ use data_encoding::BASE64;
 use osier::Position;
 use osier_api::{Draft, Item, Publish, Topic, Written};
 
-use super::{
-    BATCH_BYTES,
-    checkpoint::{Anchor, Checkpoint, CheckpointFile},
-    report::Report,
-};
+use super::{BATCH_BYTES, report::Report};
 use crate::{
     client::{Client, topic_path},
+    command::import::saved_progress::{Anchor, Checkpoint, CheckpointFile},
     failure::Result,
 };
 

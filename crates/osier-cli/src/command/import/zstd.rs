@@ -1,6 +1,8 @@
 //! Reads a zstd file, and names the format in errors, which libzstd does not.
 
-use std::io::{self, BufReader, Read};
+use std::io::{
+    BufReader, Read, {self},
+};
 
 pub(super) struct ZstdReader<R: Read>(zstd::Decoder<'static, BufReader<R>>);
 

@@ -2,7 +2,9 @@
 
 use std::{
     fmt,
-    io::{self, Cursor, Read},
+    io::{
+        Cursor, Read, {self},
+    },
     path::Path,
 };
 

@@ -14,7 +14,9 @@ use parking_lot::Mutex;
 use tokio::task::{JoinSet, block_in_place};
 
 use crate::{
-    bridge::{self, Intake},
+    bridge::{
+        Intake, {self},
+    },
     command::reload::describe,
     config::{Config, Layers, NOT_A_KEY},
     failure::{Failure, Result},

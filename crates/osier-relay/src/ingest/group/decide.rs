@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use osier::{Topic, TopicId};
 use osier_nostr::{
     Event, EventDraft, Prefix, Published, Reason, Seconds,
-    nip::nip29::{self, Facts, Policy, kind},
+    groups::{
+        Facts, Policy, kind, {self},
+    },
 };
 use osier_nostr_db::Admission;
 use tokio::{
@@ -31,7 +33,7 @@ impl GroupHost {
     /// Decides a request on this node. It has taken effect when this returns.
     pub(super) async fn carry_out(&self, event: &Event) -> Result<Published, Reason> {
         let until = Instant::now() + limit::DECIDER_SYNC_TIMEOUT;
-        while !self.is_complete() && !nip29::only_removes(event) && Instant::now() < until {
+        while !self.is_complete() && !groups::only_removes(event) && Instant::now() < until {
             sleep(limit::DECIDER_POLL).await;
         }
         let mut backlog = self.backlog.lock().await;
@@ -41,7 +43,7 @@ impl GroupHost {
             Standing::Answered(answer) => return Ok(answer),
         };
         self.store(&self.decide(event)?, cause).await?;
-        if let Some(id) = nip29::group_of(event) {
+        if let Some(id) = groups::group_of(event) {
             self.follow_up(id, &mut backlog).await;
         }
         Ok(Published::Stored)
@@ -69,14 +71,14 @@ impl GroupHost {
     }
 
     pub(super) fn decide(&self, event: &Event) -> Result<Vec<EventDraft>, Reason> {
-        let references = nip29::references(event)?;
+        let references = groups::references(event)?;
         let is_complete = match event.kind() {
             // Any topic may hold events under the id.
             kind::CREATE_GROUP => self.completion.is_complete(),
             _ => self.is_complete(),
         };
         let mut facts = Facts::new(self.me(), self.relay.clock.now().wall, is_complete);
-        if !references.is_empty() || nip29::is_request(event) {
+        if !references.is_empty() || groups::is_request(event) {
             on_index(|| self.relay.index.look_up(event, &references, &mut facts))?;
         }
         let settings = &self.relay.settings().server;

@@ -6,9 +6,9 @@ use futures_util::FutureExt;
 use osier::{NodeId, PassedOn};
 use osier_nostr::{
     Event, EventId, Prefix, Published, Reason,
-    nip::nip29::{
-        self,
+    groups::{
         forward::{KIND, Message},
+        {self},
     },
 };
 use parking_lot::Mutex;
@@ -19,7 +19,7 @@ use tokio::{
 };
 
 use super::{GroupHost, decide::Standing};
-use crate::{gossip, limit};
+use crate::{ingest::gossip, limit};
 
 #[derive(Debug)]
 pub(super) struct Forwarding {
@@ -98,7 +98,7 @@ impl GroupHost {
 
     fn shows_change(&self, event: &Event) -> bool {
         let has_lists = |id| self.list_update(id).is_ok_and(|it| it.drafts.is_empty());
-        self.groups.has_accepted(event) && nip29::group_of(event).is_none_or(has_lists)
+        self.groups.has_accepted(event) && groups::group_of(event).is_none_or(has_lists)
     }
 
     async fn send(&self, message: &Message) -> Result<PassedOn, Reason> {
@@ -125,7 +125,7 @@ impl GroupHost {
                 to,
                 offered_at,
                 event,
-            } if to == self.me() && nip29::is_request(&event) => {
+            } if to == self.me() && groups::is_request(&event) => {
                 let now = self.relay.clock.now().wall;
                 let is_recent = (now.before(limit::DECIDER_OFFER_S)..=now).contains(&offered_at);
                 let mut deciding = self.forwarding.deciding.lock();

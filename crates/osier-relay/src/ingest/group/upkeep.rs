@@ -6,7 +6,9 @@ use std::{collections::BTreeSet, mem::take, panic::AssertUnwindSafe, sync::Arc, 
 use futures_util::FutureExt;
 use osier_nostr::{
     Event, Prefix, Reason,
-    nip::nip29::{self, ListUpdate, Removal},
+    groups::{
+        ListUpdate, Removal, {self},
+    },
 };
 use osier_nostr_db::EventDbError;
 use tokio::time::sleep;
@@ -126,7 +128,7 @@ impl GroupHost {
     fn purge(&self, id: &str) -> Result<bool, EventDbError> {
         let (view, now) = (self.relay.index.view()?, self.relay.clock.now().wall);
         let stays = |it: &Event| self.groups.outlives_group(it);
-        let ids = [self.groups.list_filter(id), nip29::timeline_filter(id)]
+        let ids = [self.groups.list_filter(id), groups::timeline_filter(id)]
             .into_iter()
             .flat_map(move |filter| view.scan_as_relay(filter, now))
             .filter(|event| !event.as_ref().is_ok_and(stays))

@@ -1,5 +1,5 @@
 //! Ordinary situations in which inferring "complete" goes wrong (`POL-5`). Each has a counterpart
-//! with real processes in `tests/it/situation.rs`.
+//! with real processes in `tests/it/sync/situation.rs`.
 
 use osier_core::{Control, Coverage, Role};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};

@@ -1,0 +1,131 @@
+//! The progress of a text import, saved in `DATA/import/`.
+
+use std::{
+    fs, io,
+    path::{
+        Path, PathBuf, {self},
+    },
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::failure::{Failure, Result};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Checkpoint {
+    /// The line of the last durable text, and its index within that line.
+    pub(super) lines: u64,
+    #[serde(default)]
+    pub(super) item: u64,
+    /// Bytes imported so far. An input that is now shorter is a different one.
+    pub(super) bytes: u64,
+    pub(super) anchor: Anchor,
+}
+
+/// The point in the log up to which the checkpoint accounts for the node's own entries.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Anchor {
+    pub(super) position: String,
+    pub(super) own_seq: u64,
+}
+
+/// Holds the checkpoint of one input file and one topic.
+#[derive(Debug)]
+pub(super) struct CheckpointFile {
+    path: PathBuf,
+    input: String,
+    input_bytes: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    /// Tells apart inputs whose paths have the same hash.
+    file: String,
+    #[serde(flatten)]
+    checkpoint: Checkpoint,
+}
+
+impl CheckpointFile {
+    pub(super) fn new(data_dir: &Path, topic: &str, input: &Path, input_bytes: u64) -> Self {
+        let absolute = path::absolute(input);
+        let input = absolute.as_deref().unwrap_or(input).display().to_string();
+        let path = data_dir.join(format!("import/{topic:.16}-{:016x}.json", fnv1a(&input)));
+        Self {
+            path,
+            input,
+            input_bytes,
+        }
+    }
+
+    pub(super) fn load(&self) -> Option<Checkpoint> {
+        let Saved { file, checkpoint } =
+            serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
+        (file == self.input && checkpoint.bytes <= self.input_bytes).then_some(checkpoint)
+    }
+
+    pub(super) fn save(&self, checkpoint: &Checkpoint) -> Result {
+        let mut saved = Saved {
+            file: self.input.clone(),
+            checkpoint: checkpoint.clone(),
+        };
+        // A compressed file yields more bytes than it has.
+        saved.checkpoint.bytes = checkpoint.bytes.min(self.input_bytes);
+        let temporary = self.path.with_extension("new");
+        fs::create_dir_all(self.path.with_file_name(""))
+            .and_then(|()| fs::write(&temporary, serde_json::to_vec(&saved)?))
+            .and_then(|()| fs::rename(&temporary, &self.path))
+            .map_err(|error| self.failure(&error))
+    }
+
+    pub(super) fn remove(&self) -> Result {
+        match fs::remove_file(&self.path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.failure(&error)),
+            _ => Ok(()),
+        }
+    }
+
+    fn failure(&self, error: &io::Error) -> Failure {
+        let path = self.path.display();
+        Failure::other(format!("cannot save the import's progress in {path}")).because(error)
+    }
+}
+
+fn fnv1a(text: &str) -> u64 {
+    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checkpoint_applies_unless_the_input_shrank() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = |size| CheckpointFile::new(dir.path(), "aabb", Path::new("/f.jsonl"), size);
+        assert_eq!(file(100).load(), None);
+        let anchor = Anchor {
+            position: "7".into(),
+            own_seq: 4,
+        };
+        let checkpoint = Checkpoint {
+            lines: 3,
+            item: 0,
+            bytes: 50,
+            anchor,
+        };
+        file(100).save(&checkpoint).unwrap();
+        assert_eq!(file(100).load().as_ref(), Some(&checkpoint));
+        assert_eq!(file(49).load(), None);
+
+        let released =
+            r#"{"file":"/f.jsonl","lines":3,"bytes":50,"anchor":{"position":"7","own_seq":4}}"#;
+        fs::write(file(100).path, released).unwrap();
+        assert_eq!(file(100).load(), Some(checkpoint));
+
+        file(100).remove().unwrap();
+        file(100).remove().unwrap();
+        assert_eq!(file(100).load(), None);
+    }
+}

@@ -1,0 +1,37 @@
+//! A filter's candidates, in result order.
+
+use std::task::Poll;
+
+use osier_nostr::Filter;
+
+use crate::query::{
+    context::QueryContext, cursor::Candidate, merge::Merge, plan::Plan, work_budget::WorkBudget,
+};
+
+/// Planned on the first call. Every call must pass the same filter and context.
+#[derive(Debug, Default)]
+pub(crate) struct Search {
+    merge: Option<Merge>,
+}
+
+impl Search {
+    pub(crate) fn next(
+        &mut self,
+        context: &QueryContext,
+        filter: &Filter,
+        budget: &mut WorkBudget,
+    ) -> Poll<Result<Option<Candidate>, redb::Error>> {
+        if budget.is_exhausted() {
+            return Poll::Pending;
+        }
+        let snapshot = context.snapshot();
+        let merge = match &mut self.merge {
+            Some(merge) => merge,
+            none => {
+                let plan = Plan::new(snapshot, filter, &context.viewer, budget)?;
+                none.insert(Merge::new(plan.cursors(snapshot)?))
+            }
+        };
+        merge.next(snapshot, budget)
+    }
+}

@@ -1,0 +1,195 @@
+//! Lets a secondary index follow this one from another thread (`NOS-50`).
+//!
+//! The journal only names the events that may have entered or left. The follower looks each one up,
+//! so order, repeats and aborted transactions don't matter. The journal is kept in memory: after a
+//! start or an overflow, the follower compares its ids with [`EventView::ids_with_prefix`].
+
+use std::{mem::take, sync::Arc};
+
+use osier_nostr::{Event, EventId, EventKind, Hidden};
+use parking_lot::Mutex;
+
+use crate::{
+    db::EventDb,
+    error::{Context, EventDbError},
+    index::EventIndex,
+    layout::row::EventRow,
+    query::view::EventView,
+    write::{
+        apply::{Writer, read_event},
+        verify::LoggedEvent,
+    },
+};
+
+/// The follower's end of the journal. Nothing is recorded once it is dropped.
+#[derive(Debug)]
+pub struct Journal(Arc<EventDb>);
+
+#[derive(Debug, Clone, Default)]
+pub struct Changes {
+    pub added: Vec<EventId>,
+    /// Replaced, expired or pruned events.
+    pub outdated: Vec<EventId>,
+    /// Events that their authors deleted.
+    pub deleted: Vec<EventId>,
+    /// Events that moderators removed.
+    pub removed: Vec<EventId>,
+    /// Other events may have changed too.
+    pub has_gap: bool,
+}
+
+/// The writer's end of the journal.
+#[derive(Debug, Default)]
+pub(crate) struct Recorder(Mutex<Option<Recording>>);
+
+#[derive(Debug)]
+struct Recording {
+    follows: fn(EventKind) -> bool,
+    /// From the open transaction.
+    open: Changes,
+    ready: Changes,
+    /// Handed to the follower, but not acknowledged.
+    taken: Changes,
+}
+
+impl EventIndex {
+    /// Starts recording changes to events of some kinds. An index has one journal at a time.
+    pub fn journal(&self, follows: fn(EventKind) -> bool) -> Result<Journal, EventDbError> {
+        // Within a transaction, so that no other is left half recorded.
+        let started = self.store.project("follow the event index of", |_, _| {
+            *self.db.journal.0.lock() = Some(Recording {
+                follows,
+                open: Changes::default(),
+                ready: Changes::default(),
+                taken: Changes::default(),
+            });
+            Ok(Journal(Arc::clone(&self.db)))
+        });
+        started.context("follow")
+    }
+}
+
+impl Journal {
+    /// The unacknowledged changes of finished transactions. Later views reflect them.
+    pub fn take(&self) -> Changes {
+        self.0.journal.with(|it| {
+            it.taken.append(take(&mut it.ready));
+            it.taken.clone()
+        })
+    }
+
+    /// Forgets the changes that were taken.
+    pub fn acknowledge(&self) {
+        self.0.journal.with(|it| it.taken = Changes::default());
+    }
+
+    /// The newest `max` unacknowledged additions, and whether there are no others. Includes the
+    /// open transaction, whose commit a view can see before the journal hears of it.
+    pub fn backlog(&self, max: usize) -> (Vec<EventId>, bool) {
+        self.0.journal.with(|it| {
+            let stages = [&it.taken, &it.ready, &it.open];
+            let mut added = stages.iter().flat_map(|stage| &stage.added).rev();
+            let newest = added.by_ref().take(max).copied().collect();
+            let has_gap = stages.iter().any(|stage| stage.has_gap);
+            (newest, added.next().is_none() && !has_gap)
+        })
+    }
+}
+
+impl Drop for Journal {
+    fn drop(&mut self) {
+        *self.0.journal.0.lock() = None;
+    }
+}
+
+impl Changes {
+    fn append(&mut self, other: Self) {
+        self.has_gap |= other.has_gap;
+        for (list, more) in [
+            (&mut self.added, other.added),
+            (&mut self.outdated, other.outdated),
+            (&mut self.deleted, other.deleted),
+            (&mut self.removed, other.removed),
+        ] {
+            let room = IDS_MAX - list.len();
+            self.has_gap |= more.len() > room;
+            list.extend(more.into_iter().take(room));
+        }
+    }
+}
+
+impl Recorder {
+    pub(crate) fn end_transaction(&self) {
+        self.with(|it| it.ready.append(take(&mut it.open)));
+    }
+
+    /// Records that the open transaction changes events without naming them.
+    pub(crate) fn record_gap(&self) {
+        self.with(|it| it.open.has_gap = true);
+    }
+
+    fn with<T: Default>(&self, run: impl FnOnce(&mut Recording) -> T) -> T {
+        self.0.lock().as_mut().map(run).unwrap_or_default()
+    }
+}
+
+impl Writer<'_> {
+    pub(crate) fn journal(
+        &self,
+        added: &[LoggedEvent],
+        removed: &[Event],
+    ) -> Result<(), redb::Error> {
+        let Some(follows) = self.db.journal.with(|it| Some(it.follows)) else {
+            return Ok(());
+        };
+        let added = added.iter().filter(|it| follows(it.event.kind()));
+        let mut changes = Changes {
+            added: added.map(|it| it.event.id()).collect(),
+            ..Changes::default()
+        };
+        for event in removed.iter().filter(|event| follows(event.kind())) {
+            let list = match self.hidden(event)? {
+                None | Some(Hidden::Replaced | Hidden::Expired) => &mut changes.outdated,
+                Some(Hidden::Deleted | Hidden::Vanished) => &mut changes.deleted,
+                Some(_) => &mut changes.removed,
+            };
+            list.push(event.id());
+        }
+        self.db.journal.with(|it| it.open.append(changes));
+        Ok(())
+    }
+}
+
+impl EventView {
+    /// The indexed events of some kinds whose ids start with this byte, whoever may see them.
+    pub fn ids_with_prefix(
+        &self,
+        prefix: u8,
+        follows: fn(EventKind) -> bool,
+    ) -> Result<Vec<EventId>, EventDbError> {
+        let doing = "list the events of";
+        let (mut from, mut to) = ([0; 32], [0xff; 32]);
+        (from[0], to[0]) = (prefix, prefix);
+        let table = &self.snapshot().tables.event;
+        let mut ids = Vec::new();
+        for row in table.range::<&[u8; 32]>(&from..=&to).context(doing)? {
+            let (id, row) = row.context(doing)?;
+            if follows(EventRow::decode(row.value()).context(doing)?.kind) {
+                ids.push(EventId::from_bytes(*id.value()));
+            }
+        }
+        Ok(ids)
+    }
+
+    /// An indexed event, whoever may see it. Bypasses the cache, which a rebuild would flush.
+    pub fn get_ungated(&self, id: &EventId) -> Result<Option<Event>, EventDbError> {
+        let doing = "read an event of";
+        let row = self.snapshot().row(id).context(doing)?;
+        let event = row.map(|row| read_event(&self.snapshot().items, row.position));
+        event.transpose().context(doing)
+    }
+}
+
+/// Ids per list of [`Changes`]: a second or two of indexing. Beyond it: a gap. The lists are
+/// separate so that a bulk import cannot crowd out a removal.
+const IDS_MAX: usize = 32_768;

@@ -1,0 +1,274 @@
+//! Verifies and stores events from files and other relays.
+
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
+
+use bytes::Bytes;
+use osier::{Topic, TopicId};
+use osier_nostr::{
+    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, groups::Groups,
+    moderation::Lists, nip::nip70,
+};
+use osier_nostr_db::{Admission, EventIndex, verify_in_parallel};
+
+use crate::{
+    access::plugin::{Decision, Plugin, Request, Source},
+    clock::Clock,
+    error::RelayError,
+    ingest::{
+        admission::BatchAdmission,
+        no_topic,
+        running_imports::{ImportGuard, LeaseRefused, RunningImports},
+        target::Target,
+    },
+    limit,
+};
+
+#[derive(Debug, Clone)]
+pub struct Importer {
+    index: EventIndex,
+    clock: Clock,
+    /// How far ahead an event may be dated: the same limit as for clients.
+    newest_s: u64,
+    plugin: Arc<Plugin>,
+    running: Arc<RunningImports>,
+}
+
+/// The source of the events. It decides whether protected events are accepted (`NOS-32`).
+#[derive(Debug, Clone, Copy)]
+pub enum EventSource<'k> {
+    Operator,
+    /// Signed by the relay itself, which no ban applies to.
+    Own,
+    Relay {
+        url: &'k str,
+        /// The keys with which this node authenticates there.
+        keys: &'k BTreeSet<PublicKey>,
+        is_live: bool,
+    },
+}
+
+impl EventSource<'_> {
+    fn refusal(self, event: &Event, lists: &Lists, groups: Option<&Groups>) -> Option<Reason> {
+        match self {
+            Self::Own => None,
+            Self::Operator => lists.refusal(event),
+            // The other relay did not apply this group's rules (`GRP-2`).
+            Self::Relay { .. } if groups.is_some_and(|it| it.hosts(event)) => Some(Reason::new(
+                Prefix::Restricted,
+                "its group is hosted here; publish it to this relay",
+            )),
+            // Anybody can sign one, and it would cost every broad query its `finish` (`NOS-61`).
+            Self::Relay { .. } if groups.is_some_and(|it| it.is_foreign_record(event)) => Some(
+                Reason::new(Prefix::Restricted, "it is a group record of another relay"),
+            ),
+            Self::Relay { keys, .. } => lists
+                .refusal(event)
+                .or_else(|| nip70::check(event, keys).err()),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Imported {
+    /// Newly stored events.
+    pub stored: u64,
+    /// Duplicates.
+    pub held: u64,
+    pub refused: u64,
+    /// Zero-based line and reason of the first [`limit::IMPORT_REASONS_MAX`] refusals.
+    pub reasons: Vec<(u64, String)>,
+    /// Lines refused because their event is deleted here.
+    pub deleted: Vec<u64>,
+}
+
+/// Whether `json` is a Nostr event with a valid id and signature.
+pub fn is_authentic(json: &str) -> bool {
+    UnverifiedEvent::parse(json).is_ok_and(|event| event.verify().is_ok())
+}
+
+/// A value with its zero-based line number.
+type Numbered<T> = (u64, T);
+
+/// An event, or the reason to refuse its line.
+type Checked = Numbered<Result<Event, String>>;
+
+impl Importer {
+    pub(crate) fn new(
+        index: EventIndex,
+        clock: Clock,
+        newest_s: u64,
+        plugin: Arc<Plugin>,
+        running: Arc<RunningImports>,
+    ) -> Self {
+        Self {
+            index,
+            clock,
+            newest_s,
+            plugin,
+            running,
+        }
+    }
+
+    /// Announces an import of many requests, for [`limit::IMPORT_LEASE`] from now (`NOS-61`).
+    pub fn renew_lease(&self, topic: TopicId, name: &str) -> Result<(), LeaseRefused> {
+        if !self.index.db().serves(&topic) {
+            return Ok(());
+        }
+        self.running.renew(topic, name, Instant::now())
+    }
+
+    pub fn end_lease(&self, topic: TopicId, name: &str) {
+        self.running.end(topic, name);
+    }
+
+    /// Withholds `finish` while the guard lives, unless the relay serves none of the topics.
+    pub(crate) fn guard(&self, target: &Target) -> Option<ImportGuard> {
+        let mut topics = target.topics();
+        let is_served = topics.any(|topic| self.index.db().serves(&topic.id()));
+        is_served.then(|| self.running.guard())
+    }
+
+    /// Durably stores the new, visible events among these JSON lines. Needs a multi-threaded
+    /// runtime. After an error, earlier batches stay and a retry is harmless.
+    pub async fn import(
+        &self,
+        target: &Target,
+        lines: &Bytes,
+        event_source: EventSource<'_>,
+    ) -> Result<Imported, RelayError> {
+        // A transfer has a guard of its own. Live events and the relay's own are no import.
+        let _guard = match event_source {
+            EventSource::Operator => self.guard(target),
+            EventSource::Own | EventSource::Relay { .. } => None,
+        };
+        let mut imported = Imported::default();
+        let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
+        for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
+            let mut batch = tokio::task::block_in_place(|| self.verify(batch));
+            self.ask_plugin(&mut batch, event_source).await?;
+            let fresh = tokio::task::block_in_place(|| {
+                self.admit_batch(batch, (target, event_source), &mut imported)
+            })?;
+            for id in target.topics().map(Topic::id) {
+                let own: Vec<_> = fresh
+                    .iter()
+                    .filter(|it| target.of(it) == Some(id))
+                    .collect();
+                if !own.is_empty() {
+                    target.store(&self.index, id, &own).await?;
+                }
+            }
+            imported.stored += fresh.len() as u64;
+        }
+        Ok(imported)
+    }
+
+    /// A failure ends the transfer, so that the next one asks for the events again (`ACC-3`).
+    async fn ask_plugin(
+        &self,
+        batch: &mut [Checked],
+        event_source: EventSource<'_>,
+    ) -> Result<(), RelayError> {
+        let source = match event_source {
+            EventSource::Operator | EventSource::Own => return Ok(()),
+            EventSource::Relay { url, is_live, .. } if is_live => Source::Stream(url),
+            EventSource::Relay { url, .. } => Source::Sync(url),
+        };
+        let received_at = self.clock.now().wall;
+        for (_, outcome) in batch {
+            let Ok(event) = outcome.clone() else { continue };
+            let request = Request {
+                event,
+                received_at,
+                source,
+                authed: None,
+            };
+            match self.plugin.decide(&request).await? {
+                Decision::Accept => {}
+                Decision::Reject(reason) => *outcome = Err(reason.text().to_owned()),
+                Decision::ShadowReject => *outcome = Err("dropped by relay.plugin".to_owned()),
+            }
+        }
+        Ok(())
+    }
+
+    fn admit_batch(
+        &self,
+        batch: Vec<Checked>,
+        (target, event_source): (&Target, EventSource<'_>),
+        imported: &mut Imported,
+    ) -> Result<Vec<Event>, RelayError> {
+        let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
+        let filled = target.filled_view(&self.index)?;
+        let lists = self.index.lists();
+        let groups = self.index.db().settings().gate.groups();
+        let mut seen = BTreeSet::new();
+        let mut fresh = Vec::new();
+        for (at, outcome) in batch {
+            let event = match outcome {
+                Ok(event) => event,
+                Err(why) => {
+                    imported.refuse(at, why);
+                    continue;
+                }
+            };
+            let unrouted = target.of(&event).is_none().then(no_topic);
+            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists, groups))
+            {
+                imported.refuse(at, reason.text().to_owned());
+                continue;
+            }
+            let is_first = seen.insert(event.id());
+            match admission.admit(&event)? {
+                Admission::New => fresh.push(event),
+                Admission::Duplicate => match &filled {
+                    Some(topic) if is_first && !topic.contains(&event.id())? => fresh.push(event),
+                    _ => imported.held += 1,
+                },
+                Admission::Hidden(hidden) => {
+                    if hidden == Hidden::Deleted {
+                        imported.deleted.push(at);
+                    }
+                    imported.refuse(at, hidden.reason().text().to_owned());
+                }
+            }
+        }
+        Ok(fresh)
+    }
+
+    /// Verifies non-empty lines on all cores, preserving their order.
+    fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Checked> {
+        let mut lines = batch.to_vec();
+        lines.retain(|(_, line)| !line.trim_ascii().is_empty());
+        let outcomes = verify_in_parallel(&lines, |(_, line)| self.parse(line)).into_iter();
+        let outcomes = outcomes.map(|parsed| parsed?.map_err(|error| error.to_string()));
+        lines.iter().map(|(at, _)| *at).zip(outcomes).collect()
+    }
+
+    fn parse(&self, line: &[u8]) -> Result<UnverifiedEvent, String> {
+        let text = std::str::from_utf8(line).map_err(|_| "the line is not UTF-8".to_owned())?;
+        let event = UnverifiedEvent::parse(text.trim()).map_err(|error| error.to_string())?;
+        let kind = event.claimed_kind();
+        if kind == EventKind::AUTH || kind.is_ephemeral() {
+            return Err(format!("events of kind {} are never stored", kind.get()));
+        }
+        // Such a date, often milliseconds by mistake, would outrank every later version.
+        if event.claimed_time() > self.clock.now().wall.after(self.newest_s) {
+            return Err(format!(
+                "the event is dated too far in the future: created_at {} is more than {} s ahead",
+                event.claimed_time().get(),
+                self.newest_s
+            ));
+        }
+        Ok(event)
+    }
+}
+
+impl Imported {
+    fn refuse(&mut self, at: u64, why: String) {
+        self.refused += 1;
+        if self.reasons.len() < limit::IMPORT_REASONS_MAX {
+            self.reasons.push((at, why));
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! Live events that wait until the groups no longer hold them back (`GRP-8`).
+
+use osier_nostr::{Event, groups::Groups};
+use parking_lot::Mutex;
+
+use crate::{limit, live::hub::Hub};
+
+#[derive(Debug, Default)]
+pub(crate) struct Postponed(Mutex<Waiting>);
+
+#[derive(Debug, Default)]
+struct Waiting {
+    events: Vec<Event>,
+    bytes: usize,
+}
+
+impl Postponed {
+    pub(crate) fn push(&self, event: Event, hub: &Hub) {
+        let mut waiting = self.0.lock();
+        waiting.bytes += event.json().len();
+        waiting.events.push(event);
+        if waiting.bytes > limit::POSTPONED_BYTES_MAX {
+            *waiting = Waiting::default();
+            hub.close_subscriptions();
+        }
+    }
+
+    /// They go out without their commit: a query that began meanwhile has not shown them.
+    pub(crate) fn release(&self, groups: &Groups, hub: &Hub) {
+        let waiting = &mut *self.0.lock();
+        if waiting
+            .events
+            .first()
+            .is_some_and(|it| groups.holds_back(it))
+        {
+            return;
+        }
+        for event in waiting.events.extract_if(.., |it| !groups.holds_back(it)) {
+            waiting.bytes -= event.json().len();
+            hub.publish(event, None);
+        }
+    }
+}

@@ -1,0 +1,348 @@
+//! Watches the node's topics for completion and new entries.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
+use osier_nostr::groups::Groups;
+use parking_lot::Mutex;
+use tokio::{
+    sync::watch,
+    task::{AbortHandle, JoinSet},
+};
+
+use crate::{
+    ingest::gossip::Inbound, limit, live::feed::LogRange, query::suspension::Suspension,
+    server::workers::Workers,
+};
+
+/// `EOSE` carries `finish` only if every served topic is complete.
+#[derive(Debug)]
+pub(crate) struct Completion {
+    topics: Mutex<BTreeMap<TopicId, ServedTopic>>,
+    /// The version of the topic list that `topics` reflects.
+    version: AtomicU64,
+    changes: watch::Receiver<u64>,
+    /// How many topics must be joined: all configured ones, and at least one.
+    required: usize,
+    suspension: Suspension,
+}
+
+#[derive(Debug)]
+struct ServedTopic {
+    state: State,
+    prunes: bool,
+}
+
+/// From best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+enum State {
+    /// Complete, because no other node could hold more.
+    Sole,
+    /// A trusted provider confirmed the whole history.
+    Complete,
+    /// Complete as of a bucket's last upload. Events taken since then can have any date, so this
+    /// settles no filter.
+    Archived,
+    /// Confirmed only from some time on.
+    From,
+    Pending,
+    Failed,
+    Diverged,
+}
+
+impl State {
+    const fn is_complete(self) -> bool {
+        matches!(self, Self::Sole | Self::Complete)
+    }
+
+    fn of(phase: TopicPhase, synced: Option<&Synced>) -> Self {
+        match (phase, synced) {
+            (TopicPhase::Synced, Some(synced)) => Self::synced(synced),
+            (TopicPhase::Synced, None) | (TopicPhase::Syncing | TopicPhase::Behind, _) => {
+                Self::Pending
+            }
+            (TopicPhase::Diverged, _) => Self::Diverged,
+            (TopicPhase::Failed, _) => Self::Failed,
+        }
+    }
+
+    fn synced(synced: &Synced) -> Self {
+        match (synced.coverage == Coverage::Complete, synced.session) {
+            (false, _) => Self::From,
+            (true, _) if synced.as_of.is_some() => Self::Archived,
+            (true, None) if synced.away.is_empty() => Self::Sole,
+            (true, _) => Self::Complete,
+        }
+    }
+}
+
+impl Completion {
+    pub(crate) fn new(changes: watch::Receiver<u64>, configured: usize) -> Self {
+        Self {
+            topics: Mutex::default(),
+            // Until the list has been read once, nothing is complete.
+            version: AtomicU64::new(u64::MAX),
+            changes,
+            required: configured.max(1),
+            suspension: Suspension::new(),
+        }
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow()
+            && !self.suspension.check();
+        let topics = self.topics.lock();
+        current && topics.len() >= self.required && topics.values().all(|it| it.state.is_complete())
+    }
+
+    pub(crate) fn is_topic_complete(&self, topic: TopicId) -> bool {
+        if self.suspension.check() {
+            return false;
+        }
+        let topics = self.topics.lock();
+        topics.get(&topic).is_some_and(|it| it.state.is_complete())
+    }
+
+    pub(crate) fn keeps_everything(&self) -> bool {
+        !self.topics.lock().values().any(|served| served.prunes)
+    }
+
+    /// The state of the topic that is worst off, as one word.
+    pub(crate) fn worst_state(&self) -> &'static str {
+        let is_outdated = self.suspension.check();
+        let topics = self.topics.lock();
+        let missing = (is_outdated || topics.len() < self.required).then_some(State::Pending);
+        let states = topics.values().map(|served| served.state).chain(missing);
+        states.max().unwrap_or(State::Pending).into()
+    }
+
+    async fn until_suspended(&self) {
+        while !self.suspension.check() {
+            tokio::time::sleep(limit::SUSPENSION_CHECK_INTERVAL).await;
+        }
+    }
+
+    fn set(&self, topic: TopicId, state: State) {
+        if let Some(served) = self.topics.lock().get_mut(&topic) {
+            served.state = state;
+        }
+    }
+}
+
+/// Follows the served topics, including those joined later.
+#[derive(Debug)]
+pub(crate) struct TopicWatcher {
+    osier: Osier,
+    /// `None` serves all topics.
+    served: Option<BTreeSet<TopicId>>,
+    completion: Arc<Completion>,
+    changes: watch::Receiver<u64>,
+    feed: Feed,
+    inbound: Arc<Inbound>,
+    groups: Option<Groups>,
+    tasks: JoinSet<()>,
+    watched: BTreeMap<TopicId, AbortHandle>,
+    /// The last position fed per topic. Kept after leaving, since the topic may be rejoined.
+    fed: BTreeMap<TopicId, Arc<AtomicU64>>,
+}
+
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+pub(crate) type Feed = Arc<Workers<LogRange>>;
+
+impl TopicWatcher {
+    pub(crate) async fn start(
+        osier: Osier,
+        served: Option<BTreeSet<TopicId>>,
+        feed: Feed,
+        inbound: Arc<Inbound>,
+        groups: Option<Groups>,
+    ) -> osier::Result<Self> {
+        let changes = osier.topic_changes();
+        let configured = served.as_ref().map_or(0, BTreeSet::len);
+        let mut watcher = Self {
+            completion: Arc::new(Completion::new(changes.clone(), configured)),
+            osier,
+            served,
+            changes,
+            feed,
+            inbound,
+            groups,
+            tasks: JoinSet::new(),
+            watched: BTreeMap::new(),
+            fed: BTreeMap::new(),
+        };
+        watcher.refresh(Start::Now).await?;
+        Ok(watcher)
+    }
+
+    pub(crate) fn completion(&self) -> Arc<Completion> {
+        Arc::clone(&self.completion)
+    }
+
+    pub(crate) async fn run(mut self) {
+        let mut current = true;
+        loop {
+            tokio::select! {
+                changed = self.changes.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                }
+                // Reopening a topic in another role ends its stream.
+                Some(_) = self.tasks.join_next() => {}
+                () = tokio::time::sleep(RETRY_DELAY), if !current => {}
+                () = self.completion.until_suspended() => self.start_over().await,
+            }
+            let refreshed = self.refresh(Start::Beginning).await;
+            if let Err(error) = &refreshed {
+                // Until a retry succeeds, nothing is complete and live events are delayed.
+                tracing::error!(%error, "cannot read the node's topics");
+            }
+            current = refreshed.is_ok();
+        }
+    }
+
+    /// Drops what was reported before a suspension, so that each topic's state is asked for again.
+    async fn start_over(&mut self) {
+        self.tasks.shutdown().await;
+        for served in self.completion.topics.lock().values_mut() {
+            served.state = State::Pending;
+        }
+        self.completion.suspension.forget();
+    }
+
+    async fn refresh(&mut self, start: Start) -> osier::Result<()> {
+        let version = *self.changes.borrow_and_update();
+        let mut topics = self.osier.topics()?;
+        if let Some(served) = &self.served {
+            topics.retain(|topic| served.contains(&topic.id()));
+        }
+        let ids: Vec<TopicId> = topics.iter().map(Topic::id).collect();
+        self.forget(|id| !ids.contains(id));
+        for topic in topics {
+            // Following thousands of topics must not look like a suspension.
+            self.completion.suspension.check();
+            let ended = |handle: &AbortHandle| handle.is_finished();
+            if self.watched.get(&topic.id()).is_none_or(ended) {
+                match self.follow(topic, start).await {
+                    // Left or reopened meanwhile. It stays pending until the list changes again.
+                    Err(error) if error.fault() == Fault::Unknown => {}
+                    watcher => watcher?,
+                }
+            }
+        }
+        self.completion.version.store(version, Ordering::SeqCst);
+        Ok(())
+    }
+
+    fn forget(&mut self, gone: impl Fn(&TopicId) -> bool) {
+        self.completion.topics.lock().retain(|id, _| !gone(id));
+        self.watched.retain(|id, handle| {
+            let gone = gone(id);
+            if gone {
+                handle.abort();
+                if let Some(groups) = &self.groups {
+                    groups.observe_dangling(*id, u64::MAX);
+                }
+            }
+            !gone
+        });
+    }
+
+    async fn follow(&mut self, topic: Topic, start: Start) -> osier::Result<()> {
+        let id = topic.id();
+        let served = ServedTopic {
+            state: State::Pending,
+            prunes: topic.role() == Role::Replay,
+        };
+        self.completion.topics.lock().insert(id, served);
+        let mut events = topic.events().await?;
+        let Some((upto, event)) = events.next().await else {
+            return Ok(());
+        };
+        note_dangling(self.groups.as_ref(), id, &event);
+        update_completion(&self.completion, id, &event);
+        let before = self.fed.entry(id).or_default();
+        if start == Start::Now {
+            before.store(upto.get(), Ordering::SeqCst);
+        }
+        // A recreated log may be shorter than the old one.
+        before.fetch_min(upto.get(), Ordering::SeqCst);
+        let before = Arc::clone(before);
+        let mut ephemeral_items = topic.ephemeral().await?;
+        let (completion, feed) = (Arc::clone(&self.completion), Arc::clone(&self.feed));
+        let (inbound, groups) = (Arc::clone(&self.inbound), self.groups.clone());
+        let handle = self.tasks.spawn(async move {
+            let feed_up_to = |upto: Lsn| {
+                let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
+                if upto > after {
+                    feed.submit(LogRange {
+                        topic: id,
+                        after,
+                        upto,
+                    });
+                }
+            };
+            feed_up_to(upto);
+            loop {
+                let next = tokio::select! {
+                    next = events.next() => next,
+                    Some((kind, item)) = ephemeral_items.next() => {
+                        inbound.receive(kind, item);
+                        continue;
+                    }
+                };
+                let Some((upto, event)) = next else { return };
+                let upto = match event {
+                    SyncEvent::Appended { upto: last, .. } => last.max(upto),
+                    _ => upto,
+                };
+                feed_up_to(upto);
+                note_dangling(groups.as_ref(), id, &event);
+                update_completion(&completion, id, &event);
+            }
+        });
+        self.watched.insert(id, handle);
+        Ok(())
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Start {
+    /// At startup: clients will read existing events from the index.
+    Now,
+    /// For a topic joined later: all its events are new to current subscribers.
+    Beginning,
+}
+
+fn note_dangling(groups: Option<&Groups>, topic: TopicId, event: &SyncEvent) {
+    let synced = match event {
+        SyncEvent::State(state) => state.synced.as_ref(),
+        SyncEvent::HistorySynced(synced) => Some(synced),
+        _ => None,
+    };
+    if let (Some(groups), Some(synced)) = (groups, synced) {
+        groups.observe_dangling(topic, synced.dangling);
+    }
+}
+
+fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent) {
+    let state = match event {
+        SyncEvent::State(state) => State::of(state.phase, state.synced.as_ref()),
+        SyncEvent::HistorySynced(synced) => State::synced(synced),
+        SyncEvent::HistorySyncFailed { .. } => State::Failed,
+        SyncEvent::Diverged { .. } => State::Diverged,
+        SyncEvent::Behind { .. } => State::Pending,
+        _ => return,
+    };
+    completion.set(topic, state);
+}

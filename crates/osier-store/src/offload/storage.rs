@@ -1,0 +1,149 @@
+//! Reads offloaded entries back (`TIE-2`).
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+use osier_core::{Entry, EntryHash, OrderKey, TopicId, Verified};
+use osier_session::{Copies, Lsn};
+
+use super::stub::Stub;
+use crate::{
+    error::{Cause, Result, StoreError, StoreFault},
+    schema::{ReadTables, key::TopicNo},
+    store::Store,
+};
+
+/// The buckets of a store's topics. Errors are sentences for the operator.
+pub trait ColdStorage: Send + Sync {
+    /// Finds the topic's bucket and returns whether it has one, reachable or not. Sends no request.
+    /// Precedes the other calls, which must not use the store.
+    fn connect(&self, store: &Store, id: TopicId, topic: TopicNo) -> bool;
+
+    /// The entry if it was read lately. Never waits: a miss has it fetched for the next attempt.
+    fn cached(&self, topic: TopicNo, key: &OrderKey) -> Option<Arc<Verified<Entry>>>;
+
+    /// The entry with this time and hash, or `None` if the bucket has lost it. May wait for a few
+    /// seconds, and is never called within a write.
+    fn entry(&self, topic: TopicNo, key: &OrderKey)
+    -> Result<Option<Arc<Verified<Entry>>>, String>;
+
+    /// Reads entries back for [`Store::offload_step`]. May wait.
+    fn copies(&self, topic: TopicNo, keys: &[OrderKey]) -> Result<Copies, String>;
+
+    /// Says that a topic has many entries to offload.
+    fn wake(&self) {}
+}
+
+/// Offloaded entries that were fetched before a write.
+pub(crate) type Fetched = BTreeMap<EntryHash, Arc<Verified<Entry>>>;
+
+/// Why an offloaded entry cannot be read. The store itself is intact.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ColdFault {
+    /// A later attempt may succeed.
+    #[error("older entries are in the topic's bucket, which cannot be read: {0}")]
+    Unavailable(String),
+    /// The bucket once had the entry.
+    #[error(
+        "the topic's bucket no longer has the entry {0}; see \"Repair\" in docs/guide/bucket.md"
+    )]
+    Lost(EntryHash),
+}
+
+impl ColdFault {
+    /// The fault behind the error of a projection's read, if the bucket caused it.
+    pub fn of(error: &redb::Error) -> Option<&Self> {
+        match error {
+            redb::Error::Io(error) => error.get_ref()?.downcast_ref(),
+            _ => None,
+        }
+    }
+}
+
+/// One transaction's access to the buckets.
+#[derive(Default)]
+pub(crate) struct Cold {
+    storage: Option<Arc<dyn ColdStorage>>,
+    fetched: Option<Arc<Fetched>>,
+    /// False in a write, because all topics share the one writer.
+    may_wait: bool,
+    was_used: AtomicBool,
+}
+
+impl Store {
+    /// A handle whose writes can read the entries at these positions, even if they are offloaded.
+    /// Waits for the bucket, but holds no snapshot meanwhile.
+    pub fn with_entries(
+        &self,
+        positions: impl IntoIterator<Item = (TopicNo, Lsn)>,
+    ) -> Result<Self, StoreError> {
+        let doing = "fetch offloaded entries of";
+        let stubs = self.read(doing, |txn| {
+            let (tables, mut stubs) = (ReadTables::open(txn)?, Vec::new());
+            for (no, lsn) in positions {
+                stubs.extend(tables.stub_at(no, lsn)?.map(|stub| (no, stub)));
+            }
+            Ok(stubs)
+        })?;
+        let (cold, mut fetched) = (self.cold(), Fetched::new());
+        for (no, stub) in stubs {
+            let entry = cold.fetch(no, &stub);
+            fetched.insert(stub.key.hash, entry.map_err(|it| self.error(doing, it))?);
+        }
+        let mut handle = self.clone();
+        handle.fetched = Some(Arc::new(fetched));
+        Ok(handle)
+    }
+
+    pub(crate) fn cold(&self) -> Cold {
+        Cold {
+            may_wait: true,
+            ..self.cold_in_write()
+        }
+    }
+
+    pub(crate) fn cold_in_write(&self) -> Cold {
+        Cold {
+            storage: self.offloader().storage.get().cloned(),
+            fetched: self.fetched.clone(),
+            may_wait: false,
+            was_used: AtomicBool::new(false),
+        }
+    }
+}
+
+impl Cold {
+    /// The bucket's copy of an offloaded entry. It may have items that were dropped here.
+    pub(crate) fn fetch(&self, no: TopicNo, stub: &Stub) -> Result<Arc<Verified<Entry>>> {
+        self.was_used.store(true, Ordering::Relaxed);
+        let hash = stub.key.hash;
+        if let Some(entry) = self.fetched.as_ref().and_then(|it| it.get(&hash)) {
+            return Ok(Arc::clone(entry));
+        }
+        let Some(storage) = &self.storage else {
+            return Err(unavailable("the store was opened without its buckets"));
+        };
+        let copy = if self.may_wait {
+            storage.entry(no, &stub.key).map_err(unavailable)?
+        } else {
+            let pending = || unavailable("an entry is still being fetched; try again");
+            Some(storage.cached(no, &stub.key).ok_or_else(pending)?)
+        };
+        let copy = copy.filter(|copy| copy.hash() == hash);
+        Ok(copy.ok_or(StoreFault::Bucket(ColdFault::Lost(hash)))?)
+    }
+
+    /// Such a transaction cannot be replayed while the store opens.
+    pub(crate) fn was_used(&self) -> bool {
+        self.was_used.load(Ordering::Relaxed)
+    }
+}
+
+pub(super) fn unavailable(why: impl Into<String>) -> Cause {
+    StoreFault::Bucket(ColdFault::Unavailable(why.into())).into()
+}

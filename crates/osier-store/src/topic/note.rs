@@ -1,0 +1,195 @@
+//! A topic's completeness record, ledger and known peers (`STO-22`).
+//!
+//! Completeness cannot be derived from the stored entries. A joined, restored or copied topic is
+//! incomplete until a session proves otherwise.
+
+use std::collections::BTreeSet;
+
+use osier_core::{CompletenessRecord, KnownPeer, NodeId, Note, Timestamp, TopicId, TopicNotes};
+use osier_session::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
+use redb::{ReadableTable, WriteTransaction};
+
+use crate::{
+    error::{Cause, Result, StoreError},
+    schema::{
+        ReadTables, Tables, codec,
+        codec::{Field, fixed},
+        key,
+        key::TopicNo,
+        table::Scan,
+    },
+    store::Store,
+};
+
+/// Peers kept per topic, more than joining ever needs. The least recently reached is evicted.
+pub const KNOWN_PEERS_MAX: usize = 512;
+
+/// A row of `meta`.
+const P2P_PORT: &str = "p2p port";
+
+impl Store {
+    /// A topic's completeness record, ledger and known peers.
+    pub fn notes(&self, topic: TopicId) -> Result<TopicNotes, StoreError> {
+        self.read_topic("read the notes of a topic in", topic, read)
+    }
+
+    /// The UDP port at which members last reached this node. A backup keeps it.
+    pub fn p2p_port(&self) -> Result<Option<u16>, StoreError> {
+        self.read("read the port of", |txn| {
+            let row = txn.open_table(crate::schema::meta)?.get(P2P_PORT)?;
+            row.map(|row| codec::decode(P2P_PORT, row.value()))
+                .transpose()
+        })
+    }
+
+    pub fn set_p2p_port(&self, port: u16) -> Result<(), StoreError> {
+        if self.p2p_port()? == Some(port) {
+            return Ok(());
+        }
+        self.write("keep the port in", |txn| {
+            txn.tables
+                .meta
+                .insert(P2P_PORT, port.to_be_bytes().as_slice())?;
+            Ok(())
+        })
+    }
+
+    /// Marks topics as incomplete because entries may have been lost.
+    pub fn lose_completeness(&self, of: &BTreeSet<TopicId>) -> Result<(), StoreError> {
+        if of.is_empty() {
+            return Ok(());
+        }
+        self.write("record lost entries in", |txn| {
+            for topic in of {
+                if let Some(no) = txn.tables.number(topic)? {
+                    record_loss(&mut txn.tables, no)?;
+                }
+            }
+            Ok(())
+        })
+    }
+}
+
+pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
+    let row = tables.completeness.get(&key::topic(no))?;
+    let ledger = tables.ledger.get(&key::topic(no))?;
+    Ok(TopicNotes {
+        completeness: row.map(|row| decode(*row.value())).transpose()?,
+        peers: tables.known_peer.rows(no, decode_peer)?,
+        ledger: ledger.map(|row| row.value().to_vec()),
+        has_lost_entries: tables.loss.contains(&key::topic(no))?,
+    })
+}
+
+pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<()> {
+    match note {
+        Note::Completeness(record) => {
+            tables
+                .completeness
+                .insert(&key::topic(no), &encode(record))?;
+        }
+        Note::Peer(peer) => {
+            let (key, row) = (key::node(no, &peer.node), encode_peer(peer));
+            if tables.known_peer.insert(&key, &*row)?.is_none() {
+                evict_peer(tables, no)?;
+            }
+        }
+        Note::Ledger(ledger) => {
+            tables.ledger.insert(&key::topic(no), ledger.as_slice())?;
+            // The engine has taken the loss into account.
+            tables.loss.remove(&key::topic(no))?;
+        }
+    }
+    Ok(())
+}
+
+/// Marks every topic incomplete. A copy of a store lacks whatever was written after it.
+pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<()> {
+    let mut tables = Tables::open(txn)?;
+    for (_, no) in tables.numbers()? {
+        record_loss(&mut tables, no)?;
+    }
+    Ok(())
+}
+
+fn record_loss(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    tables.loss.insert(&key::topic(no), ())?;
+    clear_completeness(tables, no)
+}
+
+pub(crate) fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    let row = tables.completeness.get(&key::topic(no))?;
+    let kept = row.map(|row| decode(*row.value())).transpose()?;
+    let mut record = kept.unwrap_or(INCOMPLETE);
+    record.has_everything = false;
+    // Having been in sync before the loss says nothing about what remains.
+    let peers: Vec<_> = tables.known_peer.rows(no, decode_peer)?;
+    for mut peer in peers {
+        if peer.in_sync_until.take().is_some() {
+            put(tables, no, &Note::Peer(peer))?;
+        }
+    }
+    put(tables, no, &Note::Completeness(record))
+}
+
+pub(crate) const INCOMPLETE: CompletenessRecord =
+    CompletenessRecord::new(false, Timestamp::from_millis(0));
+
+fn evict_peer(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    let peers: Vec<_> = tables.known_peer.rows(no, decode_peer)?;
+    if peers.len() <= KNOWN_PEERS_MAX {
+        return Ok(());
+    }
+    // Peers that left while in sync or write a bucket go last, because completion depends on them.
+    let oldest = peers.iter().min_by_key(|peer| {
+        (
+            peer.in_sync_until.or(peer.checkpoint).is_some(),
+            peer.reached,
+        )
+    });
+    if let Some(oldest) = oldest {
+        tables.known_peer.remove(&key::node(no, &oldest.node))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn encode(record: &CompletenessRecord) -> [u8; 17] {
+    let declared = record.declared.map_or(0, Timestamp::as_millis);
+    fixed(&(record.has_everything, record.complete_until, declared))
+}
+
+pub(crate) fn decode(bytes: [u8; 17]) -> Result<CompletenessRecord> {
+    let (has_everything, complete_until, declared): (_, _, u64) =
+        codec::decode("completeness row", &bytes)?;
+    Ok(CompletenessRecord {
+        has_everything,
+        complete_until,
+        declared: (declared > 0).then_some(Timestamp::from_millis(declared)),
+    })
+}
+
+pub(crate) fn encode_peer(peer: &KnownPeer) -> Vec<u8> {
+    let mut addresses = peer.addresses.clone();
+    addresses.retain(|address| address.len() <= ADDRESS_BYTES_MAX);
+    addresses.truncate(ADDRESSES_PER_PEER_MAX);
+    let mut out = Vec::new();
+    (peer.reached, peer.in_sync_until, addresses).write(&mut out);
+    if let Some(checkpoint) = peer.checkpoint {
+        checkpoint.write(&mut out);
+    }
+    out
+}
+
+pub(crate) fn decode_peer(node: NodeId, mut bytes: &[u8]) -> Result<KnownPeer> {
+    const WHAT: &str = "known_peer row";
+    let (reached, in_sync_until, addresses) =
+        Field::read(&mut bytes).ok_or(Cause::Damaged(WHAT))?;
+    let checkpoint = (!bytes.is_empty()).then(|| codec::decode(WHAT, bytes));
+    Ok(KnownPeer {
+        node,
+        addresses,
+        reached,
+        in_sync_until,
+        checkpoint: checkpoint.transpose()?,
+    })
+}

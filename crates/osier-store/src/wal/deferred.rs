@@ -1,0 +1,218 @@
+//! Deferred commits (`STO-24`).
+//!
+//! Even in memory, a transaction copies and checksums dozens of pages. But most small batches just
+//! continue one author's chain, and their result can be computed without the tables. Such a batch
+//! is only logged. It waits in the *backlog*, which every read and every other write applies first.
+
+use osier_core::{Entry, EntryHash, NodeId, TopicId, frontier_leaf, frontier_root};
+use osier_session::Lsn;
+use redb::ReadableDatabase;
+
+use crate::{
+    acl, commit,
+    commit::batch::{Batch, Committed, CommittedTopic, InsertOutcome},
+    error::{Result, StoreError, StoreFault, ensure},
+    index::frontier_tree::MerklePath,
+    schema::{
+        ReadTables,
+        key::TopicNo,
+        row::{Tip, TopicStats},
+    },
+    store::{Store, WriteTxn, Writer},
+    wal,
+    wal::record::Position,
+};
+
+/// Bytes of entries in the backlog, which bounds a reader's wait to a few milliseconds. A batch
+/// that does not fit is committed directly.
+const BACKLOG_BYTES_MAX: usize = 64 * 1024;
+
+/// About twenty events, which can be applied in the pause between two of a busy relay.
+const LONG_BACKLOG_BYTES: usize = 16 * 1024;
+
+/// Durable entries that the tables lack.
+pub(crate) struct Backlog {
+    batch: Batch,
+    /// The position after their records.
+    wal: Position,
+    /// The totals that the last commit reported.
+    reported: TopicStats,
+}
+
+impl Store {
+    /// Brings the tables up to date with all commits. Reads do this themselves; it is needed only
+    /// to find out whether an earlier read transaction is still current.
+    pub fn apply_deferred(&self) -> Result<(), StoreError> {
+        self.apply_backlog()
+            .map_err(|cause| self.error("update the indexes of", cause))
+    }
+
+    /// Whether calling [`Store::apply_deferred`] now would spare one of the next commits the wait.
+    pub fn has_long_backlog(&self) -> bool {
+        self.backlog_bytes() > LONG_BACKLOG_BYTES
+    }
+
+    fn backlog_bytes(&self) -> usize {
+        self.inner
+            .backlog
+            .lock()
+            .as_ref()
+            .map_or(0, |it| it.batch.bytes())
+    }
+
+    pub(crate) fn apply_backlog(&self) -> Result<()> {
+        let mut slot = self.inner.backlog.lock();
+        let Some(backlog) = &*slot else { return Ok(()) };
+        let apply = |txn: &mut WriteTxn<'_>| {
+            let mut topics = commit::run(txn, &backlog.batch)?.topics.into_values();
+            let reported = (backlog.reported.summary(), backlog.reported.last);
+            ensure(
+                topics.all(|it| (it.summary, it.point.last) == reported),
+                "a deferred commit",
+            )
+        };
+        if let Err(cause) = self.transaction(apply, |txn, _| wal::commit_logged(txn, backlog.wal)) {
+            // The entries were acknowledged, so the store cannot go on without them.
+            let why = self
+                .inner
+                .failure
+                .get_or_init(|| cause.into_fault().to_string());
+            return Err(StoreFault::Closed(why.clone()).into());
+        }
+        *slot = None;
+        Ok(())
+    }
+
+    /// Commits a batch to the backlog. Returns `None` if it needs a transaction.
+    pub(crate) fn defer(&self, writer: &mut Writer, batch: &Batch) -> Result<Option<Committed>> {
+        let waiting = self.backlog_bytes();
+        let fits = writer.wal.is_active() && waiting + batch.bytes() <= BACKLOG_BYTES_MAX;
+        let Some(entries @ [first, ..]) = batch.only_entries().filter(|_| fits) else {
+            return Ok(None);
+        };
+        if waiting == 0 {
+            self.check_disk_space()?;
+        }
+        let mut chain = writer
+            .chain
+            .take()
+            .filter(|chain| chain.is_continued_by(first));
+        if chain.is_none() {
+            self.apply_backlog()?;
+            chain = ChainEnd::load(&ReadTables::open(&self.inner.db.begin_read()?)?, first)?;
+        }
+        let Some(mut chain) = chain else {
+            return Ok(None);
+        };
+        let mut prepare = || {
+            let stored = entries
+                .iter()
+                .map(|entry| Some((chain.push(entry)?, entry)));
+            let stored: Vec<_> = stored.collect::<Option<_>>()?;
+            let asked = self
+                .projections()
+                .iter()
+                .map(|it| it.defer(self, chain.topic, &stored));
+            let callbacks: Vec<_> = asked.collect::<Option<_>>()?;
+            Some((stored, callbacks, wal::record::encode(batch, true)?))
+        };
+        let Some((stored, callbacks, redo)) = prepare() else {
+            return Ok(None);
+        };
+        let Some(wal) = writer.wal.append(&redo)? else {
+            return Ok(None);
+        };
+
+        let (topic, reported) = (chain.topic.0, chain.totals());
+        writer.chain = Some(chain);
+        let mut backlog = self.inner.backlog.lock();
+        let mut batch = backlog.take().map(|it| it.batch).unwrap_or_default();
+        batch.extend(entries.iter().cloned());
+        *backlog = Some(Backlog {
+            batch,
+            wal,
+            reported,
+        });
+        for on_durable in callbacks {
+            on_durable();
+        }
+        let outcomes = stored
+            .iter()
+            .map(|(lsn, entry)| (entry.hash(), InsertOutcome::New(*lsn)));
+        let report = CommittedTopic::new(outcomes.collect(), &reported, self.id());
+        Ok(Some(Committed {
+            topics: [(topic, report)].into(),
+        }))
+    }
+}
+
+/// All that is needed to append to one author's chain.
+pub(crate) struct ChainEnd {
+    topic: (TopicId, TopicNo),
+    author: NodeId,
+    tip: Tip,
+    /// Dependencies that are known to be stored.
+    deps: Vec<EntryHash>,
+    stats: TopicStats,
+    path: MerklePath,
+}
+
+impl ChainEnd {
+    /// The chain of `next`, unless holes, forks, retention or write access could affect an append.
+    fn load(tables: &ReadTables, next: &Entry) -> Result<Option<Self>> {
+        let header = next.header();
+        let (no, author) = (tables.number_or_unknown(&header.topic())?, header.author());
+        let (stats, head) = (
+            tables.stats(no)?,
+            tables.head(no, &author)?.unwrap_or_default(),
+        );
+        let [tip] = head.tips[..] else {
+            return Ok(None);
+        };
+        let is_plain = stats.hole_rows == 0
+            && stats.floor.is_none()
+            && (head.max_seq, head.dropped_seq) == (tip.0.get(), 0);
+        let may_write = acl::owner(tables, no)?.is_none_or(|owner| owner == author)
+            || acl::access::read(tables, no, &author)?.is_some_and(|it| it.revoked.is_none());
+        if !is_plain || !may_write {
+            return Ok(None);
+        }
+        for dep in header.deps() {
+            if tables.find(no, dep)?.is_none() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(Self {
+            topic: (header.topic(), no),
+            author,
+            tip,
+            deps: header.deps().to_vec(),
+            stats,
+            path: MerklePath::load(&tables.frontier, no, &author)?,
+        }))
+    }
+
+    fn is_continued_by(&self, entry: &Entry) -> bool {
+        let header = entry.header();
+        (header.topic(), header.author()) == (self.topic.0, self.author)
+            && (Some(header.seq()), header.prev()) == (self.tip.0.next(), Some(self.tip.1))
+            && header.deps().iter().all(|dep| self.deps.contains(dep))
+    }
+
+    fn push(&mut self, entry: &Entry) -> Option<Lsn> {
+        (self.is_continued_by(entry) && entry.has_all_text()).then(|| {
+            self.tip = (entry.header().seq(), entry.hash());
+            self.stats.set.insert(&entry.hash());
+            self.stats.last = Lsn::new(self.stats.last.get() + 1);
+            self.stats.last
+        })
+    }
+
+    fn totals(&self) -> TopicStats {
+        let root = self.path.root(frontier_leaf(&self.author, &[self.tip]));
+        TopicStats {
+            state: frontier_root(self.stats.authors.into(), &root),
+            ..self.stats
+        }
+    }
+}

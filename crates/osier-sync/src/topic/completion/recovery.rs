@@ -1,0 +1,252 @@
+//! Recovery: this node has lost entries, or finds out that it has (`STO-22`).
+//!
+//! It takes a new store id, confirms nothing and does not write, since a write could fork its chain.
+//! Recovery ends when another archive confirms the history, or a person decides. The only archive
+//! of a topic also ends it by reading its bucket and meeting its members.
+
+use osier_core::{Instant, NodeId, StoreId, Timestamp};
+use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
+use osier_session::MissingText;
+
+use crate::{
+    context::Context,
+    event::{BehindCause, TopicPhase},
+    input::CommandId,
+    limit,
+    output::{CommandError, Reply},
+    schedule::TopicTimer,
+    topic::Topic,
+};
+
+impl Topic {
+    pub(crate) fn is_recovering(&self) -> bool {
+        self.ledger.recovery().is_some()
+    }
+
+    /// Entries may be lost, so every earlier comparison is void.
+    pub(crate) fn on_loss(&mut self, cx: &mut Context<'_>) {
+        self.completeness.has_everything = false;
+        self.ledger.forget_coverage();
+        self.renew_store(cx);
+    }
+
+    /// Every archive is asked for the text again, as if it had never arrived (`CMP-43`).
+    pub(crate) fn on_text_lost(&mut self, missing: MissingText, cx: &mut Context<'_>) {
+        self.held.missing_text = missing;
+        self.ledger.forget_text_asked();
+        self.reset_buckets(cx);
+        self.fall_behind(BehindCause::Gap, cx);
+        self.facts_changed = true;
+    }
+
+    /// The old store may have held more than this one, which must not answer for it.
+    pub(crate) fn renew_store(&mut self, cx: &mut Context<'_>) {
+        self.ledger.renew(StoreId::from_bytes(cx.random_bytes()));
+        self.completeness.complete_until = Timestamp::default();
+        self.begin_recovery(cx);
+    }
+
+    pub(crate) fn begin_recovery(&mut self, cx: &mut Context<'_>) {
+        let is_member = |node: &NodeId| {
+            let peer = &self.peers[node];
+            let is_in_ticket = self.ticket.bootstrap().any(|(listed, _)| listed == *node);
+            peer.is_reached() || peer.reached_saved > Timestamp::default() || is_in_ticket
+        };
+        let unmet: Vec<NodeId> = self.recent_peers().into_iter().filter(is_member).collect();
+        for node in &unmet {
+            self.peer_mut(*node, cx.now).reset_outcome();
+        }
+        self.ledger.set_recovery(Recovery {
+            unmet: unmet.into_iter().collect(),
+            allows_writes: false,
+        });
+        self.update_buckets(cx);
+        self.reset_buckets(cx);
+        self.completion.search_since = cx.now;
+        self.fall_behind(BehindCause::Gap, cx);
+        self.facts_changed = true;
+    }
+
+    /// Handles a checkpoint that this node's key has signed.
+    pub(crate) fn on_own_checkpoint(&mut self, heard: &Heard, cx: &mut Context<'_>) {
+        let checkpoint = &heard.checkpoint;
+        if checkpoint.run == self.run.id {
+            return;
+        }
+        let is_this_store = checkpoint.store == self.ledger.store();
+        let is_unknown_run = !is_this_store || checkpoint.version.sequence > self.run.base_sequence;
+        // A time far ahead only shows that the clock has been set back since.
+        let is_recent = !checkpoint.time.is_far_ahead_of(cx.wall);
+        // To a copy of a running node, the original looks like its own earlier run.
+        let is_other_process = is_unknown_run || self.run.was_replaced;
+        if is_other_process && checkpoint.time > self.run.started && is_recent {
+            self.duplicate_seen = Some(cx.now);
+        }
+        if is_this_store {
+            let (theirs, ours) = (checkpoint.version.position, self.run.start.get());
+            let differs = is_unknown_run
+                && self.is_whole()
+                && self.held.last == self.run.start
+                && checkpoint.set != self.held.summary.set;
+            if theirs < ours || theirs == ours && !differs {
+                return self.ledger.skip_sequence(checkpoint.version.sequence);
+            }
+            self.renew_store(cx);
+        } else if !self.completeness.has_everything && !self.is_recovering() {
+            // It has joined again after losing its disk.
+            self.begin_recovery(cx);
+        }
+        if self.acts_as_archive(cx.me) || self.is_archive(cx.me) {
+            self.ledger.learn_own(heard);
+        }
+    }
+
+    /// Whether another process was seen with this node's key a short while ago.
+    pub(crate) fn has_duplicate(&self, now: Instant) -> bool {
+        self.duplicate_seen
+            .is_some_and(|at| now.since(at) < limit::DUPLICATE_REPORTED_FOR)
+    }
+
+    /// Records that a member has sent all that it holds.
+    pub(crate) fn mark_met(&mut self, member: NodeId) {
+        if let Some(mut recovery) = self.ledger.recovery().cloned() {
+            self.facts_changed |= recovery.unmet.remove(&member);
+            self.ledger.set_recovery(recovery);
+        }
+    }
+
+    /// The members that a recovering node has yet to sync with.
+    pub(crate) fn unmet(&self) -> Vec<NodeId> {
+        let recovery = self.ledger.recovery().into_iter();
+        recovery.flat_map(|it| &it.unmet).copied().collect()
+    }
+
+    /// The members to sync with before anybody gives history up: those that a recovery waits for
+    /// and, on an archive that cannot complete, all others that it has heard of.
+    pub(crate) fn members_to_meet(&self, me: NodeId) -> Vec<NodeId> {
+        let mut members = self.unmet();
+        if !self.acts_as_archive(me) || !self.is_stuck() {
+            return members;
+        }
+        for node in self.recent_peers() {
+            let peer = &self.peers[&node];
+            let is_member = peer.reached > Timestamp::default() && !peer.has_left_topic();
+            let is_met = peer.presented.as_ref().is_some_and(|it| it.is_covered);
+            // One that is in reach but never finishes must not hide the next step.
+            let has_failed = peer.is_reached() && !peer.reported_outcome().is_open();
+            if is_member
+                && !is_met
+                && !has_failed
+                && !self.is_archive(node)
+                && !members.contains(&node)
+            {
+                members.push(node);
+            }
+        }
+        members
+    }
+
+    /// Begins or ends a recovery, and records that this store has been complete.
+    pub(crate) fn update_recovery(&mut self, cx: &mut Context<'_>) {
+        if !self.is_recovering() && self.account(cx.me) != Account::Settled {
+            self.begin_recovery(cx);
+        }
+        let is_filling = !self.completeness.has_everything && self.is_whole();
+        if !is_filling && !self.is_recovering() {
+            return;
+        }
+        let confirming = confirming_archive(&self.facts(cx.me, cx.now));
+        let proof = confirming.and_then(|archive| self.peers.get(&archive)?.proof());
+        let has_whole_history = proof.is_some_and(|proof| proof.coverage().is_complete());
+        if self.is_recovering() && (confirming.is_some() || self.has_recovered_alone(cx.me)) {
+            self.ledger.end_recovery(cx.me);
+        }
+        if is_filling && has_whole_history {
+            self.completeness.has_everything = true;
+            self.completeness.complete_until = self.ledger.proven_until(cx.wall);
+            self.update_buckets(cx);
+            self.save_notes(cx);
+        }
+    }
+
+    /// Whether a node without another archive has heard everybody who could have what it lost.
+    fn has_recovered_alone(&self, me: NodeId) -> bool {
+        let has_own_history = if self.acts_as_archive(me) {
+            self.has_everything() && self.has_read_own_bucket(me)
+        } else {
+            // It confirms nothing anyway, and nobody could declare it complete.
+            true
+        };
+        let others = self.peers_where(|node, _| self.is_archive(node));
+        has_own_history
+            && others.is_empty()
+            && self.account(me) != Account::Ahead
+            && self.unmet().is_empty()
+    }
+
+    pub(crate) fn is_only_archive(&self, me: NodeId) -> bool {
+        let others = self.peers_where(|node, _| self.is_archive(node));
+        others.is_empty() && (self.acts_as_archive(me) || self.is_archive(me))
+    }
+
+    /// The plan asks untrusted members only as a last resort, but a recovery needs them all.
+    pub(crate) fn ask_members(&mut self, cx: &mut Context<'_>) {
+        for node in self.members_to_meet(cx.me) {
+            let is_left_to_plan = self.trusts(node) || self.is_serving(node);
+            let peer = self.peer_mut(node, cx.now);
+            if peer.has_left_topic() {
+                self.mark_met(node);
+            } else if !is_left_to_plan
+                && peer.session.is_none()
+                && !cx.schedule.is_set((cx.topic, TopicTimer::Retry(node)))
+                && !matches!(peer.outcome, Outcome::Refused { retry_at: None, .. })
+            {
+                peer.reset_outcome();
+                let at = cx.after_jittered(limit::BEHIND_SETTLE);
+                self.retry_at(node, at, cx);
+            }
+        }
+    }
+
+    /// Whether writes must wait, because the store may lack this node's last entry.
+    pub(crate) fn holds_writes(&self) -> bool {
+        let allowed = self.ledger.recovery().map(|it| it.allows_writes);
+        allowed.map_or(self.own_bucket.is_in_doubt(), |allowed| !allowed)
+    }
+
+    /// Lets held writes go on, or refuses them once waiting no longer helps.
+    pub(crate) fn release_writes(&mut self, cx: &mut Context<'_>) {
+        if !self.own.has_waiting() {
+            return cx.cancel(TopicTimer::HeldWrites);
+        }
+        if !self.holds_writes() {
+            cx.cancel(TopicTimer::HeldWrites);
+            return self.write_own(cx);
+        }
+        if self.is_recovering() && self.completion.phase() == TopicPhase::Failed {
+            self.refuse_held_writes(cx);
+        } else if !cx.schedule.is_set((cx.topic, TopicTimer::HeldWrites)) {
+            cx.wake_at(TopicTimer::HeldWrites, cx.now.after(limit::WRITE_HELD_MAX));
+        }
+    }
+
+    pub(crate) fn refuse_held_writes(&mut self, cx: &mut Context<'_>) {
+        if !self.holds_writes() {
+            return;
+        }
+        for command in self.own.refuse_waiting() {
+            cx.reply(command, Err(CommandError::Recovering));
+        }
+    }
+
+    /// Handles a person's decision to write before the recovery has ended.
+    pub(crate) fn allow_writes(&mut self, command: CommandId, cx: &mut Context<'_>) {
+        self.own_bucket.give_up();
+        if let Some(mut recovery) = self.ledger.recovery().cloned() {
+            recovery.allows_writes = true;
+            self.ledger.set_recovery(recovery);
+        }
+        self.facts_changed = true;
+        cx.reply(command, Ok(Reply::Done));
+    }
+}

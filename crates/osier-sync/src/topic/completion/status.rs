@@ -1,0 +1,175 @@
+//! Snapshots of a topic, for new watchers and `status`.
+
+use osier_core::{Instant, NodeId, StateHash};
+use osier_policy::{
+    Account, Convergence, Fallback, Outcome, Verdict, no_provider_at, silent_at, verdict,
+};
+
+use crate::{
+    event::{ProviderOutcome, ProviderState, Synced, TopicPhase, TopicState},
+    proof::Drained,
+    reason,
+    topic::{Topic, completion::groups_as_pairs, peers::peer::Peer},
+};
+
+impl Topic {
+    pub(crate) fn state(&self, me: NodeId, now: Instant) -> TopicState {
+        let held = &self.held;
+        let phase = self.completion.phase();
+        let facts = self.facts(me, now);
+        let verdict = verdict(self.rule, &facts);
+        let fallback = self.fallback(&facts, &verdict, me);
+        let camps = camps(self, &verdict);
+        let (waiting, search_ms) = waited_for(self, verdict, fallback, now);
+        let synced = self.completion.synced();
+        let behind = self.completion.behind_state(now);
+        let peers = self.peers.iter().filter(|(node, _)| **node != me);
+        TopicState {
+            phase,
+            role: self.role,
+            rule: self.rule,
+            entries: held.summary.set.count(),
+            authors: held.summary.authors,
+            holes: held.holes,
+            state_hash: held.summary.state,
+            coverage: held.summary.coverage,
+            synced: synced.map(|synced| as_of_now(self, synced)),
+            providers: peers
+                .map(|(node, peer)| provider(self, *node, peer, now))
+                .collect(),
+            waiting,
+            search_ms,
+            behind: behind.filter(|_| phase == TopicPhase::Behind),
+            camps,
+            upto: held.last,
+            has_everything: self.has_everything(),
+            declared: self.completeness.declared,
+            forks: self.forks.clone(),
+            buckets: self.bucket_states(me, now),
+        }
+    }
+
+    /// Why an archive cannot confirm the whole history, if it is incomplete or away.
+    pub(crate) fn caveat(&self, node: NodeId) -> Option<String> {
+        let peer = self.peers.get(&node).filter(|_| self.is_archive(node))?;
+        let is_waited_for = peer.is_connected() && peer.reported_outcome().is_open();
+        match (self.account(node), peer.proof()) {
+            (Account::Ahead, _) if !is_waited_for => {
+                Some(reason::ahead(self.ledger.announced(node)))
+            }
+            (Account::Open, Some(_)) => {
+                Some("it has lost entries, and no archive saw how many it had".to_owned())
+            }
+            (_, Some(proof)) => reason::incomplete(proof),
+            (_, None) if peer.is_connected() || !self.has_everything() => None,
+            (Account::Settled, None) => self.ledger.since(node).map(reason::away),
+            (_, None) => Some("it may hold entries that this node has not seen".to_owned()),
+        }
+    }
+}
+
+/// The disagreeing groups, even if the rule is satisfied (`POL-6`).
+fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeId>)> {
+    match verdict {
+        Verdict::Synced {
+            convergence: Convergence::Diverged { camps },
+            ..
+        } if topic.completion.is_synced() => groups_as_pairs(camps.clone()),
+        _ => topic.completion.camps(),
+    }
+}
+
+/// The awaited providers, and the time left to find one.
+fn waited_for(
+    topic: &Topic,
+    verdict: Verdict<Drained>,
+    fallback: Option<Fallback>,
+    now: Instant,
+) -> (Vec<NodeId>, Option<u64>) {
+    let waiting = match (fallback, verdict) {
+        (Some(Fallback::Pending(waiting)), _) | (None, Verdict::Pending { waiting, .. })
+            if !topic.completion.is_failed() =>
+        {
+            waiting
+        }
+        _ => return (Vec::new(), None),
+    };
+    let ends = no_provider_at(topic.completion.search_since);
+    let searches = waiting.is_empty() && now < ends;
+    (waiting, searches.then(|| ends.since(now).as_millis()))
+}
+
+fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderState {
+    let standing = topic.trust.trusted(node);
+    // Nothing waits for a background retry, so its age and deadline would mislead.
+    let in_background =
+        peer.retrying.is_some() && (topic.completion.is_failed() || !peer.is_connected());
+    let session = peer
+        .session
+        .as_ref()
+        .filter(|_| peer.is_answering() && !in_background);
+    let deadline = session.map(|it| silent_at(it.last_progress));
+    ProviderState {
+        node,
+        trusted: standing.is_some(),
+        rank: standing.map(|standing| standing.rank.get()),
+        role: standing.map_or(peer.claimed_role, |standing| standing.role),
+        connected: peer.is_reached(),
+        outcome_kind: outcome_kind(peer),
+        session_phase: match *peer.reported_outcome() {
+            Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => Some(phase),
+            _ => None,
+        },
+        outcome: outcome_kind(peer).into(),
+        detail: detail(peer),
+        caveat: topic.caveat(node),
+        session: peer.progress.session,
+        received: peer.progress.received,
+        expected: peer.progress.expected,
+        session_age_ms: session.map(|it| now.since(it.opened).as_millis()),
+        deadline_ms: deadline.map(|at| at.since(now).as_millis()),
+        retry_ms: retry_at(peer, now).map(|at| at.since(now).as_millis()),
+        addresses: peer.addresses.clone(),
+    }
+}
+
+/// When a peer will be asked again, or `now` while a retry is unanswered.
+fn retry_at(peer: &Peer, now: Instant) -> Option<Instant> {
+    match peer.session {
+        Some(_) => peer.retrying.is_some().then_some(now),
+        None => peer.retry_at.filter(|_| peer.proof().is_none()),
+    }
+}
+
+/// A node that vouches for itself vouches for what it holds now.
+fn as_of_now(topic: &Topic, synced: &Synced) -> Synced {
+    let mut synced = synced.clone();
+    if synced.session.is_none() {
+        synced.entries = topic.held.summary.set.count();
+        synced.state_hash = topic.held.summary.state;
+        synced.dangling = topic.held.holes;
+    }
+    synced
+}
+
+pub(crate) fn outcome_kind(peer: &Peer) -> ProviderOutcome {
+    match peer.reported_outcome() {
+        Outcome::Unasked => ProviderOutcome::Unasked,
+        Outcome::Streaming { .. } => ProviderOutcome::Streaming,
+        Outcome::Drained(_) => ProviderOutcome::Drained,
+        Outcome::Cut(_) => ProviderOutcome::Cut,
+        Outcome::Refused { .. } => ProviderOutcome::Refused,
+        Outcome::Silent { .. } => ProviderOutcome::Silent,
+        Outcome::Lost => ProviderOutcome::Lost,
+    }
+}
+
+fn detail(peer: &Peer) -> String {
+    match peer.reported_outcome() {
+        Outcome::Unasked | Outcome::Lost => String::new(),
+        Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => phase.as_str().to_owned(),
+        Outcome::Drained(proof) => reason::entries(proof.evidence.entries()),
+        Outcome::Cut(reason) => reason::cut(*reason),
+        Outcome::Refused { reason, .. } => reason::refused(*reason).to_owned(),
+    }
+}

@@ -1,0 +1,319 @@
+//! Turns the end of an outbound session into a provider outcome, events and a retry time.
+
+use std::sync::Arc;
+
+use osier_core::{Completeness, Duration, NodeId, SessionId};
+use osier_policy::{CutReason, Heard, Outcome, Phase};
+use osier_session::{
+    ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
+};
+
+use super::outbound::OutboundSession;
+use crate::{
+    context::Context,
+    event::{DegradedReason, ProviderOutcome, SyncEvent},
+    limit::{OVERLOADED_RETRY_MS, REDUNDANT_RETRY, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
+    proof::Drained,
+    reason,
+    schedule::TopicTimer,
+    topic::{
+        Topic,
+        completion::{checkpoint::currency, status::outcome_kind},
+        ingest::Origin,
+        peers::peer::Link,
+    },
+};
+
+#[derive(Debug)]
+pub(crate) enum SessionResult {
+    /// The provider's whole snapshot is verified to be stored locally.
+    Drained(Box<Evidence>),
+    /// The dial or the connection failed, with this cause.
+    Lost(String),
+    /// Something is missing, or the provider broke a rule.
+    Cut(CutReason, DegradedReason),
+    /// Refused, with a retry delay in milliseconds; 0 means "do not retry" (`POL-17`).
+    Refused(RefuseReason, u64, DegradedReason),
+    Silent,
+    /// Cancelled because another provider is sending the same entries.
+    Redundant,
+    /// Replaced by another session with this provider, with a retry delay in milliseconds.
+    Superseded(u64),
+}
+
+impl Topic {
+    /// Called exactly once for each outbound session.
+    pub(crate) fn on_session_end(
+        &mut self,
+        provider: NodeId,
+        result: SessionResult,
+        cx: &mut Context<'_>,
+    ) {
+        self.end_split(provider, cx);
+        let peer = self.peer_mut(provider, cx.now);
+        let session = peer.session.take().expect("only an open session ends");
+        cx.routes.forget_session(session.key);
+        cx.cancel(TopicTimer::Silence(provider));
+        if !matches!(result, SessionResult::Superseded(_)) {
+            (peer.unanswered, peer.may_be_ahead) = (None, false);
+        }
+        // A cancelled attempt says nothing about the provider, so its last failure stands.
+        if !matches!(
+            result,
+            SessionResult::Superseded(_) | SessionResult::Redundant
+        ) {
+            peer.retrying = None;
+        }
+        let was_reported = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
+        let has_drained = matches!(result, SessionResult::Drained(_));
+        let degraded = self.conclude(provider, &session, result, cx);
+        let peer = self.peer_mut(provider, cx.now);
+        let outcome = match peer.outcome {
+            Outcome::Unasked if has_drained => ProviderOutcome::Overtaken,
+            Outcome::Unasked => ProviderOutcome::Superseded,
+            _ => outcome_kind(peer),
+        };
+        let granted = session.granted().map(|granted| granted.session);
+        if let Some(session) = granted {
+            let ended = SyncEvent::SyncEnded {
+                provider,
+                session,
+                outcome: outcome.into(),
+            };
+            self.emit(ended, cx);
+        }
+        if let Some(reason) = degraded.filter(|_| !was_reported) {
+            self.report_degraded(provider, granted, reason, cx);
+        }
+        self.schedule_hole_check(cx);
+        self.facts_changed = true;
+    }
+
+    /// Sets the provider's outcome and retry time. Returns the degradation to report, if any.
+    fn conclude(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        result: SessionResult,
+        cx: &mut Context<'_>,
+    ) -> Option<DegradedReason> {
+        let (now, random) = (cx.now, cx.random_u64());
+        let peer = self.peer_mut(node, now);
+        let (link, is_connected) = (peer.link, peer.is_connected());
+        let mut backoff = |pacing| Some(peer.backoff.failed(now, pacing, random));
+        let (outcome, degraded, retry_at) = match result {
+            SessionResult::Drained(evidence) => {
+                self.drained(node, session, *evidence, cx);
+                return None;
+            }
+            SessionResult::Lost(cause) => {
+                let (down, retry_at) = (Link::Down { reported: true }, backoff(None));
+                self.update_link(node, |peer| peer.link = down, cx);
+                let degraded = (link != down).then_some(DegradedReason::ProviderLost { cause });
+                (Outcome::Lost, degraded, retry_at)
+            }
+            SessionResult::Cut(reason, degraded) => {
+                (Outcome::Cut(reason), Some(degraded), backoff(None))
+            }
+            SessionResult::Silent => {
+                let phase = session.granted().map_or(Phase::Hello, |_| Phase::Sending);
+                let degraded = DegradedReason::Timeout;
+                (Outcome::Silent { phase }, Some(degraded), backoff(None))
+            }
+            SessionResult::Refused(reason, wait_ms, degraded) => {
+                let pacing = (wait_ms > 0).then(|| Duration::from_millis(wait_ms));
+                let retry_at = pacing.map(|pacing| now.after(pacing));
+                let paced = pacing.and_then(|_| backoff(pacing));
+                (Outcome::Refused { reason, retry_at }, Some(degraded), paced)
+            }
+            // The plan only picks connected providers; the others need a retry timer.
+            SessionResult::Redundant if is_connected => (Outcome::Unasked, None, None),
+            SessionResult::Redundant => (Outcome::Unasked, None, Some(now.after(REDUNDANT_RETRY))),
+            SessionResult::Superseded(wait_ms) => {
+                let wait_ms = wait_ms.clamp(SUPERSEDED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS);
+                let at = cx.after_jittered(Duration::from_millis(wait_ms));
+                (Outcome::Unasked, None, Some(at))
+            }
+        };
+        if let Some(at) = retry_at {
+            self.retry_at(node, at, cx);
+        }
+        let peer = self.peer_mut(node, now);
+        // A postponed verification leaves the old evidence valid.
+        if peer.proof().is_some() && matches!(outcome, Outcome::Unasked | Outcome::Refused { .. }) {
+            return None;
+        }
+        peer.outcome = outcome;
+        degraded
+    }
+
+    /// Records `evidence` as the provider's outcome, unless it is outdated or adds nothing.
+    fn drained(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        evidence: Evidence,
+        cx: &mut Context<'_>,
+    ) {
+        if session.granted().is_some_and(|it| it.keeps_all) && evidence.surplus() == 0 {
+            self.own.mark_replicated(session.own);
+        }
+        // In other modes batches carry tokens. A session that stored nothing is not worth a write.
+        if matches!(evidence.mode(), Mode::Heads | Mode::Ranges) && evidence.received() > 0 {
+            let token = evidence.resume().clone();
+            self.commit(Vec::new(), Origin::Token(node, token), cx);
+        }
+        let agrees = evidence.state() == self.held.summary.state;
+        let mut proof = Drained::new(
+            evidence,
+            self.ticket.owner() == node,
+            session.opened,
+            cx.now,
+        );
+        let heard = self.cover_provider(node, session, &proof, cx);
+        proof.discount((cx.me, self.ledger.store()), &heard.checkpoint);
+        // The provider's checkpoint may have shown that the earlier entries are worth asking for.
+        let has_skipped = self.text_request(node).after < session.text_after;
+        let needs_text = if has_skipped {
+            self.may_have_missing_text(node)
+        } else {
+            self.note_text_asked(node, proof.evidence.text_asked())
+        };
+        let last_loss = self.completion.last_loss;
+        let peer = self.peer_mut(node, cx.now);
+        peer.backoff.up(cx.now);
+        peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
+        // The snapshot predates the latest sign of loss, so it proves nothing.
+        if Some(session.opened) < last_loss || needs_text {
+            return peer.reset_outcome();
+        }
+        let disputed = peer.comparison.probe.map(|probe| probe.theirs);
+        if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
+            peer.outcome = Outcome::Drained(proof);
+        }
+    }
+
+    /// Records that a drained provider's snapshot is held, and returns its checkpoint.
+    fn cover_provider(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        proof: &Drained,
+        cx: &mut Context<'_>,
+    ) -> Arc<Heard> {
+        let evidence = &proof.evidence;
+        let heard = session.checkpoint.clone().unwrap_or_else(|| {
+            let (shown, currency) = (
+                (evidence.set(), evidence.state()),
+                currency(&proof.completeness),
+            );
+            let stand_in = Arc::new(Heard::unsigned(
+                (cx.topic, node),
+                shown,
+                currency,
+                session.opened_wall,
+            ));
+            self.present(&stand_in, session.opened, cx);
+            stand_in
+        });
+        self.cover_presented(&heard);
+        // A hint only guesses the count, and a revocation lowers it. A store that is not partial
+        // has everything that it ever announced, unless it has announced that during the session.
+        let is_quiet = self
+            .peers
+            .get(&node)
+            .is_some_and(|peer| peer.comparison.announced <= session.opened);
+        if is_quiet && proof.completeness != Completeness::Partial {
+            self.ledger.cover_hint(node, u64::MAX);
+        }
+        self.ledger.cover_hint(node, evidence.entries());
+        self.mark_met(node);
+        heard
+    }
+
+    /// Emits [`SyncEvent::HistorySyncDegraded`], for trusted providers only.
+    pub(crate) fn report_degraded(
+        &mut self,
+        provider: NodeId,
+        session: Option<SessionId>,
+        reason: DegradedReason,
+        cx: &mut Context<'_>,
+    ) {
+        if self.stopping || !self.trusts(provider) {
+            return;
+        }
+        let still_pending = osier_policy::still_pending(&self.facts(cx.me, cx.now));
+        let degraded = SyncEvent::HistorySyncDegraded {
+            provider,
+            session,
+            reason,
+            still_pending,
+        };
+        self.emit(degraded, cx);
+    }
+}
+
+impl From<ClientEnd> for SessionResult {
+    fn from(end: ClientEnd) -> Self {
+        match end {
+            ClientEnd::Drained(evidence) => Self::Drained(evidence),
+            ClientEnd::Cut { reason } => cut(reason),
+            ClientEnd::Refused {
+                reason,
+                retry_after_ms,
+            } => refused(reason, retry_after_ms),
+            ClientEnd::Failed(reason) => failed(reason),
+            ClientEnd::Fault(Fault::Local(error)) => {
+                let cause = error.to_string();
+                Self::Cut(CutReason::Disk, DegradedReason::LocalDisk { cause })
+            }
+            ClientEnd::Fault(fault) => {
+                let rule = fault.to_string();
+                Self::Cut(CutReason::Fault, DegradedReason::Misbehaved { rule })
+            }
+            ClientEnd::Lost => Self::Lost("the connection closed before a marker came".to_owned()),
+            ClientEnd::Sliced { .. } => Self::Redundant,
+            ClientEnd::Silent => Self::Silent,
+        }
+    }
+}
+
+fn cut(cut: Cut) -> SessionResult {
+    let kind = match cut {
+        Cut::Count { .. } | Cut::Last => CutReason::Rejected,
+        Cut::Set | Cut::Head | Cut::Withheld | Cut::Holes { open: 0 } => {
+            CutReason::Missing { entries: 1 }
+        }
+        Cut::Holes { open } => CutReason::Missing { entries: open },
+        Cut::Wants => CutReason::Closed,
+        Cut::Unauthentic => CutReason::Fault,
+    };
+    let reason = reason::unproven(cut);
+    SessionResult::Cut(kind, DegradedReason::Cut { reason })
+}
+
+fn refused(kind: RefuseReason, wait_ms: u64) -> SessionResult {
+    if kind == RefuseReason::Superseded {
+        return SessionResult::Superseded(wait_ms);
+    }
+    let reason = reason::refused(kind).to_owned();
+    SessionResult::Refused(kind, wait_ms, DegradedReason::Refused { reason })
+}
+
+fn failed(failure: FailureReason) -> SessionResult {
+    let reason = format!("{failure:?}");
+    let degraded = DegradedReason::Failed { reason };
+    let (kind, wait_ms) = match failure {
+        FailureReason::Overloaded { retry_after_ms } => (RefuseReason::Overloaded, retry_after_ms),
+        FailureReason::Restarting => (RefuseReason::Restarting, OVERLOADED_RETRY_MS),
+        FailureReason::StoreError => (RefuseReason::StoreError, OVERLOADED_RETRY_MS),
+        FailureReason::NotProvider => (RefuseReason::NotProvider, 0),
+        FailureReason::Truncated => {
+            return SessionResult::Cut(CutReason::Truncated { floor: None }, degraded);
+        }
+        FailureReason::TokenUnserviceable
+        | FailureReason::Cancelled
+        | FailureReason::ClientFault => return SessionResult::Cut(CutReason::Cancelled, degraded),
+    };
+    SessionResult::Refused(kind, wait_ms, degraded)
+}

@@ -1,0 +1,9 @@
+//! The `osier` command, as people and scripts use it.
+
+pub(crate) mod bad_input;
+pub(crate) mod command_line;
+pub(crate) mod demo;
+pub(crate) mod guidance;
+pub(crate) mod import;
+pub(crate) mod publish;
+pub(crate) mod typed;

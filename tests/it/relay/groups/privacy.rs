@@ -1,0 +1,219 @@
+//! Private events change nothing that an outsider receives, by any route (`GRP-9`).
+
+use osier_nostr::{Event, testing};
+use serde_json::{Value, json};
+
+use super::{ADMIN, MEMBER, STRANGER, create, event, hex, login, refusal, start};
+use crate::{
+    relay::nips::document,
+    support::{
+        client::{Client, now},
+        eventually,
+        node::{Folder, Node, is_complete},
+        osier,
+    },
+};
+
+const WORDS: [&str; 3] = ["4711", "acme", "merger"];
+
+fn in_public_group(user: u8, kind: u16, tags: &[&[&str]]) -> Event {
+    testing::event(
+        user,
+        now(),
+        kind,
+        &[&[&["h", "open"][..]], tags].concat(),
+        "",
+    )
+}
+
+/// Two notes whose order under BM25 shows how common the words are.
+fn bait() -> [Event; 2] {
+    let words = WORDS.join(" ");
+    [
+        testing::note(STRANGER, 1, &format!("probe probe {words} a b")),
+        testing::note(STRANGER, 2, &format!("probe {words} {words}")),
+    ]
+}
+
+fn secrets(target: &str) -> Vec<Event> {
+    let tags: &[&[&str]] = &[
+        &["h", "g"],
+        &["e", target],
+        &["p", &hex(STRANGER)],
+        &["t", "x"],
+    ];
+    let text = WORDS.join(" ");
+    let mut events = vec![event(
+        ADMIN,
+        9007,
+        &[&["private"], &["hidden"], &["name", &text]],
+    )];
+    events.push(event(ADMIN, 9000, &[&["p", &hex(MEMBER)]]));
+    events.push(event(ADMIN, 9009, &[&["code", "sesame"]]));
+    for kind in [1, 7, 9, 11, 10_001, 20_009, 30_023] {
+        events.extend((0..4).map(|n| testing::event(MEMBER, now() - 4 + n, kind, tags, &text)));
+    }
+    for kind in [4, 1_059] {
+        events.push(testing::event(
+            MEMBER,
+            now(),
+            kind,
+            &[&["p", &hex(ADMIN)], &["e", target]],
+            &text,
+        ));
+    }
+    events
+}
+
+fn filters(target: &str, secrets: &[Event]) -> Vec<Value> {
+    let ids: Vec<String> = secrets.iter().map(|it| it.id().to_string()).collect();
+    let mut filters = vec![
+        json!({}),
+        json!({ "ids": ids }),
+        json!({ "authors": [hex(ADMIN), hex(MEMBER)] }),
+        json!({ "#e": [target] }),
+        json!({ "#e": [target], "kinds": [7] }),
+        json!({ "#p": [hex(STRANGER), hex(MEMBER)] }),
+        json!({ "#t": ["x"] }),
+        json!({ "#h": ["open", "g"] }),
+        json!({ "#d": ["open", "g"] }),
+        json!({ "kinds": [1] }),
+        json!({ "kinds": [4, 1_059] }),
+        json!({ "kinds": [20_009] }),
+        json!({ "kinds": [9000, 9007, 9009, 30_078, 39_000, 39_002] }),
+    ];
+    filters.extend(WORDS.map(|word| json!({ "search": format!("probe {word}") })));
+    filters.extend(WORDS.map(|word| json!({ "search": word })));
+    for mut limited in filters.clone() {
+        limited["limit"] = json!(2);
+        filters.push(limited);
+    }
+    filters
+}
+
+/// Everything that the relay says to these requests, in its order.
+fn transcript(client: &mut Client, filters: &[Value]) -> Vec<Value> {
+    let mut said = Vec::new();
+    for filter in filters {
+        for (request, close) in [
+            (json!(["REQ", "q", filter]), "CLOSE"),
+            (json!(["COUNT", "q", filter]), "CLOSE"),
+            (json!(["NEG-OPEN", "q", filter, "6100000200"]), "NEG-CLOSE"),
+        ] {
+            client.send(&request);
+            said.push(request);
+            said.push(client.next());
+            while said.last().is_some_and(|it| it[0] == "EVENT") {
+                said.push(client.next());
+            }
+            client.send(&json!([close, "q"]));
+        }
+    }
+    said
+}
+
+#[test]
+fn adding_private_events_changes_no_answer_to_an_outsider() {
+    let settings = [
+        ("OSIER_RELAY_GROUPS", "true"),
+        ("OSIER_RELAY_SEARCH", "true"),
+        ("OSIER_RELAY_AUTH_GRACE_MS", "0"),
+    ];
+    let node = Node::start_with(Folder::new(), &settings);
+    node.until_status("lobby", is_complete);
+    let (mut admin, bait) = (login(&node, ADMIN), bait());
+    let target = bait[0].id().to_string();
+    admin.publish_all(&bait);
+    admin.publish_all(&[
+        in_public_group(ADMIN, 9007, &[]),
+        in_public_group(STRANGER, 9021, &[]),
+        testing::event(6, 3, 7, &[&["e", &target]], "+"),
+    ]);
+    let secrets = secrets(&target);
+    let filters = filters(&target, &secrets);
+    let prefix = secrets[3].id().to_string()[..8].to_owned();
+    let observe = || {
+        let marker = [json!({ "search": "probe" })];
+        eventually("search has caught up", || {
+            login(&node, ADMIN).req("s", &marker).hints == json!(["finish"])
+        });
+        let mut outsiders = [Client::connect(&node), login(&node, STRANGER)];
+        let mut said: Vec<Value> = outsiders
+            .iter_mut()
+            .flat_map(|it| transcript(it, &filters))
+            .collect();
+        let reply = in_public_group(STRANGER, 9, &[&["previous", &prefix]]);
+        said.push(json!(refusal(&mut outsiders[1], &reply)));
+        said.push(document(&node));
+        said
+    };
+    let before = observe();
+    let mut listener = login(&node, STRANGER);
+    listener.req("live", &[json!({ "limit": 0 })]);
+    admin.publish_all(&secrets);
+    node.new_topic("project-falcon");
+    node.until_status("project-falcon", is_complete);
+    // The search index takes new events in at least once a second.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+
+    let after = observe();
+    for (at, (before, after)) in before.iter().zip(&after).enumerate() {
+        assert_eq!(before, after, "message {at}");
+    }
+    assert_eq!(before.len(), after.len());
+    assert_eq!(listener.drain(), [Value::Null; 0]);
+    assert!(
+        login(&node, MEMBER)
+            .req("s", &[json!({ "search": "acme" })])
+            .ids
+            .len()
+            > bait.len()
+    );
+}
+
+#[test]
+fn a_push_sends_private_groups_only_when_asked() {
+    let node = start(Folder::new());
+    let mut admin = create(&node, &[&["private"], &["hidden"]]);
+    admin.publish_all(&[
+        event(MEMBER, 9, &[]),
+        event(ADMIN, 9009, &[&["code", "sesame"]]),
+        testing::note(ADMIN, 1, "public"),
+    ]);
+    let mut secret = [7; 32];
+    secret[0] = ADMIN;
+    let push = |from: &Node, more: &[&str]| {
+        let other = Node::start();
+        let url = format!("ws://{}", other.relay());
+        let mut command = osier(&from.data());
+        command.args(["nostr", "push", &url]).args(more);
+        let key = data_encoding::HEXLOWER.encode(&secret);
+        assert!(
+            command
+                .env("OSIER_NOSTR_KEY", key)
+                .output()
+                .unwrap()
+                .status
+                .success()
+        );
+        Client::connect(&other).req("all", &[json!({})]).ids.len()
+    };
+    assert_eq!(push(&node, &[]), 1);
+    assert!(push(&node, &["--private-groups"]) > 3);
+    assert_eq!(
+        push(&Node::start_in(node.stop()), &[]),
+        1,
+        "with groups off"
+    );
+}
+
+/// GRP-2.
+#[test]
+fn a_private_message_is_reposted_only_in_its_group() {
+    let node = start(Folder::new());
+    let mut admin = create(&node, &[&["private"]]);
+    let message = event(MEMBER, 9, &[]);
+    let repost = |tags: &[&[&str]]| testing::event(ADMIN, now(), 16, tags, message.json());
+    assert!(refusal(&mut admin, &repost(&[])).starts_with("blocked:"));
+    admin.publish_all([&message, &repost(&[&["h", "g"]])]);
+}

@@ -1,0 +1,15 @@
+//! Nodes that sync with each other, also through outages and mishaps.
+
+pub(crate) mod clock;
+pub(crate) mod complete;
+pub(crate) mod kill;
+pub(crate) mod local_network;
+pub(crate) mod members;
+pub(crate) mod outage;
+pub(crate) mod replay;
+pub(crate) mod resume;
+pub(crate) mod shared_history;
+pub(crate) mod situation;
+pub(crate) mod space;
+pub(crate) mod ticket;
+pub(crate) mod walk;
