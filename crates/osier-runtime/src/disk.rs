@@ -299,7 +299,7 @@ mod tests {
             self.go.recv().unwrap();
             let batches: Vec<u64> = commits.iter().map(|commit| commit.batch.0).collect();
             if batches.contains(&13) {
-                return Err(DiskError("unlucky".to_owned()));
+                return Err(DiskError::Other("unlucky".to_owned()));
             }
             self.seen.send(batches).unwrap();
             Ok(vec![Vec::new(); commits.len()])
@@ -402,7 +402,7 @@ mod tests {
 
     impl Writer for Broken {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
-            Err(DiskError("broken".to_owned()))
+            Err(DiskError::Other("broken".to_owned()))
         }
 
         fn failure(&self) -> Option<String> {

@@ -10,10 +10,10 @@ use std::{
 
 use osier_core::TopicId;
 use osier_session::{FailureReason, ProviderEnd};
+use osier_status::{CommandError, CompletionDetail, TopicState};
 use osier_sync::{
-    AdmitSession, AskId, CommandError, CommandId, CompletionDetail, Engine, Input, Inspection, Now,
-    OpenSession, Output, ReadBucket, Reply, SessionEvent, SessionKey, TopicState, has_slept,
-    limit::AWAKE_CHECK_EVERY,
+    AdmitSession, AskId, CommandId, Engine, Input, Inspection, Now, OpenSession, Output,
+    ReadBucket, Reply, SessionEvent, SessionKey, has_slept, limit::AWAKE_CHECK_EVERY,
 };
 use tokio::{
     sync::{Notify, mpsc, oneshot},

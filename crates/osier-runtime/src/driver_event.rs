@@ -1,7 +1,8 @@
 //! Messages to the driver.
 
 use osier_core::{Checkpoint, Completeness, Signed, Timestamp, TopicId};
-use osier_sync::{CommandId, CompletionDetail, Input, Reply, SessionEvent, SessionKey, TopicState};
+use osier_status::{CompletionDetail, TopicState};
+use osier_sync::{CommandId, Input, Reply, SessionEvent, SessionKey};
 use tokio::sync::oneshot;
 
 use crate::{

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use osier_core::TopicId;
-use osier_sync::CommandError;
+use osier_status::CommandError;
 
 /// Why a call on a node failed. Causes are text so that the error is `Clone` and `Eq`: every caller
 /// of a failed node gets a copy.

@@ -11,8 +11,9 @@ use std::{
 use bytes::Bytes;
 use osier_core::{Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, Signed, TopicId};
 use osier_session::{BucketMarker, StorePoint, View};
+use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{CommandId, CompletionDetail, Input, PassedOn, Rank, Reply, Rule, TopicState};
+use osier_sync::{CommandId, Input, Rank, Reply, Rule};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 

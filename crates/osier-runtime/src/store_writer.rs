@@ -37,7 +37,13 @@ impl Writer for StoreWriter {
         } else {
             self.store.commit(&batch)
         };
-        let committed = committed.map_err(|error| DiskError(error.to_string()))?;
+        let committed = committed.map_err(|error| {
+            if error.is_disk_full() {
+                DiskError::Full(error.to_string())
+            } else {
+                DiskError::Other(error.to_string())
+            }
+        })?;
         for (topic, result) in &committed.topics {
             if !result.forked.is_empty() || !result.removed.is_empty() {
                 self.forked.insert(*topic);

@@ -13,7 +13,7 @@ use std::{
 use futures_util::Stream;
 use osier_core::TopicId;
 use osier_session::Lsn;
-use osier_sync::{CompletionDetail, SyncEvent, TopicState};
+use osier_status::{CompletionDetail, SyncEvent, TopicState};
 use tokio::sync::{Notify, mpsc};
 
 use crate::{
@@ -237,7 +237,8 @@ const fn reports_phase(event: &SyncEvent) -> bool {
 #[cfg(test)]
 mod tests {
     use osier_core::{Coverage, Forks, Role, StateHash, testing::topic};
-    use osier_sync::{Rule, TopicPhase};
+    use osier_status::TopicPhase;
+    use osier_sync::Rule;
 
     use super::*;
 

@@ -21,7 +21,8 @@ use granted::{EntryInfo, Grants};
 use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
 use osier_session::Lsn;
-use osier_sync::{CommandId, SyncEvent};
+use osier_status::SyncEvent;
+use osier_sync::CommandId;
 use property::Truth;
 use resync::ResyncCheck;
 

@@ -296,7 +296,7 @@ fn open(image: &SimDisk, id: StoreId, indexing: Indexing) -> (Store, Option<Even
 }
 
 pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
-    let error = || Err(DiskError(cause.to_owned()));
+    let error = || Err(DiskError::Other(cause.to_owned()));
     commits
         .iter()
         .map(|commit| (commit.batch, error()))

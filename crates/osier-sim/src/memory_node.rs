@@ -131,7 +131,7 @@ impl MemoryNode {
             }
             Ok(vec![store::write(&self.source, commit)])
         } else {
-            Err(DiskError("the disk is full".to_owned()))
+            Err(DiskError::Full("the disk is full".to_owned()))
         };
         let batch = commit.batch;
         self.push_input(Input::Durable { batch, result });

@@ -3,12 +3,13 @@
 use std::collections::VecDeque;
 
 use osier_core::{Duration, Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
+use osier_status::CommandError;
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
 use crate::{
     input::{BatchId, CommandId, SessionKey},
-    output::{CommandError, Output, Reply},
+    output::{Output, Reply},
     routes::{Route, Routes, Side},
     schedule::{Schedule, TopicTimer},
 };

@@ -6,15 +6,14 @@ use osier_core::{
     Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, Signed, Timestamp, TopicId,
 };
 use osier_session::{FailureReason, RefuseReason};
+use osier_status::{CommandError, CompletionDetail, TopicState};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
 use crate::{
     context::Context,
-    detail::CompletionDetail,
-    event::TopicState,
     input::{BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
-    output::{CommandError, Output, Reply},
+    output::{Output, Reply},
     own_chain::Writes,
     routes::Routes,
     schedule::Schedule,
@@ -266,7 +265,7 @@ impl Engine {
         };
         for (command, hashes) in writes {
             let reply = match result {
-                Err(error) => Err(CommandError::Disk(error.to_string())),
+                Err(error) => Err(CommandError::from(error)),
                 Ok(reports) => {
                     let appended = || reports.iter().flat_map(|report| &report.appended);
                     let is_kept = |hash| appended().any(|(_, kept)| kept == hash);

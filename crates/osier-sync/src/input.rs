@@ -10,6 +10,7 @@ use osier_session::{
     Checkpoints, ClientEnd, Hello, Lsn, MissingText, Mode, PeerAddress, ProviderEnd, ReadEvent,
     StorePoint, Summary, Token,
 };
+use osier_status::CommandError;
 
 use crate::inspection::Inspected;
 
@@ -251,5 +252,18 @@ pub struct RingReport {
 
 /// A failed commit. None of it was acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct DiskError(pub String);
+pub enum DiskError {
+    #[error("{0}")]
+    Full(String),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<&DiskError> for CommandError {
+    fn from(error: &DiskError) -> Self {
+        match error {
+            DiskError::Full(cause) => Self::DiskFull(cause.clone()),
+            DiskError::Other(cause) => Self::Disk(cause.clone()),
+        }
+    }
+}

@@ -30,18 +30,11 @@
 //! Deliberately absent: clocks, sockets, disks, threads, and any way for one topic to look at
 //! another.
 
-// The crate `osier` re-exports types from here.
-#![deny(missing_docs)]
-
 mod context;
-mod detail;
 mod engine;
-mod event;
-#[expect(missing_docs, reason = "most fields are explained by their names")]
 mod input;
 mod inspection;
 pub mod limit;
-#[expect(missing_docs, reason = "most fields are explained by their names")]
 mod output;
 mod own_chain;
 mod pace;
@@ -50,7 +43,6 @@ mod reason;
 mod routes;
 mod schedule;
 mod sequence;
-#[expect(missing_docs, reason = "most fields are explained by their names")]
 mod session_driver;
 mod sleep;
 mod tips;
@@ -58,12 +50,7 @@ mod topic;
 mod trickle;
 mod unauthentic;
 
-pub use detail::{CompletionDetail, NextStep};
 pub use engine::{Engine, EngineConfig, Now};
-pub use event::{
-    BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase,
-    ProviderOutcome, ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
-};
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, RingReport, SessionEvent, SessionKey, TopicReport,
     TopicSetup,
@@ -72,10 +59,7 @@ pub use inspection::{Inspected, Inspection};
 // The driver and the application's library name these without depending on the policy.
 pub use osier_policy::AccessList;
 pub use osier_policy::{Rank, Rule, RuleTextInvalid};
-pub use output::{
-    AdmitSession, CommandError, Commit, ControlRecord, NotGranted, NotGrantedBecause, OpenSession,
-    Output, PassedOn, ReadBucket, Reply,
-};
+pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
 pub use trickle::Trickle;

@@ -12,9 +12,9 @@ use osier_session::{
     BucketReader, Checkpoints, FailureReason, Hello, Lsn, PeerAddress, ReadGoal, Refuse,
     RefuseReason, Source, Span, TextRequest, Token,
 };
+use osier_status::{CommandError, PassedOn, SyncEvent};
 
 use crate::{
-    event::SyncEvent,
     input::{AskId, BatchId, CommandId, SessionKey},
     inspection::Inspection,
 };
@@ -189,73 +189,4 @@ pub enum Reply {
     /// The change is durable.
     Done,
     PassedOn(PassedOn),
-}
-
-/// The result of sending an ephemeral item (`GOS-10`). Delivery is never confirmed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PassedOn {
-    /// Handed to the gossip swarm.
-    Sent,
-    /// Not sent: there is no gossip neighbour.
-    Alone,
-    /// Not sent: larger than [`osier_session::limit::EPHEMERAL_BYTES_MAX`].
-    TooLarge,
-    /// Not sent: over the rate limit [`crate::limit::EPHEMERAL_SENT`].
-    TooMany,
-}
-
-/// A node lacks write access to a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "this node may not write in the topic: {why}; ask the owner to run \
-     `osier grant {} {node} --role peer`",
-    topic.short()
-)]
-pub struct NotGranted {
-    pub topic: TopicId,
-    pub owner: NodeId,
-    pub node: NodeId,
-    pub why: NotGrantedBecause,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NotGrantedBecause {
-    /// No grant is known locally, though one may be on its way.
-    NeverGranted,
-    /// The owner's latest record for the node is a revocation.
-    Revoked,
-    /// Revoked during the commit. The entry is quarantined, and a new grant would release it.
-    RevokedMeanwhile,
-}
-
-impl std::fmt::Display for NotGrantedBecause {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::NeverGranted => "it has not received a grant",
-            Self::Revoked => "its grant was revoked",
-            Self::RevokedMeanwhile => "its grant was revoked during the write, which is kept aside",
-        })
-    }
-}
-
-/// Why a command failed.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum CommandError {
-    #[error("this node does not take part in topic {0}; join it with a ticket first")]
-    UnknownTopic(TopicId),
-    /// The topic requires a grant, and this node has none (`ENT-40`).
-    #[error("{0}")]
-    MayNotWrite(NotGranted),
-    #[error("{0}")]
-    Invalid(String),
-    #[error("too many writes are waiting for the disk; try again in a moment")]
-    Overloaded,
-    /// The node has lost entries and has not got them back yet (`STO-22`).
-    #[error(
-        "this node has lost entries of the topic, perhaps its own, and a write before it has them \
-         back could fork its chain"
-    )]
-    Recovering,
-    #[error("the disk did not take the write: {0}")]
-    Disk(String),
 }

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use osier_core::{
     Entry, EntryDraft, EntryHash, Head, Kind, NodeSecret, Seq, Timestamp, TopicId, Verified,
 };
+use osier_status::CommandError;
 
 use crate::{
     input::CommandId,
     limit::{DEPS_TRACKED_MAX, PUBLISH_COMMIT_ENTRIES_MAX, PUBLISHES_WAITING_MAX},
-    output::CommandError,
 };
 
 /// A publish command, with one list of items per entry.

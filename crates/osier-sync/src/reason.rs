@@ -5,20 +5,7 @@ use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, RefuseReason};
 use osier_session::{BucketFault, CutReason as Cut, WIRE_VERSION_1};
 
-use crate::{event::DegradedReason, proof::Drained};
-
-impl std::fmt::Display for DegradedReason {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Timeout => f.write_str("it did not answer in time"),
-            Self::ProviderLost { cause } => write!(f, "unreachable: {cause}"),
-            Self::Refused { reason } => write!(f, "refused: {reason}"),
-            Self::Cut { reason } | Self::Failed { reason } => f.write_str(reason),
-            Self::Misbehaved { rule } => write!(f, "protocol violation: {rule}"),
-            Self::LocalDisk { cause } => write!(f, "local disk: {cause}"),
-        }
-    }
-}
+use crate::proof::Drained;
 
 pub(crate) fn cut(reason: CutReason) -> String {
     match reason {

@@ -25,6 +25,7 @@ use osier_core::{
 };
 use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
 use osier_session::{Lsn, MissingText, Summary, Token};
+use osier_status::{BehindCause, SyncEvent};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
@@ -43,7 +44,6 @@ use self::{
 use crate::{
     context::Context,
     engine::Now,
-    event::{BehindCause, SyncEvent},
     input::{BatchId, Input, SessionKey, TopicSetup},
     limit::PEERS_PER_TOPIC_MAX,
     output::Output,

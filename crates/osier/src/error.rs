@@ -8,8 +8,8 @@ use std::{
 use osier_bucket::BucketError;
 use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};
 use osier_runtime::NodeError;
+use osier_status::CommandError;
 use osier_store::StoreError;
-use osier_sync::CommandError;
 
 /// Not exported: with a second parameter, `osier::Result::Ok(())` would not imply the error type.
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;

@@ -1,7 +1,7 @@
 //! The items of a topic's stream.
 
 use osier_core::{Entry, Verified};
-use osier_sync::{EntryPhase, SyncEvent};
+use osier_status::{EntryPhase, SyncEvent};
 
 use crate::{error::Error, position::Position};
 

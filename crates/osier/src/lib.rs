@@ -78,12 +78,12 @@ pub use osier_policy::{
 };
 pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
 pub use osier_session::{Lsn, Mode};
-pub use osier_store::{Compacted, Projection, Restored, Store};
-pub use osier_sync::{
+pub use osier_status::{
     BehindCause, BehindState, BucketOutcome, BucketState, CompletionDetail, Convergence,
     DegradedReason, EntryPhase, NextStep, PassedOn, ProviderOutcome, ProviderState, SyncEvent,
     Synced, TopicPhase, TopicState,
 };
+pub use osier_store::{Compacted, Projection, Restored, Store};
 
 pub use self::{
     bucket::{ArchiveReport, BucketSettings, BucketUrl, Destination, RestoredTopic},

@@ -14,7 +14,7 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use osier_core::TopicId;
 use osier_runtime::EventStream;
 use osier_session::Lsn;
-use osier_sync::{CompletionDetail, EntryPhase, SyncEvent};
+use osier_status::{CompletionDetail, EntryPhase, SyncEvent};
 
 use crate::{
     cursor::Cursor,

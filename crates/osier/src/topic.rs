@@ -10,8 +10,9 @@ use osier_core::{
 use osier_policy::{Rank, Standing};
 use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_session::{Lsn, View};
+use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{AccessList, CompletionDetail, PassedOn, Rule, TopicState};
+use osier_sync::{AccessList, Rule};
 
 use crate::{
     error::{Error, Result},
@@ -316,7 +317,7 @@ impl Topic {
     }
 
     /// The raw sync events with their log positions, for indexers. Unlike [`Topic::watch`], this
-    /// includes an [`osier_sync::SyncEvent::Appended`] for every durable range of entries.
+    /// includes an [`osier_status::SyncEvent::Appended`] for every durable range of entries.
     ///
     /// # Errors
     /// If the node is offline, or there are too many watchers.

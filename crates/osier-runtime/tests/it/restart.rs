@@ -47,8 +47,8 @@ async fn a_peer_that_was_killed_five_times_is_heard_and_hears() {
         // Kill it after it has connected and finished a session.
         let mut events = mortal.node.events(topic()).await.unwrap();
         wait_for(&mut events, "a sync", |event| match event {
-            osier_sync::SyncEvent::HistorySynced(_) => Some(()),
-            osier_sync::SyncEvent::State(state) => state.synced.as_ref().map(|_| ()),
+            osier_status::SyncEvent::HistorySynced(_) => Some(()),
+            osier_status::SyncEvent::State(state) => state.synced.as_ref().map(|_| ()),
             _ => None,
         })
         .await;

@@ -6,8 +6,9 @@ use bytes::Bytes;
 use osier_core::{EntryHash, Kind, NodeId, NodeSecret, Role, Ticket, TopicId, TopicSecret};
 use osier_runtime::{EventStream, Node, NodeConfig, topic_record};
 use osier_session::{Lsn, StoreId, View};
+use osier_status::SyncEvent;
 use osier_store::{Retention, Store};
-use osier_sync::{Rule, SyncEvent};
+use osier_sync::Rule;
 
 /// Longer than anything here takes on a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_mins(1);

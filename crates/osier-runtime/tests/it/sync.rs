@@ -1,7 +1,7 @@
 //! Two nodes converge and report it.
 
 use osier_core::{Coverage, Role};
-use osier_sync::{Convergence, EntryPhase, SyncEvent, TopicPhase};
+use osier_status::{Convergence, EntryPhase, SyncEvent, TopicPhase};
 
 use crate::support::{
     LIMIT, entries, is, log, open, publish, start, store, ticket, ticket_through, topic, wait_for,

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use osier_core::Role;
-use osier_sync::{Rule, TopicPhase};
+use osier_status::TopicPhase;
+use osier_sync::Rule;
 
 use crate::{
     clock::{SEC, Time},

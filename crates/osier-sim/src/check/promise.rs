@@ -2,7 +2,7 @@
 
 use osier_core::{Coverage, OrderKey, SessionId, TopicId};
 use osier_session::Lsn;
-use osier_sync::{BehindCause, ProviderOutcome, SyncEvent, Synced};
+use osier_status::{BehindCause, ProviderOutcome, SyncEvent, Synced};
 
 use super::{Checks, EventCheck, LogPrefix};
 use crate::{

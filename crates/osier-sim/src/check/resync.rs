@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::SessionId;
-use osier_sync::{ProviderOutcome, SyncEvent};
+use osier_status::{ProviderOutcome, SyncEvent};
 
 #[derive(Debug, Default)]
 pub(super) struct ResyncCheck {

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
 use osier_session::{Lsn, Summary};
-use osier_sync::{CommandError, CommandId, Reply};
+use osier_status::CommandError;
+use osier_sync::{CommandId, Reply};
 
 use super::{Checks, Violation, granted::EntryInfo};
 use crate::{

@@ -2,7 +2,8 @@
 
 use osier_core::NodeId;
 use osier_session::{Lsn, Message, Mode, encode_frame};
-use osier_sync::{AskId, Input, OpenSession, Output, SessionInput, SessionKey, SyncEvent};
+use osier_status::SyncEvent;
+use osier_sync::{AskId, Input, OpenSession, Output, SessionInput, SessionKey};
 
 use super::{Crowd, Endpoint, Event, SLACK};
 use crate::{

@@ -7,7 +7,8 @@ use std::{
 
 use osier_core::{Coverage, EntryHash, Instant, NodeId, Role, testing};
 use osier_session::{Lsn, Message, testing::MemorySource};
-use osier_sync::{Commit, Output, Rank, SyncEvent};
+use osier_status::SyncEvent;
+use osier_sync::{Commit, Output, Rank};
 
 use super::{
     Budget, CLIENT_KEY, ENTRIES, End, Fixture, PROVIDERS, Setup, Slot, Step,
@@ -393,7 +394,7 @@ impl System {
     }
 
     /// Explains why `synced` is false, if it is.
-    fn lacking(&self, synced: &osier_sync::Synced) -> Option<String> {
+    fn lacking(&self, synced: &osier_status::Synced) -> Option<String> {
         if synced.coverage != Coverage::Complete {
             return Some("no archive here is a ring".to_owned());
         }

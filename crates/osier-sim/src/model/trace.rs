@@ -1,6 +1,6 @@
 //! Renders a counterexample, one line per step.
 
-use osier_sync::SyncEvent;
+use osier_status::SyncEvent;
 
 use super::{End, Fixture, NAMES, Setup, Slot, Step, System};
 use crate::clock::MS;

@@ -2,8 +2,9 @@
 
 use osier_core::{Completeness, Note};
 use osier_session::{BucketMarker, Lsn, View};
+use osier_status::BucketOutcome;
 use osier_store::Batch;
-use osier_sync::{BucketOutcome, Input, ReadBucket, SessionEvent, SessionKey};
+use osier_sync::{Input, ReadBucket, SessionEvent, SessionKey};
 
 use super::{NodeEvent, World, lifecycle::keep_record};
 use crate::{

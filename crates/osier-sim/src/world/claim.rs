@@ -3,7 +3,7 @@
 use osier_core::{Away, EntryHash, Role, SessionId, Timestamp, TopicId};
 use osier_policy::Rule;
 use osier_session::Lsn;
-use osier_sync::{SyncEvent, Synced, TopicState};
+use osier_status::{SyncEvent, Synced, TopicState};
 
 use super::World;
 use crate::{

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use osier_session::Message;
-use osier_sync::{Input, Inspection, OpenSession, Output, SessionEvent, SyncEvent};
+use osier_status::SyncEvent;
+use osier_sync::{Input, Inspection, OpenSession, Output, SessionEvent};
 
 use super::{Flaw, NodeEvent, Work, World};
 use crate::{

@@ -1,7 +1,7 @@
 //! An operator who does what the status says, and nothing else (`CMP-44`).
 
 use osier_core::{NodeId, Role};
-use osier_sync::NextStep;
+use osier_status::NextStep;
 
 use super::World;
 use crate::{

@@ -2,7 +2,7 @@
 
 use osier_core::{Coverage, EntryHash, NodeId, Timestamp, TopicId};
 use osier_session::{Lsn, View};
-use osier_sync::{CompletionDetail, SyncEvent, TopicState};
+use osier_status::{CompletionDetail, SyncEvent, TopicState};
 
 use super::World;
 use crate::{clock::Time, disk::read_log, event::NodeIndex};

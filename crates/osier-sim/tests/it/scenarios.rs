@@ -29,7 +29,7 @@ mod trust;
 
 use osier_core::{Coverage, Role};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
-use osier_sync::{BehindCause, SyncEvent, TopicPhase};
+use osier_status::{BehindCause, SyncEvent, TopicPhase};
 use strum::IntoEnumIterator;
 use support::{
     coverages, entries, has_degraded, has_emitted, joined_through, modes, no_violation, reaches,

@@ -2,12 +2,13 @@
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
 use osier_policy::{AccessList, LocalTrust, Rank, Standing, TrustList, TrustListFull};
+use osier_status::{CommandError, NotGranted, NotGrantedBecause};
 
 use super::{Topic, ingest::Origin};
 use crate::{
     context::Context,
     input::CommandId,
-    output::{CommandError, ControlRecord, NotGranted, NotGrantedBecause, Reply},
+    output::{ControlRecord, Reply},
 };
 
 /// A row of the local trust list. `None` distrusts the node.
@@ -66,12 +67,7 @@ impl Topic {
             Some(false) => NotGrantedBecause::Revoked,
             None => NotGrantedBecause::NeverGranted,
         };
-        Some(NotGranted {
-            topic: self.id(),
-            owner,
-            node,
-            why,
-        })
+        Some(NotGranted::new(self.id(), owner, node, why))
     }
 
     /// Edits the local trust list. The edit takes effect once it is durable.

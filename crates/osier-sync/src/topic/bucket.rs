@@ -13,11 +13,11 @@ use osier_policy::{Backoff, HEDGE_AFTER_START, Heard, SILENT_AFTER, TextSource};
 use osier_session::{
     BucketEvidence, BucketFault, FailureReason, LastRead, Lsn, Mode, ReadEnd, ReadEvent, ReadGoal,
 };
+use osier_status::{DegradedReason, ProviderOutcome, SyncEvent};
 
 use super::{Topic, ingest::Origin};
 use crate::{
     context::Context,
-    event::{DegradedReason, ProviderOutcome, SyncEvent},
     input::SessionKey,
     limit,
     output::{Output, ReadBucket},

@@ -17,11 +17,13 @@ use osier_policy::{
     Account, AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof,
     ProviderFacts, Reason, Search, Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
+use osier_status::{
+    BehindCause, BehindState, Convergence, DegradedReason, SyncEvent, Synced, TopicPhase,
+};
 
 use super::{Topic, bucket::RemoteBucket, contiguous};
 use crate::{
     context::Context,
-    event::{BehindCause, BehindState, Convergence, DegradedReason, SyncEvent, Synced, TopicPhase},
     limit,
     proof::Drained,
     reason,

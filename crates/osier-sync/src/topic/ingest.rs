@@ -7,13 +7,13 @@ use osier_core::{
     CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
 };
 use osier_session::{BucketEvidence, Summary, Token, ViewError};
+use osier_status::{BehindCause, CommandError, EntryPhase, SyncEvent};
 
 use super::{Topic, access::TrustChange, near_future};
 use crate::{
     context::Context,
-    event::{BehindCause, EntryPhase, SyncEvent},
     input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
-    output::{CommandError, Commit, ControlRecord, Output, Reply},
+    output::{Commit, ControlRecord, Output, Reply},
     tips::{ChainLink, OwnTips},
     topic::completion::completeness::Declaration,
 };
@@ -292,7 +292,7 @@ impl Topic {
     }
 
     fn on_commit_failed(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
-        let failed = || Err(CommandError::Disk(error.to_string()));
+        let failed = || Err(CommandError::from(error));
         match *origin {
             Origin::Own => {
                 for (command, _) in self.own.abandon() {

@@ -3,14 +3,11 @@
 use bytes::Bytes;
 use osier_core::{Entry, EntryHash, Kind, Verified};
 use osier_session::{Gossip, limit::EPHEMERAL_BYTES_MAX};
+use osier_status::{CommandError, NotGranted, NotGrantedBecause, PassedOn};
 
 use super::{Topic, ingest::Origin};
 use crate::{
-    context::Context,
-    input::CommandId,
-    limit::EPHEMERAL_SENT,
-    output::{CommandError, NotGranted, NotGrantedBecause, PassedOn, Reply},
-    own_chain::Write,
+    context::Context, input::CommandId, limit::EPHEMERAL_SENT, output::Reply, own_chain::Write,
 };
 
 impl Topic {
@@ -63,12 +60,12 @@ impl Topic {
         for (command, hashes) in self.own.durable() {
             let is_among = |of: &[EntryHash]| hashes.iter().any(|hash| of.contains(hash));
             let result = if is_among(withheld) {
-                Err(CommandError::MayNotWrite(NotGranted {
-                    topic: self.id(),
-                    owner: self.ticket.owner(),
-                    node: cx.me,
-                    why: NotGrantedBecause::RevokedMeanwhile,
-                }))
+                Err(CommandError::MayNotWrite(NotGranted::new(
+                    self.id(),
+                    self.ticket.owner(),
+                    cx.me,
+                    NotGrantedBecause::RevokedMeanwhile,
+                )))
             } else if is_among(dropped) {
                 let cause = "this node's clock is behind what it still keeps of the topic: write \
                              it again, and set the clock if that does not help";

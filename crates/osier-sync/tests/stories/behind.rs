@@ -1,7 +1,7 @@
 //! When a topic falls behind, and when it catches up (`CMP-33`).
 
 use osier_core::{EntryHash, Seq, testing::Chain};
-use osier_sync::Convergence;
+use osier_status::Convergence;
 
 use super::*;
 

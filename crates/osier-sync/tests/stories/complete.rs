@@ -1,7 +1,7 @@
 //! How a node decides completeness in common situations (`POL-5`).
 
 use osier_core::{Away, Completeness, CompletenessRecord, KnownPeer};
-use osier_sync::Synced;
+use osier_status::Synced;
 
 use super::*;
 

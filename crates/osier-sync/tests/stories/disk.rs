@@ -1,7 +1,7 @@
 //! A local disk that is slow, failing, or busy when a topic closes.
 
 use osier_session::{Fault, ViewError};
-use osier_sync::CommandError;
+use osier_status::CommandError;
 
 use super::*;
 

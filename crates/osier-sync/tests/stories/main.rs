@@ -30,10 +30,10 @@ use osier_session::{
     limit::{EPHEMERAL_BYTES_MAX, GOSSIP_PAYLOAD_BYTES_MAX},
     testing::{MemorySource, Pair, PairConfig},
 };
+use osier_status::{BehindCause, DegradedReason, PassedOn, SyncEvent, TopicPhase};
 use osier_sync::{
-    AccessList, AskId, BehindCause, CommandId, DegradedReason, Engine, EngineConfig, Input, Now,
-    Output, PassedOn, Rank, Reply, SessionEvent, SessionKey, SyncEvent, TopicPhase, TopicReport,
-    TopicSetup, limit,
+    AccessList, AskId, CommandId, Engine, EngineConfig, Input, Now, Output, Rank, Reply,
+    SessionEvent, SessionKey, TopicReport, TopicSetup, limit,
 };
 
 /// An engine with a manual clock.

@@ -1,7 +1,7 @@
 //! A failure stays reported through retries, until the provider answers (`POL-17`).
 
 use osier_session::RefuseReason;
-use osier_sync::TopicState;
+use osier_status::TopicState;
 
 use super::*;
 

@@ -1,7 +1,8 @@
 //! Local writes on a ring.
 
 use osier_core::Coverage;
-use osier_sync::{CommandError, Commit, RingReport};
+use osier_status::CommandError;
+use osier_sync::{Commit, RingReport};
 
 use super::*;
 

@@ -5,8 +5,8 @@ use std::{path::Path, time::Duration};
 use osier_bucket::{Bucket, BucketError, Recovery};
 use osier_core::{NodeId, Role, Timestamp, TopicId};
 use osier_runtime::{NodeError, topic_ticket};
+use osier_status::{BucketOutcome, CommandError, TopicPhase};
 use osier_store::{TopicRecord, TrustRow};
-use osier_sync::{BucketOutcome, CommandError, TopicPhase};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 

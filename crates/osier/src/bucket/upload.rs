@@ -13,7 +13,7 @@ use osier_bucket::{
 use osier_core::{Completeness, Control, TopicId, Writing};
 use osier_runtime::BucketSnapshot;
 use osier_session::{Source, View, ViewError};
-use osier_sync::{BucketOutcome, BucketState, TopicPhase, TopicState};
+use osier_status::{BucketOutcome, BucketState, TopicPhase, TopicState};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 

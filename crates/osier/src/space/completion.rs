@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use osier_core::TopicId;
 use osier_policy::{Shortfall, SpaceFacts, SpaceManifest, TopicHistory, space_shortfalls};
-use osier_sync::{Synced, TopicPhase, TopicState};
+use osier_status::{Synced, TopicPhase, TopicState};
 
 use super::{Space, SpaceState};
 

@@ -12,7 +12,7 @@ use osier_policy::{
     Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
     WithdrawReason, space_change, space_verdict,
 };
-use osier_sync::SyncEvent;
+use osier_status::SyncEvent;
 use tokio::{sync::mpsc, task::JoinSet, time::sleep};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use osier_core::Role;
 use osier_sim::{NodeSpec, SEC};
-use osier_sync::SyncEvent;
+use osier_status::SyncEvent;
 
 use super::support::{entries, no_violation, reaches, sessions_begun, start_all, world};
 

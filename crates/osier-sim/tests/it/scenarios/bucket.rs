@@ -2,7 +2,7 @@
 
 use osier_core::{Control, Role};
 use osier_sim::{Action, Damage, NodeSpec, SEC, World};
-use osier_sync::{BucketOutcome, BucketState, SyncEvent, Synced, TopicPhase};
+use osier_status::{BucketOutcome, BucketState, SyncEvent, Synced, TopicPhase};
 use strum::IntoEnumIterator;
 
 use super::support::{entries, has_emitted, no_violation, phase, reaches, synced, tuned};

@@ -8,7 +8,8 @@ use osier_core::{
 };
 use osier_session::Lsn;
 use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, World};
-use osier_sync::{SyncEvent, TopicPhase, limit};
+use osier_status::{SyncEvent, TopicPhase};
+use osier_sync::limit;
 
 use super::{
     provider,

@@ -2,7 +2,7 @@
 
 use osier_core::{Coverage, Role};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
-use osier_sync::{DegradedReason, SyncEvent, Synced, TopicPhase};
+use osier_status::{DegradedReason, SyncEvent, Synced, TopicPhase};
 
 use super::support::{
     coverages, entries, has_emitted, joined_through, made, no_violation, phase, reaches, start_all,

@@ -2,7 +2,7 @@
 
 use osier_core::{Control, Coverage, Role};
 use osier_sim::{NodeSpec, SEC, World};
-use osier_sync::{SyncEvent, TopicPhase};
+use osier_status::{SyncEvent, TopicPhase};
 
 use super::support::{joined_through, no_violation, phase};
 

@@ -3,7 +3,7 @@
 
 use osier_core::{Control, EntryHash, Role, Seq};
 use osier_sim::{Knobs, NodeSpec, SEC, World};
-use osier_sync::{SyncEvent, TopicPhase};
+use osier_status::{SyncEvent, TopicPhase};
 
 use super::support::{entries, no_violation, phase, start_all, tuned};
 
@@ -214,7 +214,7 @@ fn a_joiner_learns_the_grants_from_a_ring() {
     no_violation(&world);
     assert_eq!(phase(&world, 3), Some(TopicPhase::Synced));
     let (ring, joiner) = (world.state(2, 0), world.state(3, 0));
-    let state = |state: Option<osier_sync::TopicState>| state.map(|state| state.state_hash);
+    let state = |state: Option<osier_status::TopicState>| state.map(|state| state.state_hash);
     assert_eq!(state(ring), state(joiner));
     assert!(entries(&world, 3) >= 5);
 }

@@ -2,7 +2,7 @@
 
 use osier_core::{EntryHash, StateHash};
 use osier_sim::{NodeSpec, SEC, World};
-use osier_sync::{BehindCause, SyncEvent, TopicPhase};
+use osier_status::{BehindCause, SyncEvent, TopicPhase};
 
 use super::support::{
     entries, has_emitted, no_violation, phase, reaches, sessions_begun, start_all, world,

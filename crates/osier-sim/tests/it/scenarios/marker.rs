@@ -1,7 +1,7 @@
 //! Markers that lie, come early, late, twice, never or in floods (`CMP-6`, `CMP-8`).
 
 use osier_sim::{Lie, NodeSpec, SEC, World};
-use osier_sync::SyncEvent;
+use osier_status::SyncEvent;
 
 use super::support::{
     alone_with_liar, entries, has_degraded, has_emitted, no_violation, reaches, start_all, synced,

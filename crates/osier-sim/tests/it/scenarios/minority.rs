@@ -2,7 +2,8 @@
 
 use osier_core::Role;
 use osier_sim::{Knobs, Lie, NodeSpec, SEC, TraceMode, World};
-use osier_sync::{Convergence, Rule, TopicPhase};
+use osier_status::{Convergence, TopicPhase};
+use osier_sync::Rule;
 use strum::IntoEnumIterator;
 
 use super::support::{entries, no_violation, phase, reaches, synced, world};

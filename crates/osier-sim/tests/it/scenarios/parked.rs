@@ -3,7 +3,7 @@
 
 use osier_core::{Control, NodeId, Role, SessionId};
 use osier_sim::{MS, NodeSpec, SEC, Time, World};
-use osier_sync::{SyncEvent, TopicPhase};
+use osier_status::{SyncEvent, TopicPhase};
 
 use super::support::{entries, joined_through, no_violation, phase};
 

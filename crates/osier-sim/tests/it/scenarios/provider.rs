@@ -2,7 +2,8 @@
 
 use osier_core::{Coverage, Role, testing::Chain};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
-use osier_sync::{Convergence, Rule, SyncEvent, TopicPhase};
+use osier_status::{Convergence, SyncEvent, TopicPhase};
+use osier_sync::Rule;
 
 use super::support::{
     alone_with_liar, coverages, entries, has_degraded, has_emitted, no_violation, phase, reaches,

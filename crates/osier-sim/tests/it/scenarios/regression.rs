@@ -5,7 +5,7 @@ use osier_core::{
     testing::{Chain, secret},
 };
 use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, TraceMode, World, run_knobs};
-use osier_sync::{SyncEvent, TopicPhase};
+use osier_status::{SyncEvent, TopicPhase};
 
 use super::{
     case::badly_signed,

@@ -3,7 +3,7 @@
 use osier_core::Role;
 use osier_session::{Lsn, Mode};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC};
-use osier_sync::SyncEvent;
+use osier_status::SyncEvent;
 
 use super::{
     provider::slow,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{Role, testing::Chain};
 use osier_policy::{SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, space_verdict};
 use osier_sim::{Lie, NodeSpec, SEC, World};
-use osier_sync::TopicPhase;
+use osier_status::TopicPhase;
 
 use super::support::{no_violation, reaches, tuned, world};
 

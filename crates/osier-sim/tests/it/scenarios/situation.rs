@@ -3,7 +3,7 @@
 
 use osier_core::{Control, Coverage, Role};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
-use osier_sync::{NextStep, Synced, TopicPhase};
+use osier_status::{NextStep, Synced, TopicPhase};
 
 use super::support::{entries, made, no_violation, phase, reaches, start_all, synced};
 

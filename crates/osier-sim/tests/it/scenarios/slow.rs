@@ -2,7 +2,7 @@
 
 use osier_core::Role;
 use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC};
-use osier_sync::{DegradedReason, SyncEvent};
+use osier_status::{DegradedReason, SyncEvent};
 
 use super::support::{
     alone_with_liar, entries, has_emitted, no_violation, reaches, start_all, tuned,

@@ -2,7 +2,7 @@
 
 use osier_core::Role;
 use osier_sim::{Lie, NodeSpec, SEC};
-use osier_sync::SyncEvent;
+use osier_status::SyncEvent;
 
 use super::support::{coverages, has_emitted, no_violation, reaches, world};
 

@@ -3,7 +3,7 @@
 use osier_core::{Coverage, NodeId, Role};
 use osier_session::Mode;
 use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC, TraceMode, World};
-use osier_sync::{SyncEvent, Synced, TopicPhase};
+use osier_status::{SyncEvent, Synced, TopicPhase};
 
 /// A world with these nodes, one topic owned by node 0, nothing started.
 pub(crate) fn world(specs: Vec<NodeSpec>) -> World {

@@ -2,7 +2,7 @@
 
 use osier_core::{Control, Role};
 use osier_sim::{NodeSpec, SEC, World};
-use osier_sync::TopicPhase;
+use osier_status::TopicPhase;
 
 use super::{
     provider::slow,

@@ -6,10 +6,10 @@
 use osier_core::{Completeness, Instant, NodeId, SessionId};
 use osier_policy::{BucketFacts, Facts, Fallback, Verdict, fallback};
 use osier_session::BucketMarker;
+use osier_status::{BucketOutcome, BucketState, Convergence, DegradedReason, Synced};
 
 use crate::{
     context::Context,
-    event::{BucketOutcome, BucketState, Convergence, DegradedReason, Synced},
     proof::Drained,
     reason,
     schedule::TopicTimer,

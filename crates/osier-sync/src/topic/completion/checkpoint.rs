@@ -8,8 +8,9 @@ use osier_core::{
 };
 use osier_policy::Heard;
 use osier_session::{Checkpoints, Gossip, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
+use osier_status::BehindCause;
 
-use crate::{context::Context, event::BehindCause, limit, topic::Topic};
+use crate::{context::Context, limit, topic::Topic};
 
 /// The state of signing and exchanging checkpoints that a restart forgets.
 #[derive(Debug)]

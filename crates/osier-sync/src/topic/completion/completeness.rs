@@ -8,13 +8,12 @@ use osier_core::{
 };
 use osier_policy::{Facts, Heard, Search};
 use osier_session::Summary;
+use osier_status::{BehindCause, CommandError};
 
 use crate::{
     context::Context,
-    event::BehindCause,
     input::CommandId,
     limit::COMPLETE_SAVE_EVERY_MS,
-    output::CommandError,
     proof::Drained,
     topic::{
         Topic,

@@ -2,13 +2,9 @@
 
 use osier_core::{Away, Completeness, NodeId, Role};
 use osier_policy::Account;
+use osier_status::{CompletionDetail, NextStep, TopicPhase};
 
-use crate::{
-    detail::{CompletionDetail, NextStep},
-    engine::Now,
-    event::TopicPhase,
-    topic::Topic,
-};
+use crate::{engine::Now, topic::Topic};
 
 impl Topic {
     pub(crate) fn detail(&self, me: NodeId, now: Now) -> CompletionDetail {
@@ -23,14 +19,14 @@ impl Topic {
         let synced_away = self.completion.synced().map(|synced| &synced.away[..]);
         let mut away = self.list_away(synced_away.unwrap_or_default(), |_, _| true);
         away.retain(|Away { since, .. }| Some(*since) < complete_until);
-        CompletionDetail {
-            complete_until,
-            away,
-            withheld_items: self.held.missing_text.items,
-            is_recovering: self.is_recovering(),
-            has_duplicate: self.has_duplicate(now.at),
-            next_step: self.next_step(me),
-        }
+        let mut detail = CompletionDetail::default();
+        detail.complete_until = complete_until;
+        detail.away = away;
+        detail.withheld_items = self.held.missing_text.items;
+        detail.is_recovering = self.is_recovering();
+        detail.has_duplicate = self.has_duplicate(now.at);
+        detail.next_step = self.next_step(me);
+        detail
     }
 
     /// Whether the verdict is in, and short of complete.

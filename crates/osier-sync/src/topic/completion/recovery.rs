@@ -7,15 +7,10 @@
 use osier_core::{Instant, NodeId, StoreId, Timestamp};
 use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
 use osier_session::MissingText;
+use osier_status::{BehindCause, CommandError, TopicPhase};
 
 use crate::{
-    context::Context,
-    event::{BehindCause, TopicPhase},
-    input::CommandId,
-    limit,
-    output::{CommandError, Reply},
-    schedule::TopicTimer,
-    topic::Topic,
+    context::Context, input::CommandId, limit, output::Reply, schedule::TopicTimer, topic::Topic,
 };
 
 impl Topic {

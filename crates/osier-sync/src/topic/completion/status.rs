@@ -4,9 +4,9 @@ use osier_core::{Instant, NodeId, StateHash};
 use osier_policy::{
     Account, Convergence, Fallback, Outcome, Verdict, no_provider_at, silent_at, verdict,
 };
+use osier_status::{ProviderOutcome, ProviderState, Synced, TopicPhase, TopicState};
 
 use crate::{
-    event::{ProviderOutcome, ProviderState, Synced, TopicPhase, TopicState},
     proof::Drained,
     reason,
     topic::{Topic, completion::groups_as_pairs, peers::peer::Peer},

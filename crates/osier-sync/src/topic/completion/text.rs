@@ -3,8 +3,9 @@
 use osier_core::NodeId;
 use osier_policy::TextSource;
 use osier_session::{Lsn, MissingText, TextRequest};
+use osier_status::BehindCause;
 
-use crate::{context::Context, event::BehindCause, topic::Topic};
+use crate::{context::Context, topic::Topic};
 
 impl Topic {
     /// What a session with `provider` should ask for.

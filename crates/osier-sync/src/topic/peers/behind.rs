@@ -4,15 +4,10 @@
 
 use osier_core::{Duration, Instant};
 use osier_policy::{Outcome, Phase};
+use osier_status::{BehindCause, SyncEvent};
 
 use super::claim::Claim;
-use crate::{
-    context::Context,
-    event::{BehindCause, SyncEvent},
-    limit,
-    schedule::TopicTimer,
-    topic::Topic,
-};
+use crate::{context::Context, limit, schedule::TopicTimer, topic::Topic};
 
 /// A suspected loss that no session has resolved yet.
 #[derive(Debug, Clone)]

@@ -4,8 +4,9 @@
 
 use osier_core::{Instant, NodeId, SetSum, StateHash};
 use osier_session::Summary;
+use osier_status::BehindCause;
 
-use crate::{context::Context, event::BehindCause, limit, topic::Topic};
+use crate::{context::Context, limit, topic::Topic};
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Claim {

@@ -2,11 +2,11 @@
 
 use osier_core::{Instant, NodeId};
 use osier_policy::{Outcome, Phase, no_provider_at};
+use osier_status::{BehindCause, SyncEvent};
 
 use super::peer::{Link, Peer};
 use crate::{
     context::Context,
-    event::{BehindCause, SyncEvent},
     limit,
     schedule::TopicTimer,
     topic::{Topic, sessions::result::SessionResult},

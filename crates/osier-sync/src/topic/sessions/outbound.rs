@@ -7,10 +7,10 @@ use std::sync::Arc;
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
 use osier_policy::{Heard, Outcome, Phase, silent_at};
 use osier_session::{Checkpoints, ClientEnd, FailureReason, Lsn, Mode, Summary};
+use osier_status::{DegradedReason, SyncEvent};
 
 use crate::{
     context::Context,
-    event::{DegradedReason, SyncEvent},
     input::{SessionEvent, SessionKey},
     limit,
     output::{OpenSession, Output},

@@ -7,11 +7,11 @@ use osier_policy::{CutReason, Heard, Outcome, Phase};
 use osier_session::{
     ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
 };
+use osier_status::{DegradedReason, ProviderOutcome, SyncEvent};
 
 use super::outbound::OutboundSession;
 use crate::{
     context::Context,
-    event::{DegradedReason, ProviderOutcome, SyncEvent},
     limit::{OVERLOADED_RETRY_MS, REDUNDANT_RETRY, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
     proof::Drained,
     reason,

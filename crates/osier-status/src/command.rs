@@ -1,0 +1,95 @@
+//! How a command of an application ends.
+
+use osier_core::{NodeId, TopicId};
+
+/// The result of sending an ephemeral item (`GOS-10`). Delivery is never confirmed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PassedOn {
+    /// Handed to the gossip swarm.
+    Sent,
+    /// Not sent: there is no gossip neighbour.
+    Alone,
+    /// Not sent: larger than 3,840 bytes.
+    TooLarge,
+    /// Not sent: this node sends too many of them too quickly.
+    TooMany,
+}
+
+/// A node lacks write access to a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("this node may not write in the topic: {why}")]
+#[non_exhaustive]
+pub struct NotGranted {
+    /// The topic.
+    pub topic: TopicId,
+    /// The node that can grant access.
+    pub owner: NodeId,
+    /// The node that tried to write.
+    pub node: NodeId,
+    /// Whether it ever had a grant.
+    pub why: NotGrantedBecause,
+}
+
+impl NotGranted {
+    #[doc(hidden)]
+    pub fn new(topic: TopicId, owner: NodeId, node: NodeId, why: NotGrantedBecause) -> Self {
+        Self {
+            topic,
+            owner,
+            node,
+            why,
+        }
+    }
+}
+
+/// Why a node lacks write access.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NotGrantedBecause {
+    /// No grant is known locally, though one may be on its way.
+    NeverGranted,
+    /// The owner's latest record for the node is a revocation.
+    Revoked,
+    /// Revoked during the commit. The entry is quarantined, and a new grant would release it.
+    RevokedMeanwhile,
+}
+
+impl std::fmt::Display for NotGrantedBecause {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::NeverGranted => "it has not received a grant",
+            Self::Revoked => "its grant was revoked",
+            Self::RevokedMeanwhile => "its grant was revoked during the write, which is kept aside",
+        })
+    }
+}
+
+/// Why a command failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CommandError {
+    /// This node has not joined the topic, or has left it.
+    #[error("this node does not take part in topic {0}; join it with a ticket first")]
+    UnknownTopic(TopicId),
+    /// The topic requires a grant, and this node has none (`ENT-40`).
+    #[error("{0}")]
+    MayNotWrite(NotGranted),
+    /// The command makes no sense, such as an entry that is too large.
+    #[error("{0}")]
+    Invalid(String),
+    /// The queue of writes is full.
+    #[error("too many writes are waiting for the disk; try again in a moment")]
+    Overloaded,
+    /// The node has lost entries and has not got them back yet (`STO-22`).
+    #[error(
+        "this node has lost entries of the topic, perhaps its own, and a write before it has them \
+         back could fork its chain"
+    )]
+    Recovering,
+    /// The disk is full, or nearly so. Nothing was written.
+    #[error("could not write to the disk: {0}")]
+    DiskFull(String),
+    /// The disk or the store failed in another way.
+    #[error("could not write to the disk: {0}")]
+    Disk(String),
+}
