@@ -8,7 +8,7 @@ use crate::{
     limit::REQUESTS_MAX,
     manifest::Manifest,
     segment::Segment,
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub struct Checked {
     pub faults: Vec<BucketError>,
 }
 
-impl Archive {
+impl TopicCopy {
     /// Verifies the manifest and every segment. With `sample`, a random number, only the size, the
     /// index and one block of each segment are read.
     pub async fn check(&self, sample: Option<usize>) -> Result<Checked> {

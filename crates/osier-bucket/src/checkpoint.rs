@@ -7,12 +7,12 @@ use osier_core::{Checkpoint, Signed};
 use crate::{
     error::{BucketError, Result},
     seal::Purpose,
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 const CHECKPOINT: &str = "checkpoint";
 
-impl Archive {
+impl TopicCopy {
     /// Fetches the checkpoint, without verifying its signature. One that is absent or damaged is
     /// `None`, since the head alone proves the entries.
     pub async fn checkpoint(&self) -> Result<Option<Signed<Checkpoint>>> {

@@ -48,14 +48,14 @@ pub use self::{
     location::Location,
     manifest::Manifest,
     offload::{
-        Tier,
+        OffloadSources,
         cache::Cache,
         lookup::{Lookup, Origin},
     },
     recovery::Recovery,
     seal::{Hash, VERSION as FORMAT_VERSION},
     segment::{Block, Extent, Segment, Span},
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
     upload::{Audit, Log, Revocation, Statement, Upload, Uploaded, Uploader},
 };
 

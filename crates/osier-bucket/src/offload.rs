@@ -38,7 +38,7 @@ const PAUSE_FACTOR: u32 = 4;
 const PREFETCHES_MAX: usize = 4;
 
 #[derive(Debug)]
-pub struct Tier {
+pub struct OffloadSources {
     /// In order of preference.
     lookups: Mutex<Arc<[Arc<Lookup>]>>,
     /// Why there are none, if they could not be opened.
@@ -49,7 +49,7 @@ pub struct Tier {
     prefetches: Arc<Semaphore>,
 }
 
-impl Default for Tier {
+impl Default for OffloadSources {
     fn default() -> Self {
         Self {
             lookups: Mutex::default(),
@@ -61,7 +61,7 @@ impl Default for Tier {
     }
 }
 
-impl Tier {
+impl OffloadSources {
     pub fn lookups(&self) -> Arc<[Arc<Lookup>]> {
         Arc::clone(&self.lookups.lock())
     }
@@ -176,7 +176,7 @@ impl Tier {
 }
 
 /// For callers that are not async.
-impl Tier {
+impl OffloadSources {
     /// The entry if it is in the cache. Otherwise it is fetched on `runtime`, for the next attempt.
     pub fn cached_or_prefetch(
         self: &Arc<Self>,

@@ -18,7 +18,7 @@ use crate::{
     },
     seal::{Hash, NEWER_FORMAT, Purpose},
     segment::{Block, Extent, Segment},
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 /// A segment in the directory's listing.
@@ -29,7 +29,7 @@ pub(crate) struct Stored {
     modified: Timestamp,
 }
 
-impl Archive {
+impl TopicCopy {
     /// Everything that the writer, whose key is `secret`, can get back from its own archive.
     ///
     /// That is usually the manifest. If the head is lost, dated in the future or older than some
@@ -178,7 +178,7 @@ pub(crate) fn is_lost_head(error: &BucketError) -> bool {
     error.is_damage() && !matches!(error, BucketError::Corrupt(_, NEWER_FORMAT))
 }
 
-/// Splits segments in the order of [`Archive::unlisted`] into a sequence without overlaps, and the
+/// Splits segments in the order of [`TopicCopy::unlisted`] into a sequence without overlaps, and the
 /// rest.
 pub(crate) fn without_overlaps(found: Vec<Segment>) -> (Vec<Segment>, Vec<Segment>) {
     let mut end = Lsn::START;

@@ -13,7 +13,7 @@ use osier_core::WireEntry;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use crate::{Archive, Block, Bucket, limit::Sizes, seal::Purpose, segment::Row};
+use crate::{Block, Bucket, TopicCopy, limit::Sizes, seal::Purpose, segment::Row};
 
 /// What a request does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -269,7 +269,7 @@ impl fmt::Display for MemoryService {
     }
 }
 
-impl Archive {
+impl TopicCopy {
     /// Makes a few dozen entries fill several segments, lists and steps of an audit.
     #[must_use]
     pub fn with_small_sizes(mut self) -> Self {

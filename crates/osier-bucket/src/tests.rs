@@ -65,7 +65,7 @@ fn snapshot(source: &Arc<MemorySource>, now_ms: u64) -> Upload {
 }
 
 /// Uploads as a process that has just started, until the audit has no steps left.
-async fn send_as(writer: u64, archive: &Archive, upload: Upload) -> Result<Uploaded> {
+async fn send_as(writer: u64, archive: &TopicCopy, upload: Upload) -> Result<Uploaded> {
     let Upload {
         log,
         statement,
@@ -92,8 +92,8 @@ async fn send_as(writer: u64, archive: &Archive, upload: Upload) -> Result<Uploa
     panic!("the audit does not end");
 }
 
-fn archive_in(service: &testing::MemoryService) -> Archive {
-    Archive::new(&service.bucket(), &ticket(), secret(1).node_id()).with_small_sizes()
+fn archive_in(service: &testing::MemoryService) -> TopicCopy {
+    TopicCopy::new(&service.bucket(), &ticket(), secret(1).node_id()).with_small_sizes()
 }
 
 fn checkpoint_of(marker: &BucketMarker) -> Signed<Checkpoint> {
@@ -128,7 +128,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 struct Rig {
     dir: TempDir,
     bucket: Bucket,
-    archive: Archive,
+    archive: TopicCopy,
 }
 
 impl Rig {
@@ -136,7 +136,7 @@ impl Rig {
         let dir = tempfile::tempdir().unwrap();
         let location = dir.path().to_str().unwrap().parse().unwrap();
         let bucket = Bucket::open(&location, Credentials::Anonymous).unwrap();
-        let archive = Archive::new(&bucket, &ticket(), secret(1).node_id()).with_small_sizes();
+        let archive = TopicCopy::new(&bucket, &ticket(), secret(1).node_id()).with_small_sizes();
         Self {
             dir,
             bucket,
@@ -155,7 +155,7 @@ impl Rig {
     }
 
     async fn read(&self) -> Result<Vec<WireEntry>> {
-        let reader = Archive::new(&self.bucket, &ticket(), secret(1).node_id());
+        let reader = TopicCopy::new(&self.bucket, &ticket(), secret(1).node_id());
         reader
             .entries(reader.manifest().await?.segments)
             .try_concat()
@@ -256,7 +256,7 @@ async fn nothing_is_readable_without_the_secret() {
         }
     }
     let guess = Ticket::new(owner, TopicSecret::from_bytes([8; 32]), "minutes").unwrap();
-    let mut stranger = Archive::new(&rig.bucket, &guess, owner);
+    let mut stranger = TopicCopy::new(&rig.bucket, &guess, owner);
     stranger.bucket = rig.archive.bucket.clone();
     assert!(matches!(
         stranger.manifest().await,
@@ -285,7 +285,7 @@ async fn uploads_resume_send_only_news_and_merge() {
 #[tokio::test]
 async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     let (rig, mut entries) = (Rig::new(), history(60));
-    let other = Archive::new(&rig.bucket, &ticket(), secret(2).node_id());
+    let other = TopicCopy::new(&rig.bucket, &ticket(), secret(2).node_id());
     send_as(2, &other, snapshot(&MemorySource::with(2, &entries), 0))
         .await
         .unwrap();

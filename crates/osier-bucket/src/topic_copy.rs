@@ -30,7 +30,7 @@ use crate::{
 
 /// The directory of one topic and writer (`BKT-1`). Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Archive {
+pub struct TopicCopy {
     pub(crate) bucket: Bucket,
     pub(crate) keys: Arc<Keys>,
     pub(crate) topic: TopicId,
@@ -44,7 +44,7 @@ pub struct Archive {
     pub(crate) found: Arc<Mutex<BTreeMap<Hash, Segment>>>,
 }
 
-impl Archive {
+impl TopicCopy {
     pub fn new(bucket: &Bucket, ticket: &Ticket, writer: NodeId) -> Self {
         let (topic, secret) = (ticket.topic(), ticket.secret());
         let root =

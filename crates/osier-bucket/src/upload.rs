@@ -38,13 +38,13 @@ use crate::{
     error::{BucketError, Result},
     limit::AUDIT_EVERY_MS,
     manifest::Manifest,
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 /// Keeps one archive up to date. There must be no other for the same archive.
 #[derive(Debug)]
 pub struct Uploader {
-    archive: Archive,
+    archive: TopicCopy,
     last: Option<LastUpload>,
     stranded: Option<String>,
 }
@@ -107,7 +107,7 @@ struct LastUpload {
 
 /// One call of [`Uploader::upload`].
 struct Job<'a> {
-    archive: &'a Archive,
+    archive: &'a TopicCopy,
     secret: &'a NodeSecret,
     log: Log,
     statement: Statement,
@@ -118,7 +118,7 @@ struct Job<'a> {
 }
 
 impl Uploader {
-    pub fn new(archive: Archive) -> Self {
+    pub fn new(archive: TopicCopy) -> Self {
         Self {
             archive,
             last: None,
@@ -126,12 +126,12 @@ impl Uploader {
         }
     }
 
-    pub const fn archive(&self) -> &Archive {
+    pub const fn archive(&self) -> &TopicCopy {
         &self.archive
     }
 
     /// Whether it was made from this archive, or a clone.
-    pub fn writes(&self, archive: &Archive) -> bool {
+    pub fn writes(&self, archive: &TopicCopy) -> bool {
         Arc::ptr_eq(&self.archive.keys, &archive.keys)
     }
 
@@ -212,7 +212,7 @@ impl LastUpload {
 }
 
 impl<'a> Job<'a> {
-    async fn new(archive: &'a Archive, secret: &'a NodeSecret, upload: Upload) -> Result<Self> {
+    async fn new(archive: &'a TopicCopy, secret: &'a NodeSecret, upload: Upload) -> Result<Self> {
         archive.bucket.require_credentials()?;
         let read = |view: &dyn osier_session::View| {
             Ok((view.missing_text()?.items > 0, view.has_offloaded()?))

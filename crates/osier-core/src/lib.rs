@@ -61,7 +61,7 @@ pub use id::{
     BodyHash, EntryHash, IdTextInvalid, ItemHash, NodeId, RequestId, SessionId, StateHash, TopicId,
 };
 pub use note::{CompletenessRecord, KnownPeer, Note, TopicNotes};
-pub use rate::{Bucket, Rate};
+pub use rate::{Rate, TokenBucket};
 pub use refusal::RefuseReason;
 pub use set::{OrderKey, SetSum};
 pub use ticket::{

@@ -39,11 +39,11 @@ impl Rate {
 
 /// The state of a limiter, stored as the time at which it is full again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Bucket {
+pub struct TokenBucket {
     full_at: Instant,
 }
 
-impl Bucket {
+impl TokenBucket {
     /// Takes a token, or returns `false` if there is none.
     pub fn take(&mut self, rate: Rate, now: Instant) -> bool {
         if rate.count == 0 {
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn a_burst_goes_through_and_then_the_rate() {
         let rate = Rate::per_second(10, 5);
-        let mut bucket = Bucket::default();
+        let mut bucket = TokenBucket::default();
         let taken = (0..20).filter(|_| bucket.take(rate, at(1_000))).count();
         assert_eq!(taken, 5);
         assert!(!bucket.take(rate, at(1_099)), "a tenth of a second each");
@@ -94,9 +94,9 @@ mod tests {
     #[test]
     fn over_time_no_more_than_the_rate_goes_through() {
         let rate = Rate::per_minute(60, 1);
-        let mut bucket = Bucket::default();
+        let mut bucket = TokenBucket::default();
         let taken = (0..60_000).filter(|ms| bucket.take(rate, at(*ms))).count();
         assert_eq!(taken, 60);
-        assert!(!Bucket::default().take(Rate::per_second(0, 9), at(0)));
+        assert!(!TokenBucket::default().take(Rate::per_second(0, 9), at(0)));
     }
 }

@@ -1,7 +1,7 @@
 //! Errors of the event index.
 
 use osier_nostr::{Prefix, Reason};
-use osier_store::{ColdFault, StoreError, ViewError};
+use osier_store::{OffloadFault, StoreError, ViewError};
 
 /// A storage failure, or a query that is too expensive ([`EventDbError::is_too_expensive`]).
 #[derive(Debug, thiserror::Error)]
@@ -16,7 +16,7 @@ pub(crate) enum Cause {
     #[error("{0}; check the disk, then build the index again")]
     Redb(#[source] redb::Error),
     #[error("{0}")]
-    Bucket(ColdFault),
+    Bucket(OffloadFault),
     #[error("{0}")]
     Store(#[from] StoreError),
     #[error("{0}")]
@@ -63,7 +63,7 @@ impl EventDbError {
 
 impl From<redb::Error> for Cause {
     fn from(error: redb::Error) -> Self {
-        ColdFault::of(&error)
+        OffloadFault::of(&error)
             .cloned()
             .map_or(Self::Redb(error), Self::Bucket)
     }

@@ -23,7 +23,7 @@ mod settings;
 use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 pub use input::{Commit, Forwarding, Input, Now, Published, Purpose, ScanEnd};
-use osier_core::{Bucket, Instant};
+use osier_core::{Instant, TokenBucket};
 pub use output::{Frame, Output, Page, Verdict};
 pub use settings::{Quotas, Settings};
 
@@ -69,7 +69,7 @@ pub struct Connection {
     // The `AUTH` events among them. Later input waits for these.
     authenticating: Vec<EventId>,
     // The per-minute request quota.
-    requests: Bucket,
+    requests: TokenBucket,
 }
 
 /// A negentropy session. Session ids and subscription ids are separate namespaces.
@@ -111,7 +111,7 @@ impl Connection {
             sessions: BTreeMap::new(),
             unanswered: 0,
             authenticating: Vec::new(),
-            requests: Bucket::default(),
+            requests: TokenBucket::default(),
         };
         if connection.settings.challenges_at_once {
             connection.send_challenge(out);

@@ -78,9 +78,9 @@ pub use key::{EventId, PublicKey, Signature};
 pub use kind::{Class, EventKind};
 pub use mapping::{ENTRY_KIND, ItemInvalid, Routes, bodies, read_ephemeral_item, read_item};
 pub use message::{ClientMessage, CountAnswer, Refusal, RelayMessage, RelayMessageInvalid, Target};
-// Re-exported because the relay crate does not depend on `osier_core`.
-pub use osier_core::Bucket;
 pub use osier_core::Rate;
+// Re-exported because the relay crate does not depend on `osier_core`.
+pub use osier_core::TokenBucket;
 pub use outgoing::{Ending, OutboundRequest, Step};
 pub use reason::{Prefix, Reason};
 pub use sketch::{CommonQuery, REGISTERS, Sketch};

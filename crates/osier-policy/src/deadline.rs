@@ -35,8 +35,8 @@ pub fn hedge_at(since: Instant, last_progress: Instant) -> Instant {
 }
 
 /// When the search for providers ends.
-pub const fn no_provider_at(search_start: Instant) -> Instant {
-    search_start.after(NO_PROVIDER_AFTER)
+pub const fn no_provider_at(wait_start: Instant) -> Instant {
+    wait_start.after(NO_PROVIDER_AFTER)
 }
 
 #[cfg(test)]

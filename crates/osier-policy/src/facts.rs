@@ -14,7 +14,7 @@ pub struct Facts<P> {
     /// The local node, which is never among `providers`.
     pub me: LocalFacts,
     /// Whether more providers may still connect.
-    pub search: Search,
+    pub provider_wait: ProviderWait,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,18 +78,18 @@ impl Contiguous {
 
 /// The state of the search for providers (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Search {
+pub enum ProviderWait {
     /// Failure is deferred, since trusted providers may still connect.
-    Looking,
+    Ongoing,
     /// Failure is reported, though late providers are still used.
     Over,
 }
 
-impl Search {
+impl ProviderWait {
     /// The search times out even if some provider has connected: others may be gone for good.
-    pub fn at(search_start: Instant, now: Instant) -> Self {
-        if now < no_provider_at(search_start) {
-            Self::Looking
+    pub fn at(wait_start: Instant, now: Instant) -> Self {
+        if now < no_provider_at(wait_start) {
+            Self::Ongoing
         } else {
             Self::Over
         }
@@ -105,8 +105,8 @@ mod tests {
     #[test]
     fn search_ends() {
         let start = at_ms(700);
-        assert_eq!(Search::at(start, at_ms(5_699)), Search::Looking);
-        assert_eq!(Search::at(start, at_ms(5_700)), Search::Over);
-        assert_eq!(Search::at(start, at_ms(0)), Search::Looking);
+        assert_eq!(ProviderWait::at(start, at_ms(5_699)), ProviderWait::Ongoing);
+        assert_eq!(ProviderWait::at(start, at_ms(5_700)), ProviderWait::Over);
+        assert_eq!(ProviderWait::at(start, at_ms(0)), ProviderWait::Ongoing);
     }
 }

@@ -42,7 +42,7 @@ pub use deadline::{
     HEDGE_AFTER_PROGRESS, HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER, UNTRUSTED_MARKER_TTL,
     hedge_at, no_provider_at, silent_at,
 };
-pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, Search};
+pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
 pub use fallback::{BucketFacts, Fallback, fallback};
 pub use ledger::{Account, Change, Heard, Ledger, Recovery, StoreKey, TextSource, TipsToCheck};
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};

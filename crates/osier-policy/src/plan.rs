@@ -12,7 +12,7 @@ use crate::{
         Candidate, {self},
     },
     deadline::{hedge_at, silent_at},
-    facts::{Facts, ProviderFacts, Search},
+    facts::{Facts, ProviderFacts, ProviderWait},
     limit,
     outcome::{Outcome, Proof},
     rule::Rule,
@@ -30,7 +30,7 @@ pub fn next_to_ask<P: Proof>(
         return Vec::new();
     }
     let mut next = trusted_to_ask(rule, facts, now, in_flight_max);
-    if facts.me.has_everything && facts.search == Search::Looking {
+    if facts.me.has_everything && facts.provider_wait == ProviderWait::Ongoing {
         // A starting archive waits for its known peers (`POL-5`). Ask them in parallel, or a dead
         // one would use up the whole search.
         for (node, provider) in &facts.providers {

@@ -8,7 +8,7 @@ use crate::{
     candidate::{
         Candidate, {self},
     },
-    facts::{Facts, Search},
+    facts::{Facts, ProviderWait},
     ledger::Account,
     outcome::Proof,
     rule::Rule,
@@ -73,7 +73,7 @@ pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
 /// The connected peers to compare with first: known peers after a start, and trusted ones while
 /// behind. Unlike archives, they are not waited for when unreachable.
 fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> {
-    let starts = facts.search == Search::Looking;
+    let starts = facts.provider_wait == ProviderWait::Ongoing;
     let is_awaited = |provider: &crate::ProviderFacts<P>| {
         let asked_for = starts && provider.may_be_ahead;
         let asked_again = is_behind && provider.trust.is_some();

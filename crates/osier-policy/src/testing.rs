@@ -6,8 +6,8 @@ use osier_core::{
 };
 
 use crate::{
-    Account, Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, Rank, Search,
-    Standing,
+    Account, Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, ProviderWait,
+    Rank, Standing,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -145,6 +145,6 @@ pub(crate) fn facts(providers: impl IntoIterator<Item = (NodeId, TestProvider)>)
             state: state(1),
             held: Contiguous::Nothing,
         },
-        search: Search::Over,
+        provider_wait: ProviderWait::Over,
     }
 }

@@ -6,7 +6,7 @@ use crate::{
     candidate::{
         Candidate, {self},
     },
-    facts::{Facts, Search},
+    facts::{Facts, ProviderWait},
     ledger::Account,
     outcome::Proof,
     reason::{Failure, Reason, reason},
@@ -114,14 +114,14 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     }
     match rule.evaluate(&candidates, facts.me.held) {
         RuleResult::Synced(voucher) if is_outdone(rule, voucher, facts, &candidates) => {
-            outdone(rule, facts.search, &candidates, still_pending)
+            outdone(rule, facts.provider_wait, &candidates, still_pending)
         }
         RuleResult::Synced(candidate) => synced(candidate, &candidates, still_pending),
         RuleResult::Pending(waiting) => Verdict::Pending {
             waiting,
             still_pending,
         },
-        RuleResult::Ended if may_change(&candidates, facts.search) => Verdict::Pending {
+        RuleResult::Ended if may_change(&candidates, facts.provider_wait) => Verdict::Pending {
             waiting: Vec::new(),
             still_pending,
         },
@@ -150,7 +150,7 @@ fn is_outdone<P: Proof>(
 /// Waits for the archives that have announced more, and fails if they cannot send it.
 fn outdone<P: Proof>(
     rule: Rule,
-    search: Search,
+    provider_wait: ProviderWait,
     candidates: &[Candidate<'_, P>],
     still_pending: u32,
 ) -> Verdict<P> {
@@ -158,7 +158,7 @@ fn outdone<P: Proof>(
         .iter()
         .filter(|it| it.provider.account == Account::Ahead);
     let waiting = candidate::open(ahead);
-    if waiting.is_empty() && search == Search::Over {
+    if waiting.is_empty() && provider_wait == ProviderWait::Over {
         return failed(rule, candidates, still_pending);
     }
     Verdict::Pending {
@@ -169,12 +169,12 @@ fn outdone<P: Proof>(
 
 /// Whether to defer failure: during the search a provider may still connect, gain trust, or finish
 /// its own sync (`POL-17`).
-fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], search: Search) -> bool {
+fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], provider_wait: ProviderWait) -> bool {
     let connected = candidates
         .iter()
         .filter(|candidate| candidate.provider.connected)
         .count();
-    search == Search::Looking
+    provider_wait == ProviderWait::Ongoing
         && (connected == 0
             || connected < candidates.len()
             || candidates.iter().any(Candidate::is_incomplete_archive))

@@ -66,7 +66,7 @@ impl Writer for StoreWriter {
     }
 
     fn has_upkeep(&self) -> bool {
-        self.store.has_long_backlog() || self.store.is_checkpoint_due()
+        self.store.has_long_backlog() || self.store.is_flush_due()
     }
 
     /// Does one of the two jobs, so that a commit never waits for both.
@@ -113,7 +113,7 @@ impl Writer for StoreWriter {
 
 impl StoreWriter {
     fn checkpoint(&self) -> Result<(), StoreError> {
-        let Some(writes) = self.store.checkpoint()? else {
+        let Some(writes) = self.store.flush_wal()? else {
             return Ok(());
         };
         // The store writes what is left when it closes, so nobody has to join the thread.

@@ -9,7 +9,7 @@ use std::{
 
 use osier_session::ViewError;
 
-use crate::offload::storage::ColdFault;
+use crate::offload::storage::OffloadFault;
 
 pub(crate) type Result<T, E = Cause> = std::result::Result<T, E>;
 
@@ -80,7 +80,7 @@ pub enum StoreFault {
     Panicked,
     /// An offloaded entry cannot be read.
     #[error("{0}")]
-    Bucket(ColdFault),
+    Bucket(OffloadFault),
     /// The request was invalid.
     #[error("{0}")]
     Misuse(String),
@@ -112,7 +112,10 @@ impl StoreError {
 
     /// Whether an offloaded entry was not at hand, so that another attempt may succeed.
     pub fn awaits_bucket(&self) -> bool {
-        matches!(self.reason, StoreFault::Bucket(ColdFault::Unavailable(_)))
+        matches!(
+            self.reason,
+            StoreFault::Bucket(OffloadFault::Unavailable(_))
+        )
     }
 
     /// Whether the request was invalid; the store itself is fine.
@@ -206,7 +209,7 @@ pub(crate) fn catch_corruption<T>(run: impl FnOnce() -> Result<T>) -> Result<T> 
 }
 
 fn classify_redb(error: redb::Error) -> (StoreFault, Option<Source>) {
-    if let Some(fault) = ColdFault::of(&error) {
+    if let Some(fault) = OffloadFault::of(&error) {
         return (StoreFault::Bucket(fault.clone()), None);
     }
     let fault = match error {

@@ -77,7 +77,7 @@ pub use self::{
         check::{CheckReport, FINDINGS_MAX, Finding},
         restore::{Compacted, Restored, compact, restore},
     },
-    offload::storage::{ColdFault, ColdStorage},
+    offload::storage::{OffloadFault, OffloadStorage},
     schema::key::TopicNo,
     topic::{
         control::{CONTROLS_KEPT_MAX, ControlRow},

@@ -24,7 +24,7 @@ use osier_session::Lsn;
 use parking_lot::Mutex;
 use redb::ReadableTable;
 
-use self::{storage::ColdStorage, sweep::Sweep};
+use self::{storage::OffloadStorage, sweep::Sweep};
 use crate::{
     error::{Result, StoreError},
     retention::Retention,
@@ -39,7 +39,7 @@ const RECLAIM_BYTES_MIN: usize = 16 * 1024 * 1024;
 
 #[derive(Default)]
 pub(crate) struct Offloader {
-    storage: OnceLock<Arc<dyn ColdStorage>>,
+    storage: OnceLock<Arc<dyn OffloadStorage>>,
     /// Never locked while the bucket is read. Concurrent steps only repeat work.
     sweeps: Mutex<BTreeMap<TopicNo, Sweep>>,
     unreclaimed: Mutex<Unreclaimed>,
@@ -55,7 +55,7 @@ struct Unreclaimed {
 
 impl Store {
     /// Connects the store to its topics' buckets. A second storage is ignored.
-    pub fn set_cold_storage(&self, storage: Arc<dyn ColdStorage>) -> Result<(), StoreError> {
+    pub fn set_offload_storage(&self, storage: Arc<dyn OffloadStorage>) -> Result<(), StoreError> {
         let storage = self.offloader().storage.get_or_init(|| storage);
         for (topic, no) in self.topics_where(has_stubs)? {
             storage.connect(self, topic, no);

@@ -20,8 +20,8 @@ use std::{
 };
 
 use osier_core::{
-    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
-    Timestamp, TopicId, TopicKeys, Verified,
+    CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket, Timestamp,
+    TokenBucket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
 use osier_session::{Lsn, MissingText, Summary, Token};
@@ -127,7 +127,7 @@ pub(crate) struct Topic {
     unauthentic: Unauthentic,
     sequencer: Sequencer,
     /// Rate limiter for outgoing ephemeral items.
-    ephemeral: Bucket,
+    ephemeral: TokenBucket,
     /// The newest entry held, in range order.
     newest: Option<OrderKey>,
     /// The latest timestamp committed, ignoring those that were in the future on arrival.
@@ -224,7 +224,7 @@ impl Topic {
             trickle: Trickle::new(now.at, setup.role == Role::Archive, random.next_u64()),
             unauthentic: Unauthentic::default(),
             sequencer: Sequencer::new(random.next_u64()),
-            ephemeral: Bucket::default(),
+            ephemeral: TokenBucket::default(),
             own_in_flight: Vec::new(),
             has_forks: !setup.forks.shown.is_empty(),
             forks: setup.forks,

@@ -15,7 +15,9 @@ mod upload;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, StreamExt, TryStreamExt, future::BoxFuture};
-use osier_bucket::{Archive, Bucket, BucketError, Credentials, Location, Segment, Tier};
+use osier_bucket::{
+    Bucket, BucketError, Credentials, Location, OffloadSources, Segment, TopicCopy,
+};
 use osier_core::{NodeId, NodeSecret, Role, Ticket, TopicId};
 use osier_runtime::{BucketContents, BucketSource, wall_clock};
 use osier_session::{BucketFault, ReadGoal};
@@ -96,10 +98,10 @@ pub(crate) struct Buckets {
     /// An offline node uploads only when told to.
     is_online: bool,
     clients: Mutex<BTreeMap<Access, Bucket>>,
-    archives: Mutex<BTreeMap<(TopicId, NodeId, Access), Archive>>,
+    archives: Mutex<BTreeMap<(TopicId, NodeId, Access), TopicCopy>>,
     uploads: Mutex<BTreeMap<TopicId, Arc<upload::Uploads>>>,
     /// Where each topic that offloads has its older entries.
-    tiers: Mutex<BTreeMap<TopicId, Arc<Tier>>>,
+    tiers: Mutex<BTreeMap<TopicId, Arc<OffloadSources>>>,
     /// Locked while offloading uses the store.
     pub(crate) offloading: Arc<tokio::sync::Mutex<()>>,
     /// Signalled when a topic has many entries to offload.
@@ -155,7 +157,7 @@ impl Buckets {
         ticket: &Ticket,
         writer: NodeId,
         url: &str,
-    ) -> Result<Archive, BucketError> {
+    ) -> Result<TopicCopy, BucketError> {
         let chosen = self.chosen(ticket.topic(), writer);
         if let Some(url) = chosen.map_err(|error| BucketError::Local(error.to_string()))? {
             return self.open_trusted(ticket, writer, &url);
@@ -191,7 +193,7 @@ impl Buckets {
         ticket: &Ticket,
         writer: NodeId,
         url: &BucketUrl,
-    ) -> Result<Archive, BucketError> {
+    ) -> Result<TopicCopy, BucketError> {
         self.open(
             ticket,
             writer,
@@ -204,11 +206,11 @@ impl Buckets {
         ticket: &Ticket,
         writer: NodeId,
         access: &Access,
-    ) -> Result<Archive, BucketError> {
+    ) -> Result<TopicCopy, BucketError> {
         cached(
             (&self.archives, ARCHIVES_MAX),
             (ticket.topic(), writer, access.clone()),
-            || Ok(Archive::new(&self.client(access)?, ticket, writer)),
+            || Ok(TopicCopy::new(&self.client(access)?, ticket, writer)),
         )
     }
 
@@ -266,7 +268,7 @@ impl BucketSource for Reader {
 
 /// With the writer's `secret`, it also finds the segments that no head lists.
 async fn contents(
-    archive: Archive,
+    archive: TopicCopy,
     secret: Option<NodeSecret>,
 ) -> Result<BucketContents, BucketError> {
     let listing = async {

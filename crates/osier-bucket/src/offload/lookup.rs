@@ -22,7 +22,7 @@ use crate::{
     offload::cache::{Cache, Decoded, Entries},
     seal::Hash,
     segment::{Block, Extent, Segment},
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 /// How long a damaged part or a search for unlisted segments is not repeated. Reading a lost range
@@ -45,7 +45,7 @@ pub enum Origin {
 /// A reader of one archive.
 #[derive(Debug)]
 pub struct Lookup {
-    archive: Archive,
+    archive: TopicCopy,
     origin: Origin,
     cache: Arc<Cache>,
     pub(crate) manifest: KnownManifest,
@@ -80,7 +80,7 @@ impl Pass {
 }
 
 impl Lookup {
-    pub fn new(archive: Archive, origin: Origin, cache: Arc<Cache>) -> Self {
+    pub fn new(archive: TopicCopy, origin: Origin, cache: Arc<Cache>) -> Self {
         Self {
             manifest: KnownManifest::new(archive.clone()),
             archive,
@@ -92,7 +92,7 @@ impl Lookup {
     }
 
     /// Whether it was made from this archive, or a clone.
-    pub fn reads(&self, archive: &Archive) -> bool {
+    pub fn reads(&self, archive: &TopicCopy) -> bool {
         Arc::ptr_eq(&self.archive.keys, &archive.keys)
     }
 

@@ -10,8 +10,8 @@ use crate::testing::{Fault, MemoryService, Verb};
 /// Longer than a reader repeats its last answer.
 const MOMENT: Duration = Duration::from_secs(11);
 
-fn tier_of(service: &MemoryService) -> Tier {
-    let (tier, cache) = (Tier::default(), Arc::new(Cache::in_memory()));
+fn tier_of(service: &MemoryService) -> OffloadSources {
+    let (tier, cache) = (OffloadSources::default(), Arc::new(Cache::in_memory()));
     let lookup = Lookup::new(archive_in(service), Origin::Foreign, cache);
     tier.set_lookups(Arc::new([Arc::new(lookup)]));
     tier

@@ -12,7 +12,7 @@ fn at(entries: &[Verified<Entry>], now_ms: u64) -> Upload {
 }
 
 /// How many different entries a restore gets.
-async fn restored(archive: &Archive, now_ms: u64) -> usize {
+async fn restored(archive: &TopicCopy, now_ms: u64) -> usize {
     let now = Timestamp::from_millis(now_ms);
     let (_, segments) = archive.own_contents(&secret(1), now).await.unwrap();
     let mut entries: Vec<WireEntry> = archive.entries(segments).try_concat().await.unwrap();
@@ -30,7 +30,7 @@ async fn the_segments_restore_everything_without_the_head_or_a_list() {
     for lost in [rig.path(HEAD), files(&rig.path("list")).remove(0)] {
         let bytes = fs::read(&lost).unwrap();
         fs::remove_file(&lost).unwrap();
-        let archive = Archive::new(&rig.bucket, &ticket(), secret(1).node_id());
+        let archive = TopicCopy::new(&rig.bucket, &ticket(), secret(1).node_id());
         assert_eq!(restored(&archive, 0).await, 140);
         fs::write(lost, bytes).unwrap();
     }

@@ -12,10 +12,10 @@ use crate::{
     blocking::blocking,
     error::Result,
     limit::{BLOCK_BYTES, BLOCK_ENTRIES_MAX},
-    offload::Tier,
+    offload::OffloadSources,
     seal::Hash,
     segment::{Row, RowDigest, Segment, SegmentBuilder},
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 /// Lost entries per placeholder: as many as a segment of the smallest ones has.
@@ -26,7 +26,7 @@ const PLACEHOLDER_ENTRIES_MAX: usize = 65_536;
 pub struct Log {
     source: Arc<dyn Source>,
     topic: TopicId,
-    tier: Arc<Tier>,
+    tier: Arc<OffloadSources>,
 }
 
 /// The positions greater than `after`, up to and including `last`.
@@ -46,7 +46,7 @@ pub(super) struct Survey {
 }
 
 impl Log {
-    pub fn new(source: Arc<dyn Source>, topic: TopicId, tier: Arc<Tier>) -> Self {
+    pub fn new(source: Arc<dyn Source>, topic: TopicId, tier: Arc<OffloadSources>) -> Self {
         Self {
             source,
             topic,
@@ -58,7 +58,7 @@ impl Log {
     /// that are lost, that is a placeholder, which has no object.
     pub(super) async fn segment(
         &self,
-        archive: &Archive,
+        archive: &TopicCopy,
         mut range: LogRange,
     ) -> Result<Option<(Segment, Option<Bytes>)>> {
         let (mut builder, sizes) = (SegmentBuilder::default(), archive.sizes);

@@ -6,7 +6,7 @@ use osier_nostr::{
     Event, EventId, Filter, Page, Seconds, limit as nostr_limit,
     nip::{nip01::Version, nip17::Viewer},
 };
-use osier_store::ColdFault;
+use osier_store::OffloadFault;
 
 use crate::{
     error::{Context, EventDbError},
@@ -170,7 +170,7 @@ impl Scan {
     fn outcome(&mut self, budget: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
         let more = match self.look_ahead(budget) {
             // The pages are whole without the bucket.
-            Poll::Ready(Err(error)) if ColdFault::of(&error).is_some() => None,
+            Poll::Ready(Err(error)) if OffloadFault::of(&error).is_some() => None,
             Poll::Ready(more) => Some(more?),
             Poll::Pending if self.look_ahead_yielded => None,
             Poll::Pending => {

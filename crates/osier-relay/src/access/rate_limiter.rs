@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier::Instant;
-use osier_nostr::{Bucket, Rate};
+use osier_nostr::{Rate, TokenBucket};
 
 /// Two generations approximate LRU eviction. An unknown key starts with a full bucket, so only a
 /// per-address limit stops a client that keeps changing keys.
@@ -11,8 +11,8 @@ use osier_nostr::{Bucket, Rate};
 pub(crate) struct RateLimiter<K> {
     rate: Rate,
     keys_max: usize,
-    young: BTreeMap<K, Bucket>,
-    old: BTreeMap<K, Bucket>,
+    young: BTreeMap<K, TokenBucket>,
+    old: BTreeMap<K, TokenBucket>,
 }
 
 impl<K: Ord> RateLimiter<K> {

@@ -11,7 +11,7 @@ use std::{
 
 use futures_util::StreamExt;
 use osier_bucket::{
-    Archive, Audit, Cache, Log, Lookup, Origin, Statement, Tier, Upload, Uploader,
+    Audit, Cache, Log, Lookup, OffloadSources, Origin, Statement, TopicCopy, Upload, Uploader,
     testing::MemoryService,
 };
 use osier_core::{
@@ -21,7 +21,7 @@ use osier_core::{
 };
 use osier_session::{BucketMarker, Copies, LogRow, Lsn, View};
 use osier_store::{
-    Batch, ColdStorage, Retention, Store, StoreOptions, TopicNo, TopicRecord, testing::SimDisk,
+    Batch, OffloadStorage, Retention, Store, StoreOptions, TopicNo, TopicRecord, testing::SimDisk,
 };
 use tokio::{runtime::Handle, time::Instant};
 
@@ -74,8 +74,8 @@ struct Process {
     topic: TopicId,
     disk: SimDisk,
     store: Store,
-    archive: Archive,
-    tier: Arc<Tier>,
+    archive: TopicCopy,
+    tier: Arc<OffloadSources>,
 }
 
 impl Node {
@@ -110,7 +110,7 @@ impl Node {
         &self.process.disk
     }
 
-    pub(super) fn archive(&self) -> Archive {
+    pub(super) fn archive(&self) -> TopicCopy {
         self.process.archive.clone()
     }
 
@@ -211,12 +211,12 @@ impl Process {
         store
             .set_topic(ticket.topic(), &record)
             .expect("a sound disk");
-        let archive = Archive::new(&service.bucket(), &ticket, writer).with_small_sizes();
+        let archive = TopicCopy::new(&service.bucket(), &ticket, writer).with_small_sizes();
         let lookup = Lookup::new(archive.clone(), Origin::Own, Arc::new(Cache::in_memory()));
-        let tier = Arc::new(Tier::default());
+        let tier = Arc::new(OffloadSources::default());
         tier.set_lookups(Arc::new([Arc::new(lookup)]));
         let cold = Arc::new(Cold(Arc::clone(&tier)));
-        store.set_cold_storage(cold).expect("a sound disk");
+        store.set_offload_storage(cold).expect("a sound disk");
         Self {
             topic: ticket.topic(),
             disk,
@@ -278,9 +278,9 @@ impl Process {
 }
 
 /// The store's way to the bucket. With one thread, a store that waited for it would never return.
-struct Cold(Arc<Tier>);
+struct Cold(Arc<OffloadSources>);
 
-impl ColdStorage for Cold {
+impl OffloadStorage for Cold {
     fn connect(&self, _: &Store, _: TopicId, _: TopicNo) -> bool {
         true
     }

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_bucket::{Archive, testing::MemoryService};
+use osier_bucket::{TopicCopy, testing::MemoryService};
 use osier_core::{EntryHash, SignedEntry};
 
 pub(super) struct Survivors {
-    archive: Archive,
+    archive: TopicCopy,
     /// By the hash of the object's bytes, so that each is decrypted once.
     known: BTreeMap<[u8; 32], Vec<EntryHash>>,
 }
 
 impl Survivors {
-    pub(super) const fn new(archive: Archive) -> Self {
+    pub(super) const fn new(archive: TopicCopy) -> Self {
         Self {
             archive,
             known: BTreeMap::new(),

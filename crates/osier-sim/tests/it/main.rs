@@ -1,7 +1,6 @@
 //! Scripted runs and model checking.
 
 mod groups;
-mod matrix;
 mod model;
 mod scenarios;
 mod storage;

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// The buckets of a store's topics. Errors are sentences for the operator.
-pub trait ColdStorage: Send + Sync {
+pub trait OffloadStorage: Send + Sync {
     /// Finds the topic's bucket and returns whether it has one, reachable or not. Sends no request.
     /// Precedes the other calls, which must not use the store.
     fn connect(&self, store: &Store, id: TopicId, topic: TopicNo) -> bool;
@@ -44,7 +44,7 @@ pub(crate) type Fetched = BTreeMap<EntryHash, Arc<Verified<Entry>>>;
 
 /// Why an offloaded entry cannot be read. The store itself is intact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ColdFault {
+pub enum OffloadFault {
     /// A later attempt may succeed.
     #[error("older entries are in the topic's bucket, which cannot be read: {0}")]
     Unavailable(String),
@@ -55,7 +55,7 @@ pub enum ColdFault {
     Lost(EntryHash),
 }
 
-impl ColdFault {
+impl OffloadFault {
     /// The fault behind the error of a projection's read, if the bucket caused it.
     pub fn of(error: &redb::Error) -> Option<&Self> {
         match error {
@@ -68,7 +68,7 @@ impl ColdFault {
 /// One transaction's access to the buckets.
 #[derive(Default)]
 pub(crate) struct Cold {
-    storage: Option<Arc<dyn ColdStorage>>,
+    storage: Option<Arc<dyn OffloadStorage>>,
     fetched: Option<Arc<Fetched>>,
     /// False in a write, because all topics share the one writer.
     may_wait: bool,
@@ -135,7 +135,7 @@ impl Cold {
             Some(storage.cached(no, &stub.key).ok_or_else(pending)?)
         };
         let copy = copy.filter(|copy| copy.hash() == hash);
-        Ok(copy.ok_or(StoreFault::Bucket(ColdFault::Lost(hash)))?)
+        Ok(copy.ok_or(StoreFault::Bucket(OffloadFault::Lost(hash)))?)
     }
 
     /// Such a transaction cannot be replayed while the store opens.
@@ -145,5 +145,5 @@ impl Cold {
 }
 
 pub(super) fn unavailable(why: impl Into<String>) -> Cause {
-    StoreFault::Bucket(ColdFault::Unavailable(why.into())).into()
+    StoreFault::Bucket(OffloadFault::Unavailable(why.into())).into()
 }

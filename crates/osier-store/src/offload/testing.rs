@@ -12,7 +12,7 @@ use osier_core::{Entry, OrderKey, TopicId, Verified};
 use osier_session::{Copies, Lsn, View};
 use parking_lot::Mutex;
 
-use crate::{ColdStorage, Store, TopicNo, log};
+use crate::{OffloadStorage, Store, TopicNo, log};
 
 /// One bucket for all topics. It has no cache, so a write that needs it fails.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ impl MemoryBucket {
     pub fn of(store: &Store) -> Arc<Self> {
         let bucket = Arc::<Self>::default();
         store
-            .set_cold_storage(Arc::<Self>::clone(&bucket))
+            .set_offload_storage(Arc::<Self>::clone(&bucket))
             .expect("the store is readable");
         bucket
     }
@@ -58,7 +58,7 @@ impl MemoryBucket {
     }
 }
 
-impl ColdStorage for MemoryBucket {
+impl OffloadStorage for MemoryBucket {
     fn connect(&self, _: &Store, _: TopicId, _: TopicNo) -> bool {
         true
     }

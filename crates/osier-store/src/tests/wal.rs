@@ -341,21 +341,21 @@ fn a_queued_checkpoint_costs_no_sync_and_loses_nothing() {
     };
     commit(12);
     let before = (disk.writes(), disk.syncs());
-    let queued = store.checkpoint().unwrap().expect("it is worth queueing");
+    let queued = store.flush_wal().unwrap().expect("it is worth queueing");
     assert_eq!((disk.writes(), disk.syncs()), before);
     commit(3);
     assert_eq!(disk.syncs(), before.1 + 3);
     assert_eq!(logs(&store)[0].len(), 15);
-    assert!(!store.is_checkpoint_due());
+    assert!(!store.is_flush_due());
     queued.write_out();
     commit(2);
-    assert!(store.is_checkpoint_due());
-    assert!(store.checkpoint().unwrap().is_none(), "it rewinds the log");
-    assert!(!store.is_checkpoint_due());
+    assert!(store.is_flush_due());
+    assert!(store.flush_wal().unwrap().is_none(), "it rewinds the log");
+    assert!(!store.is_flush_due());
     commit(10);
     // Nobody writes these out, so the next checkpoint has to.
-    drop(store.checkpoint().unwrap().expect("it is worth queueing"));
-    assert!(store.checkpoint().unwrap().is_none());
+    drop(store.flush_wal().unwrap().expect("it is worth queueing"));
+    assert!(store.flush_wal().unwrap().is_none());
     commit(2);
     for sync in before.1..=disk.syncs() {
         let expected = acknowledged.partition_point(|syncs| *syncs <= sync);
@@ -375,11 +375,11 @@ fn a_queued_checkpoint_that_fails_closes_the_store_and_keeps_the_log() {
     for entry in chain(1, topic(), 12) {
         store.commit(&single(entry)).unwrap();
     }
-    let queued = store.checkpoint().unwrap().expect("it is worth queueing");
+    let queued = store.flush_wal().unwrap().expect("it is worth queueing");
     disk.fail_after(2, DiskFault::Full);
     queued.write_out();
     disk.heal();
-    assert!(store.is_checkpoint_due());
-    assert!(store.checkpoint().unwrap_err().is_disk_full());
+    assert!(store.is_flush_due());
+    assert!(store.flush_wal().unwrap_err().is_disk_full());
     assert_eq!(logs(&open(&disk.crash(1)))[0].len(), 12);
 }

@@ -53,7 +53,7 @@ impl Progress {
 
 impl Store {
     /// Whether calling [`Store::checkpoint`] now would spare a later commit a long wait. Cheap.
-    pub fn is_checkpoint_due(&self) -> bool {
+    pub fn is_flush_due(&self) -> bool {
         let Some(mut writer) = self.idle_writer() else {
             return false;
         };
@@ -64,7 +64,7 @@ impl Store {
 
     /// Moves the write-ahead log's commits to the store's file. If that is much work, it returns
     /// the writes for another thread, and is due again when they are done.
-    pub fn checkpoint(&self) -> Result<Option<QueuedWrites>, StoreError> {
+    pub fn flush_wal(&self) -> Result<Option<QueuedWrites>, StoreError> {
         let run = || {
             let writer = &mut *self.writer()?;
             if writer

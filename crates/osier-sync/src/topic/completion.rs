@@ -15,7 +15,8 @@ pub(crate) mod text;
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
     Account, AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof,
-    ProviderFacts, Reason, Search, Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
+    ProviderFacts, ProviderWait, Reason, Verdict, Voucher, next_to_ask, no_provider_at, verdict,
+    wake_at,
 };
 use osier_status::{
     BehindCause, BehindState, Convergence, DegradedReason, SyncEvent, Synced, TopicPhase,
@@ -53,7 +54,7 @@ pub(super) struct Completion {
     /// How far history was contiguous before the current sessions.
     contiguous: Contiguous,
     /// When the topic opened, or its last trusted provider left (`POL-17`).
-    pub(super) search_since: Instant,
+    pub(super) waiting_since: Instant,
     /// Whether a trusted provider can be reached.
     pub(super) has_provider: bool,
     /// How many holes are explained by a session or have already caused a resync.
@@ -71,7 +72,7 @@ impl Completion {
             behind: None,
             last_loss: None,
             contiguous: held,
-            search_since: opened,
+            waiting_since: opened,
             has_provider: false,
             holes_accepted: holes,
             resync_backoff: ResyncBackoff::default(),
@@ -178,10 +179,10 @@ impl Topic {
                 held: self.contiguous(),
             },
             // Failure would be premature while a lookup may be about to cover an announcement.
-            search: if self.inspections.awaited_until() > Some(now) {
-                Search::Looking
+            provider_wait: if self.inspections.awaited_until() > Some(now) {
+                ProviderWait::Ongoing
             } else {
-                Search::at(self.completion.search_since, now)
+                ProviderWait::at(self.completion.waiting_since, now)
             },
         }
     }
@@ -198,7 +199,7 @@ impl Topic {
 
     /// Computes the verdict, reports any change, and opens the sessions that are still needed.
     pub(super) fn evaluate_completion(&mut self, cx: &mut Context<'_>) {
-        self.update_search(cx.now);
+        self.update_provider_wait(cx.now);
         self.dial_lost(cx);
         self.time_out_writers(cx);
         self.ask_members(cx);
@@ -231,16 +232,16 @@ impl Topic {
             self.completion.settles_until = None;
         } else if self.completion.settles_until.is_none() && self.completion.is_complete() {
             self.completion.settles_until = Some(cx.now.after(limit::ANNOUNCEMENT_SETTLE));
-            self.completion.search_since = cx.now;
+            self.completion.waiting_since = cx.now;
         }
     }
 
     /// Restarts the search when the last trusted provider leaves.
-    fn update_search(&mut self, now: Instant) {
+    fn update_provider_wait(&mut self, now: Instant) {
         let mut peers = self.peers.iter();
         let has_provider = peers.any(|(node, peer)| peer.is_connected() && self.trusts(*node));
         if std::mem::replace(&mut self.completion.has_provider, has_provider) && !has_provider {
-            self.completion.search_since = now;
+            self.completion.waiting_since = now;
         }
     }
 
@@ -255,7 +256,7 @@ impl Topic {
             }
         }
         let deadlines = [
-            Some(no_provider_at(self.completion.search_since)),
+            Some(no_provider_at(self.completion.waiting_since)),
             self.completion.settles_until,
             self.inspections.awaited_until(),
             wake_at(&self.facts(cx.me, cx.now), cx.now),

@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use osier_bucket::{Archive, Cache, Lookup, Origin, Tier};
+use osier_bucket::{Cache, Lookup, OffloadSources, Origin, TopicCopy};
 use osier_core::{Control, Entry, NodeId, OrderKey, Role, TopicId, Verified, WireEntry};
 use osier_runtime::topic_ticket;
 use osier_session::{Copies, Offloaded, View};
-use osier_store::{ColdFault, ColdStorage, ControlRow, Store, TopicNo};
+use osier_store::{ControlRow, OffloadFault, OffloadStorage, Store, TopicNo};
 use osier_sync::AccessList;
 use parking_lot::Mutex;
 use tokio::{runtime::Handle, time::timeout};
@@ -30,7 +30,7 @@ pub(crate) struct Lookups {
     buckets: Arc<Buckets>,
     runtime: Handle,
     cache: OnceLock<Arc<Cache>>,
-    tiers: Mutex<BTreeMap<TopicNo, Arc<Tier>>>,
+    tiers: Mutex<BTreeMap<TopicNo, Arc<OffloadSources>>>,
 }
 
 /// Why a topic's archives are used.
@@ -44,7 +44,7 @@ enum Reason {
 
 impl Buckets {
     /// It has no archives until the store has connected the topic.
-    pub(super) fn tier(&self, topic: TopicId) -> Arc<Tier> {
+    pub(super) fn tier(&self, topic: TopicId) -> Arc<OffloadSources> {
         Arc::clone(self.tiers.lock().entry(topic).or_default())
     }
 
@@ -52,9 +52,9 @@ impl Buckets {
     pub(crate) async fn fetch(&self, topic: TopicId, stub: &Offloaded) -> Result<WireEntry> {
         let fault = match timeout(FETCH_TIME_MAX, self.tier(topic).entry(&stub.key)).await {
             Ok(Ok(Some(copy))) => return Ok(stub.restore(&copy)),
-            Ok(Ok(None)) => ColdFault::Lost(stub.key.hash),
-            Ok(Err(error)) => ColdFault::Unavailable(error.to_string()),
-            Err(_) => ColdFault::Unavailable("it does not answer".to_owned()),
+            Ok(Ok(None)) => OffloadFault::Lost(stub.key.hash),
+            Ok(Err(error)) => OffloadFault::Unavailable(error.to_string()),
+            Err(_) => OffloadFault::Unavailable("it does not answer".to_owned()),
         };
         Err(Error::read(fault))
     }
@@ -68,11 +68,11 @@ impl Lookups {
             cache: OnceLock::new(),
             tiers: Mutex::default(),
         };
-        blocking(move || Ok(store.set_cold_storage(Arc::new(lookups))?)).await
+        blocking(move || Ok(store.set_offload_storage(Arc::new(lookups))?)).await
     }
 
     /// The archives that this node may read, those of the operator first.
-    fn archives(&self, store: &Store, id: TopicId) -> Result<(Vec<(NodeId, Archive)>, Reason)> {
+    fn archives(&self, store: &Store, id: TopicId) -> Result<(Vec<(NodeId, TopicCopy)>, Reason)> {
         let buckets = &self.buckets;
         let record = store.topic(id)?.ok_or(Error::UnknownTopic(id))?;
         let (ticket, rows) = (topic_ticket(&record)?, store.control(id)?);
@@ -120,7 +120,7 @@ impl Lookups {
         ))
     }
 
-    fn open(&self, writer: NodeId, archive: Archive) -> Arc<Lookup> {
+    fn open(&self, writer: NodeId, archive: TopicCopy) -> Arc<Lookup> {
         let Buckets { home, settings, .. } = &*self.buckets;
         let new = || {
             Arc::new(Cache::new(
@@ -138,12 +138,12 @@ impl Lookups {
     }
 
     /// A topic that was never connected has no archives, which its first read reports.
-    fn tier(&self, topic: TopicNo) -> Arc<Tier> {
+    fn tier(&self, topic: TopicNo) -> Arc<OffloadSources> {
         self.tiers.lock().get(&topic).cloned().unwrap_or_default()
     }
 }
 
-impl ColdStorage for Lookups {
+impl OffloadStorage for Lookups {
     fn connect(&self, store: &Store, id: TopicId, topic: TopicNo) -> bool {
         let (archives, reason) = match self.archives(store, id) {
             Ok((archives, _)) if archives.is_empty() => return false,

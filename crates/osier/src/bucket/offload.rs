@@ -6,7 +6,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use osier_bucket::Tier;
+use osier_bucket::OffloadSources;
 use osier_core::{Coverage, TopicId};
 use osier_runtime::wall_clock;
 use osier_session::View;
@@ -134,7 +134,7 @@ impl Offloader {
         }
     }
 
-    async fn offload(&self, topic: TopicId, tier: &Tier) -> Result<()> {
+    async fn offload(&self, topic: TopicId, tier: &OffloadSources) -> Result<()> {
         let was_unusable = tier.is_unusable();
         let maintained = tier.maintain().await;
         if was_unusable && !tier.is_unusable() {
@@ -165,7 +165,7 @@ impl Offloader {
     }
 
     /// Reports what a ring cannot mend by itself.
-    async fn review(&self, topic: TopicId, tier: &Tier) -> Result<()> {
+    async fn review(&self, topic: TopicId, tier: &OffloadSources) -> Result<()> {
         let lost = tier.lost();
         let read = move |store: Store| {
             let view = store.snapshot(topic)?;

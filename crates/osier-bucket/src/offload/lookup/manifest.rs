@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::{
     error::{BucketError, Result},
     manifest::Manifest,
-    topic_copy::Archive,
+    topic_copy::TopicCopy,
 };
 
 /// The least time between two requests for the manifest.
@@ -31,7 +31,7 @@ const REFUSED_PAUSE_MAX: Duration = Duration::from_mins(10);
 
 #[derive(Debug)]
 pub(crate) struct KnownManifest {
-    archive: Archive,
+    archive: TopicCopy,
     state: Mutex<State>,
     /// The end and the result of the last request. Locked during one, so that readers share it.
     last: tokio::sync::Mutex<Option<(Instant, Result<Arc<Manifest>>)>>,
@@ -50,7 +50,7 @@ enum State {
 }
 
 impl KnownManifest {
-    pub(super) fn new(archive: Archive) -> Self {
+    pub(super) fn new(archive: TopicCopy) -> Self {
         Self {
             archive,
             state: Mutex::new(State::Unread),

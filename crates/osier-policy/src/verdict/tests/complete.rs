@@ -4,7 +4,8 @@ use osier_core::Role;
 
 use super::{COMPLETE, failure, said, storage_first, waiting};
 use crate::{
-    Account, Failure, Outcome, Phase, Reason, Rule, Search, Verdict, Voucher, confirming_archive,
+    Account, Failure, Outcome, Phase, ProviderWait, Reason, Rule, Verdict, Voucher,
+    confirming_archive,
     testing::{
         TestFacts, TestOutcome, TestProvider, drained, facts, from, incomplete, node, outdated,
         provider, streaming_since, trusted, untrusted,
@@ -42,7 +43,7 @@ fn an_archive_that_never_had_everything_completes_nobody() {
         let verdict = verdict(rule, &facts);
         assert_eq!(failure(&verdict), Some((Failure::Exhausted, &reasons[..])));
     }
-    facts.search = Search::Looking;
+    facts.provider_wait = ProviderWait::Ongoing;
     assert_eq!(
         waiting(&storage_first(&facts)),
         Some(&[][..]),
@@ -110,7 +111,7 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
         ..untrusted(Outcome::Unasked)
     };
     let mut facts = archive([(1, known.clone()), (2, untrusted(Outcome::Unasked))]);
-    facts.search = Search::Looking;
+    facts.provider_wait = ProviderWait::Ongoing;
     assert_eq!(waiting(&storage_first(&facts)), Some(&[node(1)][..]));
     for outcome in [drained(COMPLETE, 2), Outcome::Lost] {
         let asked = TestProvider {
@@ -121,7 +122,7 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
         assert!(is_complete_by_itself(&facts));
     }
     facts.providers.extend([(node(1), known)]);
-    facts.search = Search::Over;
+    facts.provider_wait = ProviderWait::Over;
     assert!(is_complete_by_itself(&facts), "it waits for 5 s at most");
 }
 

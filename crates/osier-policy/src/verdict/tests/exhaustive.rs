@@ -6,8 +6,8 @@ use osier_core::{Coverage, OrderKey, Role};
 
 use super::oracle::oracle;
 use crate::{
-    Account, Contiguous, CutReason, LocalFacts, Outcome, Phase, Rank, RefuseReason, Rule, Search,
-    Verdict, Voucher, next_to_ask,
+    Account, Contiguous, CutReason, LocalFacts, Outcome, Phase, ProviderWait, Rank, RefuseReason,
+    Rule, Verdict, Voucher, next_to_ask,
     testing::{
         Drain, TestFacts, TestOutcome, TestProvider, at_ms, drained, facts, from, incomplete, node,
         place, provider, state, streaming_since, untrusted,
@@ -153,8 +153,8 @@ fn each_group(states: &[TestProvider], count: u32, mut check: impl FnMut(&mut Te
 
 fn compare(facts: &mut TestFacts, rules: &[Rule]) {
     for rule in rules {
-        for search in [Search::Looking, Search::Over] {
-            facts.search = search;
+        for provider_wait in [ProviderWait::Ongoing, ProviderWait::Over] {
+            facts.provider_wait = provider_wait;
             let verdict = verdict(*rule, facts);
             assert_eq!(verdict, oracle(*rule, facts), "{rule} {facts:#?}");
             assert_truthful(*rule, &verdict, facts);
@@ -199,7 +199,7 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let is_busy = facts.providers.values().any(|p| p.connected && streams(p));
     match verdict {
         Verdict::Pending { waiting, .. } if waiting.is_empty() => {
-            assert!(facts.search == Search::Looking || facts.me.is_checking_bucket);
+            assert!(facts.provider_wait == ProviderWait::Ongoing || facts.me.is_checking_bucket);
         }
         Verdict::Pending { waiting, .. } if !is_busy => {
             let asked = next_to_ask(rule, facts, at_ms(0), 1);
@@ -208,7 +208,7 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
                 "{rule} waits for {waiting:?} and asks nobody"
             );
             // A starting archive also asks its known peers.
-            let starts = facts.me.has_everything && facts.search == Search::Looking;
+            let starts = facts.me.has_everything && facts.provider_wait == ProviderWait::Ongoing;
             let is_extra = |node: &&_| starts && facts.providers[*node].may_be_ahead;
             let planned: Vec<_> = asked.iter().filter(|node| !is_extra(node)).collect();
             assert!(planned.len() <= 1);

@@ -4,7 +4,7 @@ use osier_core::{Coverage, NodeId, OrderKey, Role};
 
 use super::{COMPLETE, failure, refused, said, storage_first, waiting};
 use crate::{
-    Contiguous, CutReason, Failure, Outcome, Phase, Rank, Reason, Rule, Search, Standing,
+    Contiguous, CutReason, Failure, Outcome, Phase, ProviderWait, Rank, Reason, Rule, Standing,
     TrustList,
     testing::{drained, facts, from, node, place, provider, streaming_since, untrusted},
     verdict,
@@ -169,9 +169,9 @@ fn no_network_then_network() {
     let mut owner = provider(100, Role::Archive, Outcome::Unasked);
     owner.connected = false;
     let mut facts = facts([(node(1), owner)]);
-    facts.search = Search::Looking;
+    facts.provider_wait = ProviderWait::Ongoing;
     assert_eq!(waiting(&storage_first(&facts)), Some(&[][..]));
-    facts.search = Search::Over;
+    facts.provider_wait = ProviderWait::Over;
     let reasons = [(node(1), Reason::NotConnected)];
     let nobody = Some((Failure::NoProvider, &reasons[..]));
     assert_eq!(failure(&storage_first(&facts)), nobody);
@@ -190,9 +190,9 @@ fn nothing_fails_while_another_may_connect() {
         (node(1), provider(1, Role::Archive, refused(None))),
         (node(2), late),
     ]);
-    facts.search = Search::Looking;
+    facts.provider_wait = ProviderWait::Ongoing;
     assert_eq!(waiting(&storage_first(&facts)), Some(&[][..]));
-    facts.search = Search::Over;
+    facts.provider_wait = ProviderWait::Over;
     let verdict = storage_first(&facts);
     let (failure, _) = failure(&verdict).unwrap();
     assert_eq!(failure, Failure::Exhausted);

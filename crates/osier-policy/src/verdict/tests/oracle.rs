@@ -8,8 +8,8 @@ use std::cmp::Ordering;
 use osier_core::{Coverage, NodeId, OrderKey, Role, StateHash};
 
 use crate::{
-    Account, AgreementGroup, Contiguous, Convergence, Failure, Outcome, Proof, Reason, Rule,
-    Search, Standing, Verdict, Voucher,
+    Account, AgreementGroup, Contiguous, Convergence, Failure, Outcome, Proof, ProviderWait,
+    Reason, Rule, Standing, Verdict, Voucher,
     testing::{Drain, TestFacts, TestProvider},
 };
 
@@ -42,7 +42,7 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
         let may_send = |row: &&Row<'_>| row.provider.account == Account::Ahead && row.open();
         let ranked = best_first(&all);
         let waiting: Vec<_> = ranked.iter().filter(may_send).map(|it| it.node).collect();
-        if waiting.is_empty() && facts.search == Search::Over {
+        if waiting.is_empty() && facts.provider_wait == ProviderWait::Over {
             return failed(rule, &all, still_pending);
         }
         return pending(waiting);
@@ -62,7 +62,8 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
     let elsewhere = all.iter().any(|row| !row.provider.connected);
     let somebody = all.iter().any(|row| row.provider.connected);
     let syncing = all.iter().any(Row::lacks_something);
-    let may_come = facts.search == Search::Looking && (elsewhere || !somebody || syncing);
+    let may_come =
+        facts.provider_wait == ProviderWait::Ongoing && (elsewhere || !somebody || syncing);
     if !waiting.is_empty() || may_come {
         return pending(waiting);
     }
@@ -96,7 +97,7 @@ fn own_word_waits_for(all: &[Row<'_>], facts: &TestFacts) -> Option<Vec<NodeId>>
             provider.outcome,
             Outcome::Unasked | Outcome::Streaming { .. }
         );
-        let has_cause = (provider.may_be_ahead && facts.search == Search::Looking)
+        let has_cause = (provider.may_be_ahead && facts.provider_wait == ProviderWait::Ongoing)
             || (provider.trust.is_some() && facts.me.is_behind);
         provider.connected && unfinished && has_cause
     });

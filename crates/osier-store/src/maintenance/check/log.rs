@@ -10,7 +10,7 @@ use crate::{
     error::{Cause, Result, StoreFault},
     index::{author::Author, hole},
     log,
-    offload::{storage::ColdFault, stub::is_stub},
+    offload::{storage::OffloadFault, stub::is_stub},
     schema::{key, table::Scan},
 };
 
@@ -50,7 +50,7 @@ impl TopicCheck<'_> {
             })
         };
         // An outage says nothing about the entry.
-        if let Err(outage @ Cause::Fault(StoreFault::Bucket(ColdFault::Unavailable(_)))) = wire {
+        if let Err(outage @ Cause::Fault(StoreFault::Bucket(OffloadFault::Unavailable(_)))) = wire {
             return Err(outage);
         }
         self.totals.body_rows += external.get();

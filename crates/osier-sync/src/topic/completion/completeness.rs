@@ -6,7 +6,7 @@ use osier_core::{
     Away, Completeness, CompletenessRecord, Currency, Instant, KnownPeer, NodeId, Note, Role,
     SetSum, StateHash, Timestamp, limit::AWAY_LISTED_MAX,
 };
-use osier_policy::{Facts, Heard, Search};
+use osier_policy::{Facts, Heard, ProviderWait};
 use osier_session::Summary;
 use osier_status::{BehindCause, CommandError};
 
@@ -81,7 +81,7 @@ impl Topic {
             return Completeness::Partial;
         }
         let mut facts = self.facts(me, now);
-        facts.search = Search::Over;
+        facts.provider_wait = ProviderWait::Over;
         facts.me.is_checking_bucket = false;
         self.completeness_given(&facts, NodeId::NOBODY)
     }

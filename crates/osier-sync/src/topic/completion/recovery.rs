@@ -57,7 +57,7 @@ impl Topic {
         });
         self.update_buckets(cx);
         self.reset_buckets(cx);
-        self.completion.search_since = cx.now;
+        self.completion.waiting_since = cx.now;
         self.fall_behind(BehindCause::Gap, cx);
         self.facts_changed = true;
     }

@@ -94,7 +94,7 @@ fn waited_for(
         }
         _ => return (Vec::new(), None),
     };
-    let ends = no_provider_at(topic.completion.search_since);
+    let ends = no_provider_at(topic.completion.waiting_since);
     let searches = waiting.is_empty() && now < ends;
     (waiting, searches.then(|| ends.since(now).as_millis()))
 }

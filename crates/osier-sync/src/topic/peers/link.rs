@@ -114,8 +114,8 @@ impl Topic {
         self.ledger.sleep();
         self.peers.values_mut().for_each(|peer| peer.lose_contact());
         // A jump of the wall clock looks the same, and must not put off a report that is due.
-        if no_provider_at(self.completion.search_since) <= cx.now {
-            self.completion.search_since = cx.now;
+        if no_provider_at(self.completion.waiting_since) <= cx.now {
+            self.completion.waiting_since = cx.now;
         }
         self.fall_behind(BehindCause::LinkLost, cx);
         self.facts_changed = true;

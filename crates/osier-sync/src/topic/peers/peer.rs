@@ -1,6 +1,6 @@
 //! Per-peer state: reachability, the outbound session and its outcome.
 
-use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
+use osier_core::{Instant, Role, SessionId, Timestamp, TokenBucket};
 use osier_policy::{Backoff, Outcome, Phase, RefuseReason, UNTRUSTED_MARKER_TTL};
 use osier_session::{Evidence, Gossip, GossipMessage, Summary};
 
@@ -86,7 +86,7 @@ pub(crate) struct Peer {
     pub(crate) retry_at: Option<Instant>,
     pub(crate) comparison: Comparison,
     /// Rate limiter for its ephemeral items.
-    pub(crate) ephemeral: Bucket,
+    pub(crate) ephemeral: TokenBucket,
     /// The last sign of life, which decides eviction order.
     pub(crate) heard: Instant,
 }
@@ -112,7 +112,7 @@ impl Peer {
             backoff: Backoff::default(),
             retry_at: None,
             comparison: Comparison::new(now),
-            ephemeral: Bucket::default(),
+            ephemeral: TokenBucket::default(),
             heard: now,
         }
     }
