@@ -60,7 +60,9 @@ fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
     owner.publish_lines(TOPIC, &lines("early", 100));
     owner.until_status(TOPIC, |it| it["buckets"][0].is_object());
     owner.publish_lines(TOPIC, &lines("just before the end", 1));
-    let (id, ticket, owner) = (owner.id(), owner.ticket(TOPIC), owner.stop());
+    let id = owner.id();
+    let ticket = owner.ticket(TOPIC);
+    let owner = owner.stop();
 
     let member = joined(&[&ticket], &[]);
     fails_because(&member, "only with your consent");
@@ -102,11 +104,13 @@ fn a_failing_upload_shows_in_the_status_until_it_works() {
 
 #[test]
 fn damage_and_rollbacks_are_reported_and_repaired() {
-    let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let bucket = tempfile::tempdir().unwrap();
+    let owner = Node::start();
     let url = arg(bucket.path());
     owner.publish_lines(TOPIC, &lines("early", 20));
     owner.ok(&["archive", TOPIC, &url]);
-    let (owner, archive) = (owner.stop(), archive_in(bucket.path()));
+    let owner = owner.stop();
+    let archive = archive_in(bucket.path());
     let old_head = fs::read(archive.join("head")).unwrap();
     let segment = fs::read_dir(archive.join("seg"))
         .unwrap()
@@ -145,13 +149,15 @@ fn damage_and_rollbacks_are_reported_and_repaired() {
 
 #[test]
 fn a_grant_names_another_archives_bucket() {
-    let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let bucket = tempfile::tempdir().unwrap();
+    let owner = Node::start();
     let url = arg(bucket.path());
     let archive = joined(&[&owner.ticket(TOPIC), "--role", "archive"], &[]);
     owner.ok(&["grant", TOPIC, &archive.id(), "--bucket", &url]);
     archive.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 2);
     archive.ok(&["archive", TOPIC, &url]);
-    let (id, ticket) = (archive.id(), owner.ticket(TOPIC));
+    let id = archive.id();
+    let ticket = owner.ticket(TOPIC);
     drop((archive, owner));
     let member = joined(&[&ticket, "--bucket", &url], &[]);
     member.until_status(TOPIC, |it| {
@@ -162,13 +168,17 @@ fn a_grant_names_another_archives_bucket() {
 /// BKT-7.
 #[test]
 fn one_command_restores_a_lost_node() {
-    let (bucket, lost, new) = (tempfile::tempdir().unwrap(), Node::start(), Folder::new());
-    let (url, key) = (arg(bucket.path()), arg(&lost.data().join("key")));
+    let bucket = tempfile::tempdir().unwrap();
+    let lost = Node::start();
+    let new = Folder::new();
+    let url = arg(bucket.path());
+    let key = arg(&lost.data().join("key"));
     lost.publish_lines(TOPIC, &lines("early", 20));
     lost.ok(&["topic", "rule", TOPIC, "first-trusted"]);
     lost.trust(TOPIC, &"07".repeat(32), "peer");
     lost.ok(&["archive", TOPIC, &url]);
-    let (before, trust) = (lost.status(TOPIC), lost.ok(&["trust", "ls", TOPIC]));
+    let before = lost.status(TOPIC);
+    let trust = lost.ok(&["trust", "ls", TOPIC]);
     let _lost = lost.kill();
 
     assert!(fails(&new.path(), &["restore", &url]).1.contains("--key"));
@@ -209,8 +219,11 @@ fn one_command_restores_a_lost_node() {
 /// BKT-7: a rehearsal leaves a store that calls itself complete.
 #[test]
 fn a_second_restore_takes_what_the_bucket_has_gained() {
-    let (bucket, lost, new) = (tempfile::tempdir().unwrap(), Node::start(), Folder::new());
-    let (url, key) = (arg(bucket.path()), arg(&lost.data().join("key")));
+    let bucket = tempfile::tempdir().unwrap();
+    let lost = Node::start();
+    let new = Folder::new();
+    let url = arg(bucket.path());
+    let key = arg(&lost.data().join("key"));
     for (word, entries) in [("early", 21), ("late", 41)] {
         lost.publish_lines(TOPIC, &lines(word, 20));
         lost.ok(&["archive", TOPIC, &url]);
@@ -224,9 +237,11 @@ fn a_second_restore_takes_what_the_bucket_has_gained() {
 #[test]
 fn an_owner_that_offloads_to_its_own_bucket_stays_the_archive() {
     let ring = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
-    let (bucket, new) = (tempfile::tempdir().unwrap(), Folder::new());
+    let bucket = tempfile::tempdir().unwrap();
+    let new = Folder::new();
     let owner = Node::start_with(Folder::new(), &ring);
-    let (url, key) = (arg(bucket.path()), arg(&owner.data().join("key")));
+    let url = arg(bucket.path());
+    let key = arg(&owner.data().join("key"));
     owner.publish_lines(TOPIC, &lines("early", 20));
     owner.ok(&["archive", TOPIC, &url]);
     let ticket = owner.ticket(TOPIC);

@@ -162,7 +162,9 @@ fn case_nr_26_messages_are_for_those_involved() {
         let to = testing::pubkey(to).to_string();
         testing::event(9, at, 1059, &[&["p", &to]], "sealed")
     };
-    let (for_a, for_b, for_c) = (wrap(1, 10), wrap(2, 11), wrap(3, 12));
+    let for_a = wrap(1, 10);
+    let for_b = wrap(2, 11);
+    let for_c = wrap(3, 12);
     writer.publish_all([&for_a, &for_b, &for_c]);
 
     let mut reader = Client::connect(&node);
@@ -288,7 +290,8 @@ fn case_nr_10_deletions_and_versions() {
     let mut client = Client::connect(&node);
     let article = |at, text: &str| testing::event(1, at, 30_023, &[&["d", "x"]], text);
     let address = format!("30023:{}:x", testing::pubkey(1));
-    let (old, new) = (article(10, "old"), article(30, "new"));
+    let old = article(10, "old");
+    let new = article(30, "new");
     let delete = testing::event(1, 20, 5, &[&["a", &address]], "");
     client.publish_all([&old, &delete]);
     let articles = [json!({ "kinds": [30_023] })];
@@ -308,7 +311,8 @@ fn case_nr_10_deletions_and_versions() {
     assert!(client.publish(&note).1.starts_with("blocked: "));
 
     let profile = |text: &str| testing::event(2, 50, 0, &[], text);
-    let (mut one, mut other) = (profile("{}"), profile("{\"name\":\"a\"}"));
+    let mut one = profile("{}");
+    let mut other = profile("{\"name\":\"a\"}");
     if other.id() < one.id() {
         std::mem::swap(&mut one, &mut other);
     }

@@ -28,7 +28,8 @@ impl Client {
 
     /// Keeps at most `window` events unanswered, and fails unless all are accepted.
     pub(crate) async fn publish(&mut self, events: &[Event], window: usize) -> Result<()> {
-        let (mut sent, mut accepted) = (0, 0);
+        let mut sent = 0;
+        let mut accepted = 0;
         while accepted < events.len() {
             while sent < events.len().min(accepted + window) {
                 let frame = format!(r#"["EVENT",{}]"#, events[sent].json());

@@ -34,7 +34,8 @@ pub(crate) struct Cost {
 
 /// Runs one session to its end and checks that it drained.
 pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) -> Result<Cost> {
-    let (me, them) = (secret(1_000_001), secret(0));
+    let me = secret(1_000_001);
+    let them = secret(0);
     let keys = ticket().keys();
     let topic = keys.topic();
     let request = RequestId::from_bytes([1; 16]);
@@ -91,7 +92,8 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
         }
     }
     cost.received = client_end.received;
-    (cost.client, cost.provider) = (client_end.spent, provider_end.spent);
+    cost.client = client_end.spent;
+    cost.provider = provider_end.spent;
     match cost.end {
         Some(ClientEnd::Drained(_)) => Ok(cost),
         other => bail!("the session did not drain: {other:?}"),

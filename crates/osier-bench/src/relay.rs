@@ -108,7 +108,9 @@ impl Relay {
 
     /// The usage of each of `count` operations since `before`.
     pub(crate) fn usage_each(&self, before: Option<Usage>, count: u64) -> Option<Usage> {
-        let (before, now, count) = (before?, self.usage()?, count as f64);
+        let before = before?;
+        let now = self.usage()?;
+        let count = count as f64;
         Some(Usage {
             cpu_us: (now.cpu_us - before.cpu_us) / count,
             memory_bytes: (now.memory_bytes - before.memory_bytes) / count,

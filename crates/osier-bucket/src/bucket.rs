@@ -107,7 +107,8 @@ impl Bucket {
             version: response.meta.version.clone(),
         };
         let stalled = |_| BucketError::Unreachable("a download has stalled".to_owned());
-        let (mut chunks, mut bytes) = (response.into_stream(), Vec::new());
+        let mut chunks = response.into_stream();
+        let mut bytes = Vec::new();
         while let Some(chunk) = timeout(SILENCE_MAX, chunks.next()).await.map_err(stalled)? {
             let chunk = chunk.map_err(failed)?;
             self.received_bytes
@@ -160,7 +161,8 @@ impl Bucket {
 
     async fn list_remote(&self) -> Result<Vec<Listed>> {
         let prefix = format!("{}/", self.prefix);
-        let (mut objects, mut listed) = (self.store.list(Some(&self.prefix)), Vec::new());
+        let mut objects = self.store.list(Some(&self.prefix));
+        let mut listed = Vec::new();
         for _ in 0..LISTED_MAX {
             let next = objects.try_next().await;
             let Some(object) = next.map_err(|error| self.failed("", &error))? else {

@@ -34,7 +34,8 @@ impl TopicCopy {
                 }
             })
             .buffered(REQUESTS_MAX);
-        let (mut read_bytes, mut faults) = (0, Vec::new());
+        let mut read_bytes = 0;
+        let mut faults = Vec::new();
         while let Some(result) = results.next().await {
             match result {
                 Ok(bytes) => read_bytes += bytes,
@@ -62,7 +63,8 @@ impl TopicCopy {
     }
 
     pub(crate) async fn check_whole(&self, segment: &Segment) -> Result<u64> {
-        let (mut blocks, mut set) = (self.entries(vec![segment.clone()]), SetSum::EMPTY);
+        let mut blocks = self.entries(vec![segment.clone()]);
+        let mut set = SetSum::EMPTY;
         while let Some(entries) = blocks.try_next().await? {
             set.add(&entries.iter().map(WireEntry::hash).collect());
         }

@@ -8,7 +8,8 @@ use crate::limit::MERGE_SEGMENTS_MIN;
 /// A merge starts only at a segment that it doubles or fills. A quiet topic would otherwise send
 /// the same megabytes every few minutes.
 pub(crate) fn kept(sizes: &[u64], full: u64) -> usize {
-    let (mut kept, mut following) = (sizes.len(), 0);
+    let mut kept = sizes.len();
+    let mut following = 0;
     for (at, &size) in sizes.iter().enumerate().rev() {
         // Far enough back: dropped bodies may have left any number of segments short.
         if size >= full || following >= full && kept < sizes.len() {
@@ -31,7 +32,9 @@ mod tests {
 
     #[test]
     fn tiny_uploads_leave_few_segments_and_are_rarely_sent_again() {
-        let (mut sizes, mut sent, total) = (Vec::new(), 0, 5 * SEGMENT_BYTES);
+        let mut sizes = Vec::new();
+        let mut sent = 0;
+        let total = 5 * SEGMENT_BYTES;
         for _ in 0..total {
             let mut rest = 1 + sizes
                 .split_off(kept(&sizes, SEGMENT_BYTES))

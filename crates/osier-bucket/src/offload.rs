@@ -92,7 +92,8 @@ impl OffloadSources {
 
     /// Fetches an offloaded entry. `None` means that it is lost, and an error that nobody can tell.
     pub async fn entry(&self, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>> {
-        let (lookups, mut absent) = (self.lookups(), Ok(None));
+        let lookups = self.lookups();
+        let mut absent = Ok(None);
         if lookups.is_empty() {
             return Err(self.no_archive());
         }
@@ -114,13 +115,15 @@ impl OffloadSources {
     /// Reads entries back before the store lets them go, from the archives as they are now. It
     /// answers at least one key.
     pub async fn copies(&self, keys: &[OrderKey]) -> Result<Copies> {
-        let (current, started) = (self.reload_all().await?, Instant::now());
+        let current = self.reload_all().await?;
+        let started = Instant::now();
         let times = current.iter().map(|(_, it)| it.marker.time.as_millis());
         let mut copies = Copies {
             revision: times.fold(0, u64::wrapping_add),
             entries: Vec::new(),
         };
-        let (mut pass, mut bytes) = (Pass::new(), 0);
+        let mut pass = Pass::new();
+        let mut bytes = 0;
         for key in keys {
             let copy = match first_copy(&current, key, &mut pass).await {
                 Err(error) if copies.entries.is_empty() => return Err(error),
@@ -140,7 +143,8 @@ impl OffloadSources {
     /// Fetches the manifests that are old or were refused, and looks whether a lost entry is back.
     /// Call it every few seconds.
     pub async fn maintain(&self) -> Result<()> {
-        let (lookups, mut failure) = (self.lookups(), None);
+        let lookups = self.lookups();
+        let mut failure = None;
         let mut has_usable = false;
         for lookup in &*lookups {
             let reloaded = lookup.manifest.maintain().await;
@@ -161,7 +165,8 @@ impl OffloadSources {
 
     /// The archives that can be read, with their manifests. Fails if there is none.
     async fn reload_all(&self) -> Result<Vec<(Arc<Lookup>, Arc<Manifest>)>> {
-        let (mut current, mut failure) = (Vec::new(), None);
+        let mut current = Vec::new();
+        let mut failure = None;
         for lookup in &*self.lookups() {
             match lookup.manifest.reload().await {
                 Ok(manifest) => current.push((Arc::clone(lookup), manifest)),
@@ -213,7 +218,8 @@ impl OffloadSources {
         keys: &[OrderKey],
         runtime: &Handle,
     ) -> Result<Copies> {
-        let (tier, keys) = (Arc::clone(self), keys.to_vec());
+        let tier = Arc::clone(self);
+        let keys = keys.to_vec();
         self.wait(runtime, async move { tier.copies(&keys).await })
     }
 
@@ -235,7 +241,8 @@ impl OffloadSources {
         {
             return Err(error.clone());
         }
-        let ((sender, receiver), tier) = (mpsc::sync_channel(1), Arc::clone(self));
+        let (sender, receiver) = mpsc::sync_channel(1);
+        let tier = Arc::clone(self);
         runtime.spawn(async move {
             let result = request.await;
             if result.is_ok() {

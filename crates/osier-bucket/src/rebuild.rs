@@ -41,7 +41,8 @@ impl TopicCopy {
     ) -> Result<(Signed<BucketMarker>, Vec<Segment>)> {
         let (segments, time, complete_until) = match self.manifest().await {
             Ok(manifest) => {
-                let (later, marker) = (self.later_than(&manifest).await?, &manifest.marker);
+                let later = self.later_than(&manifest).await?;
+                let marker = &manifest.marker;
                 let is_sound = !marker.time.is_far_ahead_of(now) && manifest.lost_entries() == 0;
                 if later.is_empty() && is_sound {
                     return Ok((manifest.signed_marker().clone(), manifest.segments));

@@ -63,10 +63,8 @@ impl Recovery {
 
     /// Stores the URL that a topic's uploads have moved to, or with `None` that they come here.
     pub async fn save_successor(&self, topic: TopicId, url: Option<&str>) -> Result<()> {
-        let (name, sealed) = (
-            self.keys.name(topic.as_bytes()),
-            self.keys.seal(Purpose::Successor, &url),
-        );
+        let name = self.keys.name(topic.as_bytes());
+        let sealed = self.keys.seal(Purpose::Successor, &url);
         self.successors.put(&name, sealed.into()).await
     }
 

@@ -128,7 +128,8 @@ impl Keys {
             0 => return Err("it does not decrypt"),
             _ => return Err(NEWER_FORMAT),
         }
-        let (nonce, mut body) = (Nonce::assume_unique_for_key(*nonce), body.to_vec());
+        let nonce = Nonce::assume_unique_for_key(*nonce);
+        let mut body = body.to_vec();
         let compressed = self
             .cipher
             .open_in_place(nonce, Aad::from([VERSION, purpose as u8]), &mut body)
@@ -158,7 +159,8 @@ impl Keys {
         else {
             return false;
         };
-        let (nonce, mut expected) = (Nonce::assume_unique_for_key(*nonce), ZSTD_MAGIC);
+        let nonce = Nonce::assume_unique_for_key(*nonce);
+        let mut expected = ZSTD_MAGIC;
         let sealed = self
             .cipher
             .seal_in_place_separate_tag(nonce, Aad::empty(), &mut expected);

@@ -187,7 +187,8 @@ pub(crate) struct SegmentBuilder {
 impl SegmentBuilder {
     /// Parses each entry, so that a damaged body never replaces a good copy.
     pub(crate) fn push_block(&mut self, keys: &Keys, rows: &[Row]) -> Result<()> {
-        let (mut spans, mut prefixes) = (Vec::new(), Vec::new());
+        let mut spans = Vec::new();
+        let mut prefixes = Vec::new();
         for (lsn, wire) in rows {
             let entry = SignedEntry::parse(wire.clone())
                 .map_err(|error| BucketError::Local(format!("{error}; run `osier check`")))?;

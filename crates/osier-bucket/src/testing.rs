@@ -103,7 +103,8 @@ impl MemoryService {
                 return Err(unreachable_service());
             }
             Fault::Denied => {
-                let (path, source) = (path.to_string(), "AccessDenied".into());
+                let path = path.to_string();
+                let source = "AccessDenied".into();
                 return Err(Error::PermissionDenied { path, source });
             }
             _ => {}
@@ -170,7 +171,8 @@ impl ObjectStore for MemoryService {
             PutMode::Update(expected) => tag.is_some() && expected.e_tag == tag,
         };
         if !is_met {
-            let (path, source) = (at.to_string(), "PreconditionFailed".into());
+            let path = at.to_string();
+            let source = "PreconditionFailed".into();
             return Err(Error::Precondition { path, source });
         }
         state.set(at.as_ref(), Some(payload.into()));
@@ -188,7 +190,8 @@ impl ObjectStore for MemoryService {
         let verb = if options.head { Verb::Head } else { Verb::Get };
         let fault = self.begin(verb, at).await?;
         let Some(object) = self.0.lock().seen(fault).get(at.as_ref()).cloned() else {
-            let (path, source) = (at.to_string(), "NoSuchKey".into());
+            let path = at.to_string();
+            let source = "NoSuchKey".into();
             return Err(Error::NotFound { path, source });
         };
         let meta = object.meta(at.as_ref());
@@ -226,10 +229,12 @@ impl ObjectStore for MemoryService {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let (service, prefix) = (self.clone(), prefix.cloned().unwrap_or_default());
+        let service = self.clone();
+        let prefix = prefix.cloned().unwrap_or_default();
         let listing = async move {
             let fault = service.begin(Verb::List, &prefix).await?;
-            let (state, start) = (service.0.lock(), format!("{prefix}/"));
+            let state = service.0.lock();
+            let start = format!("{prefix}/");
             let below = state
                 .seen(fault)
                 .iter()

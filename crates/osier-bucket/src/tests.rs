@@ -46,11 +46,10 @@ fn history(count: usize) -> Vec<Verified<Entry>> {
 }
 
 fn snapshot(source: &Arc<MemorySource>, now_ms: u64) -> Upload {
-    let (topic, now) = (ticket().topic(), Timestamp::from_millis(now_ms));
-    let (view, complete) = (
-        source.snapshot(topic),
-        Completeness::Complete { away: Vec::new() },
-    );
+    let topic = ticket().topic();
+    let now = Timestamp::from_millis(now_ms);
+    let view = source.snapshot(topic);
+    let complete = Completeness::Complete { away: Vec::new() };
     let marker = BucketMarker::of(topic, &view, complete, now).unwrap();
     Upload {
         log: Log::new(Arc::clone(source) as _, topic, Arc::default()),
@@ -72,7 +71,8 @@ async fn send_as(writer: u64, archive: &TopicCopy, upload: Upload) -> Result<Upl
         revocations,
         audit,
     } = upload;
-    let (mut uploader, mut sent_bytes) = (Uploader::new(archive.clone()), 0);
+    let mut uploader = Uploader::new(archive.clone());
+    let mut sent_bytes = 0;
     for _ in 0..100 {
         let step = Upload {
             log: log.clone(),
@@ -210,7 +210,8 @@ async fn the_golden_bucket_is_read_and_continued() {
         });
         fs::write(file, format!("{golden:#}\n")).unwrap();
     }
-    let (rig, golden) = (Rig::new(), fs::read_to_string(file).unwrap());
+    let rig = Rig::new();
+    let golden = fs::read_to_string(file).unwrap();
     for (name, hex) in golden.parse::<Value>().unwrap()["objects"]
         .as_object()
         .unwrap()
@@ -231,13 +232,17 @@ async fn the_golden_bucket_is_read_and_continued() {
 /// BKT-1, BKT-2, BKT-7.
 #[tokio::test]
 async fn nothing_is_readable_without_the_secret() {
-    let (rig, entries, ticket) = (Rig::new(), history(60), ticket());
-    let (topic, owner) = (ticket.topic(), ticket.owner());
+    let rig = Rig::new();
+    let entries = history(60);
+    let ticket = ticket();
+    let topic = ticket.topic();
+    let owner = ticket.owner();
     rig.upload(&entries, 0).await;
     let recovery = |node| Recovery::new(&rig.bucket, &secret(node)).unwrap();
     recovery(1).save(topic, &ticket).await.unwrap();
     recovery(1).save_members(topic, &[owner]).await.unwrap();
-    let (hash, key) = (entries[59].hash(), secret(1).to_bytes());
+    let hash = entries[59].hash();
+    let key = secret(1).to_bytes();
     let zstd_magic = [0x28, 0xb5, 0x2f, 0xfd];
     let telltales: [&[u8]; 8] = [
         b"confidential",
@@ -269,7 +274,8 @@ async fn nothing_is_readable_without_the_secret() {
 /// BKT-5.
 #[tokio::test]
 async fn uploads_resume_send_only_news_and_merge() {
-    let (rig, entries) = (Rig::new(), history(140));
+    let rig = Rig::new();
+    let entries = history(140);
     let first = rig.upload(&entries[..100], 0).await;
     fs::remove_file(rig.path(HEAD)).unwrap();
     assert_eq!(rig.upload(&entries[..100], 0).await.sent_bytes, 0);
@@ -284,16 +290,15 @@ async fn uploads_resume_send_only_news_and_merge() {
 /// BKT-5.
 #[tokio::test]
 async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
-    let (rig, mut entries) = (Rig::new(), history(60));
+    let rig = Rig::new();
+    let mut entries = history(60);
     let other = TopicCopy::new(&rig.bucket, &ticket(), secret(2).node_id());
     send_as(2, &other, snapshot(&MemorySource::with(2, &entries), 0))
         .await
         .unwrap();
     let before = rig.upload(&entries, 0).await.manifest.segments;
-    let (old, partial) = (
-        rig.path(&before[0].path()),
-        rig.path(&format!("{}#1", before[1].path())),
-    );
+    let old = rig.path(&before[0].path());
+    let partial = rig.path(&format!("{}#1", before[1].path()));
     fs::write(&partial, "cut").unwrap();
 
     let source = MemorySource::with(1, &entries);
@@ -320,7 +325,8 @@ async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
 /// BKT-5.
 #[tokio::test]
 async fn only_a_revocation_removes_entries() {
-    let (rig, mut entries) = (Rig::new(), history(40));
+    let rig = Rig::new();
+    let mut entries = history(40);
     rig.upload(&entries, 0).await;
     let source = MemorySource::with(1, &entries);
     source.withdraw(&entries[39]);
@@ -360,7 +366,8 @@ async fn only_a_revocation_removes_entries() {
 
 #[tokio::test]
 async fn a_marker_never_gets_older_or_needlessly_weaker() {
-    let (rig, entries) = (Rig::new(), history(3));
+    let rig = Rig::new();
+    let entries = history(3);
     rig.upload(&entries[..1], 50).await;
     for (count, expected) in [(1, (50, true)), (2, (51, false))] {
         let mut upload = snapshot(&MemorySource::with(1, &entries[..count]), 10);
@@ -379,14 +386,16 @@ async fn a_marker_never_gets_older_or_needlessly_weaker() {
 /// BKT-4.
 #[tokio::test]
 async fn every_damaged_object_is_named() {
-    let (rig, entries) = (Rig::new(), history(70));
+    let rig = Rig::new();
+    let entries = history(70);
     let manifest = rig.upload(&entries, 0).await.manifest;
     let sampled = rig.archive.check(Some(0)).await.unwrap();
     assert!(sampled.faults.is_empty() && sampled.read_bytes < manifest.bytes() * 2 / 3);
     // A reader does without it, which `tests/checkpoint.rs` covers.
     fs::remove_file(rig.path("checkpoint")).unwrap();
     for (name, bytes) in rig.objects() {
-        let (path, mut flipped) = (rig.dir.path().join(&name), bytes.clone());
+        let path = rig.dir.path().join(&name);
+        let mut flipped = bytes.clone();
         flipped[20] ^= 1;
         for damaged in [Some(&flipped[..]), Some(&bytes[..bytes.len() / 2]), None] {
             damaged

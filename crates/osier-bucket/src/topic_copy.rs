@@ -46,7 +46,8 @@ pub struct TopicCopy {
 
 impl TopicCopy {
     pub fn new(bucket: &Bucket, ticket: &Ticket, writer: NodeId) -> Self {
-        let (topic, secret) = (ticket.topic(), ticket.secret());
+        let topic = ticket.topic();
+        let secret = ticket.secret();
         let root =
             Domain::BucketKey.hash(&[secret.as_bytes(), topic.as_bytes(), writer.as_bytes()]);
         let keys = Keys::derive(&root);
@@ -141,7 +142,8 @@ impl TopicCopy {
         if marker.topic != self.topic {
             return Err(corrupt("it describes another topic"));
         }
-        let (mut segments, mut bytes) = (Vec::new(), 0);
+        let mut segments = Vec::new();
+        let mut bytes = 0;
         let named: BTreeSet<&Hash> = head.lists.iter().collect();
         self.lists.lock().retain(|name, _| named.contains(name));
         let mut fetches = stream::iter(head.lists.clone())
@@ -196,7 +198,8 @@ impl TopicCopy {
             let what = format!("a run of {entries} entries that the writer has lost");
             return Err(BucketError::Missing(what));
         }
-        let (path, is_part) = (segment.path(), range.is_some());
+        let path = segment.path();
+        let is_part = range.is_some();
         let error = match self.bucket.get(&path, range).await {
             Ok((bytes, _)) => return Ok(bytes),
             Err(error) => error,

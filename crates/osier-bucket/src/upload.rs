@@ -151,7 +151,8 @@ impl Uploader {
     /// `secret` must be the writer's. Cancel-safe. After [`BucketError::Changed`], call it again
     /// with a new statement.
     pub async fn upload(&mut self, secret: &NodeSecret, upload: Upload) -> Result<Uploaded> {
-        let (audit, now) = (upload.audit, upload.statement.marker.time);
+        let audit = upload.audit;
+        let now = upload.statement.marker.time;
         let began = (Instant::now(), now);
         // After a failure, nothing is known.
         let last = self.last.take();

@@ -193,7 +193,8 @@ fn read_json<T: DeserializeOwned>(body: impl Read) -> std::io::Result<T> {
 }
 
 fn success_body(response: Response) -> Result<Box<dyn Read>> {
-    let (status, body) = (response.status().as_u16(), response.into_body());
+    let status = response.status().as_u16();
+    let body = response.into_body();
     let exit = match status {
         200..300 => return Ok(body),
         401 | 403 => Exit::Denied,

@@ -70,7 +70,8 @@ impl Context {
     }
 
     fn no_node(&self, problem: &str) -> Failure {
-        let (dir, run) = (self.config.data_dir.display(), self.run_command());
+        let dir = self.config.data_dir.display();
+        let run = self.run_command();
         Failure::new(Exit::NoNode, format!("{problem} {dir}"))
             .hint(format!("Start one with {run}, or name another directory"))
     }

@@ -8,7 +8,8 @@ pub(crate) const FIRST_TOPIC: &str = "lobby";
 
 /// The topics that can receive events: all except the control topics of spaces.
 pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
-    let (mut topics, spaces) = (osier.topic_labels()?, osier.spaces()?);
+    let mut topics = osier.topic_labels()?;
+    let spaces = osier.spaces()?;
     topics.retain(|topic| spaces.iter().all(|space| space.id() != topic.id));
     Ok(topics)
 }
@@ -92,7 +93,8 @@ mod tests {
             ("abcd99", "lobby", true),
             ("ffff00", "news", false),
         ]);
-        let (joined, own) = (id("abcd12"), id("abcd99"));
+        let joined = id("abcd12");
+        let own = id("abcd99");
         assert_eq!(named(&topics, &[], "abcd12"), Ok(joined));
         assert_eq!(named(&topics, &[], "lobby"), Ok(own));
         assert_eq!(named(&topics, &[], "ff"), Ok(id("ffff00")));
@@ -115,7 +117,8 @@ mod tests {
 
     #[test]
     fn the_list_of_a_space_takes_no_events() {
-        let (space, notes) = (id("aa").to_string(), id("bb").to_string());
+        let space = id("aa").to_string();
+        let notes = id("bb").to_string();
         let all = json!({ "topics": [
             { "id": space, "name": "lobby", "owned": true },
             { "id": notes, "name": "notes", "owned": false },

@@ -81,7 +81,8 @@ impl fmt::Display for Failure {
 /// Errors quote what was typed, and are pasted into reports. A Nostr secret key must not be.
 fn without_secrets(text: &str) -> String {
     const PREFIX: &str = "nsec1";
-    let (mut shown, mut rest) = (String::new(), text);
+    let mut shown = String::new();
+    let mut rest = text;
     while let Some(at) = rest.to_ascii_lowercase().find(PREFIX) {
         shown.push_str(&rest[..at]);
         shown.push_str("nsec1...");

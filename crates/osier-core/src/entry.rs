@@ -91,7 +91,8 @@ impl SignedEntry {
 
     /// Verifies the entry's own signature strictly (`ENT-1`).
     pub(crate) fn check_signature(&self, keys: &mut KeyCache) -> Result<(), SignatureInvalid> {
-        let (author, bytes) = (self.0.header().author, self.0.header_bytes());
+        let author = self.0.header().author;
+        let bytes = self.0.header_bytes();
         keys.verify(author, Domain::EntrySignature, bytes, &self.0.0.signature)
     }
 

@@ -32,7 +32,8 @@ impl Origins {
         let origin = |text: &String| {
             let invalid = || ConsoleError::OriginInvalid(text.clone());
             let uri: Uri = text.parse().map_err(|_| invalid())?;
-            let (scheme, authority) = (uri.scheme_str(), uri.authority());
+            let scheme = uri.scheme_str();
+            let authority = uri.authority();
             let (Some("http" | "https"), Some(authority)) = (scheme, authority) else {
                 return Err(invalid());
             };

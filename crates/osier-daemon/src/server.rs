@@ -204,7 +204,8 @@ impl Console {
         settings.listen = address;
         let guard = Guard::new(&settings.token, address.port(), origins);
         let shared = Shared::new(osier, &settings);
-        let (shutdown, login_links) = (shared.shutdown.clone(), shared.login_links.clone());
+        let shutdown = shared.shutdown.clone();
+        let login_links = shared.login_links.clone();
         let app = router(shared, guard, &settings);
         let stop = shutdown.clone().cancelled_owned();
         let serve = axum::serve(listener, app).with_graceful_shutdown(stop);

@@ -134,7 +134,8 @@ impl<'a> Checker<'a> {
         for set in sets::all(snapshot.db.settings()) {
             sets.insert(set, from_disk.open(&snapshot.txn, set, 0)?);
         }
-        let (mut total, mut pruned) = (0, meta::is_pruned(&snapshot.tables.meta)?);
+        let mut total = 0;
+        let mut pruned = meta::is_pruned(&snapshot.tables.meta)?;
         for (_, number) in &topics {
             let end = snapshot.items.log_end(*number)?;
             total += 2 * end.entries;
@@ -176,7 +177,8 @@ impl<'a> Checker<'a> {
         for (_, number) in self.topics.clone() {
             let mut after = Lsn::START;
             loop {
-                let (entries_max, bytes_max) = (limit::CATCH_UP_ENTRIES, limit::CATCH_UP_BYTES);
+                let entries_max = limit::CATCH_UP_ENTRIES;
+                let bytes_max = limit::CATCH_UP_BYTES;
                 let page = self
                     .snapshot
                     .items
@@ -274,8 +276,11 @@ impl<'a> Checker<'a> {
         position: ItemLocation,
         row: &EventRow,
     ) -> Result<(), redb::Error> {
-        let (tables, settings) = (&self.snapshot.tables, self.snapshot.db.settings());
-        let (id, time, report) = (event.id(), event.created_at(), &mut self.report);
+        let tables = &self.snapshot.tables;
+        let settings = self.snapshot.db.settings();
+        let id = event.id();
+        let time = event.created_at();
+        let report = &mut self.report;
         if row.position != position {
             self.expected.copies += 1;
             if tables.copy.get(&key::copy(&id, &position))?.is_none() || position < row.position {

@@ -99,7 +99,8 @@ fn read(
     table: &impl ReadableTable<&'static [u8; 24], &'static [u8; 8]>,
     key: CoverageKey,
 ) -> Result<Coverage, redb::Error> {
-    let (from, to) = (key.row(0), key.row(u64::MAX));
+    let from = key.row(0);
+    let to = key.row(u64::MAX);
     let mut coverage = Coverage::none();
     for row in table.range::<&[u8; 24]>(&from..=&to)? {
         let (since, until) = row?;

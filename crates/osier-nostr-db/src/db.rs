@@ -377,7 +377,8 @@ pub(crate) fn items(
 ) -> Vec<(ItemLocation, Bytes)> {
     let mut items: Vec<(ItemLocation, Bytes)> = Vec::new();
     for (lsn, entry) in entries {
-        let (lsn, entry) = (*lsn, entry.borrow());
+        let lsn = *lsn;
+        let entry = entry.borrow();
         if entry.header().kind() != ENTRY_KIND {
             continue;
         }

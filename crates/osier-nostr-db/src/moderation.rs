@@ -208,7 +208,8 @@ impl EventIndex {
         now: Seconds,
     ) -> Result<(), EventDbError> {
         for ids in ids.chunks(limit::PURGE_STEP_EVENTS) {
-            let (view, mut actions) = (self.view()?, Vec::new());
+            let view = self.view()?;
+            let mut actions = Vec::new();
             for id in ids {
                 if view.rule(Subject::Event(*id))?.is_none() {
                     actions.push(Action::remove_event(*id, reason));

@@ -349,7 +349,8 @@ fn value_count(filter: &Filter) -> usize {
 }
 
 fn send(message: &RelayMessage, out: &mut Vec<Output>) {
-    let (text, verdict) = (message.to_json(), Verdict::of(message));
+    let text = message.to_json();
+    let verdict = Verdict::of(message);
     out.push(Output::Send(match verdict {
         Some(verdict) => Frame::Answer { text, verdict },
         None => Frame::Text(text),

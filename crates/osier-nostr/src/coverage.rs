@@ -77,7 +77,8 @@ impl Coverage {
         let mut both = Self::none();
         for ours in &self.0 {
             for theirs in &other.0 {
-                let (since, until) = (ours.since.max(theirs.since), ours.until.min(theirs.until));
+                let since = ours.since.max(theirs.since);
+                let until = ours.until.min(theirs.until);
                 if let Some(span) = Span::between(since, until) {
                     both.add(span);
                 }
@@ -174,7 +175,8 @@ mod tests {
 
     fn any_coverage() -> impl Strategy<Value = (Coverage, Vec<bool>)> {
         prop::collection::vec((0..TOP, 0..TOP), 0..12).prop_map(|pairs| {
-            let (mut covered, mut model) = (Coverage::none(), vec![false; 40]);
+            let mut covered = Coverage::none();
+            let mut model = vec![false; 40];
             for (a, b) in pairs {
                 covered.add(span(a.min(b), a.max(b)));
                 for it in a.min(b)..=a.max(b) {
@@ -201,7 +203,8 @@ mod tests {
             let either: Vec<bool> = of_one.iter().zip(&of_two).map(|(x, y)| *x || *y).collect();
             prop_assert_eq!(seconds(&one.both(&two)), both);
             prop_assert_eq!(seconds(&one.either(&two)), either);
-            let (from, to) = (a.min(b), a.max(b));
+            let from = a.min(b);
+            let to = a.max(b);
             let gaps = one.gaps(span(from, to));
             let in_gaps = |s: u64| gaps.iter().any(|it| (it.since..=it.until).contains(&second(s)));
             for s in 0..TOP {

@@ -22,7 +22,8 @@ pub fn split(kind: Kind, item: &[u8]) -> Option<Vec<Vec<u8>>> {
         return None;
     }
     let whole = [&kind.get().to_be_bytes(), item].concat();
-    let (digest, chunks) = (digest(&whole), whole.chunks(limit::PART_BYTES));
+    let digest = digest(&whole);
+    let chunks = whole.chunks(limit::PART_BYTES);
     let count = u8::try_from(chunks.len()).ok()?;
     let part = |(index, bytes)| [&digest[..], &[index, count], bytes].concat();
     Some((0..count).zip(chunks).map(part).collect())

@@ -102,7 +102,8 @@ mod tests {
 
     /// Node 1 is a connected archive. Each `verified` writer is in state 1, higher ones later.
     fn decide(rule: &str, live: TestOutcome, open: &[u64], verified: &[u64]) -> Option<Fallback> {
-        let (rule, facts) = (rule.parse().unwrap(), facts([(node(1), trusted(live))]));
+        let rule = rule.parse().unwrap();
+        let facts = facts([(node(1), trusted(live))]);
         let checkpoint = |n: &u64| (node(*n), (Timestamp::from_millis(*n), state(1)));
         let buckets = BucketFacts {
             open: open.iter().copied().map(node).collect(),

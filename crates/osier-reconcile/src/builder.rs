@@ -155,8 +155,10 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
     /// Splits a range evenly, spreading the remainder over the first buckets.
     fn split(&mut self, upper: &Bound, ranks: Range<u64>, buckets: u64) -> Result<(), S::Error> {
         let count = ranks.end - ranks.start;
-        let (size, larger) = (count / buckets, count % buckets);
-        let (mut start, mut next) = (ranks.start, ranks.start);
+        let size = count / buckets;
+        let larger = count % buckets;
+        let mut start = ranks.start;
+        let mut next = ranks.start;
         for bucket in 0..buckets {
             next += size + u64::from(bucket < larger);
             let (end, bound) = if next == ranks.end {

@@ -161,7 +161,8 @@ impl Reported {
     pub(crate) fn settle(&mut self, diff: &RoundDiff, edge: &Bound) {
         self.have.retain(|_, upper| *upper > *edge);
         self.need.retain(|_, upper| *upper > *edge);
-        let (mut have_from, mut need_from) = (0, 0);
+        let mut have_from = 0;
+        let mut need_from = 0;
         for span in &diff.spans {
             if span.upper > *edge {
                 let have = diff.have.get(have_from..span.have_end);
@@ -170,7 +171,8 @@ impl Reported {
                 self.have.extend(have.into_iter().flatten().map(noted));
                 self.need.extend(need.into_iter().flatten().map(noted));
             }
-            (have_from, need_from) = (span.have_end, span.need_end);
+            have_from = span.have_end;
+            need_from = span.need_end;
         }
     }
 }

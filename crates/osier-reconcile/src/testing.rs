@@ -135,7 +135,8 @@ mod tests {
         #[test]
         fn a_window_holds_what_lies_between_its_bounds(from in 0_u64..20, until in 0_u64..20) {
             let vector = VectorStorage::new(items(100));
-            let (lower, upper) = (Bound::at_time(from), Bound::at_time(until));
+            let lower = Bound::at_time(from);
+            let upper = Bound::at_time(until);
             let window = SubRange::new(&vector, &lower, &upper).unwrap();
             let inside = |item: &&Item| !item.is_below(&lower) && item.is_below(&upper);
             let expected: Vec<Item> = vector.as_slice().iter().filter(inside).copied().collect();

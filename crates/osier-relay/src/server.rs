@@ -234,7 +234,9 @@ impl Attached {
         let listener = TcpListener::bind(listen).await.map_err(bind)?;
         let address = listener.local_addr().map_err(bind)?;
         self.settings.listen = address;
-        let (settings, index, clock) = (self.settings.clone(), self.index.clone(), self.clock);
+        let settings = self.settings.clone();
+        let index = self.index.clone();
+        let clock = self.clock;
 
         let hub = Arc::new(Hub::new(cores()));
         let feed = start_feed(&index, &hub, clock)?;

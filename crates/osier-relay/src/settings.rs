@@ -143,7 +143,8 @@ impl Settings {
     /// Sets the longest silence before a ping, and the timeouts that follow. Zero turns pings off.
     pub fn ping_every(&mut self, interval: Duration) {
         if interval.is_zero() {
-            (self.ping_after, self.idle_timeout) = (Duration::MAX, Duration::MAX);
+            self.ping_after = Duration::MAX;
+            self.idle_timeout = Duration::MAX;
             return;
         }
         self.timeout_check_interval = limit::TIMEOUT_CHECK_INTERVAL.min(interval / 4);

@@ -172,7 +172,9 @@ impl Queue {
 
 impl State {
     fn take_merge(&mut self) -> Vec<Commit> {
-        let (mut merge, mut entries, mut size) = (Vec::new(), 0, 0);
+        let mut merge = Vec::new();
+        let mut entries = 0;
+        let mut size = 0;
         while let Some(next) = self.commits.front() {
             entries += next.entries.len();
             size += bytes(next);

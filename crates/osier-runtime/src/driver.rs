@@ -322,7 +322,8 @@ impl Driver {
 
     fn inspect(&self, inspection: Inspection) {
         let net = self.connections.net();
-        let (source, to_driver) = (Arc::clone(&net.source), net.to_driver.clone());
+        let source = Arc::clone(&net.source);
+        let to_driver = net.to_driver.clone();
         net.sessions.spawn(async move {
             if let Ok(input) = spawn_blocking(move || inspection.run(&*source)).await {
                 let _ = to_driver.send(DriverEvent::Input(input)).await;
@@ -332,7 +333,8 @@ impl Driver {
 
     fn grant(&mut self, grant: Box<AdmitSession>) {
         let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
-        let (ask, key) = (grant.ask, grant.key);
+        let ask = grant.ask;
+        let key = grant.key;
         let decision = Decision::Grant {
             grant,
             commands: receiver,

@@ -52,7 +52,8 @@ impl Listeners {
     }
 
     pub(crate) fn add(&mut self, topic: TopicId) -> EphemeralStream {
-        let (items, (push, pushed)) = (Queue::default(), watch::channel(()));
+        let items = Queue::default();
+        let (push, pushed) = watch::channel(());
         let listeners = self.topics.entry(topic).or_default();
         listeners.retain(|(_, push)| !push.is_closed());
         listeners.push((Arc::clone(&items), push));

@@ -116,7 +116,8 @@ impl Swarms {
         inner
             .tasks
             .spawn(closing.run_until_cancelled_owned(async move {
-                let (inputs, timers) = (this.forward_inputs(), this.run_timers());
+                let inputs = this.forward_inputs();
+                let timers = this.run_timers();
                 let all = join3(inputs, timers, this.advertise_addresses());
                 if AssertUnwindSafe(all).catch_unwind().await.is_err() {
                     this.failed.cancel();
@@ -306,7 +307,8 @@ impl Inner {
 
     /// Serves a connection until either side closes it.
     async fn run(self: &Arc<Self>, connection: Connection, probation: &Probation, incoming: bool) {
-        let (peer, id) = (connection.remote_id(), connection.stable_id());
+        let peer = connection.remote_id();
+        let id = connection.stable_id();
         let (queue, frames) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
         if self.closing.is_cancelled() {
             return connection.close(0_u32.into(), b"closing");
@@ -370,7 +372,8 @@ impl Inner {
             let Some(message) = incoming.next().await else {
                 break;
             };
-            let (from, swarm) = (connection.remote_id(), incoming.swarm);
+            let from = connection.remote_id();
+            let swarm = incoming.swarm;
             self.update(|state, now| state.overlay.received(from, (swarm, message), now));
         }
         incoming.stop();
@@ -379,7 +382,8 @@ impl Inner {
     /// Resolves when the connection is idle and unneeded. Swarms drop peers constantly, and each
     /// open connection costs 110 KB.
     async fn unused(&self, connection: &Connection) {
-        let (peer, id) = (connection.remote_id(), connection.stable_id());
+        let peer = connection.remote_id();
+        let id = connection.stable_id();
         let mut passed = 0;
         let mut since = Instant::now();
         loop {

@@ -357,7 +357,8 @@ impl Node {
         &self,
         work: impl FnOnce(&Store, NodeId) -> Result<T, NodeError> + Send + 'static,
     ) -> Result<T, NodeError> {
-        let (store, me) = (self.store()?, self.id());
+        let store = self.store()?;
+        let me = self.id();
         let done = tokio::task::spawn_blocking(move || work(&store, me)).await;
         done.map_err(|_| NodeError::Stopped)?
     }

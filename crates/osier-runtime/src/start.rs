@@ -76,7 +76,8 @@ pub(crate) async fn start(
             std::future::pending::<()>().await;
         }
     };
-    let (reason, stop) = (Arc::clone(&stop_reason), commands_in.downgrade());
+    let reason = Arc::clone(&stop_reason);
+    let stop = commands_in.downgrade();
     let acceptor = tokio::spawn(shutdown::stop_after(
         accepting,
         swarms.clone(),

@@ -142,7 +142,8 @@ impl StoreWriter {
             return Vec::new();
         };
         let topic = merge.topic(commit.topic);
-        let (mut removed, mut missed) = (Vec::new(), false);
+        let mut removed = Vec::new();
+        let mut missed = false;
         if part.last {
             // A prune that fails is tried again with later entries.
             if let Err(error) = self.prune(commit, topic) {
@@ -281,7 +282,8 @@ mod tests {
     #[test]
     fn every_commit_of_a_merge_has_its_own_entries_and_the_state_after_all() {
         let (mut writer, store) = writer();
-        let (mut a, mut b) = (Chain::new(1), Chain::new(2));
+        let mut a = Chain::new(1);
+        let mut b = Chain::new(2);
         let shared = a.next(b"1");
         let first = commit(1, vec![shared.clone(), a.next(b"2")]);
         let second = commit(2, vec![shared, b.next(b"3")]);
@@ -341,7 +343,8 @@ mod tests {
     #[test]
     fn a_hole_is_attributed_to_the_commit_that_opened_it() {
         let (mut writer, _store) = writer();
-        let (mut a, mut b) = (Chain::new(1), Chain::new(2));
+        let mut a = Chain::new(1);
+        let mut b = Chain::new(2);
         let missing = a.next(b"1");
         let whole = commit(1, vec![b.next(b"x")]);
         let gap = commit(2, vec![a.next(b"2")]);

@@ -231,7 +231,8 @@ mod tests {
     #[test]
     fn a_topic_starts_from_what_was_kept_of_it() {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
-        let (me, other) = (secret(1).node_id(), secret(2).node_id());
+        let me = secret(1).node_id();
+        let other = secret(2).node_id();
         let topic = ticket().topic();
         let rule = Rule::FirstTrusted;
         let record = topic_record(&ticket(), Role::Archive, Retention::All, rule);
@@ -239,7 +240,8 @@ mod tests {
         assert_eq!((fresh.newest, fresh.own_tip), (None, None));
 
         let mut batch = Batch::new();
-        let (mut mine, mut theirs) = (Chain::in_topic(1, topic), Chain::in_topic(2, topic));
+        let mut mine = Chain::in_topic(1, topic);
+        let mut theirs = Chain::in_topic(2, topic);
         mine.next(b"a");
         let entries = [mine.clone().next(b"b"), theirs.next(b"c")];
         let mut chain = Chain::in_topic(1, topic);

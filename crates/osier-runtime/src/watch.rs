@@ -143,7 +143,8 @@ impl Watchers {
             return Err(NodeError::TooManyWatchers(topic));
         }
         let (queue, events) = mpsc::channel(WATCHER_EVENTS_MAX);
-        let (behind, completion) = (Arc::<AtomicBool>::default(), Arc::new(completion));
+        let behind = Arc::<AtomicBool>::default();
+        let completion = Arc::new(completion);
         let watcher = Watcher {
             queue,
             missed: 0,

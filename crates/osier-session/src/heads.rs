@@ -234,7 +234,8 @@ mod tests {
         }
         let view = MemorySource::with(1, &entries).snapshot(topic);
         let author = entries[0].signer();
-        let (mut joined, mut rest) = (Vec::new(), Some(None));
+        let mut joined = Vec::new();
+        let mut rest = Some(None);
         while let Some(after) = rest {
             let page = chain_page(&view, &author, after).unwrap();
             assert!(page.hashes.len() <= CHAIN_PAGE);

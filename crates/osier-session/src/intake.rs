@@ -302,7 +302,8 @@ impl Waiting {
         let looked_up = if upto == last { looked_up } else { 0 };
         let mut todo = Vec::new();
         for (at, entry) in self.entries.iter().enumerate() {
-            let (hash, author) = (entry.hash(), entry.claimed_author());
+            let hash = entry.hash();
+            let author = entry.claimed_author();
             let is_stored = || -> Result<bool, ViewError> {
                 Ok(view.links(&author, &hash)? || compared.links(&author, &hash)?)
             };
@@ -368,7 +369,8 @@ mod tests {
     /// entries do: once it was asked for all of them with each.
     #[test]
     fn waiting_entries_are_looked_up_once() {
-        let (topic, source) = (PairConfig::topic(), MemorySource::new(1));
+        let topic = PairConfig::topic();
+        let source = MemorySource::new(1);
         let view = source.snapshot(topic);
         let mut intake = Intake::new(topic, None);
         for author in 0..100 {

@@ -164,7 +164,8 @@ mod tests {
         for ms in (0..PEER_STALLED.as_millis()).step_by(500) {
             let now = start.after(Duration::from_millis(ms));
             for _ in 0..200 {
-                let (bytes, waiting) = (7, 0);
+                let bytes = 7;
+                let waiting = 0;
                 assert!(!liveness.on_bytes(Moved::Wrote { bytes, waiting }, now));
                 liveness.on_message(true, now);
                 assert!(!liveness.on_bytes(Moved::Read { partial: 6 }, now));

@@ -55,7 +55,8 @@ mod tests {
     /// SES-2: the proof names the topic only to who holds its secret, on this connection.
     #[test]
     fn a_topic_is_found_by_its_secret_only() {
-        let (client, me) = (secret(5).node_id(), secret(6).node_id());
+        let client = secret(5).node_id();
+        let me = secret(6).node_id();
         let request = RequestId::from_bytes([1; 16]);
         let all = [keys("a"), keys("b"), keys("c")];
         let hello = Hello {

@@ -129,7 +129,9 @@ impl SliceSession {
         }
         let view = self.config.source.view(self.config.topic)?;
         let entries = total.div_ceil(bounds.len().max(1) as u64);
-        let (mut lower, mut below, mut missing) = (Bound::ZERO, 0, Vec::new());
+        let mut lower = Bound::ZERO;
+        let mut below = 0;
+        let mut missing = Vec::new();
         for upper in bounds {
             let rank = view.order().rank(&upper)?;
             if lower < upper && rank.saturating_sub(below) <= entries / 4 {
@@ -139,7 +141,8 @@ impl SliceSession {
                     entries,
                 });
             }
-            (lower, below) = (upper, rank);
+            lower = upper;
+            below = rank;
         }
         Ok(missing)
     }
@@ -195,7 +198,8 @@ impl SliceSession {
 
 /// Lists no ids for the `wanted` spans, which ends the exchange.
 fn request(wanted: &[Span]) -> Message {
-    let (mut frame, mut at) = (FrameWriter::new(), Bound::ZERO);
+    let mut frame = FrameWriter::new();
+    let mut at = Bound::ZERO;
     for span in wanted {
         if at < span.lower {
             frame.skip(&span.lower);
@@ -257,7 +261,8 @@ impl Session for SliceSession {
         } else if now >= self.channel.liveness.timeout_at(self.wants_input()) {
             self.end(ClientEnd::Silent);
         } else if !self.is_over() && self.channel.needs_keep_alive(now) {
-            let (phase, sent) = (Phase::Sending, 0);
+            let phase = Phase::Sending;
+            let sent = 0;
             self.channel
                 .send(Message::Alive(Alive { phase, sent }), now);
         }

@@ -152,7 +152,9 @@ impl Driver {
         source: Arc<dyn Source>,
         now: Instant,
     ) -> bool {
-        let (ask, key, seal) = (grant.ask, grant.key, TokenSeal::new(&self.secret));
+        let ask = grant.ask;
+        let key = grant.key;
+        let seal = TokenSeal::new(&self.secret);
         let (peer, binding, hello) = self.requests.remove(&ask).expect("decided only once");
         let config = grant.into_config(self.secret.clone(), seal, peer, binding, source);
         match SessionDriver::accept(config, hello, now) {

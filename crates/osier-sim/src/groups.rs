@@ -110,7 +110,8 @@ impl Relay {
     }
 
     fn step(&mut self, world: &mut World) {
-        let (node, user) = (*self.rng.pick(&NODES), *self.rng.pick(&USERS));
+        let node = *self.rng.pick(&NODES);
+        let user = *self.rng.pick(&USERS);
         let meaning = match self.rng.below(100) {
             0..8 => return self.change_links(world, node),
             8..12 if world.is_up(node) => return world.crash(node),
@@ -159,7 +160,8 @@ impl Relay {
     fn start(&mut self, world: &mut World, node: NodeIndex) {
         let identified = index(world, node).identify(world.node_id(node));
         identified.expect("memory can be read");
-        (self.writing[node], self.checked[node]) = (None, None);
+        self.writing[node] = None;
+        self.checked[node] = None;
         world.start(node);
     }
 
@@ -185,7 +187,8 @@ impl Relay {
         };
         let tag: Vec<&str> = tag.iter().map(String::as_str).collect();
         self.events += 1;
-        let (at, content) = (now(world, node).get(), self.events.to_string());
+        let at = now(world, node).get();
+        let content = self.events.to_string();
         testing::event(author, at, kind, &[&["h", "g"], &tag], &content)
     }
 
@@ -205,7 +208,8 @@ impl Relay {
         if is_cut || !world.is_up(node) {
             return false;
         }
-        let (index, groups) = (index(world, node), groups(world, node));
+        let index = index(world, node);
+        let groups = groups(world, node);
         if is_request && (self.is_writing(world, node) || groups.has_accepted(event)) {
             return false;
         }
@@ -226,7 +230,8 @@ impl Relay {
         let Ok(drafts) = groups.decide(event, policy, &facts) else {
             return false;
         };
-        let (author, id) = (event.pubkey(), event.id());
+        let author = event.pubkey();
+        let id = event.id();
         world.trace.note(
             world.now,
             node,

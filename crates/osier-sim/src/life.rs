@@ -118,7 +118,8 @@ pub fn follow(path: &[Step], flaw: Option<Flaw>, mode: TraceMode) -> Option<Viol
 
 /// The owner, the second archive and the member are in sync, and everything has a backup.
 fn begin(world: &mut World) {
-    let (archive, peer) = (NodeSpec::archive(), NodeSpec::peer());
+    let archive = NodeSpec::archive();
+    let peer = NodeSpec::peer();
     for spec in [&archive, &archive, &archive, &peer, &peer] {
         world.add_node(spec.clone());
     }

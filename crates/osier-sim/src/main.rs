@@ -55,7 +55,8 @@ fn main() -> ExitCode {
 }
 
 fn run_storage(args: &Args) -> ExitCode {
-    let (mut seeds, mut violations) = (0, 0);
+    let mut seeds = 0;
+    let mut violations = 0;
     for seed in (args.from..).take_while(|seed| seed - args.from < args.seeds) {
         let outcome = storage::run(seed, None);
         seeds += 1;
@@ -76,7 +77,8 @@ fn run_storage(args: &Args) -> ExitCode {
 
 fn run_all(args: &Args) -> Totals {
     let start = Instant::now();
-    let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
+    let next = AtomicU64::new(0);
+    let stop = AtomicBool::new(false);
     let totals = Mutex::new(Totals::default());
     let work = || {
         loop {

@@ -118,7 +118,8 @@ impl MemoryNode {
     }
 
     pub(crate) fn connected(&mut self, open: OpenSession, now: Time) {
-        let (source, now) = (self.source.clone(), Instant::from_nanos(now));
+        let source = self.source.clone();
+        let now = Instant::from_nanos(now);
         self.driver.connected(open, BINDING, source, now);
     }
 

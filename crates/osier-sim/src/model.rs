@@ -121,7 +121,9 @@ impl Default for Fixture {
         let secret = TopicSecret::from_bytes([3; 32]);
         let ticket = Ticket::new(owner, secret, "model").expect("a short name");
         let chain = |author| testing::Chain::in_topic(author, ticket.topic());
-        let (mut one, mut other, mut own) = (chain(11), chain(12), chain(CLIENT_KEY));
+        let mut one = chain(11);
+        let mut other = chain(12);
+        let mut own = chain(CLIENT_KEY);
         let mut entries = vec![one.next(b"1"), one.next(b"2"), other.next(b"3")];
         entries.push(own.next(b"own"));
         entries.extend([other.next(b"4"), one.next(b"5")]);

@@ -210,12 +210,14 @@ impl Network {
     }
 
     fn write_chunk(&mut self, now: Time, id: u64, to_end: usize, chunk: Chunk) -> Option<Time> {
-        let (delay, rate) = (self.draw_delay(), self.rate(id, to_end));
+        let delay = self.draw_delay();
+        let rate = self.rate(id, to_end);
         let stream = self.streams.get_mut(&id)?;
         if matches!(stream.ends[to_end].reader, Reader::Gone) {
             return None;
         }
-        let (from, to) = (stream.ends[1 - to_end].node, stream.ends[to_end].node);
+        let from = stream.ends[1 - to_end].node;
+        let to = stream.ends[to_end].node;
         let clogged_until = self.links.entry((from, to)).or_default().clogged_until;
         let bytes = match &chunk {
             Chunk::Bytes(bytes) => bytes.len(),

@@ -17,7 +17,9 @@ pub struct Shrunk {
 /// `None` if the run does not fail.
 pub fn shrink(seed: u64, from: &Knobs) -> Option<Shrunk> {
     let mut violation = run_knobs(seed, from, TraceMode::Off).violation?;
-    let (calm, mut knobs, mut runs) = (Knobs::calm(), from.clone(), 1);
+    let calm = Knobs::calm();
+    let mut knobs = from.clone();
+    let mut runs = 1;
     loop {
         let before = knobs.clone();
         for name in Knobs::NAMES {
@@ -32,7 +34,8 @@ pub fn shrink(seed: u64, from: &Knobs) -> Option<Shrunk> {
                 runs += 1;
                 let found = run_knobs(seed, &smaller, TraceMode::Off).violation;
                 if let Some(found) = found.filter(|found| found.kind() == violation.kind()) {
-                    (knobs, violation) = (smaller, found);
+                    knobs = smaller;
+                    violation = found;
                     break;
                 }
             }

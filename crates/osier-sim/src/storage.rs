@@ -73,10 +73,8 @@ struct Run {
 
 impl Run {
     fn new(seed: u64, flaw: Option<Flaw>) -> Self {
-        let (mut rng, service) = (
-            Rng::new(seed, RngStream::Workload),
-            MemoryService::default(),
-        );
+        let mut rng = Rng::new(seed, RngStream::Workload);
+        let service = MemoryService::default();
         let ring = rng.chance(70).then(|| rng.range(2, 12));
         let node = Node::new(service.clone(), WallClock::right(), ring, flaw);
         Self {

@@ -37,7 +37,8 @@ impl Trace {
             return;
         }
         self.line.clear();
-        let (ms, us) = (now / 1_000_000, now / 1_000 % 1_000);
+        let ms = now / 1_000_000;
+        let us = now / 1_000 % 1_000;
         writeln!(self.line, "{ms:>7}.{us:03} n{node} {what}").expect("infallible");
         self.hasher.update(self.line.as_bytes());
         self.lines += 1;

@@ -157,11 +157,14 @@ pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
         plan.extend(partition(all, end, knobs.asymmetric == 1, rng));
     }
     for _ in 0..knobs.clogs {
-        let (from, to, span) = (rng.index(all), rng.index(all), duration(rng));
+        let from = rng.index(all);
+        let to = rng.index(all);
+        let span = duration(rng);
         plan.push((rng.below(end), Action::Clog { from, to, span }));
     }
     for _ in 0..knobs.breaks {
-        let (one, other) = (rng.index(all), rng.index(all));
+        let one = rng.index(all);
+        let other = rng.index(all);
         plan.push((rng.below(end), Action::Disconnect { one, other }));
     }
     for _ in 0..knobs.wall_jumps {
@@ -191,7 +194,8 @@ pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
 
 /// Uploads and damage. A bucket may stay damaged, which must not stop nodes from converging.
 fn plan_buckets(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
-    let (end, damages) = (knobs.fault_s * SEC, Damage::iter().collect::<Vec<_>>());
+    let end = knobs.fault_s * SEC;
+    let damages = Damage::iter().collect::<Vec<_>>();
     let mut plan = Vec::new();
     for node in 0..knobs.bucket_writers() {
         for share in [16, 4, 2, 1] {
@@ -215,7 +219,8 @@ fn plan_mishaps(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     }
     for _ in 0..knobs.mishaps {
         let among = if rng.chance(75) { archives } else { honest };
-        let (node, at) = (rng.index(among), rng.below(end));
+        let node = rng.index(among);
+        let at = rng.below(end);
         let span = rng.range(SEC, end / 2);
         let befall = |mishap| Action::Mishap { node, mishap };
         let stop = Action::Stop { node, span };
@@ -251,12 +256,10 @@ fn plan_mishaps(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
                 }),
             )),
             _ => {
-                let (node, mishap) = (
-                    rng.index(honest),
-                    Mishap::DropText {
-                        choice: rng.index(100),
-                    },
-                );
+                let node = rng.index(honest);
+                let mishap = Mishap::DropText {
+                    choice: rng.index(100),
+                };
                 plan.push((earlier, Action::Mishap { node, mishap }));
             }
         }
@@ -288,7 +291,8 @@ fn plan_losses(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
 }
 
 fn partition(nodes: usize, end: Time, one_way: bool, rng: &mut Rng) -> Vec<(Time, Action)> {
-    let (at, span) = (rng.below(end), rng.range(500, 25_000) * MS);
+    let at = rng.below(end);
+    let span = rng.range(500, 25_000) * MS;
     let side: Vec<bool> = (0..nodes).map(|_| rng.chance(50)).collect();
     let mut plan = Vec::new();
     for from in 0..nodes {

@@ -115,7 +115,8 @@ impl<'b> AclDecision<'b> {
         id: NodeId,
         batch: &AuthorBatch<'b>,
     ) -> Result<()> {
-        let (no, tables) = (topic.no, &*topic.tables);
+        let no = topic.no;
+        let tables = &*topic.tables;
         let Some(mut access) = access::read(tables, no, &id)? else {
             self.withheld.extend(&batch.entries);
             return Ok(());
@@ -158,7 +159,8 @@ impl<'b> AclDecision<'b> {
 
         let dropped_seq = head.map_or(0, |head| head.dropped_seq);
         let mut admit = |entry: &Entry| -> Result<bool> {
-            let (seq, key) = (entry.header().seq(), key::clamp(&entry.order_key()));
+            let seq = entry.header().seq();
+            let key = key::clamp(&entry.order_key());
             let permitted = on_chain.contains(&key.hash)
 || point.leaves(seq, key.hash, dropped_seq)
 || !revoked.contains(&key.hash) && tables.order.contains(&key::order(no, &key))?

@@ -285,7 +285,8 @@ pub(crate) fn rows(
     rows_max: usize,
     bytes_max: usize,
 ) -> Result<RowPage> {
-    let (mut page, mut bytes) = (RowPage::default(), 0);
+    let mut page = RowPage::default();
+    let mut bytes = 0;
     for row in log.scan(self::after(no, after))? {
         let (key, row) = row?;
         if page.rows.len() >= rows_max {

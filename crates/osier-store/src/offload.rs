@@ -86,7 +86,8 @@ impl Store {
         matches: impl Fn(&ReadTables, TopicNo) -> Result<bool>,
     ) -> Result<Vec<(TopicId, TopicNo)>, StoreError> {
         self.read("list the topics of", |txn| {
-            let (tables, mut topics) = (ReadTables::open(txn)?, Vec::new());
+            let tables = ReadTables::open(txn)?;
+            let mut topics = Vec::new();
             for (topic, no) in tables.numbers()? {
                 topics.extend(matches(&tables, no)?.then_some((topic, no)));
             }
@@ -130,7 +131,8 @@ impl Store {
             let Offloader {
                 storage, sweeps, ..
             } = self.offloader();
-            let (retention, has_stubs) = (retention(tables, no)?, has_stubs(tables, no)?);
+            let retention = retention(tables, no)?;
+            let has_stubs = has_stubs(tables, no)?;
             let kept = match retention {
                 Retention::Newest { entries } => entries,
                 Retention::All if has_stubs => 0,

@@ -134,7 +134,8 @@ fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
 /// Demotes the gap tips that the sweep left, and evicts those below the floor. The sweep misses
 /// tips that were in overflow when it passed them, or below the old floor.
 fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> {
-    let (no, tables) = (topic.no, &mut *topic.tables);
+    let no = topic.no;
+    let tables = &mut *topic.tables;
     let controls = BTreeSet::from_iter(control::retained(tables, no)?);
     let mut evicted = Vec::new();
     for author in topic.authors.values_mut() {
@@ -153,7 +154,8 @@ fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> 
 /// Selects one step's entries and returns them with the floor reached. Starts at the old floor,
 /// because commits evict the tips below it.
 fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, OrderKey)> {
-    let (no, tables) = (topic.no, &mut *topic.tables);
+    let no = topic.no;
+    let tables = &mut *topic.tables;
     let controls = BTreeSet::from_iter(control::retained(tables, no)?);
     let from = key::order(no, &topic.stats.floor.unwrap_or(OrderKey::MIN));
     let mut lsns = Vec::new();
@@ -166,7 +168,8 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
         previous_time = Some(time);
         let lsn = tables.lsn_of(no, &hash)?;
         let (header, _) = tables.header_at(no, lsn)?;
-        let (id, seq) = (header.author(), header.seq());
+        let id = header.author();
+        let seq = header.seq();
         let author = match topic.authors.entry(id) {
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(slot) => slot.insert(Author::load(tables, no, &id)?),
@@ -206,7 +209,8 @@ mod tests {
             policy: Vec::new(),
         };
         store.set_topic(topic(), &record).unwrap();
-        let (mut chain, mut batch) = (Chain::new(1), Batch::new());
+        let mut chain = Chain::new(1);
+        let mut batch = Batch::new();
         for n in 0..40 {
             chain.next(b"missing");
             batch.push(chain.at(1_000 - 10 * n).next(b"tip"));

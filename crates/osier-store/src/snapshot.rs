@@ -42,7 +42,8 @@ impl Snapshot {
         let stats = tables.stats(no)?;
         // Pin a cached index now: later commits would evict this version.
         let cached = store.indexes().cached(no, stats.version);
-        let (handle, chunks) = (store.clone(), txn.open_table(schema::chunk)?);
+        let handle = store.clone();
+        let chunks = txn.open_table(schema::chunk)?;
         let load = Box::new(move || match &cached {
             Some(index) => Ok(Arc::clone(index)),
             None => handle.indexes().get(&chunks, no, stats.version),
@@ -79,7 +80,8 @@ impl Snapshot {
 
     /// An author with an entry whose `prev` is `hash`, restricted to `by` if given.
     fn successor_author(&self, hash: &EntryHash, by: Option<NodeId>) -> Result<Option<NodeId>> {
-        let (no, tables) = (self.no, &self.tables);
+        let no = self.no;
+        let tables = &self.tables;
         let Some(header) = tables.find_header(no, hash)? else {
             let keys = match by {
                 Some(author) => key::prefix((no, *hash, author)),

@@ -136,7 +136,9 @@ impl SimDisk {
         let state = self.lock();
         let record = state.record.as_ref().expect("a recording disk");
         assert!(sync <= state.syncs, "only {} syncs so far", state.syncs);
-        let (mut image, mut after, mut seen) = (vec![0; WAL_BYTES], Vec::new(), 0);
+        let mut image = vec![0; WAL_BYTES];
+        let mut after = Vec::new();
+        let mut seen = 0;
         for change in record {
             if seen == sync {
                 match change {
@@ -165,7 +167,8 @@ impl SimDisk {
 
     pub fn heal(&self) {
         let mut state = self.lock();
-        (state.fault, state.unreadable) = (None, false);
+        state.fault = None;
+        state.unreadable = false;
     }
 
     pub fn writes(&self) -> u64 {

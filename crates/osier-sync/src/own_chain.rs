@@ -56,7 +56,8 @@ pub(crate) struct OwnChain {
 
 impl OwnChain {
     pub(crate) fn new(topic: TopicId, tip: Option<(Seq, EntryHash)>) -> Self {
-        let (waiting, deps) = (VecDeque::new(), VecDeque::new());
+        let waiting = VecDeque::new();
+        let deps = VecDeque::new();
         Self {
             topic,
             tip,

@@ -80,7 +80,8 @@ pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
             unseen,
         } => {
             let unseen: Vec<String> = unseen.iter().map(NodeId::short).collect();
-            let (until, unseen) = (time(*complete_until), unseen.join(", "));
+            let until = time(*complete_until);
+            let unseen = unseen.join(", ");
             format!("it was last complete at {until} and has not synced with {unseen} since")
         }
     })

@@ -67,7 +67,8 @@ mod tests {
             assert!(next > last, "at {ms}");
             last = next;
         }
-        let (mut before, mut after) = (Sequencer::new(999), Sequencer::new(0));
+        let mut before = Sequencer::new(999);
+        let mut after = Sequencer::new(0);
         let at = Timestamp::from_millis;
         assert!(before.next(at(70)) < after.next(at(71)));
     }

@@ -194,7 +194,8 @@ mod tests {
             let mut archive = Trickle::new(Instant::START, true, next());
             let mut other = Trickle::new(Instant::START, false, next());
             while archive.deadline().as_nanos() < Duration::from_secs(20_000).as_nanos() {
-                let (first, now) = (archive.deadline(), archive.deadline().min(other.deadline()));
+                let first = archive.deadline();
+                let now = archive.deadline().min(other.deadline());
                 if first == now && archive.on_time(now, next()) {
                     other.hear_enough();
                 } else if first != now {

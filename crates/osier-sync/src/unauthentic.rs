@@ -18,7 +18,8 @@ pub(crate) struct Unauthentic {
 impl Unauthentic {
     /// Buffers an entry, within the limits. Dropping one is safe: its successor would open a hole.
     pub(crate) fn wait(&mut self, entry: SignedEntry) {
-        let (hash, author) = (entry.hash(), entry.claimed_author());
+        let hash = entry.hash();
+        let author = entry.claimed_author();
         let share = self.by_author.get(&author).copied().unwrap_or_default();
         if self.waiting.contains_key(&hash) || share >= GOSSIP_UNAUTHENTIC_PER_AUTHOR_MAX {
             return;

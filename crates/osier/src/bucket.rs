@@ -248,7 +248,9 @@ impl BucketSource for Reader {
         url: &str,
         goal: &ReadGoal,
     ) -> BoxFuture<'static, Result<BucketContents, BucketFault>> {
-        let (buckets, ticket, url) = (Arc::clone(&self.0), ticket.clone(), url.to_owned());
+        let buckets = Arc::clone(&self.0);
+        let ticket = ticket.clone();
+        let url = url.to_owned();
         let is_own = writer == buckets.me && matches!(goal, ReadGoal::Entries { .. });
         let secret = is_own.then(|| buckets.secret.clone());
         async move {

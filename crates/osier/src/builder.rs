@@ -159,7 +159,8 @@ impl Builder {
             self.buckets.check_environment()?;
         }
         let home = Home::at(&self.data_dir);
-        let (opened, options) = (home.clone(), self.store);
+        let opened = home.clone();
+        let options = self.store;
         let (secret, store) = page::blocking(move || {
             opened.create()?;
             let secret = opened.key(|| Ok(new_secret()?))?;

@@ -77,7 +77,9 @@ impl CausalMark {
 
 impl fmt::Display for CausalMark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (shown, settled, end) = (self.shown.get(), self.settled.get(), self.end.get());
+        let shown = self.shown.get();
+        let settled = self.settled.get();
+        let end = self.end.get();
         write!(f, "{shown}-{}-{settled}-{end}-{}", self.skip, self.pruned)
     }
 }
@@ -128,7 +130,8 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
                 mark.skip = taken as u64;
                 return Ok(page.into_page(mark, false));
             }
-            (mark.shown, mark.skip) = (place, 0);
+            mark.shown = place;
+            mark.skip = 0;
             mark.settled = walk.waiting.keys().next().copied().map_or(place, before);
             if page.is_full() {
                 let done = mark.shown >= view.point().last;
@@ -140,7 +143,8 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
         }
     }
     // Any positions that the walk did not meet have been pruned.
-    (mark.shown, mark.settled) = (mark.end, mark.end);
+    mark.shown = mark.end;
+    mark.settled = mark.end;
     let done = mark.end >= view.point().last;
     Ok(page.into_page(mark, done))
 }

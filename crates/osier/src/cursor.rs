@@ -79,7 +79,8 @@ impl Topic {
     /// # Errors
     /// If the position is beyond the log, or the store cannot be read.
     pub async fn cursor(&self, at: Position) -> Result<Cursor> {
-        let (store, id) = (self.inner.store()?, self.id());
+        let store = self.inner.store()?;
+        let id = self.id();
         blocking(move || Cursor::read(&store, id, at)).await
     }
 

@@ -240,7 +240,8 @@ fn read_private(path: &Path) -> Result<String> {
         Some(Exposure::Mode(mode))
             if mode & OTHERS == 0 && osier_fs::make_private(path).is_ok() =>
         {
-            let (path_text, mode) = (path.display(), format!("{mode:o}"));
+            let path_text = path.display();
+            let mode = format!("{mode:o}");
             tracing::warn!(path = %path_text, mode, "its group had access; the mode is 600 now");
             read_small(path).map_err(unreadable)
         }

@@ -193,7 +193,8 @@ impl Osier {
 
     pub(crate) async fn join_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
         // Spawned so that cancellation cannot leave the topic closed.
-        let (node, ticket) = (self.clone(), ticket.clone());
+        let node = self.clone();
+        let ticket = ticket.clone();
         let joining = async move {
             let _guard = node.inner.lock_topic(ticket.topic()).await;
             node.reopen(&ticket, options).await
@@ -210,12 +211,15 @@ impl Osier {
         let record = self.record(ticket, options, known.as_ref())?;
         let topic = Topic::new(&self.inner, &record)?;
         if options.is_new {
-            let (store, record) = (self.inner.store()?, record.clone());
+            let store = self.inner.store()?;
+            let record = record.clone();
             blocking(move || Ok(create_topic(&store, &record)?)).await?;
         }
-        let (running, id) = (self.inner.running(), ticket.topic());
+        let running = self.inner.running();
+        let id = ticket.topic();
         if known.is_none() && self.home().has_left(id) {
-            let (store, record) = (self.inner.store()?, record.clone());
+            let store = self.inner.store()?;
+            let record = record.clone();
             let save = move || {
                 store.set_topic(id, &record)?;
                 Ok(store.lose_completeness(&[id].into())?)
@@ -228,7 +232,8 @@ impl Osier {
         }
         let mut saved = Ok(());
         if running.is_none() || known.is_some_and(|it| it.role == Role::Replay) {
-            let (store, record) = (self.inner.store()?, record.clone());
+            let store = self.inner.store()?;
+            let record = record.clone();
             let save = move || {
                 store
                     .set_topic(id, &record)
@@ -308,7 +313,9 @@ impl Osier {
                 node.close(id).await?;
             }
             inner.buckets.forget(id)?;
-            let (store, home, me) = (inner.store()?, inner.home.clone(), inner.id());
+            let store = inner.store()?;
+            let home = inner.home.clone();
+            let me = inner.id();
             let remove = move || {
                 // A topic that cannot be read must still be removable.
                 let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
@@ -352,7 +359,8 @@ impl Osier {
     /// # Errors
     /// If the store cannot be read at all.
     pub async fn check(&self) -> Result<CheckReport> {
-        let (store, inner) = (self.inner.store()?, Arc::clone(&self.inner));
+        let store = self.inner.store()?;
+        let inner = Arc::clone(&self.inner);
         let checked = blocking(move || {
             let report = store.check(&mut |_, _| {})?;
             let listed = report.findings.into_iter();
@@ -396,7 +404,8 @@ impl Osier {
     /// # Errors
     /// If the file is there already or cannot be written.
     pub async fn backup(&self, to: &Path) -> Result<u64> {
-        let (store, to) = (self.inner.store()?, to.to_owned());
+        let store = self.inner.store()?;
+        let to = to.to_owned();
         blocking(move || {
             store.backup(&to)?;
             let found = std::fs::metadata(&to);

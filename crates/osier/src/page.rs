@@ -176,7 +176,8 @@ impl LogReader {
             Ok((parsed, done))
         })
         .await?;
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
         for (mark, row) in rows {
             let entry = match row {
                 Row::Local(entry) => entry,
@@ -233,7 +234,8 @@ fn rows_by_time(
         .order()
         .items(first..last, &mut |item| take(item.time, item.id));
     items.map_err(Error::read)?;
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     for mark in marks {
         let found = view.row(&mark.hash).map_err(Error::read)?;
         let row = found.ok_or_else(|| Error::read("the order names an entry that is not held"))?;
@@ -252,7 +254,8 @@ fn rows_by_time(
 /// Binary search for the rank of the first entry after a mark.
 fn rank_after(view: &dyn View, after: TimeMark, total: u64) -> Result<u64> {
     let mark = (after.time_ms, *after.hash.as_bytes());
-    let (mut low, mut high) = (0, total);
+    let mut low = 0;
+    let mut high = total;
     while low < high {
         let middle = low + (high - low) / 2;
         let item = view.order().at(middle).map_err(Error::read)?;

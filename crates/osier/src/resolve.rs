@@ -44,7 +44,8 @@ impl TopicLabel {
         named: &str,
         digits_min: usize,
     ) -> std::result::Result<&'a Self, Unresolved<'a>> {
-        let (id, digits) = (named.parse::<TopicId>().ok(), named.to_lowercase());
+        let id = named.parse::<TopicId>().ok();
+        let digits = named.to_lowercase();
         let loose = loosely(named);
         let rules: [&dyn Fn(&&Self) -> bool; 6] = [
             &|it| Some(it.id) == id,
@@ -157,7 +158,8 @@ mod tests {
     #[test]
     fn case_and_composition_matter_only_between_namesakes() {
         let mut topics = topics();
-        (topics[1].name, topics[2].name) = ("Caf\u{e9}".to_owned(), "Lobby".to_owned());
+        topics[1].name = "Caf\u{e9}".to_owned();
+        topics[2].name = "Lobby".to_owned();
         let resolve = |named: &str| TopicLabel::resolve(&topics, named, 4);
         assert_eq!(resolve("cafe\u{301}"), Ok(&topics[1]));
         assert_eq!(resolve("Lobby"), Ok(&topics[2]));

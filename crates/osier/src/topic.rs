@@ -102,7 +102,8 @@ impl Topic {
         &self,
         read: impl FnOnce(&dyn View) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let (store, id) = (self.inner.store()?, self.id);
+        let store = self.inner.store()?;
+        let id = self.id;
         blocking(move || read(&*page::view(&store, id)?)).await
     }
 
@@ -201,7 +202,9 @@ impl Topic {
             Some(node) => node.state_in_detail(self.id).await.unzip(),
             None => (None, None),
         };
-        let (store, id, me) = (self.inner.store()?, self.id, self.inner.id());
+        let store = self.inner.store()?;
+        let id = self.id;
+        let me = self.inner.id();
         let (summary, point, holes, own_seq) = blocking(move || {
             let view = page::view(&store, id)?;
             let own_seq = page::last_of(&*view, me)?.map_or(0, |(seq, _)| seq.get());
@@ -399,7 +402,8 @@ impl Topic {
         if let Some(node) = self.inner.running() {
             return Ok(node.set_rule(self.id, rule).await?);
         }
-        let (store, id) = (self.inner.store()?, self.id);
+        let store = self.inner.store()?;
+        let id = self.id;
         blocking(move || {
             store.topic(id)?.ok_or(Error::UnknownTopic(id))?;
             Ok(keep_rule(&store, id, rule)?)

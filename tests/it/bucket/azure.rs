@@ -53,7 +53,8 @@ impl Azurite {
         };
         eventually("Azurite listens", || TcpStream::connect(address).is_ok());
         // Azure's "Authorize with Shared Key" defines the string to sign. Azurite ignores the date.
-        let (date, version) = ("Thu, 01 Jan 2026 00:00:00 GMT", "2023-11-03");
+        let date = "Thu, 01 Jan 2026 00:00:00 GMT";
+        let version = "2023-11-03";
         let signed = format!(
             "PUT{}x-ms-date:{date}\nx-ms-version:{version}\n/{ACCOUNT}/{ACCOUNT}/history\nrestype:container",
             "\n".repeat(12)
@@ -93,7 +94,8 @@ impl Drop for Azurite {
 #[test]
 fn a_topic_is_archived_checked_and_restored() {
     const URL: &str = "az://history/some prefix";
-    let (server, owner) = (Azurite::start(), Node::start());
+    let server = Azurite::start();
+    let owner = Node::start();
     owner.publish_lines(TOPIC, &lines("early", 50));
     let owner = owner.stop();
     server.ok(&owner, &["archive", TOPIC, URL]);
@@ -101,7 +103,8 @@ fn a_topic_is_archived_checked_and_restored() {
     server.ok(&owner, &["archive", TOPIC]);
     server.ok(&owner, &["archive", "--check"]);
 
-    let (restored, key) = (Folder::new(), arg(&owner.path().join("key")));
+    let restored = Folder::new();
+    let key = arg(&owner.path().join("key"));
     server.ok(&restored, &["restore", URL, "--key", &key]);
     let log = server.ok(&restored, &["log", TOPIC]);
     assert_eq!(log, server.ok(&owner, &["log", TOPIC]));

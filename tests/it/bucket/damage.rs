@@ -35,7 +35,8 @@ fn offloaded_to(bucket: &Path) -> Folder {
 }
 
 fn restored_entries(bucket: &Path, of: &Folder) -> usize {
-    let (folder, key) = (Folder::new(), arg(&of.path().join("key")));
+    let folder = Folder::new();
+    let key = arg(&of.path().join("key"));
     run(&folder.path(), &["restore", &arg(bucket), "--key", &key]);
     ok(&folder.path(), &["log", TOPIC]).lines().count()
 }
@@ -80,11 +81,10 @@ fn a_lost_segment_blocks_no_upload_and_ends_the_vouching() {
 
 #[test]
 fn a_past_revocation_does_not_let_a_restored_node_shrink_its_bucket() {
-    let (scratch, owner) = (tempfile::tempdir().unwrap(), Node::start());
-    let (url, backup) = (
-        scratch.path().join("bucket"),
-        arg(&scratch.path().join("backup")),
-    );
+    let scratch = tempfile::tempdir().unwrap();
+    let owner = Node::start();
+    let url = scratch.path().join("bucket");
+    let backup = arg(&scratch.path().join("backup"));
     owner.ok(&["topic", "new", "minutes", "--writing", "granted"]);
     let writer = Node::start();
     writer.join(&owner.ticket("minutes"));
@@ -120,7 +120,8 @@ fn a_past_revocation_does_not_let_a_restored_node_shrink_its_bucket() {
 #[test]
 fn a_vanished_drive_is_a_problem_and_gets_its_uploads_when_it_is_back() {
     let scratch = tempfile::tempdir().unwrap();
-    let (mount, drive) = (scratch.path().join("mnt"), scratch.path().join("drive"));
+    let mount = scratch.path().join("mnt");
+    let drive = scratch.path().join("drive");
     let owner = Node::start_with(Folder::new(), &SETTINGS);
     owner.publish_lines(TOPIC, &lines("early", 2));
     owner.ok(&["archive", TOPIC, &arg(&mount.join("osier"))]);
@@ -172,13 +173,15 @@ fn a_malformed_variable_is_refused_by_name_at_the_start() {
 
 #[test]
 fn a_bucket_that_was_left_leads_a_restore_to_its_successor() {
-    let (scratch, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let scratch = tempfile::tempdir().unwrap();
+    let owner = Node::start();
     let [old, new] = ["old", "new"].map(|name| arg(&scratch.path().join(name)));
     owner.publish_lines(TOPIC, &lines("early", 2));
     owner.ok(&["archive", TOPIC, &old]);
     owner.publish_lines(TOPIC, &lines("late", 2));
     owner.ok(&["archive", TOPIC, &new]);
-    let (restored, key) = (Folder::new(), arg(&owner.data().join("key")));
+    let restored = Folder::new();
+    let key = arg(&owner.data().join("key"));
     let output = run(&restored.path(), &["restore", &old, "--key", &key]);
     assert_eq!(output.status.code(), Some(6));
     assert!(String::from_utf8_lossy(&output.stdout).contains("have moved to"));
@@ -194,7 +197,8 @@ fn a_bucket_that_was_left_leads_a_restore_to_its_successor() {
 
 #[test]
 fn an_archive_that_has_read_its_newer_bucket_names_its_next_step() {
-    let (scratch, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let scratch = tempfile::tempdir().unwrap();
+    let owner = Node::start();
     let [url, backup] = ["bucket", "backup"].map(|name| arg(&scratch.path().join(name)));
     owner.publish_lines(TOPIC, &lines("early", 1));
     owner.ok(&["archive", TOPIC, &url]);

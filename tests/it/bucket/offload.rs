@@ -34,11 +34,10 @@ fn member(ticket: &str) -> Node {
 /// TIE-1, TIE-2, TIE-4.
 #[test]
 fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
-    let (directory, owner) = (tempfile::tempdir().unwrap(), Node::start());
-    let (bucket, away) = (
-        directory.path().join("bucket"),
-        directory.path().join("away"),
-    );
+    let directory = tempfile::tempdir().unwrap();
+    let owner = Node::start();
+    let bucket = directory.path().join("bucket");
+    let away = directory.path().join("away");
     let notes: Vec<Event> = (1..=30)
         .map(|at| testing::event(1, at, 1, &[], "note"))
         .collect();
@@ -94,7 +93,8 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
 /// TIE-3.
 #[test]
 fn joining_again_fills_the_gap_below_a_floor() {
-    let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let bucket = tempfile::tempdir().unwrap();
+    let owner = Node::start();
     owner.publish_lines(TOPIC, &lines("early", 50));
     let replay = Node::start_with(Folder::new(), &RING);
     replay.join_as(&owner.ticket(TOPIC), "replay");

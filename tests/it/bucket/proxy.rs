@@ -102,7 +102,8 @@ pub(super) fn exchange(server: SocketAddr, head: &str, body: &[u8]) -> io::Resul
 }
 
 fn read_message(stream: &TcpStream, has_body: bool) -> io::Result<(String, Vec<u8>)> {
-    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    let mut reader = BufReader::new(stream);
+    let mut head = String::new();
     while reader.read_line(&mut head)? > 2 {}
     let head = head
         .strip_suffix("\r\n")

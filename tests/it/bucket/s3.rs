@@ -128,8 +128,8 @@ impl Rig {
             ("/head", false, 1),
             ("/head", true, 0),
         ] {
-            let ((reached, when_reached), (killed, when_killed)) =
-                (mpsc::sync_channel(1), mpsc::sync_channel(1));
+            let (reached, when_reached) = mpsc::sync_channel(1);
+            let (killed, when_killed) = mpsc::sync_channel(1);
             self.proxy.handle(move |request| {
                 if !request.is("PUT", object) {
                     return request.forward();
@@ -198,7 +198,8 @@ impl Rig {
     fn a_public_bucket_needs_only_the_ticket(&self) {
         self.json(&["archive", TOPIC, PUBLIC]);
         self.proxy.heal();
-        let (ticket, web) = (ticket(&self.owner), format!("{}/public", self.proxy.url));
+        let ticket = ticket(&self.owner);
+        let web = format!("{}/public", self.proxy.url);
         let ways = [&[&*ticket][..], &[&ticket, "--bucket", &web]];
         for member in ways.map(|args| joined(args, &self.environment())) {
             member.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 53);
@@ -215,7 +216,8 @@ impl Rig {
         self.proxy.handle(|request| {
             let whole = request.forward();
             let at = whole.windows(4).position(|it| it == b"\r\n\r\n").unwrap();
-            let (head, body) = (String::from_utf8_lossy(&whole[..at]), &whole[at + 4..]);
+            let head = String::from_utf8_lossy(&whole[..at]);
+            let body = &whole[at + 4..];
             let kept = head
                 .lines()
                 .filter(|it| !it.to_lowercase().starts_with("content-length"));
@@ -270,7 +272,8 @@ impl Rig {
             }
             request.forward()
         });
-        let (folder, key) = (Folder::new(), self.owner.path().join("key"));
+        let folder = Folder::new();
+        let key = self.owner.path().join("key");
         let restored =
             json_of(&mut self.command(&folder, &["restore", PUBLIC, "--key", &arg(&key)]));
         assert_eq!(restored["topics"].as_array().unwrap().len(), 2);

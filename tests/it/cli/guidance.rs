@@ -99,10 +99,12 @@ fn a_joiner_through_a_replay_node_is_told_how_to_trust_it() {
 /// A second archive that nobody trusts, as in the first guide, only waits for its owner.
 #[test]
 fn a_member_without_its_owner_is_told_how_far_history_is_proven() {
-    let (owner, member) = (Node::start(), Node::start());
+    let owner = Node::start();
+    let member = Node::start();
     member.join_as(&owner.new_topic("notes"), "archive");
     member.until_status("notes", is_complete);
-    let (folder, id) = (member.stop(), owner.id());
+    let folder = member.stop();
+    let id = owner.id();
     owner.stop();
     let member = Node::start_in(folder);
     let state = member.until_state("notes", |state| state["phase"] == "failed");
@@ -121,7 +123,8 @@ fn a_member_without_its_owner_is_told_how_far_history_is_proven() {
 
 #[test]
 fn a_recovering_node_writes_only_when_forced() {
-    let (owner, absent) = (Node::start(), Folder::new());
+    let owner = Node::start();
+    let absent = Folder::new();
     let archive = json(&absent.path(), &["topic", "new", "other"]);
     owner.ok(&["grant", "lobby", archive["owner"].as_str().unwrap()]);
     let backup = arg(&owner.data().with_extension("backup"));
@@ -139,7 +142,8 @@ fn a_recovering_node_writes_only_when_forced() {
 
 #[test]
 fn a_refused_writer_is_told_the_write_grant() {
-    let (owner, writer) = (Node::start(), Node::start());
+    let owner = Node::start();
+    let writer = Node::start();
     writer.join(&owner.ok(&["topic", "new", "news", "--writing", "granted"]));
     let (_, error) = fails(&writer.data(), &["publish", "news", "hello"]);
     assert_eq!(json(&owner.data(), &suggested(&error))["role"], "peer");
@@ -192,7 +196,8 @@ fn suggested(text: &str) -> Vec<&str> {
 
 #[test]
 fn a_backup_restored_without_its_key_gets_one_new_identity() {
-    let (old, new) = (Folder::new(), Folder::new());
+    let old = Folder::new();
+    let new = Folder::new();
     let backup = arg(&old.path().with_extension("backup"));
     ok(&old.path(), &["topic", "new", "diary"]);
     ok(&old.path(), &["backup", &backup]);

@@ -143,7 +143,9 @@ fn case_n2_19_a_line_that_is_too_long_is_named_and_skipped() {
     let notes = notes(1);
     let long = notes[0].json().replace("plain", &"x".repeat(1_500_000));
     let content = format!("{}{long}\n{}", jsonl(&notes[..2]), jsonl(&notes[2..4]));
-    let (node, offline, plain) = (Node::start(), with_lobby(), with_lobby());
+    let node = Node::start();
+    let offline = with_lobby();
+    let plain = with_lobby();
     for (data, flag) in [
         (node.data(), "--json"),
         (node.data(), "--json"),

@@ -45,7 +45,8 @@ fn piped_text_loses_one_final_newline() {
     chat.publish(&["--raw"], b"exact\n");
     chat.publish(&[], b"\0\n");
     chat.publish(&[], b"\xff\n");
-    let (items, texts) = (chat.items(), ["hello", "two\r\n", "exact\n", "\0\n"]);
+    let items = chat.items();
+    let texts = ["hello", "two\r\n", "exact\n", "\0\n"];
     assert_eq!(items[..4], texts.map(|it| json!({ "text": it })));
     assert_eq!(items[4..], [json!({ "base64": "/wo=" })]);
 }

@@ -84,7 +84,8 @@ fn a_space_has_a_ticket_and_an_entry_a_limit() {
 
 #[test]
 fn relay_urls_and_keys_are_taken_as_written_and_a_secret_is_not_repeated() {
-    let (relay, folder) = (Node::start(), Folder::new());
+    let relay = Node::start();
+    let folder = Folder::new();
     Client::connect(&relay).publish_all([&testing::event(1, 10, 1, &[], "note")]);
     ok(&folder.path(), &["topic", "new", TOPIC]);
     let url = format!(" WS://{} ", relay.relay());

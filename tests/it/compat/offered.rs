@@ -87,7 +87,8 @@ fn has_the_api_of(release: &Program) {
         let text = node.get("/openapi.json");
         serde_json::from_str::<Value>(&text).expect("JSON")
     };
-    let (mut before, now) = (of(release.clone()), of(Program::present()));
+    let mut before = of(release.clone());
+    let now = of(Program::present());
     // The first release took raw bytes here too, but wrongly described them as a JSON array.
     let publish = &mut before["paths"]["/v1/topics/{t}/entries"]["post"]["requestBody"];
     let raw = &mut publish["content"]["application/octet-stream"]["schema"];

@@ -25,7 +25,8 @@ fn the_example_gets_the_entry_and_the_verdict() {
         .stdout(Stdio::piped())
         .spawn()
         .expect("the example starts; `cargo xtask test it` builds it");
-    let (mut has_entry, mut has_verdict) = (false, false);
+    let mut has_entry = false;
+    let mut has_verdict = false;
     for line in BufReader::new(example.stdout.take().unwrap()).lines() {
         let line = line.unwrap();
         has_entry |= line == r#"Some(b"hello")"#;

@@ -39,7 +39,8 @@ impl DeflateClient {
              Sec-WebSocket-Extensions: permessage-deflate{parameters}\r\n\r\n"
         )
         .unwrap();
-        let (mut response, mut byte) = (String::new(), [0]);
+        let mut response = String::new();
+        let mut byte = [0];
         while !response.ends_with("\r\n\r\n") {
             stream.read_exact(&mut byte).unwrap();
             response.push(byte[0].into());
@@ -81,10 +82,8 @@ impl DeflateClient {
         if self.response.contains("server_no_context_takeover") {
             self.decompressor.reset(false);
         }
-        let (input, mut text) = (
-            [frame.payload(), &TRAILER].concat(),
-            Vec::with_capacity(9_999),
-        );
+        let input = [frame.payload(), &TRAILER].concat();
+        let mut text = Vec::with_capacity(9_999);
         self.decompressor
             .decompress_vec(&input, &mut text, FlushDecompress::Sync)
             .unwrap();

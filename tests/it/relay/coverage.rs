@@ -34,7 +34,8 @@ impl Pager {
     fn of(events: Vec<Event>) -> Self {
         let asked: Arc<Mutex<Vec<Value>>> = Arc::default();
         let pages_left = Arc::new(AtomicUsize::new(usize::MAX));
-        let (notes, left) = (Arc::clone(&asked), Arc::clone(&pages_left));
+        let notes = Arc::clone(&asked);
+        let left = Arc::clone(&pages_left);
         let address = fake(move |socket, message| match message[0].as_str() {
             Some("NEG-OPEN") => say(socket, &json!(["NEG-ERR", message[1], "blocked: no"])),
             Some("REQ") => {
@@ -74,7 +75,8 @@ impl Pager {
 
 /// The newest 50 that match.
 fn page<'a>(events: &'a [Event], filter: &Value) -> Vec<&'a Event> {
-    let (since, until) = (filter["since"].as_u64(), filter["until"].as_u64());
+    let since = filter["since"].as_u64();
+    let until = filter["until"].as_u64();
     let kinds = filter["kinds"].as_array();
     let matches = |event: &&Event| {
         let at = event.created_at().get();
@@ -209,7 +211,8 @@ fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
         }
         _ => {}
     });
-    let (here, there) = (Node::start(), Node::start());
+    let here = Node::start();
+    let there = Node::start();
     let notes: Vec<Event> = (0..10).map(|n| testing::note(1, n, "x")).collect();
     Client::connect(&here).publish_all(&notes);
     let pushed = json_of(&here.data(), &["nostr", "push", &format!("ws://{slow}")]);

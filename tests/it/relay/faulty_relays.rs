@@ -38,7 +38,8 @@ fn no_negentropy(socket: &mut WebSocket<TcpStream>, message: &Value) {
 
 /// A members-only relay that answers `AUTH` slowly, with `verdict`.
 fn members_only(note: &Event, verdict: &'static str) -> SocketAddr {
-    let (note, is_member) = (value(note), AtomicBool::new(false));
+    let note = value(note);
+    let is_member = AtomicBool::new(false);
     let walled = json!("auth-required: members only");
     fake(move |socket, message| match message[0].as_str() {
         Some("NEG-OPEN") => no_negentropy(socket, message),
@@ -125,7 +126,8 @@ fn a_dead_relay_is_not_followed() {
 /// A node that is started again has another address and another token.
 #[test]
 fn a_mirror_outlives_its_node() {
-    let (here, there) = (Node::start(), Node::start());
+    let here = Node::start();
+    let there = Node::start();
     let mut mirror = osier(&here.data())
         .args(["nostr", "mirror", &format!("ws://{}", there.relay())])
         .stderr(Stdio::null())
@@ -173,11 +175,10 @@ fn live_events_do_not_wait_for_stored_ones() {
 #[test]
 fn strange_events_are_no_answer() {
     let here = Node::start();
-    let (like, spam) = (
-        testing::event(1, 5, 7, &[], "+"),
-        testing::note(2, 5, "buy"),
-    );
-    let (sent, unasked) = (value(&like), value(&spam));
+    let like = testing::event(1, 5, 7, &[], "+");
+    let spam = testing::note(2, 5, "buy");
+    let sent = value(&like);
+    let unasked = value(&spam);
     let relay = fake(move |socket, message| match message[0].as_str() {
         Some("NEG-OPEN") => no_negentropy(socket, message),
         Some("REQ") => {
@@ -228,13 +229,12 @@ fn sent_with_kind(kind: u64) -> Value {
 /// (`NOS-72`).
 #[test]
 fn private_messages_to_our_key_are_pulled_and_counted() {
-    let (here, there) = (Node::start(), Node::start());
+    let here = Node::start();
+    let there = Node::start();
     let own = testing::pubkey(7).to_string();
     let letter = testing::event(1, 5, 4, &[&["p", &own]], "for seven");
-    let (note, guarded) = (
-        testing::note(1, 6, "x"),
-        testing::event(1, 7, 1, &[&["-"]], "x"),
-    );
+    let note = testing::note(1, 6, "x");
+    let guarded = testing::event(1, 7, 1, &[&["-"]], "x");
     let mut writer = Client::connect(&there);
     writer.authenticate(1);
     writer.publish_all([&letter, &note, &guarded]);

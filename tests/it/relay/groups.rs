@@ -218,7 +218,8 @@ fn the_state_does_not_come_from_users_events() {
 /// GRP-2: otherwise anyone could post into a group by way of a mirrored relay.
 #[test]
 fn another_relay_cannot_write_into_a_group() {
-    let (node, other) = (start(Folder::new()), Node::start_with(Folder::new(), &[]));
+    let node = start(Folder::new());
+    let other = Node::start_with(Folder::new(), &[]);
     let mut admin = create(&node, &[&["restricted"]]);
     let note = testing::note(STRANGER, now(), "in no group");
     Client::connect(&other).publish_all([&event(STRANGER, 9, &[]), &note]);
@@ -251,7 +252,8 @@ fn the_operator_sees_reports_and_removes_reposts_in_groups() {
 fn a_banned_member_reads_no_private_group_until_the_ban_ends() {
     let node = start(Folder::new());
     let mut admin = create(&node, &[&["private"]]);
-    let (chat, group) = ([json!({ "kinds": [9] })], [json!({ "#h": ["g"] })]);
+    let chat = [json!({ "kinds": [9] })];
+    let group = [json!({ "#h": ["g"] })];
     let mut listener = login(&node, MEMBER);
     listener.req("live", &chat);
     node.ok(&["moderate", "ban", "key", &hex(MEMBER)]);

@@ -39,8 +39,10 @@ fn count(client: &mut Client) -> Value {
 /// Negentropy transfers only the difference, in both directions.
 #[test]
 fn two_relays_are_brought_together() {
-    let (here, there) = (Node::start(), Node::start());
-    let (mut at_here, mut at_there) = (Client::connect(&here), Client::connect(&there));
+    let here = Node::start();
+    let there = Node::start();
+    let mut at_here = Client::connect(&here);
+    let mut at_there = Client::connect(&there);
     let shared = notes(1, 0..120);
     at_here.publish_all(shared.iter().chain(&notes(2, 0..20)));
     at_there.publish_all(shared.iter().chain(&notes(3, 0..30)));
@@ -85,8 +87,10 @@ fn two_relays_are_brought_together() {
 /// case NG-05: what was deleted here does not come back, and is deleted there.
 #[test]
 fn case_ng_05_a_deleted_event_does_not_come_back() {
-    let (here, there) = (Node::start(), Node::start());
-    let (mut at_here, mut at_there) = (Client::connect(&here), Client::connect(&there));
+    let here = Node::start();
+    let there = Node::start();
+    let mut at_here = Client::connect(&here);
+    let mut at_there = Client::connect(&there);
     let both = notes(1, 0..5);
     at_here.publish_all(&both);
     at_there.publish_all(&both);
@@ -154,7 +158,8 @@ fn a_relay_is_mirrored_live() {
 /// Counts of several relays are merged, never added (case CT-05).
 #[test]
 fn case_ct_05_counts_of_mirrors_are_not_added() {
-    let (one, other) = (Node::start(), Node::start());
+    let one = Node::start();
+    let other = Node::start();
     let liked = "ab".repeat(32);
     let likes: Vec<Event> = (1..=40)
         .map(|n| testing::event(n, 5, 7, &[&["e", &liked]], "+"))
@@ -168,7 +173,9 @@ fn case_ct_05_counts_of_mirrors_are_not_added() {
             .send(Message::text(closed.to_string()))
             .expect("it reads");
     });
-    let (one, other, bad) = (url(&one), url(&other), format!("ws://{refuses}"));
+    let one = url(&one);
+    let other = url(&other);
+    let bad = format!("ws://{refuses}");
     let args = ["nostr", "count", &one, &other, &bad, "--filter", &filter];
     let counted = json_of(&Folder::new().path(), &args);
     let total = counted["count"].as_u64().expect("a number");
@@ -303,7 +310,8 @@ fn silence_ends_with_its_cause() {
         Some("REQ") => say(socket, &json!(["NOTICE", "slow disk"])),
         _ => {}
     });
-    let (url, begun) = (format!("ws://{relay}"), Instant::now());
+    let url = format!("ws://{relay}");
+    let begun = Instant::now();
     let pull = ["nostr", "pull", &url, "--patience", "1"];
     let (_, said) = fails(&folder.path(), &pull);
     assert!(
@@ -328,7 +336,8 @@ fn case_ct_09_hints_of_any_shape_are_read() {
         let event = testing::note(1, 5, &hints.to_string());
         let served: Value = serde_json::from_str(event.json()).expect("an event");
         let asked = Arc::new(AtomicU64::new(0));
-        let (counter, third) = (Arc::clone(&asked), hints.clone());
+        let counter = Arc::clone(&asked);
+        let third = hints.clone();
         let relay = fake(move |socket, message| match message[0].as_str() {
             Some("NEG-OPEN") => say(socket, &json!(["NEG-ERR", message[1], "blocked: no"])),
             Some("REQ") => {

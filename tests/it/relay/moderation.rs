@@ -59,10 +59,8 @@ fn found(node: &Node, filter: Value) -> Vec<String> {
 
 fn assert_has_only(node: &Node, kept: &Event) {
     until("the text leaves the disk", || !is_on_disk(&node.data()));
-    let (mut client, frames) = (
-        Client::connect(node),
-        FrameLimit::new(4_096).expect("a limit"),
-    );
+    let mut client = Client::connect(node);
+    let frames = FrameLimit::new(4_096).expect("a limit");
     assert_eq!(found(node, json!({})), ids([kept]));
     assert_eq!(found(node, json!({ "search": ILLEGAL })), ids([]));
     assert_eq!(client.count(&[json!({})])["count"], 1);
@@ -83,8 +81,10 @@ fn is_blocked(node: &Node, event: &Event) -> bool {
 #[test]
 fn one_command_removes_a_post_from_three_nodes_for_good() {
     let first = Node::start_with(Folder::new(), &[SEARCH]);
-    let (second, third) = (follower(&first), follower(&first));
-    let (post, kept) = (testing::note(1, 1, ILLEGAL), testing::note(1, 2, "fine"));
+    let second = follower(&first);
+    let third = follower(&first);
+    let post = testing::note(1, 1, ILLEGAL);
+    let kept = testing::note(1, 2, "fine");
     let id = post.id().to_string();
     Client::connect(&second).publish_all([&post, &kept]);
     for node in [&first, &second, &third] {
@@ -151,7 +151,8 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
 /// STO-25: an author's own deletion. Waits for a purge, because a restart would discard the WAL.
 #[test]
 fn deleted_text_leaves_the_files() {
-    let (node, post) = (Node::start(), testing::note(1, 1, ILLEGAL));
+    let node = Node::start();
+    let post = testing::note(1, 1, ILLEGAL);
     let deletion = testing::event(1, 2, 5, &[&["e", &post.id().to_string()]], "");
     for event in [&post, &deletion] {
         Client::connect(&node).publish_all([event]);
@@ -205,10 +206,8 @@ fn bans_reach_only_followers_and_addresses_nobody() {
 /// A NIP-86 request signed by test user `n`.
 fn rpc(node: &Node, n: u8, method: &str, params: &Value) -> String {
     let body = json!({ "method": method, "params": params }).to_string();
-    let (url, hash) = (
-        format!("http://{}/", node.relay()),
-        HEXLOWER.encode(&Sha256::digest(&body)),
-    );
+    let url = format!("http://{}/", node.relay());
+    let hash = HEXLOWER.encode(&Sha256::digest(&body));
     let tags: &[&[&str]] = &[&["u", &url], &["method", "POST"], &["payload", &hash]];
     let token = BASE64.encode(testing::event(n, now(), 27_235, tags, "").json().as_bytes());
     format!(
@@ -230,7 +229,8 @@ fn an_admin_moderates_by_nip_86() {
     };
     let list = |method: &str| call(method, json!([]))["result"].clone();
     let post = testing::note(1, 1, "buy now");
-    let (id, key) = (post.id().to_string(), post.pubkey().to_string());
+    let id = post.id().to_string();
+    let key = post.pubkey().to_string();
     let report = testing::event(2, 2, 1984, &[&["e", &id, "spam"], &["p", &key]], "");
     Client::connect(&node).publish_all([&post, &report]);
     assert!(node.ok(&["moderate", "reports"]).contains("buy now"));

@@ -77,7 +77,8 @@ fn following_a_hint_makes_progress() {
     let notes = [1, 2, 3].map(|by| testing::note(by, 7, ""));
     let mut client = Client::connect(&node);
     client.publish_all(&notes);
-    let (known, unknown) = (notes[0].id().to_string(), "0".repeat(64));
+    let known = notes[0].id().to_string();
+    let unknown = "0".repeat(64);
     for (filters, events, hints) in [
         (json!([{ "ids": [known] }]), 1, json!(["finish"])),
         (

@@ -187,9 +187,11 @@ fn a_route_to_nowhere_is_refused() {
 /// A node has made its own `lobby` before it joins a friend's.
 #[test]
 fn a_name_means_one_topic_for_commands_and_for_the_relay() {
-    let (friend, mut node) = (Node::start(), Node::start());
+    let friend = Node::start();
+    let mut node = Node::start();
     let id_at = |node: &Node| node.status("lobby")["id"].as_str().unwrap().to_owned();
-    let (theirs, own) = (id_at(&friend), id_at(&node));
+    let theirs = id_at(&friend);
+    let own = id_at(&node);
     let joined = crate::support::run(&node.data(), &["topic", "join", &friend.ticket("lobby")]);
     let said = String::from_utf8_lossy(&joined.stderr);
     assert!(

@@ -47,11 +47,10 @@ fn stored_and_live_events_are_found() {
     let node = start(Folder::new());
     assert!(finished(&node, "willow").is_empty());
     let mut client = Client::connect(&node);
-    let (best, weak) = (
-        note(1, 1, "Willow!"),
-        note(2, 2, "baskets are made of willow"),
-    );
-    let (tokyo, message) = (note(2, 3, "今日は東京へ"), event(1, 4, 4, &[], "willow"));
+    let best = note(1, 1, "Willow!");
+    let weak = note(2, 2, "baskets are made of willow");
+    let tokyo = note(2, 3, "今日は東京へ");
+    let message = event(1, 4, 4, &[], "willow");
     client.publish_all([&best, &weak, &tokyo, &message]);
     assert!(client.authenticate(1).0);
     let finish = json!(["finish"]);
@@ -98,7 +97,8 @@ fn stored_and_live_events_are_found() {
 fn the_index_follows_the_store_and_the_setting() {
     let node = Node::start();
     let dir = node.data().join("search-index");
-    let (kept, regret) = (note(1, 1, "willow"), note(1, 2, "willow regret"));
+    let kept = note(1, 1, "willow");
+    let regret = note(1, 2, "willow regret");
     Client::connect(&node).publish_all([&kept, &regret]);
     assert!(!dir.exists());
 

@@ -127,7 +127,8 @@ fn an_event_that_costs_the_connection_is_named_and_skipped() {
 
 #[test]
 fn a_notice_refuses_a_count_without_the_long_wait() {
-    let (relay, started) = (Strfry::start([]), Instant::now());
+    let relay = Strfry::start([]);
+    let started = Instant::now();
     let (_, said) = fails(&Folder::new().path(), &["nostr", "count", &relay.url]);
     assert!(
         said.contains("refused to count") && said.contains("unknown cmd"),

@@ -100,7 +100,8 @@ fn case_n2_24_a_relay_that_ignores_only_until_zero_is_read() {
 fn case_n2_25_backdated_gift_wraps_are_pulled() {
     let to_user = json!({ "kinds": [1059], "#p": [testing::pubkey(9).to_string()] });
     for filter in [&to_user.to_string(), "{}"] {
-        let (node, relay) = (Node::start(), BasicRelay::start([]));
+        let node = Node::start();
+        let relay = BasicRelay::start([]);
         for sender in [1, 2] {
             relay.state().events.extend(gift_wraps(sender));
             let report = nostr(&node.data(), &["pull", &relay.url, "--filter", filter]);
@@ -133,7 +134,8 @@ fn case_n2_25_a_mirror_gets_gift_wraps_sent_while_disconnected() {
 fn case_n2_25_progress_saved_by_the_release_hides_nothing() {
     let wraps = BasicRelay::start(gift_wraps(1));
     let unpageable = BasicRelay::start(notes(400)).with(Quirk::IgnoresUntil);
-    let (released, folder) = (Program::released(), Folder::new());
+    let released = Program::released();
+    let folder = Folder::new();
     released.ok(&folder.path(), &["topic", "new", "lobby"]);
     for relay in [&wraps, &unpageable] {
         released.ok(&folder.path(), &["nostr", "pull", &relay.url]);
@@ -151,7 +153,8 @@ fn case_n2_26_dates_in_milliseconds_are_refused() {
     let today = now();
     let wrong = [0, 3, 5, 62]
         .map(|kind| testing::event(1, today * 1_000, kind, &[&["relay", "ALL_RELAYS"]], ""));
-    let (node, relay) = (Node::start(), BasicRelay::start(wrong.clone()));
+    let node = Node::start();
+    let relay = BasicRelay::start(wrong.clone());
     let mut client = Client::connect(&node);
     client.publish_all([&testing::event(1, today - 1, 3, &[], "")]);
     for command in ["pull", "sync"] {
@@ -179,7 +182,8 @@ fn case_n2_26_dates_in_milliseconds_are_refused() {
 
 #[test]
 fn case_n2_28_only_the_author_pushes_protected_events() {
-    let (node, relay) = (Node::start(), BasicRelay::start([]));
+    let node = Node::start();
+    let relay = BasicRelay::start([]);
     let public = testing::note(7, 1, "x");
     let mut client = Client::connect(&node);
     client.authenticate(7);
@@ -221,7 +225,8 @@ fn case_n2_29_an_interrupted_push_resumes() {
 
 #[test]
 fn a_write_only_relay_is_sent_everything() {
-    let (node, relay) = (Node::start(), BasicRelay::start([]).with(Quirk::WriteOnly));
+    let node = Node::start();
+    let relay = BasicRelay::start([]).with(Quirk::WriteOnly);
     import(&node, "lobby", &notes(250));
     let report = nostr(&node.data(), &["push", &relay.url]);
     assert_eq!(report["taken"], 250);
@@ -244,7 +249,8 @@ fn events_offered_outside_the_filter_are_not_stored() {
         }
         _ => {}
     });
-    let (node, url) = (Node::start(), format!("ws://{relay}"));
+    let node = Node::start();
+    let url = format!("ws://{relay}");
     let report = nostr(&node.data(), &["pull", &url, "--filter", NOTES]);
     assert_fields(&report, &json!({ "stored": 1, "refused": 1 }));
     assert!(report["reasons"][0].to_string().contains("filter"));
@@ -253,7 +259,8 @@ fn events_offered_outside_the_filter_are_not_stored() {
 
 #[test]
 fn a_named_topic_gets_events_that_another_topic_holds() {
-    let (node, other) = (Node::start(), Node::start());
+    let node = Node::start();
+    let other = Node::start();
     let events = notes(9);
     let shared = &events[..8];
     let exported = |topic| node.ok(&["export", topic]).lines().count();
@@ -262,10 +269,8 @@ fn a_named_topic_gets_events_that_another_topic_holds() {
     }
     import(&node, "first", &events);
     Client::connect(&other).publish_all(shared);
-    let (by_pages, by_negentropy) = (
-        BasicRelay::start(shared.to_vec()).url,
-        format!("ws://{}", other.relay()),
-    );
+    let by_pages = BasicRelay::start(shared.to_vec()).url;
+    let by_negentropy = format!("ws://{}", other.relay());
     for (topic, url) in [("second", &by_negentropy), ("lobby", &by_pages)] {
         assert_eq!(
             nostr(&node.data(), &["pull", url])["stored"],

@@ -224,7 +224,8 @@ impl Client {
 
     /// Authenticates as test user `n`.
     pub(crate) fn authenticate(&mut self, n: u8) -> (bool, String) {
-        let (challenge, url) = (self.challenge.clone(), self.url.clone());
+        let challenge = self.challenge.clone();
+        let url = self.url.clone();
         self.authenticate_with(n, &challenge, &url)
     }
 

@@ -31,7 +31,9 @@ pub(crate) fn compare(
     let items: Vec<Item> = items.collect();
     let (mut initiator, frame) = MemoryInitiator::start(&items, frames).expect("a set");
     client.send(&json!(["NEG-OPEN", "neg", filter, hex(&frame)]));
-    let (mut have, mut need, mut rounds) = (Vec::new(), Vec::new(), 0);
+    let mut have = Vec::new();
+    let mut need = Vec::new();
+    let mut rounds = 0;
     loop {
         let answer = client.expect("NEG-MSG", "neg");
         rounds += 1;

@@ -49,7 +49,8 @@ impl Network {
     /// Lets nothing through between two sides.
     pub(crate) fn cut(&self, one: &[u8], other: &[u8]) {
         for (from, to) in [(one, other), (other, one)] {
-            let (from, to) = (set(from), set(to));
+            let from = set(from);
+            let to = set(to);
             self.nft(&format!(
                 "add rule inet cuts output ip saddr {from} ip daddr {to} drop"
             ));

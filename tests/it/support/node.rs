@@ -269,7 +269,8 @@ impl Node {
     pub(crate) fn ask(&self, path: &str) -> (u16, String) {
         let token = fs::read_to_string(self.data().join("api.token"));
         let token = token.expect("a running node has one");
-        let (api, token) = (self.api(), token.trim());
+        let api = self.api();
+        let token = token.trim();
         let request = format!(
             "GET {path} HTTP/1.1\r\nHost: {api}\r\nAuthorization: Bearer {token}\r\n\
              Connection: close\r\n\r\n"

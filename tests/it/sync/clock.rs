@@ -84,7 +84,8 @@ fn what_a_believed_clock_has_purged_comes_back_from_another_archive() {
 
 #[test]
 fn a_backup_from_a_clock_that_was_ahead_is_restored() {
-    let (bucket, owner) = (tempfile::tempdir().expect("a folder"), Node::start());
+    let bucket = tempfile::tempdir().expect("a folder");
+    let owner = Node::start();
     let url = arg(bucket.path());
     owner.publish_lines(TOPIC, &lines("early", 5));
     owner.ok(&["archive", TOPIC, &url]);
@@ -94,7 +95,8 @@ fn a_backup_from_a_clock_that_was_ahead_is_restored() {
 
     let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
     member.until_status(TOPIC, is_complete);
-    let (restored, key) = (Folder::new(), arg(&owner.data().join("key")));
+    let restored = Folder::new();
+    let key = arg(&owner.data().join("key"));
     ok(&restored.path(), &["restore", &url, "--key", &key]);
     assert_eq!(ok(&restored.path(), &["log", TOPIC]).lines().count(), 6);
 }

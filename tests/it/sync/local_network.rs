@@ -8,7 +8,8 @@ use crate::support::{
 #[test]
 fn nodes_are_quiet_without_a_network_and_find_each_other_when_it_comes() {
     let network = Network::new();
-    let (program, folder) = (network.everywhere(), Folder::new());
+    let program = network.everywhere();
+    let folder = Folder::new();
     // Made while no node runs, the ticket holds no address: only mDNS can find the owner.
     program.ok(&folder.path(), &["topic", "new", "lobby"]);
     let ticket = program.ok(&folder.path(), &["topic", "ticket", "lobby"]);

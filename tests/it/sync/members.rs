@@ -51,7 +51,8 @@ fn all_complete<'a>(nodes: impl IntoIterator<Item = &'a Node>, entries: u64, wit
 fn an_entry_reaches_the_archives_after_the_owner_has_left() {
     let (owner, [b, c, d]) = topic_of(["archive", "archive", "peer"], |_| Program::present());
     thread::sleep(Duration::from_secs(5));
-    let (gone, all) = (owner.id(), entries(&owner) + 1);
+    let gone = owner.id();
+    let all = entries(&owner) + 1;
     let watchers = [&b, &c, &d].map(|node| {
         let mut watcher = node.watch(TOPIC);
         watcher.until_synced();
@@ -108,7 +109,8 @@ fn a_partition_heals_while_the_owner_is_away() {
 #[test]
 fn a_ticket_lists_every_archive_and_works_without_its_creator() {
     let (owner, archives) = topic_of(["archive", "archive"], |_| Program::present());
-    let (ticket, all) = (owner.ticket(TOPIC), entries(&owner));
+    let ticket = owner.ticket(TOPIC);
+    let all = entries(&owner);
     let parsed: osier_core::Ticket = ticket.parse().unwrap();
     let listed: Vec<String> = parsed.bootstrap().map(|it| it.0.to_string()).collect();
     for node in archives.iter().chain([&owner]) {

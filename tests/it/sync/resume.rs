@@ -32,7 +32,8 @@ fn assert_must_start_over(node: &Node, cursor: &str) {
 
 #[test]
 fn a_cursor_survives_a_restart_but_not_a_restore() {
-    let (scratch, owner) = (tempfile::tempdir().expect("a folder"), Node::start());
+    let scratch = tempfile::tempdir().expect("a folder");
+    let owner = Node::start();
     let backup = arg(&scratch.path().join("backup"));
     owner.publish_lines(TOPIC, &lines("early", 5));
     let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
@@ -47,7 +48,8 @@ fn a_cursor_survives_a_restart_but_not_a_restore() {
 
     let member = member.stop();
     ok(&member.path(), &["restore", &backup, "--replace"]);
-    let (owner, member) = (Node::start_in(owner), Node::start_in(member));
+    let owner = Node::start_in(owner);
+    let member = Node::start_in(member);
     owner.publish_lines(TOPIC, &lines("late", 8));
     member.until_status(TOPIC, |it| it["entries"] == 13);
     assert_must_start_over(&member, &seen);

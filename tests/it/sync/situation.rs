@@ -88,7 +88,8 @@ fn an_archive_that_was_suspended_wakes_up_as_after_a_stop() {
 #[test]
 fn an_older_archive_does_not_complete_a_node_that_was_shown_more() {
     let (owner, archive) = owner_and_archive();
-    let (owner_id, archive_id) = (owner.id(), archive.id());
+    let owner_id = owner.id();
+    let archive_id = archive.id();
     let ticket = archive.ticket(TOPIC);
     let owner = owner.stop();
     archive.until_status(TOPIC, |status| {

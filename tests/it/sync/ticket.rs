@@ -9,7 +9,9 @@ use crate::support::{
 
 #[test]
 fn the_wrong_kind_of_ticket_names_the_right_command() {
-    let (owner, member, joiner) = (Folder::new(), Folder::new(), Node::start());
+    let owner = Folder::new();
+    let member = Folder::new();
+    let joiner = Node::start();
     for (kind, wrong) in [("topic", "space"), ("space", "topic")] {
         let original = ok(&owner.path(), &[kind, "new", kind]);
         ok(&member.path(), &[kind, "join", &original]);
@@ -26,7 +28,8 @@ fn the_wrong_kind_of_ticket_names_the_right_command() {
 
 #[test]
 fn a_member_of_a_space_can_archive_its_list() {
-    let (owner, member) = (Folder::new(), Folder::new());
+    let owner = Folder::new();
+    let member = Folder::new();
     let ticket = ok(&owner.path(), &["space", "new", "team"]);
     ok(&member.path(), &["space", "join", &ticket]);
     let join = ["topic", "join", &ticket, "--role", "archive"];
@@ -36,7 +39,8 @@ fn a_member_of_a_space_can_archive_its_list() {
 
 #[test]
 fn a_ticket_wrapped_by_mail_is_accepted() {
-    let (owner, joiner) = (Folder::new(), Folder::new());
+    let owner = Folder::new();
+    let joiner = Folder::new();
     let made = json(&owner.path(), &["topic", "new", "chat"]);
     let (head, tail) = made["ticket"].as_str().unwrap().split_at(72);
     for wrapped in [
@@ -54,7 +58,8 @@ fn a_ticket_wrapped_by_mail_is_accepted() {
 
 #[test]
 fn space_tickets_work_across_versions() {
-    let (old, new) = (Program::released(), Program::present());
+    let old = Program::released();
+    let new = Program::present();
     for programs in [[&old, &new], [&new, &old]] {
         let [owner, member] = programs.map(|it| Node::start_of(it, Folder::new()));
         let ticket = owner.ok(&["space", "new", "team"]);

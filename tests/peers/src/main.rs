@@ -21,7 +21,8 @@ async fn main() -> Result<()> {
     let [library, folder, size, address @ ..] = &args[..] else {
         bail!("usage: sync-peers iroh-docs|p2panda FOLDER SIZE [ADDRESS]");
     };
-    let (folder, size) = (Path::new(folder), size.parse()?);
+    let folder = Path::new(folder);
+    let size = size.parse()?;
     match (library.as_str(), address.first()) {
         ("iroh-docs", None) => docs::serve(folder, size).await,
         ("iroh-docs", Some(address)) => docs::join(folder, size, address).await,

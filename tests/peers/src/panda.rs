@@ -71,7 +71,8 @@ async fn start(store: &SqliteStore, port: u16) -> Result<Node> {
 fn operations(size: usize) -> Result<Vec<Operation>> {
     let mut operations = Vec::new();
     for first in 0..AUTHORS {
-        let (key, mut backlink) = (SigningKey::generate(), None);
+        let key = SigningKey::generate();
+        let mut backlink = None;
         for (n, seq) in (first..size).step_by(AUTHORS).zip(0..) {
             let body = Body::from(encode_cbor(&body(n))?);
             let header = Header::builder()

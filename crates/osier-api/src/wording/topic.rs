@@ -91,7 +91,8 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
     let held = entries(state.entries);
     let source = match (synced.as_of, synced.session) {
         (Some(as_of), _) => {
-            let (writer, as_of) = (name(state, synced.provider), time(as_of.as_millis()));
+            let writer = name(state, synced.provider);
+            let as_of = time(as_of.as_millis());
             format!("the bucket of {writer}, as of {as_of}")
         }
         (None, Some(_)) => name(state, synced.provider),
@@ -211,7 +212,8 @@ fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String> {
         .iter()
         .find(|it| it.connected && it.role == Role::Replay)?;
     // The id, not the name: a name comes from the ticket and is not safe to paste into a shell.
-    let (topic, node) = (topic.short(), replay.node);
+    let topic = topic.short();
+    let node = replay.node;
     Some(format!(
         "A replay node is connected but not trusted. To rely on it for recent history, run \
          `osier trust add {topic} {node} --role replay`."
@@ -240,7 +242,8 @@ fn reading(state: &TopicState) -> Option<&BucketState> {
 }
 
 fn bucket_problem(bucket: &BucketState) -> Option<String> {
-    let (writer, problem) = (bucket.writer.short(), bucket.problem.as_ref()?);
+    let writer = bucket.writer.short();
+    let problem = bucket.problem.as_ref()?;
     Some(format!("{writer} archives to {}: {problem}.", bucket.url))
 }
 

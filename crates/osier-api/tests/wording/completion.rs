@@ -24,7 +24,8 @@ fn with(change: impl FnOnce(&mut CompletionDetail)) -> TopicContext {
 }
 
 fn away(n: u8, since_ms: u64) -> Away {
-    let (node, since) = (node(n), Timestamp::from_millis(since_ms));
+    let node = node(n);
+    let since = Timestamp::from_millis(since_ms);
     Away { node, since }
 }
 
@@ -78,11 +79,10 @@ fn an_unknown_time_is_not_printed_as_1970() {
 fn each_step_has_its_action_and_command() {
     let trust = format!("`osier trust add 09090909 {} --role archive`", node(2));
     let declare = "`osier topic declare-complete 09090909`";
-    let (two, none) = (json!([node(2)]), json!([]));
-    let (check, status) = (
-        "`osier archive 09090909 --check`",
-        "`osier status 09090909`",
-    );
+    let two = json!([node(2)]);
+    let none = json!([]);
+    let check = "`osier archive 09090909 --check`";
+    let status = "`osier status 09090909`";
     for (step, action, nodes, command) in [
         (
             NextStep::ReachArchives(vec![node(2)]),

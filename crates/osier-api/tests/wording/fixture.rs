@@ -89,7 +89,8 @@ fn synced() -> Synced {
 /// One of every event but entries, which only a store can make. A new kind does not compile before
 /// it is here.
 pub(crate) fn every_event() -> Vec<Event> {
-    let (provider, session) = (node(1), session());
+    let provider = node(1);
+    let session = session();
     let state_hash = StateHash::from_bytes([3; 32]);
     let at = osier::Position::START.into();
     let degraded = |reason| SyncEvent::HistorySyncDegraded {

@@ -176,7 +176,8 @@ pub(super) async fn join(folder: &Path, address: &str, size: u64) -> Result<Join
             Event::Sync(_) => {}
         }
     };
-    let (total, latency) = (begun.elapsed(), last.elapsed());
+    let total = begun.elapsed();
+    let latency = last.elapsed();
     ensure!(synced.coverage.is_complete(), "the archive is complete");
     ensure!(entries == size, "{entries} of {size} entries arrived");
     node.shutdown().await;

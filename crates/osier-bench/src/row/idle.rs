@@ -31,7 +31,8 @@ async fn measure(size: u64, report: &mut Report) -> Result<()> {
     let child = format!("{size}:{}", folder.path().join("archive").display());
     let archive = Server::start(Command::new(std::env::current_exe()?).args(["--idle", &child]))?;
     let tickets: Vec<&str> = archive.address.split(' ').collect();
-    let (mut peers, mut topics) = (Vec::new(), Vec::new());
+    let mut peers = Vec::new();
+    let mut topics = Vec::new();
     for (n, tickets) in tickets.chunks(TOPICS_PER_PEER).enumerate() {
         let peer = open(&folder.path().join(n.to_string())).await?;
         for ticket in tickets {

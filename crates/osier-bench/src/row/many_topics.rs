@@ -31,7 +31,8 @@ async fn measure(size: u64, report: &mut Report) -> Result<()> {
         topic.publish("hello").await?;
         tickets.push(topic.ticket()?);
     }
-    let (mut member, started) = (open(&folder.path().join("member")).await?, Instant::now());
+    let mut member = open(&folder.path().join("member")).await?;
+    let started = Instant::now();
     let mut topics = Vec::new();
     for ticket in &tickets {
         topics.push(member.join(ticket).await?);

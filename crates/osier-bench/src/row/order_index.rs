@@ -62,7 +62,8 @@ fn fingerprints(store: &osier_store::Store, size: u64, report: &mut Report) -> R
     };
     let begun = Instant::now();
     for _ in 0..SPANS {
-        let (one, other) = (random(size), random(size));
+        let one = random(size);
+        let other = random(size);
         let span = one.min(other)..one.max(other);
         let expected = span.end - span.start;
         anyhow::ensure!(

@@ -15,7 +15,8 @@ const LACKS: [u64; 3] = [0, 100, 10_000];
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
     for &size in sizes {
         let folder = tempfile::tempdir()?;
-        let (client, provider) = (store(folder.path(), 1)?, store(folder.path(), 2)?);
+        let client = store(folder.path(), 1)?;
+        let provider = store(folder.path(), 2)?;
         let mut writer = Writer::new(1_000);
         for batch in writer.batches(size) {
             put(&provider, batch)?;

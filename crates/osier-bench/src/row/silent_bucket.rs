@@ -30,9 +30,11 @@ pub(super) fn run(report: &mut Report) -> Result<()> {
     // The system accepts connections, and nobody reads them.
     let service = TcpListener::bind("127.0.0.1:0")?;
     let endpoint = format!("http://{}", service.local_addr()?);
-    let (mut times, mut sizes) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut sizes = Vec::new();
     for _ in 0..PAIRS {
-        let (with, without) = (measure(&endpoint, true)?, measure(&endpoint, false)?);
+        let with = measure(&endpoint, true)?;
+        let without = measure(&endpoint, false)?;
         times.push(with.0 / without.0);
         sizes.push(with.1 / without.1);
     }
@@ -55,20 +57,16 @@ fn measure(endpoint: &str, has_bucket: bool) -> Result<(f64, f64)> {
         .env("AWS_SECRET_ACCESS_KEY", "bench")
         .env("NO_PROXY", "127.0.0.1")
         .output()?;
-    let (said, complaint) = (
-        String::from_utf8(output.stdout)?,
-        String::from_utf8(output.stderr)?,
-    );
+    let said = String::from_utf8(output.stdout)?;
+    let complaint = String::from_utf8(output.stderr)?;
     let (seconds, kib) = said.trim().split_once(' ').context(complaint)?;
     Ok((seconds.parse()?, kib.parse()?))
 }
 
 pub(crate) async fn child(has_bucket: bool) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (data, url) = (
-        folder.path().join("node"),
-        "s3://silent/osier".parse::<BucketUrl>()?,
-    );
+    let data = folder.path().join("node");
+    let url = "s3://silent/osier".parse::<BucketUrl>()?;
     let owner = open(&folder.path().join("owner")).await?;
     let busy = owner.create_topic("busy").await?;
     let mut buckets = BucketSettings::default();

@@ -23,7 +23,8 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
 
 fn measure(size: u64, report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (ours, theirs) = (store(folder.path(), 1)?, store(folder.path(), 2)?);
+    let ours = store(folder.path(), 1)?;
+    let theirs = store(folder.path(), 2)?;
     let mut writer = Writer::new(AUTHORS);
     // The gaps are evenly spread and alternate between the sides.
     let each = size / (2 * MISSING);

@@ -13,9 +13,11 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let nodes = usize::try_from(size)?;
         ensure!(nodes > 10 * ARCHIVES, "S1 needs over ten nodes per archive");
         let cost = measure(nodes, 1);
-        let (hops, hops_max) = (f64::from(cost.hops_max), 2.0 * (size as f64).log2());
+        let hops = f64::from(cost.hops_max);
+        let hops_max = 2.0 * (size as f64).log2();
         // One session with each archive (`POL-6`).
-        let (sessions, sessions_max) = (cost.join_sessions as f64, ARCHIVES as f64);
+        let sessions = cost.join_sessions as f64;
+        let sessions_max = ARCHIVES as f64;
         for (what, value, unit, max) in [
             ("a node, quiet", cost.quiet, "B/min", Some(2e3)),
             ("a node, an entry each 30 s", cost.busy, "B/min", Some(20e3)),

@@ -41,7 +41,8 @@ impl Bucket {
 
     /// Writes an object whatever its version, and asks caches not to keep it.
     pub(crate) async fn overwrite(&self, name: &str, bytes: Bytes) -> Result<UpdateVersion> {
-        let (path, options) = (self.path(name), uncached(PutMode::Overwrite));
+        let path = self.path(name);
+        let options = uncached(PutMode::Overwrite);
         let mut result = self
             .store
             .put_opts(&path, bytes.clone().into(), options)
@@ -66,7 +67,8 @@ impl Bucket {
         if self.quirks.lacks_conditions.load(Ordering::Relaxed) {
             return self.overwrite(name, bytes.clone()).await;
         }
-        let (path, options) = (self.path(name), uncached(condition(expected, is_bare)));
+        let path = self.path(name);
+        let options = uncached(condition(expected, is_bare));
         let error = match self
             .store
             .put_opts(&path, bytes.clone().into(), options)

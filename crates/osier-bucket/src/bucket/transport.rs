@@ -68,7 +68,8 @@ impl HttpService for Transport {
 /// Buffers a response in chunked encoding, because `object_store` insists on knowing its length.
 async fn with_length(response: HttpResponse) -> Result<HttpResponse, HttpError> {
     let (mut head, body) = response.into_parts();
-    let (mut chunks, mut bytes) = (body.bytes_stream(), Vec::new());
+    let mut chunks = body.bytes_stream();
+    let mut bytes = Vec::new();
     // The caller rejects what is too large.
     while bytes.len() as u64 <= OBJECT_BYTES_MAX {
         let next = timeout(SILENCE_MAX, chunks.next()).await;
@@ -99,7 +100,8 @@ impl Transport {
             let mut not_before = self.not_before.lock();
             *not_before = (Instant::now() + pause).max(*not_before);
         }
-        let (mut chunks, mut text) = (body.bytes_stream(), Vec::new());
+        let mut chunks = body.bytes_stream();
+        let mut text = Vec::new();
         while text.len() < ERROR_BYTES_MAX
             && let Some(Ok(chunk)) = chunks.next().await
         {

@@ -20,7 +20,8 @@ async fn the_golden_checkpoint_and_members_are_read() {
         env!("CARGO_MANIFEST_DIR"),
         "/../../specs/vectors/bucket-checkpoint.json"
     );
-    let (expected, topic) = (checkpoint_at(4, 5), ticket().topic());
+    let expected = checkpoint_at(4, 5);
+    let topic = ticket().topic();
     if std::env::var_os("OSIER_BLESS").is_some() {
         let rig = Rig::new();
         rig.archive.put_checkpoint(&expected).await.unwrap();
@@ -47,7 +48,8 @@ async fn the_golden_checkpoint_and_members_are_read() {
 
 #[tokio::test]
 async fn the_checkpoint_changes_only_with_the_marker() {
-    let (rig, entries) = (Rig::new(), history(3));
+    let rig = Rig::new();
+    let entries = history(3);
     rig.upload(&entries[..1], 10).await;
     rig.upload(&entries, 20).await;
     let stored = async || rig.archive.checkpoint().await.unwrap();
@@ -68,7 +70,8 @@ async fn the_checkpoint_changes_only_with_the_marker() {
 
 #[tokio::test]
 async fn a_damaged_checkpoint_hides_no_entry_and_is_replaced() {
-    let (rig, entries) = (Rig::new(), history(3));
+    let rig = Rig::new();
+    let entries = history(3);
     rig.upload(&entries, 10).await;
     let head = fs::read(rig.path(HEAD)).unwrap();
     for (damaged, now_ms) in [(&b"cut"[..], 20), (&head, 30)] {
@@ -85,7 +88,8 @@ async fn a_damaged_checkpoint_hides_no_entry_and_is_replaced() {
 
 #[tokio::test]
 async fn members_are_private_and_no_record_to_an_older_release() {
-    let (rig, topic) = (Rig::new(), ticket().topic());
+    let rig = Rig::new();
+    let topic = ticket().topic();
     let recovery = |node| Recovery::new(&rig.bucket, &secret(node)).unwrap();
     let load = async |node| recovery(node).load_members::<Vec<String>>(topic).await;
     assert_eq!(load(1).await, Ok(None));

@@ -11,7 +11,8 @@ use crate::testing::{Fault, MemoryService, Verb};
 const MOMENT: Duration = Duration::from_secs(11);
 
 fn tier_of(service: &MemoryService) -> OffloadSources {
-    let (tier, cache) = (OffloadSources::default(), Arc::new(Cache::in_memory()));
+    let tier = OffloadSources::default();
+    let cache = Arc::new(Cache::in_memory());
     let lookup = Lookup::new(archive_in(service), Origin::Foreign, cache);
     tier.set_lookups(Arc::new([Arc::new(lookup)]));
     tier
@@ -19,10 +20,13 @@ fn tier_of(service: &MemoryService) -> OffloadSources {
 
 #[tokio::test(start_paused = true)]
 async fn text_that_the_writer_has_dropped_is_not_read_back_from_an_old_segment() {
-    let (service, entries) = (MemoryService::default(), history(20));
-    let (source, archive) = (MemorySource::with(1, &entries), archive_in(&service));
+    let service = MemoryService::default();
+    let entries = history(20);
+    let source = MemorySource::with(1, &entries);
+    let archive = archive_in(&service);
     send_as(1, &archive, snapshot(&source, 0)).await.unwrap();
-    let (tier, keys) = (tier_of(&service), [entries[3].order_key()]);
+    let tier = tier_of(&service);
+    let keys = [entries[3].order_key()];
     let has_text = async || {
         let copy = tier.copies(&keys).await.unwrap().entries.remove(0);
         copy.unwrap().has_all_text()
@@ -39,8 +43,10 @@ async fn text_that_the_writer_has_dropped_is_not_read_back_from_an_old_segment()
 /// S3 says that to a reader who may not list the bucket.
 #[tokio::test(start_paused = true)]
 async fn a_replaced_segment_that_is_denied_leads_to_the_new_head() {
-    let (service, entries) = (MemoryService::default(), history(20));
-    let (source, archive) = (MemorySource::with(1, &entries), archive_in(&service));
+    let service = MemoryService::default();
+    let entries = history(20);
+    let source = MemorySource::with(1, &entries);
+    let archive = archive_in(&service);
     let first = send_as(1, &archive, snapshot(&source, 0)).await.unwrap();
     let tier = tier_of(&service);
     tier.copies(&[]).await.unwrap();
@@ -62,7 +68,8 @@ async fn a_replaced_segment_that_is_denied_leads_to_the_new_head() {
 
 #[tokio::test(start_paused = true)]
 async fn a_bucket_that_has_refused_is_asked_again() {
-    let (service, entries) = (MemoryService::default(), history(2));
+    let service = MemoryService::default();
+    let entries = history(2);
     let upload = snapshot(&MemorySource::with(1, &entries), 0);
     send_as(1, &archive_in(&service), upload).await.unwrap();
     let tier = tier_of(&service);
@@ -79,7 +86,8 @@ async fn a_bucket_that_has_refused_is_asked_again() {
 
 #[tokio::test(start_paused = true)]
 async fn a_slow_manifest_keeps_the_lists_that_have_arrived() {
-    let (service, entries) = (MemoryService::default(), history(600));
+    let service = MemoryService::default();
+    let entries = history(600);
     let upload = snapshot(&MemorySource::with(1, &entries), 0);
     send_as(1, &archive_in(&service), upload).await.unwrap();
     service.set_weather(|verb, path| match verb {

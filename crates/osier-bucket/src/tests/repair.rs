@@ -23,7 +23,8 @@ async fn restored(archive: &TopicCopy, now_ms: u64) -> usize {
 
 #[tokio::test]
 async fn the_segments_restore_everything_without_the_head_or_a_list() {
-    let (rig, entries) = (Rig::new(), history(140));
+    let rig = Rig::new();
+    let entries = history(140);
     for count in [100, 120, 140] {
         rig.upload(&entries[..count], 0).await;
     }
@@ -38,7 +39,8 @@ async fn the_segments_restore_everything_without_the_head_or_a_list() {
 
 #[tokio::test]
 async fn a_lost_head_does_not_let_a_shorter_log_shrink_the_bucket() {
-    let (rig, entries) = (Rig::new(), history(60));
+    let rig = Rig::new();
+    let entries = history(60);
     rig.upload(&entries, 0).await;
     fs::remove_file(rig.path(HEAD)).unwrap();
     let refused = rig.send(at(&entries[..4], 1)).await.unwrap_err();
@@ -49,7 +51,8 @@ async fn a_lost_head_does_not_let_a_shorter_log_shrink_the_bucket() {
 
 #[tokio::test]
 async fn a_head_from_a_clock_that_was_ahead_is_restorable_and_is_replaced() {
-    let (rig, entries) = (Rig::new(), history(10));
+    let rig = Rig::new();
+    let entries = history(10);
     rig.upload(&entries, YEAR_MS).await;
     assert_eq!(restored(&rig.archive, 5).await, 10);
     let marker = rig.upload(&entries, 5).await.manifest.marker;
@@ -58,7 +61,8 @@ async fn a_head_from_a_clock_that_was_ahead_is_restorable_and_is_replaced() {
 
 #[tokio::test]
 async fn news_go_first_and_an_audit_resumes_after_a_restart() {
-    let (service, entries) = (MemoryService::default(), history(200));
+    let service = MemoryService::default();
+    let entries = history(200);
     let first = send_as(1, &archive_in(&service), at(&entries[..199], 0)).await;
     let oldest = first.unwrap().manifest.segments[0].path();
     let checks = Arc::new(Mutex::new(0));
@@ -87,7 +91,8 @@ async fn news_go_first_and_an_audit_resumes_after_a_restart() {
 
 #[tokio::test]
 async fn a_service_that_refuses_the_condition_itself_is_not_taken_for_a_second_node() {
-    let (service, entries) = (MemoryService::default(), history(2));
+    let service = MemoryService::default();
+    let entries = history(2);
     let archive = archive_in(&service);
     send_as(1, &archive, at(&entries[..1], 0)).await.unwrap();
     service.set_weather(|_, _| Fault::ConditionRefused);

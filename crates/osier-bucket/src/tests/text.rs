@@ -24,7 +24,8 @@ async fn text_that_only_the_bucket_has_is_never_removed() {
     // A rebuilt store and a daily audit, in a segment that is kept and in the newest.
     let now_ms = AUDIT_EVERY_MS;
     for (id, at) in [(2, 3), (2, 59), (1, 3)] {
-        let (rig, source) = (Rig::new(), lacking(id, &entries, at));
+        let rig = Rig::new();
+        let source = lacking(id, &entries, at);
         rig.upload(&entries, 0).await;
         let refused = rig.send(snapshot(&source, now_ms)).await.unwrap_err();
         assert_eq!(refused, BucketError::Ahead(entries[at].hash()));
@@ -38,7 +39,8 @@ async fn text_that_only_the_bucket_has_is_never_removed() {
 
 #[tokio::test]
 async fn a_merge_removes_no_text_either() {
-    let (rig, entries) = (Rig::new(), history(40));
+    let rig = Rig::new();
+    let entries = history(40);
     rig.upload(&entries[..1], 0).await;
     let mut refused = 0;
     for count in 2..=40 {
@@ -53,7 +55,8 @@ async fn a_merge_removes_no_text_either() {
 
 #[tokio::test]
 async fn text_that_arrives_later_reaches_the_bucket_at_once() {
-    let (rig, entries) = (Rig::new(), history(60));
+    let rig = Rig::new();
+    let entries = history(60);
     let source = lacking(1, &entries, 3);
     rig.send(snapshot(&source, 0)).await.unwrap();
     source.insert(&entries[3]);
@@ -63,7 +66,8 @@ async fn text_that_arrives_later_reaches_the_bucket_at_once() {
 
 #[tokio::test]
 async fn text_that_nobody_has_does_not_keep_a_deletion_from_the_bucket() {
-    let (rig, mut entries) = (Rig::new(), history(60));
+    let rig = Rig::new();
+    let mut entries = history(60);
     let source = lacking(1, &entries, 3);
     rig.send(snapshot(&source, 0)).await.unwrap();
     source.drop_text(&entries[4]);

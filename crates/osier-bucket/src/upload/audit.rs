@@ -42,7 +42,8 @@ impl Job<'_> {
     /// Runs the next step, or with [`Audit::Now`] all from the start.
     pub(super) async fn audit(&self, published: &mut Published, audit: Audit) -> Result<Outcome> {
         let mut saved = self.load_progress().await?;
-        let (mut progress, mut outcome) = (saved.clone(), Outcome::default());
+        let mut progress = saved.clone();
+        let mut outcome = Outcome::default();
         if audit == Audit::Now {
             progress.after = Lsn::START;
         }
@@ -77,7 +78,8 @@ impl Job<'_> {
             progress.after = segment.span.last;
         }
         segments.extend_from_slice(&stored[end..]);
-        let (is_last, audited) = (end == stored.len(), published.manifest.audited());
+        let is_last = end == stored.len();
+        let audited = published.manifest.audited();
         self.republish(published, segments, audited).await?;
         Ok(is_last)
     }
@@ -89,7 +91,8 @@ impl Job<'_> {
             return Ok(vec![segment.clone()]);
         }
         let survey = self.log.survey(self.range_of(segment)).await?;
-        let (bucket, path) = (&self.archive.bucket, segment.path());
+        let bucket = &self.archive.bucket;
+        let path = segment.path();
         let is_sound =
             progress.is_equal(segment, &survey) && bucket.has(&path, segment.bytes()).await?;
         let current = if is_sound {

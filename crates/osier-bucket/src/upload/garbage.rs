@@ -46,8 +46,10 @@ enum Verdict {
 
 impl Job<'_> {
     pub(super) async fn collect_garbage(&self, current: &Manifest) -> Result<Collected> {
-        let (before, now) = (self.load_marks().await?, self.now());
-        let (mut marks, mut checked) = (Marks::new(), Checked::new());
+        let before = self.load_marks().await?;
+        let now = self.now();
+        let mut marks = Marks::new();
+        let mut checked = Checked::new();
         let mut collected = Collected::default();
         let mut turns = self.archive.sizes.audit_segments * DELETIONS_PER_SEGMENT;
         for (path, segment) in self.unused(current).await? {

@@ -61,7 +61,8 @@ impl Log {
         archive: &TopicCopy,
         mut range: LogRange,
     ) -> Result<Option<(Segment, Option<Bytes>)>> {
-        let (mut builder, sizes) = (SegmentBuilder::default(), archive.sizes);
+        let mut builder = SegmentBuilder::default();
+        let sizes = archive.sizes;
         while builder.entry_bytes() < sizes.segment_bytes {
             let rows = self.block(range, sizes.block_entries).await?;
             let Some((last, _)) = rows.last() else { break };
@@ -81,7 +82,8 @@ impl Log {
 
     pub(super) async fn survey(&self, mut range: LogRange) -> Result<Survey> {
         self.read(move |view| {
-            let (mut set, mut dropped_items) = (SetSum::EMPTY, 0);
+            let mut set = SetSum::EMPTY;
+            let mut dropped_items = 0;
             let mut content = Some(RowDigest::default());
             loop {
                 let rows = range.rows(view, BLOCK_ENTRIES_MAX)?;
@@ -110,13 +112,15 @@ impl Log {
         &self,
         read: impl FnOnce(&dyn View) -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let (source, topic) = (Arc::clone(&self.source), self.topic);
+        let source = Arc::clone(&self.source);
+        let topic = self.topic;
         blocking(move || read(&*source.view(topic)?)).await
     }
 
     /// The first block of a range. It ends before an entry that is lost.
     async fn block(&self, range: LogRange, entries_max: usize) -> Result<Vec<Row>> {
-        let (mut block, mut bytes) = (Vec::new(), 0);
+        let mut block = Vec::new();
+        let mut bytes = 0;
         for (lsn, row) in self.read(move |view| range.rows(view, entries_max)).await? {
             let entry = match row {
                 LogRow::Local(entry) => entry,

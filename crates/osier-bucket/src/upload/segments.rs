@@ -174,7 +174,8 @@ impl Job<'_> {
 
     /// Stores a content-addressed object, unless an earlier upload has, and it seems intact.
     async fn send(&self, path: &str, object: Bytes) -> Result<()> {
-        let (bucket, bytes) = (&self.archive.bucket, object.len() as u64);
+        let bucket = &self.archive.bucket;
+        let bytes = object.len() as u64;
         let is_damaged = self.archive.damaged.lock().contains(path);
         if is_damaged || !bucket.has(path, bytes).await? {
             bucket.put(path, object).await?;
@@ -197,7 +198,8 @@ impl Holding {
         if matches!(row, LogRow::Offloaded(_)) {
             self.offloaded.extend(view.place(&hash)?);
         }
-        let (stored, missing) = (entry.trust_stored(), view.missing_items(&hash)?);
+        let stored = entry.trust_stored();
+        let missing = view.missing_items(&hash)?;
         if missing.into_iter().any(|item| stored.has_text(item)) {
             self.lacking.get_or_insert(hash);
         }

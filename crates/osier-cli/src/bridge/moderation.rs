@@ -56,7 +56,8 @@ impl Moderation for Intake {
     }
 
     fn rules(&self) -> Result<ModerationRules> {
-        let (view, mut rules) = (self.moderator.view().map_err(failed)?, Vec::new());
+        let view = self.moderator.view().map_err(failed)?;
+        let mut rules = Vec::new();
         for category in [
             Category::Node,
             Category::Kind,

@@ -20,7 +20,8 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
-    let (node, out) = (context.connect()?, context.out);
+    let node = context.connect()?;
+    let out = context.out;
     let Some(topic) = &args.topic else {
         return check_all(out, &node, args);
     };
@@ -54,7 +55,8 @@ pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
 }
 
 fn check_all(out: Output, node: &Client, args: &ArchiveArgs) -> Result {
-    let (mut intact, mut failed) = (0, 0);
+    let mut intact = 0;
+    let mut failed = 0;
     for topic in node.topics()?.topics {
         match check(out, node, topic.id.as_str(), &topic.name, args) {
             Ok(()) => intact += 1,
@@ -148,7 +150,9 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
     let results = progress::during(*out, "restore", || {
         runtime.block_on(builder.restore(&url, key))
     })?;
-    let (mut topics, mut faults, mut lines) = (Vec::new(), Vec::new(), Vec::new());
+    let mut topics = Vec::new();
+    let mut faults = Vec::new();
+    let mut lines = Vec::new();
     for result in results {
         match result {
             Ok(topic) => {

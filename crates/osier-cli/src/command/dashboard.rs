@@ -7,7 +7,8 @@ use crate::failure::Result;
 
 pub(crate) fn run(context: &Context) -> Result {
     let link: Link = context.connect_running()?.post("/v1/links", &())?;
-    let (out, minutes) = (context.out, link.expires_s / 60);
+    let out = context.out;
+    let minutes = link.expires_s / 60;
     out.note(format!("opens once, within {minutes} minutes"));
     out.print(&link, &link.link)
 }

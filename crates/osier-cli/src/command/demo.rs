@@ -153,7 +153,8 @@ async fn next_synced(
             Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => {}
             // Programs get the events. They would only bury the story for a person.
             _ if out.json => {
-                let (at, detail) = (watch.cursor(), watch.completion());
+                let at = watch.cursor();
+                let detail = watch.completion();
                 let mut json = json!(Message::read(topic, me, at, detail, &event).await);
                 json["node"] = node.into();
                 out.json_line(&json)?;

@@ -9,7 +9,8 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let out = context.out;
     let node = context.connect()?;
     let bar = progress::count(out, "export", node.topic(topic)?.entries);
-    let (mut multiline, mut hidden) = (0_u64, 0_u64);
+    let mut multiline = 0_u64;
+    let mut hidden = 0_u64;
     for page in node.visible_pages(topic) {
         // Falling back to the whole log would export deleted events.
         let page = page.map_err(|failure| match failure.exit {

@@ -10,7 +10,9 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
-    let (out, order, after) = (context.out, order(args)?, args.after.as_deref());
+    let out = context.out;
+    let order = order(args)?;
+    let after = args.after.as_deref();
     let mut remaining = args.limit.unwrap_or(u64::MAX);
     // Returns whether the limit is reached.
     let mut print = |entries: &[Entry]| -> Result<bool> {

@@ -7,7 +7,8 @@ use super::Context;
 use crate::{args::MemberCommand, client::escape, failure::Result, output::Output};
 
 pub(crate) fn run(context: &Context, command: MemberCommand) -> Result {
-    let (node, out) = (context.connect_running()?, context.out);
+    let node = context.connect_running()?;
+    let out = context.out;
     let path = |key: &str| format!("/v1/relay/members/{}", escape(key));
     match command {
         MemberCommand::Ls => list(out, &node.get("/v1/relay/members")?),

@@ -21,7 +21,8 @@ pub(crate) fn run(context: &Context, command: ModerateCommand) -> Result {
     {
         return super::group::remove(context, args);
     }
-    let (node, out) = (context.connect()?, context.out);
+    let node = context.connect()?;
+    let out = context.out;
     let about_node = |id| ActionArgs {
         subject_type: "node".to_owned(),
         subjects: vec![id],
@@ -90,7 +91,8 @@ fn rules(out: Output, node: &Client) -> Result {
         join_or(lines, "no rules; `osier moderate log` shows removed events"),
     )?;
     for other in &found.unfollowed {
-        let (node, records) = (&other.node, other.records);
+        let node = &other.node;
+        let records = other.records;
         out.note(format!("actions of another node that do not apply here: {records}; `osier moderate follow {node}` applies them"));
     }
     Ok(())
@@ -147,7 +149,8 @@ fn line(out: Output, record: &ModerationRecord) -> String {
         .by
         .as_ref()
         .map(|key| format!(" for {}", key.short()));
-    let (time, node) = (osier_api::time(record.time_ms), record.node.short());
+    let time = osier_api::time(record.time_ms);
+    let node = record.node.short();
     let origin = out.paint(
         Tone::Faint,
         format!("{time} {node}{}", by.unwrap_or_default()),

@@ -197,7 +197,8 @@ fn count(context: &Context, args: &CountArgs) -> Result {
 }
 
 fn show_count(out: Output, counted: &Counted) -> Result {
-    let (mut answers, mut text) = (Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut text = Vec::new();
     for answer in &counted.answers {
         let url = &answer.url;
         answers.push(match &answer.outcome {

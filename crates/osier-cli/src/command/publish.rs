@@ -37,7 +37,8 @@ const NOSTR_HINT: &str = "The relay serves events only if they are added with `o
 pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
     let source = Source::choose(args)?;
     let mut input = BufReader::with_capacity(BATCH_BYTES, source.open()?);
-    let (node, out) = (context.connect()?, context.out);
+    let node = context.connect()?;
+    let out = context.out;
     // Report a wrong topic before blocking on standard input.
     node.topic(&args.topic)?;
     if source == Source::Stdin && io::stdin().is_terminal() {
@@ -182,7 +183,8 @@ fn send(node: &Client, path: &str, media: &str, body: &[u8]) -> Result<(u64, Opt
 }
 
 fn publish_lines(node: &Client, path: &str, input: Input) -> Result<(u64, Option<Hex>)> {
-    let (mut count, mut last) = (0, None);
+    let mut count = 0;
+    let mut last = None;
     let mut lines = Lines::of(input);
     loop {
         let batch = read_batch(&mut lines)?;

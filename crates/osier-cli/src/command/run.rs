@@ -163,7 +163,8 @@ async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
 
 /// The relay's counters, for the dashboard and the metrics.
 fn figures(relay: &Server) -> RelayFigures {
-    let (url, figures) = (format!("ws://{}", relay.address()), relay.figures());
+    let url = format!("ws://{}", relay.address());
+    let figures = relay.figures();
     RelayFigures::new(move || {
         let refused: Vec<_> = refused("event", figures.events_refused())
             .chain(refused("request", figures.requests_refused()))

@@ -45,7 +45,8 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
 }
 
 fn follow(context: &Context, space: &str, until_synced: bool) -> Result {
-    let (out, path) = (context.out, path(space) + "/events");
+    let out = context.out;
+    let path = path(space) + "/events";
     let mut shown = String::new();
     let handle = |message: SpaceMessage| {
         let line = one_line(&message.to_string());
@@ -68,7 +69,8 @@ fn member_path(space: &str, topic: &str) -> String {
 }
 
 fn new(context: &Context, name: String) -> Result {
-    let (node, out) = (context.connect_or_create()?, context.out);
+    let node = context.connect_or_create()?;
+    let out = context.out;
     let request = AddSpace {
         name: Some(name),
         ticket: None,
@@ -81,7 +83,8 @@ fn new(context: &Context, name: String) -> Result {
 }
 
 fn join(context: &Context, ticket: String) -> Result {
-    let (node, out) = (context.connect_or_create()?, context.out);
+    let node = context.connect_or_create()?;
+    let out = context.out;
     let request = AddSpace {
         name: None,
         ticket: Some(ticket),

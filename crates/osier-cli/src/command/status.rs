@@ -15,11 +15,13 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
-    let (node, out) = (context.connect()?, context.out);
+    let node = context.connect()?;
+    let out = context.out;
     if let Some(topic) = topic {
         return show_topic(out, &node.topic(topic)?);
     }
-    let (info, topics) = (node.info()?, node.topics()?.topics);
+    let info = node.info()?;
+    let topics = node.topics()?.topics;
     let heading = if node.is_running() {
         let addresses = or_dash(text::list(&info.addresses));
         format!("node {}, running at {addresses}", info.node)

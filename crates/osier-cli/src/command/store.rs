@@ -14,9 +14,11 @@ use crate::{
 };
 
 pub(crate) fn check(context: &Context) -> Result {
-    let (node, out) = (context.connect()?, context.out);
+    let node = context.connect()?;
+    let out = context.out;
     let report: CheckReport = progress::during(out, "check", || node.post_slow("/v1/check", &()))?;
-    let (entries, topics) = (report.entries, report.topics);
+    let entries = report.entries;
+    let topics = report.topics;
     let checked = format!("checked {entries} entries in {topics} topics");
     if report.faults.is_empty() {
         return out.print(
@@ -31,7 +33,8 @@ pub(crate) fn check(context: &Context) -> Result {
 }
 
 pub(crate) fn backup(context: &Context, file: &Path) -> Result {
-    let (name, out) = (file.display(), context.out);
+    let name = file.display();
+    let out = context.out;
     if file.exists() {
         return Err(Failure::usage(format!("{name} already exists")).hint("Choose another name"));
     }
@@ -78,7 +81,8 @@ pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replac
 }
 
 fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
-    let (home, out) = (context.home(), context.out);
+    let home = context.home();
+    let out = context.out;
     let store = home.store_path();
     if !file.exists() {
         let what = format!("there is no file {}", file.display());

@@ -74,7 +74,8 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
 }
 
 fn new(context: &Context, name: &str, writing: Writing) -> Result {
-    let (node, out) = (context.connect_or_create()?, context.out);
+    let node = context.connect_or_create()?;
+    let out = context.out;
     let request = AddTopic {
         name: Some(name.to_owned()),
         writing: Some(writing.to_string()),
@@ -89,7 +90,8 @@ fn new(context: &Context, name: &str, writing: Writing) -> Result {
 }
 
 fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history: bool) -> Result {
-    let (node, out) = (context.connect_or_create()?, context.out);
+    let node = context.connect_or_create()?;
+    let out = context.out;
     let id = ticket.topic();
     // The configured role applies to new topics only. A known topic keeps its role.
     let is_new = node.topics()?.topics.iter().all(|it| it.id != hex(id));
@@ -100,7 +102,9 @@ fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history
         ..AddTopic::default()
     };
     let topic: Topic = node.post("/v1/topics", &request)?;
-    let (name, id, role) = (text::one_line(&topic.name), id.short(), topic.role);
+    let name = text::one_line(&topic.name);
+    let id = id.short();
+    let role = topic.role;
     out.print(&topic, format!("joined topic {name} ({id}) as {role}"))?;
     if !node.is_running() {
         out.note(format!("it syncs once {} runs", context.run_command()));

@@ -13,7 +13,8 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
-    let (client, out) = (context.connect()?, context.out);
+    let client = context.connect()?;
+    let out = context.out;
     match command {
         TrustCommand::Add {
             topic,

@@ -53,7 +53,8 @@ pub(super) fn follow<T: DeserializeOwned>(
         }
     };
     let with = arguments.map_or_else(String::new, |it| format!(" with {it}"));
-    let (start, repeat) = (context.run_command(), format!("repeat this command{with}"));
+    let start = context.run_command();
+    let repeat = format!("repeat this command{with}");
     Err(match context.connect_running() {
         Ok(_) => Failure::other("the event stream ended")
             .because(cause)

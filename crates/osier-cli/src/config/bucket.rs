@@ -20,7 +20,8 @@ pub(crate) struct BucketConfig {
 
 impl BucketConfig {
     pub(crate) fn settings(&self) -> BucketSettings {
-        let (mut settings, read_url) = (BucketSettings::default(), self.read_url.clone());
+        let mut settings = BucketSettings::default();
+        let read_url = self.read_url.clone();
         settings.destination = self.url.clone().map(|url| Destination { url, read_url });
         settings.interval = Duration::from_secs(self.interval_s.get().into());
         settings.allow.clone_from(&self.allow);

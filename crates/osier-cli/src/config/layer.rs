@@ -122,7 +122,8 @@ impl Layers {
                 .because(error.message())
         })?;
         for (key, value, offset) in assignments {
-            let (path, line) = (path.to_owned(), line_at(offset));
+            let path = path.to_owned();
+            let line = line_at(offset);
             let Some(setting) = self.settings.iter_mut().find(|it| it.key == key) else {
                 return Err(Failure::usage(format!("line {line} of {path} sets {key}"))
                     .because("there is no such key")
@@ -165,7 +166,8 @@ impl Layers {
             if value.same_type(default) {
                 return self.invalid(key, &error.inner().to_string());
             }
-            let (expected, found) = (default.type_str(), value.type_str());
+            let expected = default.type_str();
+            let found = value.type_str();
             self.invalid(key, &format!("expected {expected}, found {found}"))
         })
     }

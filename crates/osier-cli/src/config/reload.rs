@@ -39,7 +39,8 @@ impl Layers {
                 new.value.clone_from(&old.value);
                 report.needs_restart.push(key);
             } else {
-                let (old, new) = (old.value.to_string(), new.value.to_string());
+                let old = old.value.to_string();
+                let new = new.value.to_string();
                 report.applied.push(SettingChange { key, old, new });
             }
         }

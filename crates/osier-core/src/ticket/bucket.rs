@@ -72,7 +72,8 @@ mod tests {
     /// `ENT-22`.
     #[test]
     fn a_bucket_replaces_the_last_address_of_a_full_ticket() {
-        let (writer, url) = (secret(2).node_id(), "u".repeat(BUCKET_URL_BYTES_MAX));
+        let writer = secret(2).node_id();
+        let url = "u".repeat(BUCKET_URL_BYTES_MAX);
         let full = (0..7).fold(ticket("a"), |it, n| it.with_address(writer, &n.to_string()));
         let full = full.with_kind(TicketKind::Topic);
         let named = full.with_bucket(writer, "s3://old").unwrap();

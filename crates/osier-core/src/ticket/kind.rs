@@ -33,7 +33,8 @@ impl Ticket {
     #[must_use]
     pub fn with_kind(mut self, kind: TicketKind) -> Self {
         // Older nodes dial the node of every address. They dial an owner anyway.
-        let (owner, label) = (self.owner, self.label(kind));
+        let owner = self.owner;
+        let label = self.label(kind);
         if owner == NodeId::NOBODY {
             return self;
         }

@@ -59,7 +59,8 @@ fn node(leaves: &[(Vec<usize>, [u8; 32])], path: &[usize]) -> [u8; 32] {
 fn author() -> impl Strategy<Value = NodeId> {
     let late = any::<(u8, u8)>().prop_map(|(first, last)| {
         let mut id = [0x77; 32];
-        (id[0], id[31]) = (0x70 | first & 1, last);
+        id[0] = 0x70 | first & 1;
+        id[31] = last;
         id
     });
     prop_oneof![any::<[u8; 32]>(), late].prop_map(NodeId::from_bytes)

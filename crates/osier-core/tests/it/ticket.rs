@@ -116,7 +116,8 @@ fn secrets_are_not_printed() {
 #[test]
 fn a_proof_is_for_one_use() {
     let keys = |name| TopicKeys::derive(NodeId::NOBODY, &TopicSecret::from_bytes([1; 32]), name);
-    let (a, b) = (secret(1).node_id(), secret(2).node_id());
+    let a = secret(1).node_id();
+    let b = secret(2).node_id();
     let request = |n| RequestId::from_bytes([n; 16]);
     let proofs = [
         keys("a").proof(a, b, &[0; 32], request(1)),

@@ -45,7 +45,8 @@ pub(crate) async fn check_archive(
     TopicParam(topic): TopicParam,
     Body(request): Body<CheckArchive>,
 ) -> ApiResult<Json<ArchiveReport>> {
-    let (url, full) = (parse(request.url.as_deref())?, request.full == Some(true));
+    let url = parse(request.url.as_deref())?;
+    let full = request.full == Some(true);
     let report = topic.check_archive(url.as_ref(), full).await?;
     Ok(Json(ArchiveReport::new(report, &topic.info().await?)))
 }

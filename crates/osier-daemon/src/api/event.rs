@@ -45,7 +45,8 @@ pub(crate) async fn stream(
     let me = shared.osier.id();
     let events = unfold((topic, watch), move |(topic, mut watch)| async move {
         let event = watch.next().await?;
-        let (at, detail) = (watch.cursor(), watch.completion());
+        let at = watch.cursor();
+        let detail = watch.completion();
         let message = Message::read(&topic, me, at, detail, &event).await;
         let event = sse::Event::default().id(&message.position);
         Some((event.json_data(message), (topic, watch)))

@@ -177,7 +177,8 @@ pub(crate) async fn leave(
     TopicParam(topic): TopicParam,
     Params(leave): Params<LeaveQuery>,
 ) -> ApiResult<Json<Left>> {
-    let (id, name) = (topic.id(), topic.name().to_owned());
+    let id = topic.id();
+    let name = topic.name().to_owned();
     if !leave.delete_history {
         check_deletion(&topic.info().await?, "leaving it")?;
     }

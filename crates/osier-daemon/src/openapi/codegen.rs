@@ -23,7 +23,8 @@ pub(super) fn adapt(schemas: &mut Value) {
 /// Copies the fields of a flattened schema into the objects that have it. As intersections, those
 /// objects would change their shape in generated clients.
 fn inline_fields(schemas: &mut Value, name: &str) {
-    let (fields, reference) = (schemas[name].clone(), reference(name));
+    let fields = schemas[name].clone();
+    let reference = reference(name);
     let schemas = schemas.as_object_mut().expect("schemas have names");
     for schema in schemas.values_mut() {
         let Some([first, own @ ..]) = schema["allOf"].as_array().map(Vec::as_slice) else {
@@ -32,7 +33,8 @@ fn inline_fields(schemas: &mut Value, name: &str) {
         if *first != reference {
             continue;
         }
-        let (mut properties, mut required) = (Map::new(), Vec::new());
+        let mut properties = Map::new();
+        let mut required = Vec::new();
         for part in own.iter().chain([&fields]) {
             properties.extend(part["properties"].as_object().cloned().unwrap_or_default());
             required.extend(part["required"].as_array().cloned().unwrap_or_default());

@@ -13,7 +13,10 @@ pub(super) fn compare(
     pruned: bool,
     report: &mut CheckReport,
 ) -> Result<(), redb::Error> {
-    let (mut newest, mut deleted, mut addresses, mut vanished) = (0, 0, 0, 0);
+    let mut newest = 0;
+    let mut deleted = 0;
+    let mut addresses = 0;
+    let mut vanished = 0;
     for effect in ledger.into_effects() {
         match effect {
             Effect::Replaces { address, version } => {

@@ -89,7 +89,8 @@ impl<'a> PurgeChecker<'a> {
         position: &ItemLocation,
         report: &mut CheckReport,
     ) -> Result<(), redb::Error> {
-        let (tables, id) = (&self.snapshot.tables, event.id());
+        let tables = &self.snapshot.tables;
+        let id = event.id();
         let slots = Slot::affecting(event);
         let is_retained =
             self.is_retained(slots.iter().map(|it| it.1).collect(), event, position)?;

@@ -248,7 +248,8 @@ impl EventIndex {
     }
 
     fn next_to_drop(&self) -> Result<Vec<(ItemLocation, DropReason)>, Cause> {
-        let (view, mut chosen) = (EventView::open(&self.db, &self.store)?, Vec::new());
+        let view = EventView::open(&self.db, &self.store)?;
+        let mut chosen = Vec::new();
         let queue = &view.snapshot().tables.drop_queue;
         for row in queue.iter()?.take(limit::DROP_STEP_ITEMS) {
             let (position, why) = row?;

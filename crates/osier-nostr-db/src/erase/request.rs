@@ -55,7 +55,8 @@ impl Writer<'_> {
     }
 
     fn honour(&mut self, request: &Event) -> Result<(), redb::Error> {
-        let (id, mut honoured) = (request.id(), self.txn.open_table(HONOURED)?);
+        let id = request.id();
+        let mut honoured = self.txn.open_table(HONOURED)?;
         if nip62::vanish(request, &self.db.settings().urls).is_some() {
             honoured.insert(id.as_bytes(), ())?;
         } else if honoured.get(id.as_bytes())?.is_some() {
@@ -76,7 +77,8 @@ impl Writer<'_> {
     ) -> Result<(), redb::Error> {
         self.forget_retained(event, position)?;
         if event.kind().is_removal() {
-            let (id, mut requests) = (event.id(), self.txn.open_table(REQUESTS)?);
+            let id = event.id();
+            let mut requests = self.txn.open_table(REQUESTS)?;
             if requests.remove(&key::copy(&id, position))?.is_some() && is_revoked {
                 self.tables
                     .outbox

@@ -117,7 +117,8 @@ impl Ranking {
         let until = filter.until().map_or(u64::MAX, Seconds::get);
         let mut scorer = self.weight.scorer(segment, 1.0)?;
         while let doc @ ..TERMINATED = scorer.doc() {
-            let (time, id) = (columns.time(doc), || columns.id(doc));
+            let time = columns.time(doc);
+            let id = || columns.id(doc);
             if (since..=until).contains(&time)
                 && !segment.is_deleted(doc)
                 && loader.is_in_audience(columns.audience(doc), id)?

@@ -77,7 +77,8 @@ impl Search {
                 none.insert((ranking, BTreeSet::new()))
             }
         };
-        let (mut events, mut budget) = (Vec::new(), StepBudget::default());
+        let mut events = Vec::new();
+        let mut budget = StepBudget::default();
         if !ranking.step(&page.filter, &mut self.loader)? {
             return Ok(Some(events));
         }

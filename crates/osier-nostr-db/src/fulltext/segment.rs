@@ -49,10 +49,8 @@ pub(super) fn find(segment: &SegmentReader, key: &Term) -> Result<Option<DocId>>
 
 /// The ids of the live documents that start with this byte.
 pub(super) fn ids_with_prefix(segment: &SegmentReader, prefix: u8) -> Result<Vec<EventId>> {
-    let (keys, columns) = (
-        segment.inverted_index(schema::KEY)?,
-        Columns::open(segment)?,
-    );
+    let keys = segment.inverted_index(schema::KEY)?;
+    let columns = Columns::open(segment)?;
     let mut terms = keys.terms().range().ge([prefix]).into_stream()?;
     let mut ids = Vec::new();
     while let Some((key, info)) = terms.next()

@@ -179,7 +179,8 @@ fn the_index_finds_what_the_filter_matches() {
     let words = ["red ", "Fox ", "東", "京", "ข้าว", "⚡"];
     let make = |n: u8| {
         let text = [n % 6, n / 6 % 6, n / 36].map(|at| words[usize::from(at)]);
-        let (kind, tag) = ([1, 1, 42, 7, 4][usize::from(n % 5)], (n % 7).to_string());
+        let kind = [1, 1, 42, 7, 4][usize::from(n % 5)];
+        let tag = (n % 7).to_string();
         event(n % 11, n.into(), kind, &[&["r", &tag]], &text.concat())
     };
     let events: Vec<Event> = (0..216).map(make).collect();
@@ -220,7 +221,8 @@ fn the_index_finds_what_the_filter_matches() {
 #[test]
 fn hidden_words_leave_the_files_and_private_ones_never_enter() {
     let mut fixture = Fixture::new();
-    let (regret, alone) = (note(1, 1, "regret"), note(1, 6, "alone"));
+    let regret = note(1, 1, "regret");
+    let alone = note(1, 6, "alone");
     let article = |at, text| event(1, at, 30_023, &[], text);
     for batch in [
         &[

@@ -139,7 +139,8 @@ pub(crate) fn item(time: Seconds, id: &EventId) -> Item {
 /// Joins fields whose lengths add up to `N`.
 #[inline]
 pub(crate) fn concat<const N: usize>(fields: &[&[u8]]) -> [u8; N] {
-    let (mut out, mut at) = ([0; N], 0);
+    let mut out = [0; N];
+    let mut at = 0;
     for field in fields {
         out[at..at + field.len()].copy_from_slice(field);
         at += field.len();

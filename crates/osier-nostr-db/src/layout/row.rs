@@ -175,7 +175,8 @@ pub(crate) struct SketchRow {
 
 impl SketchRow {
     pub(crate) fn encode(&self) -> [u8; SKETCH_BYTES] {
-        let (count, lowered) = (self.count.to_be_bytes(), self.lowered.to_be_bytes());
+        let count = self.count.to_be_bytes();
+        let lowered = self.lowered.to_be_bytes();
         concat(&[&count, &lowered, self.sketch.registers()])
     }
 

@@ -65,8 +65,10 @@ impl EventIndex {
     /// Copies that were hidden before they were removed, so that no index row leads to them.
     fn hidden_and_removed(&self) -> Result<Vec<ItemLocation>, Cause> {
         let view = EventView::open(&self.db, &self.store)?;
-        let (tables, items) = (&view.snapshot().tables, &view.snapshot().items);
-        let (mut hidden, mut removed) = (BTreeSet::new(), Vec::new());
+        let tables = &view.snapshot().tables;
+        let items = &view.snapshot().items;
+        let mut hidden = BTreeSet::new();
+        let mut removed = Vec::new();
         if tables.history.is_empty()? {
             return Ok(removed);
         }

@@ -89,7 +89,8 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
 
 /// The newest reports, in groups and outside them, and whether there are more.
 fn newest_reports(snapshot: &Snapshot) -> Result<(Vec<(Seconds, EventId)>, bool), redb::Error> {
-    let (kind, mut reports) = (key::kind(EventKind::REPORT), Vec::new());
+    let kind = key::kind(EventKind::REPORT);
+    let mut reports = Vec::new();
     for facet in [kind, grouped(kind)] {
         let rows = snapshot.tables.facet_rows(Window::ALL.keys(&facet))?;
         for row in rows.take(limit::REPORTS_READ_MAX + 1) {

@@ -90,7 +90,8 @@ impl<'a> Update<'a> {
     }
 
     fn adopt(&mut self, decision: &Decision) -> Result<(), redb::Error> {
-        let (history, key) = (&mut self.writer.tables.history, decision.history_key());
+        let history = &mut self.writer.tables.history;
+        let key = decision.history_key();
         if history.get(&key)?.is_none() {
             let Decision { record, .. } = decision;
             history.insert(&key, record.action.verb() as u8)?;

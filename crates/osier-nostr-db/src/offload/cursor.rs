@@ -118,7 +118,8 @@ impl ColdCursor {
             else {
                 return Poll::Ready(Ok(None));
             };
-            let (version, filter) = (copy.version(), &self.conditions.filter);
+            let version = copy.version();
+            let filter = &self.conditions.filter;
             let is_led = self
                 .leading
                 .map(|it| has_any(cold, &copy, &[it], budget))

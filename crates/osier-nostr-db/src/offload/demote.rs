@@ -50,7 +50,9 @@ impl Writer<'_> {
                 offloaded.push((*lsn, entry));
             }
         }
-        let (mut copies, mut postings, mut removed) = (Vec::new(), Vec::new(), Vec::new());
+        let mut copies = Vec::new();
+        let mut postings = Vec::new();
+        let mut removed = Vec::new();
         for (position, item) in db::items(topic, &offloaded) {
             // No need to verify: no row points at the position of a forged event.
             let Ok(event) = read_item(&item) else {

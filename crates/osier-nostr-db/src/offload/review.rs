@@ -91,7 +91,8 @@ impl<'a> Writer<'a> {
 
     /// Settles a review, given the event if its body still exists.
     fn settle(&mut self, review: &[u8; 57], event: Option<&Event>) -> Result<(), redb::Error> {
-        let (mut cold, key) = (ColdTables::create(self.txn)?, part(review, 8));
+        let mut cold = ColdTables::create(self.txn)?;
+        let key = part(review, 8);
         cold.reviews.remove(review)?;
         let Some(event) = event else {
             cold.copies.remove(&key)?;
@@ -152,7 +153,8 @@ impl EventIndex {
 
     /// Returns whether it settled any review.
     fn review_step(&self, now: Seconds) -> Result<bool, Cause> {
-        let (view, mut due) = (EventView::open(&self.db, &self.store)?, Vec::new());
+        let view = EventView::open(&self.db, &self.store)?;
+        let mut due = Vec::new();
         if let Some(cold) = &view.snapshot().cold {
             let last = concat(&[&now.get().to_be_bytes(), &[0xff; 49]]);
             for row in cold.reviews.range::<&[u8; 57]>(..=&last)?.take(STEP_EVENTS) {

@@ -135,7 +135,8 @@ impl RecordCollector {
 
 impl Source {
     fn new(request: &Request, budget: &mut WorkBudget) -> Result<Self, Cause> {
-        let (snapshot, filter) = (request.context.snapshot(), &request.filter);
+        let snapshot = request.context.snapshot();
+        let filter = &request.filter;
         let mut plan = Plan::new(snapshot, filter, &request.context.viewer, budget)?;
         let set = sets::for_filter(snapshot.db.settings(), filter);
         let set = set.filter(|_| filter.limit().is_none() && !filter.matches_nothing());

@@ -53,7 +53,8 @@ impl QueryContext {
         {
             return Ok(None);
         }
-        let (snapshot, id) = (self.snapshot(), &candidate.version.id);
+        let snapshot = self.snapshot();
+        let id = &candidate.version.id;
         let event = if snapshot.is_cold(id)? {
             budget.charge_rows(usize::from(LOAD_COST) * EVENT_ROWS);
             snapshot.load_cold(id, self.now)?

@@ -143,7 +143,8 @@ impl Storage for Overlay {
     }
 
     fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(Item)) -> Result<(), ViewError> {
-        let (from, to) = (self.position(ranks.start), self.position(ranks.end));
+        let from = self.position(ranks.start);
+        let to = self.position(ranks.end);
         let start = self.window.start;
         let mut added = self.added[from.added..to.added]
             .iter()

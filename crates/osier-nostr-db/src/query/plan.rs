@@ -212,7 +212,8 @@ fn by_id(
     // An event row does not say whether the event is in a group.
     let is_certain =
         filter.authors().is_none() && filter.tags().is_empty() && gate.groups().is_none();
-    let (mut open, mut gated) = (Vec::new(), Vec::new());
+    let mut open = Vec::new();
+    let mut gated = Vec::new();
     for id in ids {
         let Some(row) = snapshot.row(id)? else {
             continue;

@@ -137,7 +137,8 @@ impl Scan {
     }
 
     fn read(&mut self, limits: Budget, chunk: &mut ScanChunk) -> Result<(), redb::Error> {
-        let (mut bytes, mut budget) = (0, WorkBudget::new(limits.rows));
+        let mut bytes = 0;
+        let mut budget = WorkBudget::new(limits.rows);
         while !self.is_done && chunk.events.len() < limits.events.max(1) {
             for page in &mut self.pages {
                 if page.fill_head(&self.context, &mut budget)?.is_pending() {

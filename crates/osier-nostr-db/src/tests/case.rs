@@ -140,8 +140,10 @@ fn case_nr_05_ties_are_broken_by_id_in_every_plan() {
 fn case_nr_08_equal_times_converge_and_the_first_d_counts() {
     let mut versions = [event(1, 5, 10_002, &[], "a"), event(1, 5, 10_002, &[], "b")].to_vec();
     versions.sort_unstable_by_key(osier_nostr::Event::id);
-    let (low, high) = (versions[0].clone(), versions[1].clone());
-    let (mut one, mut two) = (Fixture::new(), Fixture::new());
+    let low = versions[0].clone();
+    let high = versions[1].clone();
+    let mut one = Fixture::new();
+    let mut two = Fixture::new();
     one.commit_one(&low);
     one.commit_one(&high);
     two.commit_one(&high);
@@ -224,7 +226,8 @@ fn case_nr_12_expired_events_are_on_no_path() {
             "",
         )
     };
-    let (soon, week) = (expiring(102), expiring(700_000));
+    let soon = expiring(102);
+    let week = expiring(700_000);
     fixture.commit(&[soon.clone(), week.clone()]);
     assert_eq!(fixture.fresh(1, 103), [week.id()]);
     let by_id = format!(r#"{{"ids":["{}"]}}"#, soon.id());
@@ -301,10 +304,8 @@ fn case_nr_21_numbers_out_of_range_match_nothing() {
 #[test]
 fn case_nr_26_gated_events_are_for_those_involved_on_every_path() {
     let mut fixture = Fixture::new();
-    let (wrap, note) = (
-        event(9, 5, 1059, &[&["p", &hex(1)]], ""),
-        event(2, 6, 1, &[], ""),
-    );
+    let wrap = event(9, 5, 1059, &[&["p", &hex(1)]], "");
+    let note = event(2, 6, 1, &[], "");
     let direct = event(1, 7, 4, &[&["p", &hex(3)]], "");
     fixture.commit(&[wrap.clone(), note.clone(), direct.clone()]);
     let by_id = format!(r#"{{"ids":["{}"]}}"#, wrap.id());
@@ -397,7 +398,8 @@ fn case_ng_03_what_is_found_twice_counts_once() {
 
 #[test]
 fn case_ng_05_a_deleted_event_does_not_come_back() {
-    let (mut a, mut b) = (Fixture::new(), Fixture::new());
+    let mut a = Fixture::new();
+    let mut b = Fixture::new();
     let x = event(1, 5, 1, &[], "x");
     let deletion = event(1, 6, 5, &[&["e", &x.id().to_string()]], "");
     a.commit_one(&x);

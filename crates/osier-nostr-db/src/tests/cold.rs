@@ -54,7 +54,10 @@ fn three_notes(settings: Settings) -> (Fixture, Arc<MemoryBucket>, [Event; 3]) {
 }
 
 fn assert_answers(fixture: &Fixture, filter: &Filter, keys: &[u8], now: u64) {
-    let (view, oracle, viewer, at) = (fixture.view(), &fixture.oracle, viewer(keys), seconds(now));
+    let view = fixture.view();
+    let oracle = &fixture.oracle;
+    let viewer = viewer(keys);
+    let at = seconds(now);
     let pages = [generate::page(filter, 6)];
     let (found, outcome) = scan(&view, &pages, &viewer, now, Budget::default());
     assert_eq!(
@@ -71,10 +74,8 @@ fn assert_answers(fixture: &Fixture, filter: &Filter, keys: &[u8], now: u64) {
         view.count(filters, &viewer, at).unwrap().count,
         oracle.count(filters, &viewer, at)
     );
-    let (records, mut items) = (
-        view.records(filter, &viewer, at, 1_000).unwrap(),
-        Vec::new(),
-    );
+    let records = view.records(filter, &viewer, at, 1_000).unwrap();
+    let mut items = Vec::new();
     records
         .items(0..records.len().unwrap(), &mut |item| items.push(item))
         .unwrap();
@@ -128,7 +129,8 @@ proptest! {
 #[test]
 fn an_outage_fails_only_the_requests_that_need_the_bucket() {
     let (fixture, bucket, _) = three_notes(Settings::default());
-    let (view, nobody) = (fixture.view(), viewer(&[]));
+    let view = fixture.view();
+    let nobody = viewer(&[]);
     bucket.set_down(true);
     let (found, outcome) = scan(
         &view,
@@ -204,7 +206,8 @@ fn leaving_needs_no_bucket_and_takes_cold_events_along() {
 #[test]
 fn moderation_reaches_cold_events() {
     let (mut fixture, _, notes) = three_notes(Settings::default());
-    let (id, key) = (notes[0].id().to_string(), author(1).to_string());
+    let id = notes[0].id().to_string();
+    let key = author(1).to_string();
     fixture.commit_one(&event(
         2,
         4,

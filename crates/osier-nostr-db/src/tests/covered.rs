@@ -24,7 +24,8 @@ fn coverage_is_stored() {
     let disk = SimDisk::new();
     let mut fixture = Fixture::on(&disk, Settings::default());
     fixture.commit(&[testing::note(1, 10, "x")]);
-    let (notes, all) = (key(&fixture, r#"{"kinds":[1]}"#), key(&fixture, "{}"));
+    let notes = key(&fixture, r#"{"kinds":[1]}"#);
+    let all = key(&fixture, "{}");
     assert_eq!(fixture.index.coverage(notes).unwrap(), Coverage::none());
     fixture.index.cover(&[notes, all], span(10, 20)).unwrap();
     fixture.index.cover(&[notes], span(40, 50)).unwrap();

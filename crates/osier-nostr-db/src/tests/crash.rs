@@ -166,7 +166,8 @@ fn a_batch_that_the_disk_refuses_leaves_no_trace() {
     for writes in 0..24 {
         let disk = SimDisk::new();
         let mut fixture = Fixture::on(&disk, settings());
-        let (one, two) = (testing::note(1, 1, "one"), testing::note(1, 2, "two"));
+        let one = testing::note(1, 1, "one");
+        let two = testing::note(1, 2, "two");
         fixture.commit_one(&one);
         disk.fail_after(writes, DiskFault::Full);
         let mut batch = osier_store::Batch::new();

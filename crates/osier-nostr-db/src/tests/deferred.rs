@@ -25,7 +25,8 @@ fn they_are_admitted_and_delivered_without_a_transaction_and_survive_a_crash() {
     fixture.commit_one(&testing::note(1, 1, ""));
     let applied = fixture.view().commit();
     for lsn in 2..=5 {
-        let (note, before) = (testing::note(1, lsn, ""), fixture.index.commit());
+        let note = testing::note(1, lsn, "");
+        let before = fixture.index.commit();
         assert_eq!(admit(&fixture, &note), Admission::New);
         fixture.commit_one(&note);
         assert_eq!(admit(&fixture, &note), Admission::Duplicate);
@@ -41,7 +42,8 @@ fn they_are_admitted_and_delivered_without_a_transaction_and_survive_a_crash() {
         );
     }
     assert_eq!(fixture.index.admission_view().unwrap().commit(), applied);
-    let (last, crashed) = (fixture.index.commit(), disk.crash(0));
+    let last = fixture.index.commit();
+    let crashed = disk.crash(0);
     assert_eq!(fixture.view().commit(), last);
     let db = Arc::downgrade(fixture.index.db());
     for fixture in [fixture, Fixture::on(&crashed, Settings::default())] {

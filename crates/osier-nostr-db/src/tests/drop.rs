@@ -118,7 +118,8 @@ fn a_text_stays_where_nothing_hides_it() {
     ];
     let texts = |events: &[Event]| events.iter().map(Event::to_bytes).collect();
     for hiding_first in [true, false] {
-        let (fixture, mut writer) = (Fixture::new(), EntryWriter::new(1));
+        let fixture = Fixture::new();
+        let mut writer = EntryWriter::new(1);
         let mut entries = [
             writer.entry(other, texts(&hiding)),
             writer.entry(topic(), texts(&[old.clone(), note.clone()])),
@@ -200,7 +201,9 @@ proptest! {
         let mut writer = EntryWriter::new(2);
         let second = entries_of(&mut writer, late, a_few);
         let third = entries_of(&mut writer, &repeated, a_few);
-        let (drops, joins, keeps) = (Fixture::new(), Fixture::new(), Fixture::new());
+        let drops = Fixture::new();
+        let joins = Fixture::new();
+        let keeps = Fixture::new();
         take(&drops, &first, &events);
         drop_all(&drops, LATE);
         take(&joins, &log_of(&drops), &events);

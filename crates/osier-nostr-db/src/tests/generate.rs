@@ -131,10 +131,8 @@ pub(super) struct FilterDraft {
 pub(super) fn filter_draft() -> impl Strategy<Value = FilterDraft> {
     let list = |most| prop::option::weighted(0.35, prop::collection::vec(0_u8..5, 0..most));
     let kinds = prop::collection::vec(prop::sample::select(KINDS.to_vec()), 0..4);
-    let (kinds, ids) = (
-        prop::option::weighted(0.45, kinds),
-        prop::option::weighted(0.1, prop::collection::vec(any::<Index>(), 0..4)),
-    );
+    let kinds = prop::option::weighted(0.45, kinds);
+    let ids = prop::option::weighted(0.1, prop::collection::vec(any::<Index>(), 0..4));
     let e = prop::option::weighted(0.2, prop::collection::vec(any::<Index>(), 0..3));
     let time = || prop::option::weighted(0.25, 0..TIMES + 1);
     let limit = prop::option::weighted(0.4, 0_u64..8);

@@ -100,7 +100,8 @@ fn a_followed_node_cannot_overrule_the_operator() {
     let fixture = identified(Fixture::new());
     let [first, second] = [1, 2].map(|n| Subject::Key(testing::pubkey(n)));
     let everyone = Subject::parse(Category::Address, "0.0.0.0/0").unwrap();
-    let (moderator, friend) = (Subject::Node(node(2)), Subject::Node(node(3)));
+    let moderator = Subject::Node(node(2));
+    let friend = Subject::Node(node(3));
     act(&fixture, Verb::Follow, moderator);
     let shared = [
         (1 << 47, Verb::Ban, first),
@@ -135,7 +136,8 @@ fn removing_a_key_erases_even_hidden_copies_and_outlasts_a_rebuild() {
     let mut fixture = identified(Fixture::on(&disk, Settings::default()));
     let key = testing::pubkey(1);
     let names_key: &[&[&str]] = &[&["p", &key.to_string()]];
-    let (note, profile) = (testing::note(1, 1, ""), testing::event(1, 2, 0, &[], ""));
+    let note = testing::note(1, 1, "");
+    let profile = testing::event(1, 2, 0, &[], "");
     let theirs = [
         note.clone(),
         testing::event(1, 1, 0, &[], "replaced"),
@@ -171,7 +173,8 @@ fn removing_a_key_erases_even_hidden_copies_and_outlasts_a_rebuild() {
 fn reports_are_open_until_they_are_settled() {
     let mut fixture = identified(Fixture::new());
     let note = testing::note(1, 1, "");
-    let (event, key) = (Subject::Event(note.id()), Subject::Key(note.pubkey()));
+    let event = Subject::Event(note.id());
+    let key = Subject::Key(note.pubkey());
     let tags: &[&[&str]] = &[&["p", &key.to_string()], &["e", &event.to_string(), "spam"]];
     let report = |by, at, tags| testing::event(by, at, 1984, tags, "");
     let open = |fixture: &Fixture| {

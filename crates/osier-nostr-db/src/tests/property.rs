@@ -106,7 +106,8 @@ fn same_storage(
 
 /// Checks counts for the NIP-45 queries and for a single author, kind or tag.
 fn same_questions(fixture: &Fixture, events: &[Event]) -> Result<(), TestCaseError> {
-    let (view, nobody) = (fixture.view(), viewer(&[]));
+    let view = fixture.view();
+    let nobody = viewer(&[]);
     let ids = events.iter().take(4).map(|event| event.id().to_string());
     for value in ids.chain((0..4).map(|n| author(n).to_string())) {
         let questions = CommonQuery::ALL.map(|question| question.filter_text(&value));
@@ -223,7 +224,8 @@ in_shares! {
         now in 4_u64..22,
     ) {
         let mut fixture = Fixture::new();
-        let (mut fanout, mut asked) = (Fanout::new(), Vec::new());
+        let mut fanout = Fanout::new();
+        let mut asked = Vec::new();
         for (at, (drafts, keys)) in requests.iter().enumerate() {
             let filters = drafts.iter().map(|draft| draft.build(&events).with_limit(None));
             let filters: Vec<Filter> = filters.collect();

@@ -180,7 +180,8 @@ fn an_index_that_was_left_behind_catches_up() {
     let disk = SimDisk::new();
     let first = testing::note(1, 1, "first");
     Fixture::on(&disk, Settings::default()).commit_one(&first);
-    let (second, third) = (testing::note(1, 2, "second"), testing::note(1, 3, "third"));
+    let second = testing::note(1, 2, "second");
+    let third = testing::note(1, 3, "third");
     let deletion = testing::event(1, 4, 5, &[&["e", &first.id().to_string()]], "");
     let mut writer = EntryWriter::new(2);
     {
@@ -452,7 +453,9 @@ fn a_question_that_reads_too_much_is_refused() {
     let both = filter(r##"{"#t":["x"],"#l":["y"]}"##);
     let one = filter(r##"{"#t":["x"]}"##);
     let ask = |fixture: &Fixture, of: &osier_nostr::Filter| {
-        let (view, nobody, now) = (fixture.view(), viewer(&[]), seconds(99));
+        let view = fixture.view();
+        let nobody = viewer(&[]);
+        let now = seconds(99);
         let records = view.records(of, &nobody, now, 100);
         let counted = view.count(std::slice::from_ref(of), &nobody, now);
         (
@@ -498,7 +501,8 @@ fn a_sketch_that_reads_too_much_is_left_out() {
 fn more_is_said_only_of_what_was_not_sent() {
     let mut fixture = Fixture::new();
     fixture.commit(&[event(1, 1, 1, &[], ""), event(1, 2, 1, &[], "")]);
-    let (one, all) = (r#"{"kinds":[1],"limit":1}"#, r#"{"kinds":[1]}"#);
+    let one = r#"{"kinds":[1],"limit":1}"#;
+    let all = r#"{"kinds":[1]}"#;
     for texts in [[one, all], [all, one]] {
         let (found, drained) = fixture.req(&texts.map(page), &viewer(&[]), 9);
         assert_eq!((found.len(), drained), (2, true));

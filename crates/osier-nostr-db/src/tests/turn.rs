@@ -24,7 +24,8 @@ fn turns(mut is_over: impl FnMut() -> bool) -> usize {
 }
 
 fn of_all(view: &EventView, text: &str) -> [usize; 3] {
-    let (nobody, now) = (viewer(&[]), seconds(9));
+    let nobody = viewer(&[]);
+    let now = seconds(9);
     let budget = Budget {
         rows: ROWS,
         ..Budget::default()
@@ -97,7 +98,8 @@ fn looking_ahead_takes_a_turn_at_most() {
     fixture.commit_one(&found);
     let author = super::support::author(1);
     let both = format!(r##"{{"authors":["{author}"],"#t":["y"]}}"##);
-    let (view, nobody) = (fixture.view(), viewer(&[]));
+    let view = fixture.view();
+    let nobody = viewer(&[]);
     let budget = Budget {
         rows: ROWS,
         ..Budget::default()
@@ -109,7 +111,8 @@ fn looking_ahead_takes_a_turn_at_most() {
             whole_second,
         };
         let mut scan = view.scan(vec![full.clone()], &nobody, seconds(9));
-        let (mut events, mut end) = (Vec::new(), None);
+        let mut events = Vec::new();
+        let mut end = None;
         let turns = turns(|| {
             let chunk = scan.next(budget).unwrap();
             events.extend(chunk.events.iter().map(crate::Hit::id));
@@ -132,7 +135,8 @@ fn expired_events_count_against_the_budget() {
         .collect();
     brief.chunks(200).for_each(|part| fixture.commit(part));
     fixture.commit(&[event(1, 1, 1, &[], "stays")]);
-    let (view, nobody) = (fixture.view(), viewer(&[]));
+    let view = fixture.view();
+    let nobody = viewer(&[]);
     let mut count = view.start_count(vec![filter("{}")], &nobody, seconds(60));
     let mut answer = None;
     let counted = turns(|| {

@@ -364,7 +364,8 @@ impl<'a> Writer<'a> {
         for event in removed {
             let facets = facet::of(settings, event);
             sketches.remove(settings, event, &facets);
-            let (time, id) = (event.created_at(), event.id());
+            let time = event.created_at();
+            let id = event.id();
             for (facet, _) in &facets {
                 stale.push(key::facet(facet, time, id.as_bytes()));
             }
@@ -377,7 +378,8 @@ impl<'a> Writer<'a> {
         for LoggedEvent { event, .. } in added {
             let facets = facet::of(settings, event);
             sketches.add(settings, event, &facets);
-            let (time, id) = (event.created_at(), event.id());
+            let time = event.created_at();
+            let id = event.id();
             for (facet, row) in &facets {
                 rows.push((key::facet(facet, time, id.as_bytes()), row.encode()));
             }

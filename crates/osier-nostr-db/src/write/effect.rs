@@ -68,7 +68,8 @@ pub(crate) fn insert(tables: &mut Tables<'_>, effect: &Effect) -> Result<(), Sto
             tables.deleted.insert(&key::deletion(id, by), ())?;
         }
         Effect::DeletesAddress { address, until } => {
-            let (key, row) = (key::address(address), until.get().to_be_bytes());
+            let key = key::address(address);
+            let row = until.get().to_be_bytes();
             tables.deleted_address.insert(&key, &row)?;
         }
         Effect::Vanishes { pubkey, until } => {

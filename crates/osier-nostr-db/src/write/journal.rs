@@ -168,8 +168,10 @@ impl EventView {
         follows: fn(EventKind) -> bool,
     ) -> Result<Vec<EventId>, EventDbError> {
         let doing = "list the events of";
-        let (mut from, mut to) = ([0; 32], [0xff; 32]);
-        (from[0], to[0]) = (prefix, prefix);
+        let mut from = [0; 32];
+        let mut to = [0xff; 32];
+        from[0] = prefix;
+        to[0] = prefix;
         let table = &self.snapshot().tables.event;
         let mut ids = Vec::new();
         for row in table.range::<&[u8; 32]>(&from..=&to).context(doing)? {

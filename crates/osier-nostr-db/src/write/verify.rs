@@ -94,7 +94,8 @@ mod tests {
     fn positions(items: Vec<Bytes>) -> Vec<(ItemLocation, Bytes)> {
         let position = |(n, item)| {
             let item_no = u16::try_from(n).unwrap();
-            let (topic, lsn) = (TopicNo::new(1), Lsn::new(1));
+            let topic = TopicNo::new(1);
+            let lsn = Lsn::new(1);
             (
                 ItemLocation {
                     topic,
@@ -110,7 +111,8 @@ mod tests {
     /// NOS-1: a vouched event is taken as it is; its id with other bytes is not.
     #[test]
     fn only_what_is_verified_is_an_event() {
-        let (verifier, known) = (Verifier::new(), EventCache::new(1 << 16));
+        let verifier = Verifier::new();
+        let known = EventCache::new(1 << 16);
         let signed = testing::note(1, 1, "signed");
         let unsigned = testing::draft(1, 1, &[], "unsigned").unsigned(&testing::pubkey(1));
         let vouched = testing::draft(1, 1, &[], "vouched").unsigned(&testing::pubkey(1));
@@ -138,7 +140,8 @@ mod tests {
 
     #[test]
     fn many_are_verified_like_one() {
-        let (verifier, known) = (Verifier::new(), EventCache::new(1 << 16));
+        let verifier = Verifier::new();
+        let known = EventCache::new(1 << 16);
         let events: Vec<Event> = (0..200).map(|n| testing::note(1, n, "")).collect();
         let found = verifier.events(
             Some(&known),

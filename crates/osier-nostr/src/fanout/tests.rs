@@ -74,7 +74,8 @@ fn a_long_filter_moves_in_parts() {
     let events = [0, 4_999].map(|kind| testing::event(1, 1, kind, &[], ""));
     let matching = |fanout: &Fanout<u8>| events.each_ref().map(|event| fanout.matching(event));
     let entering = fanout.enter(2, Filter::default().with_kinds(kinds));
-    let (mut entering, mut parts) = (entering.unwrap(), 1);
+    let mut entering = entering.unwrap();
+    let mut parts = 1;
     while fanout.go_on(&mut entering, 256) {
         assert_eq!(matching(&fanout), [vec![2], vec![1]]);
         parts += 1;

@@ -131,7 +131,8 @@ impl SearchText {
 
     /// How often one of [`SearchQuery::phrases`] occurs.
     pub fn occurrences(&self, phrase: &str) -> usize {
-        let (all, phrase) = (self.suffixes(), phrase.as_bytes());
+        let all = self.suffixes();
+        let phrase = phrase.as_bytes();
         let first = all.partition_point(|at| self.suffix(*at) < phrase);
         all[first..].partition_point(|at| self.suffix(*at).starts_with(phrase))
     }

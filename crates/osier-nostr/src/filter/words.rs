@@ -23,7 +23,8 @@ enum Class {
 /// The folded words of a text, each followed by a space.
 pub(super) fn words(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 1);
-    let (mut word, mut length) = (Class::Separator, 0);
+    let mut word = Class::Separator;
+    let mut length = 0;
     for c in fold(text).chars().chain([' ']) {
         match (word, classify(c)) {
             (_, Class::Mark) | (Class::Letter, Class::Letter) => {}
@@ -31,7 +32,8 @@ pub(super) fn words(text: &str) -> String {
                 if length > 0 {
                     out.push(' ');
                 }
-                (word, length) = (class, 0);
+                word = class;
+                length = 0;
             }
         }
         if word != Class::Separator && length < WORD_CHARS_MAX {

@@ -119,7 +119,8 @@ impl Groups {
         let is_recent = event.created_at() >= facts.now.before(policy.late_s);
         ensure(is_recent, Invalid, "too old for a group; check your clock")?;
 
-        let (state, created) = (self.read(), Group::default());
+        let state = self.read();
+        let created = Group::default();
         // Groups made with a wrong key would be foreign to all other nodes. The key itself adopts one.
         let has_wrong_key = state.groups.is_empty() && !state.foreign.is_empty();
         let group = match state.groups.get(id) {
@@ -253,7 +254,8 @@ impl Request<'_> {
     }
 
     fn message(&self) -> Result<(), Reason> {
-        let (kind, author) = (self.event.kind(), Slot::Member(self.event.pubkey()));
+        let kind = self.event.kind();
+        let author = Slot::Member(self.event.pubkey());
         // Former members may still delete what they wrote.
         let is_exempt = kind.is_removal() && self.group.value(&author).is_some();
         if self.group.is(Flag::Restricted) && !is_exempt {
@@ -264,7 +266,9 @@ impl Request<'_> {
     }
 
     fn create(&mut self) -> Result<(), Reason> {
-        let (author, groups, policy) = (self.event.pubkey(), &self.state.groups, self.policy);
+        let author = self.event.pubkey();
+        let groups = &self.state.groups;
+        let policy = self.policy;
         // Flotilla sends this before each edit, and goes on if the refusal has the word "already".
         ensure(
             !groups.contains_key(self.id),
@@ -397,7 +401,8 @@ impl Request<'_> {
     }
 
     fn set_roles(&mut self, roles: &BTreeMap<PublicKey, Option<Role>>) -> Result<(), Reason> {
-        let (group, admin) = (self.group, Some(Role::Admin));
+        let group = self.group;
+        let admin = Some(Role::Admin);
         let stays_admin = |(key, role)| role == Role::Admin && !roles.contains_key(&key);
         let keeps_admin = roles.keys().all(|key| group.role(*key) != admin)
             || roles.values().any(|role| *role == admin)

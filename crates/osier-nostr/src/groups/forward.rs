@@ -122,7 +122,8 @@ mod tests {
     #[test]
     fn only_whole_messages_of_the_same_key_are_read() {
         let event = testing::event(1, 1, 9021, &[&["h", "g"]], "");
-        let (id, to) = (event.id(), NodeId::from_bytes([7; 32]));
+        let id = event.id();
+        let to = NodeId::from_bytes([7; 32]);
         let refusal = Published::Refused(Reason::new(Prefix::Restricted, "no"));
         let answers = [Published::Stored, Published::Duplicate, refusal];
         let answers = answers.map(|outcome| Message::Answer { id, outcome });

@@ -125,7 +125,8 @@ fn may_read(group: &Group, kind: EventKind, keys: &Keys) -> bool {
 /// For each kind, whether the keys may read it.
 fn readable(group: &Group, kinds: &[EventKind], keys: &Keys) -> impl Iterator<Item = bool> {
     let role = keys.iter().filter_map(|key| group.role(*key)).max();
-    let (private, hidden) = (group.is(Flag::Private), group.is(Flag::Hidden));
+    let private = group.is(Flag::Private);
+    let hidden = group.is(Flag::Hidden);
     kinds.iter().map(move |kind| match *kind {
         // Both carry invite codes.
         kind::CREATE_INVITE | kind::JOIN => role == Some(Role::Admin),

@@ -125,7 +125,8 @@ impl Node {
     }
 
     fn visible_kinds(&self, users: &[u8]) -> Vec<u16> {
-        let (viewer, lists) = (self.viewer(users), self.lists(&[]));
+        let viewer = self.viewer(users);
+        let lists = self.lists(&[]);
         let visible = self.log.iter().chain(&lists).filter(|it| viewer.sees(it));
         let kinds: BTreeSet<u16> = visible.map(|it| it.kind().get()).collect();
         kinds.into_iter().collect()
@@ -377,7 +378,8 @@ fn old_group(origin: &str, admin: u8, flags: Tags<'_>) -> [Event; 2] {
 fn a_group_of_an_older_release_keeps_working() {
     let mut node = Node::new();
     node.receive(&old_group("01", ADMIN, &[&["private"]]));
-    let (forged, genuine) = (event(STRANGER, 9000, &[]), event(ADMIN, 9000, &[]));
+    let forged = event(STRANGER, 9000, &[]);
+    let genuine = event(ADMIN, 9000, &[]);
     let slot = format!("member/{}", hex(STRANGER));
     node.receive(&[old_record(ADMIN, "01", &slot, &[&["role", "admin"]])]);
     assert_eq!(node.send(STRANGER, 9002, &[]), Err(Restricted));
@@ -440,7 +442,8 @@ fn a_deposed_node_can_only_restrict() {
 /// GRP-1: each branch by itself lets the reader in, but one only through a removed admin.
 #[test]
 fn a_removed_admin_cannot_undo_a_restriction() {
-    let (member, moderator) = (hex(MEMBER), hex(MODERATOR));
+    let member = hex(MEMBER);
+    let moderator = hex(MODERATOR);
     let removal: Tags<'_> = &[&["p", &member]];
     let cases: [(Tags<'_>, Request<'_>, Request<'_>, u8); 2] = [
         (&[&["private"]], (9001, removal), (9000, removal), MEMBER),
@@ -525,7 +528,8 @@ proptest! {
         let mut nodes = [(1, 0), (2, 0), (3, 2)].map(|(id, skew)| Node { id: NodeId::from_bytes([id; 32]), now: Seconds::ZERO.after(NOW + skew), ..Node::new() });
         for (at, action, user, other) in steps {
             let delivered: Vec<_> = nodes[(at + 1) % 3].log.iter().rev().step_by(other.into()).take(20).cloned().collect();
-            let (node, other) = (&mut nodes[at], hex(other));
+            let node = &mut nodes[at];
+            let other = hex(other);
             let (kind, tag): (u16, &[&str]) = match action {
                 0 => (9007, &["private"]),
                 1 => (9000, &["p", &other, "admin"]),

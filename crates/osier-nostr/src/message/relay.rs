@@ -178,7 +178,9 @@ fn hints(reader: &mut Reader<'_>) -> Result<Hints, Malformed> {
 
 fn count(reader: &mut Reader<'_>) -> Result<CountAnswer, RelayMessageInvalid> {
     let form = RelayMessageInvalid::Form;
-    let (mut count, mut approximate, mut sketch) = (None, false, None);
+    let mut count = None;
+    let mut approximate = false;
+    let mut sketch = None;
     next(reader)?;
     reader.object(|reader, key| {
         match key {

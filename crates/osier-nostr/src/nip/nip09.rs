@@ -66,7 +66,8 @@ mod tests {
     /// NOS-27.
     #[test]
     fn signers_delete_only_their_own_events() {
-        let (own, other) = (testing::pubkey(1), testing::pubkey(2));
+        let own = testing::pubkey(1);
+        let other = testing::pubkey(2);
         let mine = format!("30000:{own}:d");
         let theirs = format!("30000:{other}:d");
         let id = "ab".repeat(32);

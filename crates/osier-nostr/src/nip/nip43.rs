@@ -279,7 +279,8 @@ mod tests {
             nonce: [3; 8],
             sponsor: Some(pubkey(3)),
         };
-        let (own, other) = (key(1), key(2));
+        let own = key(1);
+        let other = key(2);
         let code = invite.code(&own);
         assert_eq!(Invite::verify(&code, &own), Some(invite));
         assert_eq!(Invite::verify(&code, &other), None);

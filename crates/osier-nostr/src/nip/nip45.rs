@@ -120,7 +120,8 @@ pub fn total(answers: &[RelayCount]) -> Option<Total> {
         RelayCount::Missing => None,
     });
     let largest = answered.clone().map(|answer| answer.count).max()?;
-    let (mut approximate, mut sketch) = (false, None);
+    let mut approximate = false;
+    let mut sketch = None;
     for answer in answered.clone() {
         approximate |= answer.approximate || answer.count != largest;
         if let Some(other) = &answer.sketch {

@@ -152,7 +152,8 @@ impl World {
                 self.input(connection, input);
             }
             Output::Append(event) => {
-                let (id, outcome) = (event.id(), self.oracle.publish(&event, self.now.wall));
+                let id = event.id();
+                let outcome = self.oracle.publish(&event, self.now.wall);
                 let stored = outcome == Published::Stored;
                 self.input(connection, Input::Published { id, outcome });
                 if stored {
@@ -162,7 +163,8 @@ impl World {
             }
             Output::Broadcast(event) => {
                 let listeners = self.fan_out(&event, None);
-                let (id, reach) = (event.id(), Forwarding::Alone);
+                let id = event.id();
+                let reach = Forwarding::Alone;
                 let outcome = Published::Broadcast { listeners, reach };
                 self.input(connection, Input::Published { id, outcome });
             }

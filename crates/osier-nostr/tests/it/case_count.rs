@@ -262,7 +262,8 @@ fn case_ct_10_four_ends_are_told_apart() {
 /// NOS-72: what was not asked for is no answer, and does not put the end off.
 #[test]
 fn events_that_were_not_asked_for_are_passed_over() {
-    let (patience, start) = (Duration::from_secs(5), Instant::START);
+    let patience = Duration::from_secs(5);
+    let start = Instant::START;
     let id = SubscriptionId::new("s").unwrap();
     let filter = Filter::parse(r#"{"kinds":[7],"until":9}"#).unwrap();
     let (mut asking, _) = OutboundRequest::read(id, filter, patience, start);

@@ -95,7 +95,8 @@ fn case_nr_25_several_keys_on_one_connection() {
     for wrap in &wraps {
         world.oracle.receive(wrap);
     }
-    let (id, other) = (world.connect(), world.connect());
+    let id = world.connect();
+    let other = world.connect();
     assert_eq!(
         world.frames(id),
         [r#"["AUTH","challenge-0"]"#],

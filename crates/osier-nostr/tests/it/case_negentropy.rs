@@ -30,7 +30,8 @@ fn sync(world: &mut World, filter: &str, own: &VectorStorage) -> (Vec<[u8; 32]>,
     let id = world.connect();
     world.frames(id);
     let (mut initiator, frame) = Initiator::start(own, FrameLimit::NONE).expect("own items");
-    let (mut have, mut need) = (Vec::new(), Vec::new());
+    let mut have = Vec::new();
+    let mut need = Vec::new();
     let mut text = format!(r#"["NEG-OPEN","n",{filter},"{}"]"#, HEX.encode(&frame));
     loop {
         let frames = world.say(id, &text);
@@ -119,7 +120,8 @@ fn case_ng_01_a_refusal_is_never_in_sync() {
 #[test]
 fn a_notice_beside_an_answer_refuses_nothing() {
     let id = SubscriptionId::new("n").unwrap();
-    let (patience, start) = (Duration::from_secs(30), Instant::START);
+    let patience = Duration::from_secs(30);
+    let start = Instant::START;
     let (mut asking, _) =
         OutboundRequest::compare(id, Filter::default(), vec![0x61], patience, start);
     let mut say = |text: &str| asking.handle(start, RelayMessage::parse(text).unwrap());
@@ -164,7 +166,8 @@ fn case_ng_03_too_many_records_are_refused_with_the_cap() {
 fn case_ng_05_a_deleted_event_does_not_come_back() {
     let x = testing::note(1, 10, "x");
     let deletion = testing::event(1, 20, 5, &[&["e", &x.id().to_string()]], "");
-    let (mut a, mut b) = (Oracle::default(), Oracle::default());
+    let mut a = Oracle::default();
+    let mut b = Oracle::default();
     a.receive(&x);
     a.receive(&deletion);
     b.receive(&x);

@@ -97,7 +97,8 @@ fn case_nr_03_an_empty_list_matches_nothing_and_harms_nobody() {
 #[test]
 fn case_nr_04_filters_are_or_each_with_its_limit_each_event_once() {
     let mut world = world();
-    let (a, b) = (1, 2);
+    let a = 1;
+    let b = 2;
     let events = [
         testing::note(a, 3, ""),
         testing::note(b, 2, ""),
@@ -141,7 +142,8 @@ fn case_nr_05_ties_are_broken_by_the_lowest_id() {
 #[test]
 fn case_nr_13_ephemeral_events_are_passed_on_and_not_kept() {
     let mut world = world();
-    let (reader, writer) = (world.connect(), world.connect());
+    let reader = world.connect();
+    let writer = world.connect();
     world.say(reader, r#"["REQ","s",{"kinds":[20001]}]"#);
     let event = testing::event(1, 5, 20_001, &[], "now");
     assert!(is_ok(&world.publish(writer, &event), &event, true, ""));

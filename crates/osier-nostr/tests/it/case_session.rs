@@ -50,13 +50,12 @@ fn case_nr_15_a_replaced_subscription_is_silent() {
     let mut connection = open(&mut out);
     connection.handle(now(), Input::Text(r#"["REQ","s",{"kinds":[1]}]"#), &mut out);
     connection.handle(now(), Input::Text(r#"["REQ","s",{"kinds":[7]}]"#), &mut out);
-    let (slow, fast) = (Generation(1), Generation(2));
+    let slow = Generation(1);
+    let fast = Generation(2);
     assert!(out.contains(&Output::Stop { generation: slow }));
     out.clear();
-    let (old, new) = (
-        testing::note(1, 1, "old"),
-        testing::event(1, 1, 7, &[], "new"),
-    );
+    let old = testing::note(1, 1, "old");
+    let new = testing::event(1, 1, 7, &[], "new");
     connection.handle(
         now(),
         Input::Stored {

@@ -39,7 +39,8 @@ fn case_nr_08_the_lowest_id_wins_on_every_node() {
     ];
     versions.sort_by_key(Event::id);
     let [low, high] = &versions;
-    let (mut one, mut two) = (Oracle::default(), Oracle::default());
+    let mut one = Oracle::default();
+    let mut two = Oracle::default();
     one.publish(low, now());
     let refused = one.publish(high, now());
     assert!(matches!(refused, Published::Refused(why) if why.text().starts_with("blocked: ")));
@@ -74,7 +75,9 @@ fn case_nr_10_deletion_by_address_is_bounded_by_its_time() {
     let mut world = world();
     let id = world.connect();
     let at = |seconds, text: &str| testing::event(1, seconds, 30_023, &[&["d", "x"]], text);
-    let (first, again, later) = (at(10, "one"), at(10, "one"), at(30, "two"));
+    let first = at(10, "one");
+    let again = at(10, "one");
+    let later = at(30, "two");
     let address = named("30023:$1:x");
     let deletion = testing::event(1, 20, 5, &[&["a", &address]], "");
     for event in [&first, &deletion] {
@@ -127,7 +130,8 @@ fn case_nr_12_expired_events_are_on_no_path() {
     let id = world.connect();
     let expiring =
         |seconds: u64| testing::event(1, NOW - 5, 1, &[&["expiration", &seconds.to_string()]], "");
-    let (soon, week) = (expiring(NOW + 2), expiring(NOW + 7 * 86_400));
+    let soon = expiring(NOW + 2);
+    let week = expiring(NOW + 7 * 86_400);
     for event in [&soon, &week] {
         assert!(is_ok(&world.publish(id, event), event, true, ""));
     }
@@ -160,7 +164,8 @@ fn case_nr_26_what_is_gated_is_gated_on_every_path() {
     let note = testing::note(2, 6, "open");
     world.oracle.receive(&wrap);
     world.oracle.receive(&note);
-    let (nobody, owner) = (world.connect(), world.connect());
+    let nobody = world.connect();
+    let owner = world.connect();
     assert!(world.authenticate(owner, 1));
     world.frames(nobody);
     let by_id = format!(r#"["REQ","i",{{"ids":["{}"]}}]"#, wrap.id());
@@ -182,7 +187,8 @@ fn case_nr_26_what_is_gated_is_gated_on_every_path() {
 
     // An initiator with nothing learns what is in the set.
     let open = r#"["NEG-OPEN","n",{},"6100000200"]"#;
-    let (seen, owned) = (world.say(nobody, open), world.say(owner, open));
+    let seen = world.say(nobody, open);
+    let owned = world.say(owner, open);
     assert!(seen[0].contains(&note.id().to_string()));
     assert!(!seen[0].contains(&wrap.id().to_string()));
     assert!(owned[0].contains(&wrap.id().to_string()));

@@ -129,7 +129,8 @@ fn stored_and_live_meet_without_a_hole_or_a_double() {
         "in this order"
     );
     let generation = Generation(1);
-    let (early, late) = (testing::note(1, 5, "early"), testing::note(1, 6, "late"));
+    let early = testing::note(1, 5, "early");
+    let late = testing::note(1, 6, "late");
     let ephemeral = testing::note(1, 7, "never stored");
     let live = |event, commit: Option<u64>| Input::Live {
         generation,

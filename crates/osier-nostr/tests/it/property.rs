@@ -130,7 +130,8 @@ proptest! {
         steps in prop::collection::vec((0_u8..12, prop::collection::vec(filter(), 0..3)), 1..40),
         events in prop::collection::vec(event(), 1..20),
     ) {
-        let (mut fanout, mut walk) = (Fanout::new(), Matcher::new());
+        let mut fanout = Fanout::new();
+        let mut walk = Matcher::new();
         for (key, filters) in steps {
             if filters.is_empty() {
                 prop_assert_eq!(fanout.remove(&key), walk.remove(&key));
@@ -199,7 +200,8 @@ proptest! {
         }),
         cut in any::<prop::sample::Index>(),
     ) {
-        let (mut one, mut two) = (Oracle::default(), Oracle::default());
+        let mut one = Oracle::default();
+        let mut two = Oracle::default();
         for event in &events {
             one.receive(event);
         }

@@ -65,7 +65,8 @@ fn event_texts() -> Vec<(&'static str, String)> {
     let escapes = "\u{1}\u{8}\u{c}\u{1f}\u{7f}\u{2028}/\"\\\n\r\t\u{1f469}\u{200d}\u{1f4bb}";
     let event = testing::event(1, 1_700_000_000, 1, &[&["t", "\u{2}", ""], &["e"]], escapes);
     let plain = testing::note(1, 1_700_000_000, "hello");
-    let (json, plain) = (event.json().to_owned(), plain.json().to_owned());
+    let json = event.json().to_owned();
+    let plain = plain.json().to_owned();
     let other = testing::note(2, 1_700_000_000, "hello")
         .signature()
         .to_string();
@@ -234,12 +235,14 @@ fn hll_vectors_hold() {
     let offsets = offsets.into_iter().map(|text| {
         let filter = Filter::parse(&text).expect("a filter");
         let offset = |rule: HllRule| rule.offset(&filter).map(Offset::get);
-        let (merged, draft) = (offset(HllRule::Merged), offset(HllRule::Draft));
+        let merged = offset(HllRule::Merged);
+        let draft = offset(HllRule::Draft);
         json!({ "filter": text, "merged": merged, "draft": draft })
     });
     let key = |byte_9: u8, rest: u8| {
         let mut bytes = [rest; 32];
-        (bytes[8], bytes[9]) = (0x2a, byte_9);
+        bytes[8] = 0x2a;
+        bytes[9] = byte_9;
         PublicKey::from_bytes(bytes)
     };
     let keys = [

@@ -174,7 +174,8 @@ impl Record {
             }
             return Change::None;
         }
-        let (was_covered, was_lost) = (self.newest_covered().is_some(), self.is_lost());
+        let was_covered = self.newest_covered().is_some();
+        let was_lost = self.is_lost();
         let previous = std::mem::replace(&mut self.newest, heard.clone());
         let is_same = previous.version().position == heard.version().position
             && previous.checkpoint.state == heard.checkpoint.state;
@@ -201,7 +202,8 @@ impl Record {
     /// Only sessions produce these, so the latest one holds. But a partial store that has shrunk
     /// is another store.
     fn learn_unsigned(&mut self, heard: &Heard) -> Change {
-        let (old, new) = (self.newest.version(), heard.version());
+        let old = self.newest.version();
+        let new = heard.version();
         if new < old && heard.checkpoint.currency == Currency::Partial {
             return Change::None;
         }
@@ -242,7 +244,8 @@ impl Record {
 
     /// The store has presented `heard` in a session.
     pub(super) fn visit(&mut self, heard: &Heard) -> Change {
-        let (run, version) = (heard.checkpoint.run, heard.version());
+        let run = heard.checkpoint.run;
+        let version = heard.version();
         let is_same_process = heard.signed.is_some() && run == self.newest.checkpoint.run;
         if version.position < self.newest.version().position && !is_same_process {
             // A rolled-back copy does not answer for the store whose id it still has.

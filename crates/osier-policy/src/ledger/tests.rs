@@ -121,7 +121,8 @@ fn nothing_is_expected_of_a_node_that_was_never_heard_of() {
 
 #[test]
 fn an_announcement_outlives_its_download_and_a_restart() {
-    let (mut ledger, announced) = (ledger(), signed(A, 40, 100));
+    let mut ledger = ledger();
+    let announced = signed(A, 40, 100);
     ledger.meet(&announced);
     ledger.leave(id(A));
     drain(&mut ledger, &signed(B, 3, 200));
@@ -155,7 +156,9 @@ fn the_newest_goes_by_version_and_not_by_count_or_time() {
 
 #[test]
 fn the_last_covered_checkpoint_is_passed_on_until_the_newest_is_covered() {
-    let (mut ledger, held, newest) = (ledger(), signed(A, 5, 100), signed(A, 7, 300));
+    let mut ledger = ledger();
+    let held = signed(A, 5, 100);
+    let newest = signed(A, 7, 300);
     ledger.cover(&held);
     ledger.learn(&signed(A, 6, 200));
     ledger.learn(&newest);

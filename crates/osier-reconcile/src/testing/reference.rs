@@ -55,7 +55,8 @@ impl MemoryInitiator {
     fn read(&mut self, reply: &[u8]) -> Result<Progress, ReconcileError<Error>> {
         let frame = decode_reply(reply)?;
         self.guard.received(&frame)?;
-        let (mut have, mut need) = (Vec::new(), Vec::new());
+        let mut have = Vec::new();
+        let mut need = Vec::new();
         let next = self
             .engine
             .reconcile_with_ids(reply, &mut have, &mut need)

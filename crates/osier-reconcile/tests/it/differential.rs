@@ -98,7 +98,8 @@ proptest! {
         from in 0_u64..1_000,
         until in 0_u64..1_000,
     ) {
-        let (lower, upper) = (Bound::at_time(from), Bound::at_time(until));
+        let lower = Bound::at_time(from);
+        let upper = Bound::at_time(until);
         let inside = |item: &&Item| !item.is_below(&lower) && item.is_below(&upper);
         let part = |set: &VectorStorage| -> VectorStorage {
             set.as_slice().iter().filter(inside).copied().collect()

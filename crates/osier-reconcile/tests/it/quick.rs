@@ -50,7 +50,8 @@ fn run(sets: &Sets, limit: FrameLimit, chunk: u64) -> (u32, [Vec<[u8; 32]>; 2]) 
     let (mut initiator, mut frame) =
         MemoryInitiator::start(sets.left.as_slice(), limit).expect("the crate starts");
     let mut responder = Responder::new(limit).with_split(Split::QuickResponder);
-    let (mut have, mut need) = (Vec::new(), Vec::new());
+    let mut have = Vec::new();
+    let mut need = Vec::new();
     loop {
         let set = Seamed(&sets.right, chunk);
         let reply = responder.answer(&set, &frame).expect("an honest frame");

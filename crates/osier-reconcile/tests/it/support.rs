@@ -52,7 +52,9 @@ impl Sets {
     pub(crate) fn new(seed: u64, shared: u64, left: u64, right: u64, times: u64) -> Self {
         let mut sequence = Sequence(seed);
         let mut some = |count| -> Vec<Item> { (0..count).map(|_| sequence.item(times)).collect() };
-        let (shared, left, right) = (some(shared), some(left), some(right));
+        let shared = some(shared);
+        let left = some(left);
+        let right = some(right);
         Self {
             left: shared.iter().copied().chain(left).collect(),
             right: shared.into_iter().chain(right).collect(),

@@ -18,7 +18,8 @@ struct Counted<'s> {
 
 impl<'s> Counted<'s> {
     fn new(inner: &'s VectorStorage) -> Self {
-        let (walked, summaries) = (Cell::new(0), Cell::new(0));
+        let walked = Cell::new(0);
+        let summaries = Cell::new(0);
         Self {
             inner,
             walked,
@@ -114,7 +115,9 @@ fn twenty_differences_cost_under_twenty_kilobytes() {
         };
         let (mut initiator, mut frame) = Initiator::start_with(&sets.left, &opening).unwrap();
         let mut responder = Responder::new(FrameLimit::NONE).with_split(Split::FrugalResponder);
-        let (mut bytes, mut have, mut need) = (0, Vec::new(), Vec::new());
+        let mut bytes = 0;
+        let mut have = Vec::new();
+        let mut need = Vec::new();
         loop {
             let reply = responder.answer(&sets.right, &frame).unwrap();
             bytes += frame.len() + reply.len();

@@ -114,7 +114,8 @@ async fn authorize(relay: &Relay, request: Request<Incoming>) -> Result<(Event, 
         "the body is over 16 KiB or cut off",
     );
     let body = body.map_err(|_| too_large)?.to_bytes();
-    let (settings, now) = (relay.settings(), relay.clock.now().wall);
+    let settings = relay.settings();
+    let now = relay.clock.now().wall;
     let urls = settings.nostr.urls.iter().chain(settings.plain.urls.iter());
     let token =
         nip98::verify(&authorization, &urls.cloned().collect(), now).map_err(unauthorized)?;

@@ -68,7 +68,8 @@ impl Relay {
             return Ok(());
         };
         let changes = nip43::roster_filters(own);
-        let (membership, hub) = (Arc::clone(&self.membership), Arc::downgrade(&self.hub));
+        let membership = Arc::clone(&self.membership);
+        let hub = Arc::downgrade(&self.hub);
         let followed = changes.clone();
         // Before the snapshot, to leave no gap. Recording an event twice is harmless.
         self.hub.observe(move |event| {

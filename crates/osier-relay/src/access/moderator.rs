@@ -145,7 +145,8 @@ impl Moderator {
     pub async fn run(self) {
         let changed = changes(&self.index);
         let health = self.osier.health("purge", "erase");
-        let (mut delays, mut next) = (RESCRUB_AFTER_S.iter(), None);
+        let mut delays = RESCRUB_AFTER_S.iter();
+        let mut next = None;
         loop {
             let has_removals = self.index.take_removal_flag();
             if has_removals {

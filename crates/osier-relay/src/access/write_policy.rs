@@ -43,7 +43,8 @@ impl Relay {
         {
             return self.ingest.publish(peer, event);
         }
-        let (relay, peer) = (Arc::clone(self), Arc::clone(peer));
+        let relay = Arc::clone(self);
+        let peer = Arc::clone(peer);
         tokio::spawn(async move {
             let done = relay.join_or_leave(&event).await;
             let outcome = done.map_or_else(Published::Refused, Published::Accepted);
@@ -97,13 +98,15 @@ impl Relay {
     /// Earlier requests do not count, or each would justify the next. Their number is limited
     /// whatever their dates, which the signer chooses.
     fn has_something_to_remove(&self, request: &Event) -> Result<bool, EventDbError> {
-        let (key, max) = (request.pubkey(), limit::FORMER_USER_REMOVALS_MAX);
+        let key = request.pubkey();
+        let max = limit::FORMER_USER_REMOVALS_MAX;
         let signed = |limit| {
             Filter::default()
                 .with_authors([key])
                 .with_limit(Some(limit))
         };
-        let (mut earlier, mut found) = (0, false);
+        let mut earlier = 0;
+        let mut found = false;
         self.for_each_stored(key, signed(max).with_kinds([request.kind()]), |_| {
             earlier += 1;
         })?;

@@ -300,7 +300,8 @@ mod tests {
     #[test]
     fn a_closed_loop_of_clients_settles_into_two_even_batches() {
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
-        let (budget, waiting) = (Arc::new(IngestBudget::new(9, 9)), PendingQueue::default());
+        let budget = Arc::new(IngestBudget::new(9, 9));
+        let waiting = PendingQueue::default();
         let event = testing::note(1, 1, "");
         let send = |count| {
             (0..count).for_each(|_| waiting.push(&peer, event.clone(), budget.reserve(&peer, 1)));

@@ -28,7 +28,9 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
         let drained = propagate::drain_outbox(&osier, &index).await;
         health("outbox").record("cannot pass removals on to other topics", &drained);
         let now = clock.read().await;
-        let (store, index, review) = (index.store(), index.clone(), health("review"));
+        let store = index.store();
+        let index = index.clone();
+        let review = health("review");
         let work = move || {
             index.purge(now)?;
             // An outage of the bucket must not keep bodies on the disk.
@@ -100,7 +102,8 @@ mod tests {
 
     /// The seconds at which scrubs run, if each takes `took_s` and the purge runs every ten.
     fn scrubs(deletions_s: &[u64], took_s: u64) -> Vec<u64> {
-        let (start, mut schedule) = (Instant::now(), ScrubSchedule::default());
+        let start = Instant::now();
+        let mut schedule = ScrubSchedule::default();
         let runs = |second: &u64| {
             let now = start + Duration::from_secs(*second);
             let is_due = schedule.is_due(deletions_s.contains(second), now);

@@ -47,7 +47,8 @@ impl Signer {
     /// several nodes become one event.
     pub(crate) async fn publish(&self, draft: &EventDraft) -> Result<Event, Reason> {
         let event = draft.sign(self.key()?);
-        let (target, line) = (self.target.borrow().clone(), event.to_bytes());
+        let target = self.target.borrow().clone();
+        let line = event.to_bytes();
         match self.importer.import(&target, &line, EventSource::Own).await {
             Ok(imported) => match imported.reasons.first() {
                 Some((_, why)) => Err(Reason::new(

@@ -115,7 +115,8 @@ mod tests {
             after: Lsn::START,
             upto: Lsn::new(1_000),
         });
-        let (mut parts, mut delivered) = (0, 0);
+        let mut parts = 0;
+        let mut delivered = 0;
         while let Some(range) = left {
             left = feeder.run(range);
             let events = peer.take_live(usize::MAX).len();

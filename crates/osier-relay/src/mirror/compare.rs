@@ -44,7 +44,8 @@ impl Transfer<'_> {
     /// The inner error says why negentropy is unavailable. The caller then reads by pages.
     pub(super) async fn compare(&mut self) -> Result<Result<Difference, String>> {
         let now = self.now();
-        let (link, filter) = (&mut self.link, &self.options.filter);
+        let link = &mut self.link;
+        let filter = &self.options.filter;
         let view = self.mirror.index.view()?;
         let records = match view.records(filter, &self.viewer, now, u64::MAX) {
             Ok(records) => records,
@@ -64,7 +65,8 @@ impl Transfer<'_> {
             _ => BTreeSet::new(),
         };
         let id = link.next_id();
-        let (now, patience) = (link.now(), link.request_timeout());
+        let now = link.now();
+        let patience = link.request_timeout();
         let (mut asking, open) =
             OutboundRequest::compare(id.clone(), filter.clone(), frame, patience, now);
         link.begin(ACTION, &mut asking, &open).await?;

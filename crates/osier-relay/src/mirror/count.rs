@@ -52,7 +52,9 @@ async fn ask(
     clock: Clock,
 ) -> Result<CountAnswer> {
     let mut link = Link::open(url, key, limit::MIRROR_TIMEOUT, clock).await?;
-    let (id, now, patience) = (link.next_id(), link.now(), link.request_timeout());
+    let id = link.next_id();
+    let now = link.now();
+    let patience = link.request_timeout();
     let (mut asking, request) = OutboundRequest::count(id, filter, patience, now);
     link.begin(ACTION, &mut asking, &request).await?;
     loop {

@@ -178,7 +178,8 @@ impl Pager {
         if oldest < self.until {
             let of_edge = page.iter().filter(|it| it.claimed_time() == oldest);
             edge.ids = of_edge.map(UnverifiedEvent::claimed_id).collect();
-            (self.edge, self.until) = (Some(edge), oldest);
+            self.edge = Some(edge);
+            self.until = oldest;
             return (Next::Page, drained);
         }
         // The page holds a single second, and asking again would repeat it. Step past it: older

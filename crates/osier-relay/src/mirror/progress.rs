@@ -50,11 +50,10 @@ impl Checkpoint {
             let of_all = key(&options.filter.clone().of_any_kind());
             covered = index.coverage(of_all)?.either(&of_kinds);
         }
-        let (since, until) = (options.filter.since(), options.filter.until());
-        let (since, until) = (
-            since.unwrap_or(Seconds::ZERO),
-            until.unwrap_or(Seconds::MAX),
-        );
+        let since = options.filter.since();
+        let until = options.filter.until();
+        let since = since.unwrap_or(Seconds::ZERO);
+        let until = until.unwrap_or(Seconds::MAX);
         Ok(Self {
             index: index.clone(),
             keys: match options.filter.limit() {

@@ -105,7 +105,8 @@ impl Transfer<'_> {
     /// Loads the events that are still visible, releasing the snapshot before any network wait.
     fn events(&self, ids: &[EventId]) -> Result<Vec<Event>> {
         tokio::task::block_in_place(|| {
-            let (view, now) = (self.mirror.index.view()?, self.now());
+            let view = self.mirror.index.view()?;
+            let now = self.now();
             let mut events = Vec::new();
             for id in ids {
                 events.extend(view.get(id, &self.viewer, now)?);
@@ -153,12 +154,15 @@ impl Transfer<'_> {
 
     /// Sends events, retrying rate-limited ones with backoff.
     async fn send(&mut self, events: Vec<Event>) -> Result<()> {
-        let (mut left, mut wait, mut tries) = (events, limit::MIRROR_BACKOFF, 0);
+        let mut left = events;
+        let mut wait = limit::MIRROR_BACKOFF;
+        let mut tries = 0;
         loop {
             let before = left.len();
             let rate_limited = self.send_once(left).await?;
             if rate_limited.len() < before {
-                (wait, tries) = (limit::MIRROR_BACKOFF, 0);
+                wait = limit::MIRROR_BACKOFF;
+                tries = 0;
             }
             if rate_limited.is_empty() || tries == limit::MIRROR_RETRIES_MAX {
                 for (event, reason) in rate_limited {
@@ -167,7 +171,8 @@ impl Transfer<'_> {
                 return Ok(());
             }
             self.link.sleep(ACTION, wait).await?;
-            (wait, tries) = (wait * 2, tries + 1);
+            wait *= 2;
+            tries += 1;
             left = rate_limited.into_iter().map(|(event, _)| event).collect();
         }
     }

@@ -46,7 +46,8 @@ impl Link {
         page: &mut Page,
     ) -> Result<(SubscriptionId, PageEnd)> {
         let id = self.next_id();
-        let (now, patience) = (self.now(), self.request_timeout());
+        let now = self.now();
+        let patience = self.request_timeout();
         // Let events beyond `until` through for now: they show that the relay ignores it.
         let (mut asking, _) =
             OutboundRequest::read(id.clone(), filter.clone().with_until(None), patience, now);

@@ -24,7 +24,8 @@ impl Exporter {
         if entry.header().kind() != Kind::NOSTR {
             return Ok(hidden);
         }
-        let (view, now) = (self.index.view()?, self.clock.now().wall);
+        let view = self.index.view()?;
+        let now = self.clock.now().wall;
         let topics = self.index.db().settings().topics.as_ref();
         let is_served = topics.is_none_or(|topics| topics.contains(&entry.header().topic()));
         for (index, item) in entry.items().iter().enumerate() {

@@ -44,7 +44,8 @@ impl MemoryBudget {
 impl Reservation {
     /// Resizes the reservation. Returns false and changes nothing if that would exceed a limit.
     pub(crate) fn set(&mut self, count: u64) -> bool {
-        let (client_used, all) = (&self.client_used, &self.budget.used);
+        let client_used = &self.client_used;
+        let all = &self.budget.used;
         if !change(client_used, (self.count, count), self.budget.per_client_max) {
             return false;
         }
@@ -102,7 +103,8 @@ mod tests {
     #[test]
     fn a_client_has_its_share() {
         let budget = MemoryBudget::new(100, 60);
-        let (one, two) = (peer(1), peer(2));
+        let one = peer(1);
+        let two = peer(2);
         let [mut first, mut second] = [(); 2].map(|()| budget.reserve(&one));
         let mut other = budget.reserve(&two);
         assert!(first.set(40) && second.set(20) && !second.set(21) && !first.set(41));

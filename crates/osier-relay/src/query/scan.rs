@@ -189,7 +189,8 @@ impl Reader {
         if requester.guard.strong_count() == 0 {
             return None;
         }
-        let (peer, failure) = (&requester.peer, work.failure());
+        let peer = &requester.peer;
+        let failure = work.failure();
         // The client gets an answer even after a panic.
         let reply = match catch_unwind(AssertUnwindSafe(|| self.step(peer, work))) {
             Ok(Ok(Continue(work))) => return Some(Read { requester, work }),

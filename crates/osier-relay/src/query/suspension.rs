@@ -33,7 +33,8 @@ impl Suspension {
     /// [`limit::SUSPENSION_CHECK_INTERVAL`].
     pub(crate) fn check(&self) -> bool {
         let mut last = self.0.lock();
-        let (instant, wall) = (Instant::now(), SystemTime::now());
+        let instant = Instant::now();
+        let wall = SystemTime::now();
         let on_wall = wall.duration_since(last.wall).unwrap_or_default();
         let gap = on_wall.max(instant - last.instant);
         *last = Observed {

@@ -279,8 +279,10 @@ impl TopicWatcher {
         before.fetch_min(upto.get(), Ordering::SeqCst);
         let before = Arc::clone(before);
         let mut ephemeral_items = topic.ephemeral().await?;
-        let (completion, feed) = (Arc::clone(&self.completion), Arc::clone(&self.feed));
-        let (inbound, groups) = (Arc::clone(&self.inbound), self.groups.clone());
+        let completion = Arc::clone(&self.completion);
+        let feed = Arc::clone(&self.feed);
+        let inbound = Arc::clone(&self.inbound);
+        let groups = self.groups.clone();
         let handle = self.tasks.spawn(async move {
             let feed_up_to = |upto: Lsn| {
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));

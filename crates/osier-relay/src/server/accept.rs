@@ -60,7 +60,8 @@ fn spawn_handshake(
         ClientAddr::of(from)
     };
     let permit = frontend.handshakes.acquire(address)?;
-    let (own, stop) = (Arc::clone(frontend), stop.clone());
+    let own = Arc::clone(frontend);
+    let stop = stop.clone();
     frontend.tasks.spawn(async move {
         // An unfinished handshake must not delay shutdown.
         stop.run_until_cancelled(http::serve(own, stream, from))

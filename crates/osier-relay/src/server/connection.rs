@@ -299,7 +299,8 @@ impl Connection {
                         self.resume();
                     }
                 });
-                let (now, mut out) = (self.relay.clock.now(), Vec::with_capacity(events.len()));
+                let now = self.relay.clock.now();
+                let mut out = Vec::with_capacity(events.len());
                 for event in &events {
                     self.machine
                         .handle(now, Input::Stored { generation, event }, &mut out);

@@ -44,7 +44,8 @@ impl ConnectionLimiter {
     /// Connections beyond the new limits stay open.
     pub(crate) fn resize(&self, connections_max: usize, per_ip_max: usize) {
         let mut counts = self.counts.lock();
-        (counts.connections_max, counts.per_ip_max) = (connections_max, per_ip_max);
+        counts.connections_max = connections_max;
+        counts.per_ip_max = per_ip_max;
     }
 
     pub(crate) fn acquire(

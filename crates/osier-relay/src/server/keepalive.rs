@@ -19,7 +19,8 @@ pub(crate) async fn run(relay: Arc<Relay>) {
 
 async fn sweep(peers: Vec<Arc<Peer>>, settings: &Settings, now_ms: u64) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    let (ping, gone) = (millis(settings.ping_after), millis(settings.idle_timeout));
+    let ping = millis(settings.ping_after);
+    let gone = millis(settings.idle_timeout);
     let mut pinged = 0;
     for peer in peers {
         pinged += usize::from(peer.check_timeouts(now_ms, ping, gone));

@@ -201,7 +201,8 @@ impl Socket {
             ready!(self.stream.poll_read_ready(cx))?;
         }
         let receiver = self.receiver.get_or_insert_with(|| {
-            let (max, deflate) = (self.message_bytes_max, self.deflate.is_some());
+            let max = self.message_bytes_max;
+            let deflate = self.deflate.is_some();
             Box::new(Receiver::new(limit::READ_BYTES, max, deflate))
         });
         let mut input = io::Read::chain(&mut self.early, NonBlocking(&mut self.stream, cx));

@@ -194,7 +194,8 @@ mod tests {
     fn a_backlog_is_shared_in_batches() {
         let (done, sizes) = mpsc::sync_channel(1_000);
         let gate = Arc::new(Mutex::new(()));
-        let (closed, waits) = (gate.lock(), Arc::clone(&gate));
+        let closed = gate.lock();
+        let waits = Arc::clone(&gate);
         let workers = Workers::batched("test", 2, 100, move |jobs: Vec<usize>| {
             drop(waits.lock());
             done.send(jobs.len()).unwrap();
@@ -203,10 +204,12 @@ mod tests {
         let workers = workers.unwrap();
         (0..1_000).for_each(|job| workers.submit(job));
         drop(closed);
-        let (mut total, mut largest) = (0, 0);
+        let mut total = 0;
+        let mut largest = 0;
         while total < 1_000 {
             let size = sizes.recv().unwrap();
-            (total, largest) = (total + size, largest.max(size));
+            total += size;
+            largest = largest.max(size);
         }
         assert_eq!((total, largest), (1_000, 100));
     }
@@ -254,7 +257,8 @@ mod tests {
         }
         let (done, order) = mpsc::sync_channel(3);
         let gate = Arc::new(Mutex::new(()));
-        let (closed, waits) = (gate.lock(), Arc::clone(&gate));
+        let closed = gate.lock();
+        let waits = Arc::clone(&gate);
         let workers = Workers::start("test", 1, move |Quick(quick)| {
             let _open = (!quick).then(|| waits.lock());
             done.send(quick).unwrap();

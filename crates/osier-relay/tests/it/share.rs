@@ -26,7 +26,8 @@ async fn handshakes_have_a_bound() {
     })
     .await;
     let connect = || TcpStream::connect(running.address());
-    let (first, _second) = (connect().await.unwrap(), connect().await.unwrap());
+    let first = connect().await.unwrap();
+    let _second = connect().await.unwrap();
     let mut third = connect().await.unwrap();
     let closed = timeout(PATIENCE, is_closed(&mut third)).await;
     assert!(closed.expect("there is no room for it"));

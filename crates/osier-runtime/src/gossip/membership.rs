@@ -194,7 +194,8 @@ mod tests {
     fn neighbor_changes_are_coalesced_and_gaps_reported() {
         let start = Instant::now();
         let mut membership = Membership::new(topic(), start);
-        let (one, two) = (peer(1), peer(2));
+        let one = peer(1);
+        let two = peer(2);
         membership.neighbor_up(one);
         membership.neighbor_up(two);
         membership.neighbor_down(two, start);

@@ -87,7 +87,8 @@ mod tests {
 
     #[test]
     fn a_silent_peer_gets_limited_joins_with_backoff() {
-        let (mut queue, start) = (RejoinQueue::default(), Instant::now());
+        let mut queue = RejoinQueue::default();
+        let start = Instant::now();
         queue.schedule(peer(), start);
         let mut at = Vec::new();
         while let Some(next) = queue.next() {
@@ -99,7 +100,8 @@ mod tests {
 
     #[test]
     fn a_message_after_the_second_join_stops_the_retries() {
-        let (mut queue, start) = (RejoinQueue::default(), Instant::now());
+        let mut queue = RejoinQueue::default();
+        let start = Instant::now();
         queue.schedule(peer(), start);
         assert_eq!(queue.due(start), [peer()]);
         queue.on_message(peer());
@@ -112,7 +114,8 @@ mod tests {
 
     #[test]
     fn another_reconnect_restarts_the_joins() {
-        let (mut queue, start) = (RejoinQueue::default(), Instant::now());
+        let mut queue = RejoinQueue::default();
+        let start = Instant::now();
         queue.schedule(peer(), start);
         assert_eq!(queue.due(start), [peer()]);
         queue.schedule(peer(), start);

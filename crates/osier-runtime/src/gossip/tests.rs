@@ -33,7 +33,8 @@ fn messages(content: &[u8]) -> (Message<EndpointId>, Message<EndpointId>) {
         let random = ChaCha12Rng::from_seed([n; 32]);
         iroh_gossip::proto::State::new(peer(n), PeerData::default(), Config::default(), random)
     };
-    let (mut one, mut two) = (state(1), state(2));
+    let mut one = state(1);
+    let mut two = state(2);
     let now = Instant::now();
     let command = |command| InEvent::Command(SwarmId::from_bytes(SWARM), command);
     let sent = |events: Vec<OutEvent<EndpointId>>| {
@@ -80,7 +81,8 @@ impl Node {
 
     async fn start_with(n: u64, spare_after: Duration) -> Self {
         let bound = bind(&NodeConfig::new(secret(n))).await.unwrap();
-        let (endpoint, book) = (bound.endpoint.clone(), bound.book.clone());
+        let endpoint = bound.endpoint.clone();
+        let book = bound.book.clone();
         let (sender, inputs) = mpsc::channel(64);
         let counters = SharedCounters::default();
         let swarms = Swarms::start(&endpoint, book, sender, counters, [7; 32], spare_after);
@@ -173,7 +175,8 @@ async fn other_layer(
 /// A maximum-size message is forwarded, and later messages still arrive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_message_of_the_largest_size_silences_nobody() {
-    let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
+    let mut one = Node::start(1).await;
+    let mut two = Node::start(2).await;
     one.join(&[]);
     two.join(&[&one]);
     two.neighbor().await;
@@ -216,7 +219,8 @@ async fn the_wire_is_that_of_iroh_gossip() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_neighbor_that_does_not_read_holds_up_nobody() {
-    let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
+    let mut one = Node::start(1).await;
+    let mut two = Node::start(2).await;
     one.join(&[]);
     let send_closed = Endpoint::builder(presets::Minimal)
         .clear_ip_transports()
@@ -231,7 +235,8 @@ async fn a_neighbor_that_does_not_read_holds_up_nobody() {
     let connecting = send_closed.connect_with_opts(at, GOSSIP_ALPN, options);
     let connection = connecting.await.unwrap().await.unwrap();
     let (queue, frames) = mpsc::channel(1);
-    let (mut links, peer) = (Links::default(), one.bound.endpoint.id());
+    let mut links = Links::default();
+    let peer = one.bound.endpoint.id();
     links.opened(peer, Link { id: 0, queue });
     links.send(peer, join());
     let writing = connection.clone();
@@ -295,7 +300,8 @@ async fn joined(through: EndpointId, at: SocketAddr) -> Node {
 async fn case_ir_03_a_neighbor_is_one_again_after_a_restart() {
     let mut node = Node::start(1).await;
     node.join(&[]);
-    let (id, at) = (node.id(), node.address());
+    let id = node.id();
+    let at = node.address();
     let first = life();
     let old = first.spawn(joined(id, at)).await.unwrap();
     // The reply is a neighbour request, which stays pending.
@@ -315,7 +321,8 @@ async fn case_ir_03_a_neighbor_is_one_again_after_a_restart() {
 /// Constant writes must not postpone rejoining, even with a peer that was unreachable.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_writes_all_the_time_joins_again() {
-    let (mut one, two) = (Node::start(1).await, Node::start(2).await);
+    let mut one = Node::start(1).await;
+    let two = Node::start(2).await;
     // Its address is not known yet.
     one.swarms
         .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);

@@ -233,7 +233,8 @@ mod tests {
     #[test]
     fn one_address_cannot_take_all_permits() {
         let admission = Admission::default();
-        let (greedy, other) = (from("192.0.2.1"), from("192.0.2.2"));
+        let greedy = from("192.0.2.1");
+        let other = from("192.0.2.2");
         let mut permits: Vec<_> = (0..CONNECTIONS_PER_ADDRESS_MAX)
             .map(|_| admit(&admission, greedy).unwrap())
             .collect();

@@ -260,7 +260,8 @@ mod tests {
     #[test]
     fn the_last_addresses_are_kept_and_the_oldest_peer_is_forgotten() {
         let mut peers = Peers::default();
-        let (a, b) = (secret(1).node_id(), secret(2).node_id());
+        let a = secret(1).node_id();
+        let b = secret(2).node_id();
         for port in 1..=20 {
             peers.add(a, at(port), Source::Seen);
         }

@@ -211,7 +211,8 @@ impl Connections {
     async fn serve(&self, connection: Connection, probation: Probation) {
         let streams = async {
             while let Ok(stream) = connection.accept_bi().await {
-                let (connection, probation) = (connection.clone(), probation.clone());
+                let connection = connection.clone();
+                let probation = probation.clone();
                 let ask = accept_session(Arc::clone(&self.net), connection, probation, stream);
                 self.net.sessions.spawn(ask);
             }
@@ -299,10 +300,8 @@ mod tests {
             to_driver,
         );
         let connections = Arc::new(Connections::new(endpoint, book, Arc::new(net)));
-        let (peer, silent) = (
-            secret(2).node_id(),
-            std::net::UdpSocket::bind("127.0.0.1:0").unwrap(),
-        );
+        let peer = secret(2).node_id();
+        let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         connections
             .book
             .add_seen(peer, silent.local_addr().unwrap());

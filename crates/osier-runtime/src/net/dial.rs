@@ -52,7 +52,8 @@ async fn run_client(
     let net = connections.net();
     let wire = Wire::new(send, recv, Arc::clone(&net.counters));
     let source = Arc::clone(&net.source);
-    let (now, topic) = (net.clock.at(), open.topic);
+    let now = net.clock.at();
+    let topic = open.topic;
     match blocking(|| open.start(net.me.node_id(), binding, source, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();

@@ -30,7 +30,8 @@ async fn start(n: u8, relay: &str) -> Node {
 /// joiner uses yet another.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_ticket_that_names_only_relays_is_enough() {
-    let ((_here, here), (_elsewhere, elsewhere)) = (relay().await, relay().await);
+    let (_here, here) = relay().await;
+    let (_elsewhere, elsewhere) = relay().await;
     let archive = start(1, &here).await;
     let addresses = archive.addresses();
     let is_relay = |address: &&String| address.parse::<SocketAddr>().is_err();

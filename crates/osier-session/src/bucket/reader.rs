@@ -286,7 +286,8 @@ impl BucketReader {
             return Err(BucketFault::Withheld);
         }
         // Set sums can be forged by mining, but the state hash cannot.
-        let (ours, theirs) = (view.summary(), marker.summary);
+        let ours = view.summary();
+        let theirs = marker.summary;
         let whole = ours.coverage.is_complete() && theirs.coverage.is_complete();
         let is_other_state = ours.state != theirs.state && !marker.is_of_found();
         let is_forged = whole && ours.set == theirs.set && is_other_state;

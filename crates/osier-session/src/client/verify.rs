@@ -207,7 +207,8 @@ impl Granted {
         config: &ClientConfig,
         view: &dyn View,
     ) -> Result<Count, Fault> {
-        let (said, received) = (parked.stated_count(), self.intake.arrived().count());
+        let said = parked.stated_count();
+        let received = self.intake.arrived().count();
         if received > said {
             return Ok(Count::Mismatch(CutReason::Count { said, received }));
         }
@@ -303,7 +304,8 @@ impl Granted {
         missing.extend(self.text.take_wanted(&*view, room)?);
         let parked = self.parked.as_deref().expect("a marker is being verified");
         if missing.is_empty() {
-            let (now, covers) = (view.summary(), &parked.marker.covers);
+            let now = view.summary();
+            let covers = &parked.marker.covers;
             // Set sums can be forged by mining, but the state hash cannot. Rings are exempt: they
             // remember pruned links, so equal sets can have different tips.
             let whole = covers.coverage.is_complete() && now.coverage.is_complete();

@@ -103,7 +103,8 @@ impl ProviderSession {
             WalkStep::Tails(tails) => Some(tails),
             WalkStep::TooMuch => None,
         };
-        let (surplus, ours) = (*surplus, walk.ours().to_vec());
+        let surplus = *surplus;
+        let ours = walk.ours().to_vec();
         let theirs = walk.theirs().to_vec();
         self.finding = Finding::Done;
         if let Some(tails) = tails.filter(|tails| self.adds_up(tails, surplus)) {
@@ -299,7 +300,8 @@ pub(super) fn held(
     view: &dyn View,
     hashes: &[EntryHash],
 ) -> Result<(Vec<EntryHash>, Vec<EntryHash>), ViewError> {
-    let (mut held, mut lacking) = (Vec::new(), Vec::new());
+    let mut held = Vec::new();
+    let mut lacking = Vec::new();
     for hash in hashes {
         if view.holds(hash)? {
             held.push(*hash);

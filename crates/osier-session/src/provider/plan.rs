@@ -52,7 +52,8 @@ pub(super) fn choose(
     seal: &TokenSeal,
     topic: TopicId,
 ) -> Result<Chosen, ViewError> {
-    let (ours, theirs) = (view.summary(), hello.summary);
+    let ours = view.summary();
+    let theirs = hello.summary;
     let shown = hello.token.as_ref();
     let opened = shown.and_then(|token| seal.open(token));
     let mut point = opened.filter(|point| is_serviceable(point, view, topic));

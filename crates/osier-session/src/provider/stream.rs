@@ -82,7 +82,8 @@ impl ProviderSession {
             return Ok(Some(Message::Holes(part)));
         }
         self.check_sent()?;
-        let (me, marker) = (&self.config.me, self.marker()?);
+        let me = &self.config.me;
+        let marker = self.marker()?;
         let signed = if self.version > WIRE_VERSION_1 {
             Message::Complete(Signed::sign(me, &marker))
         } else {
@@ -132,7 +133,8 @@ impl ProviderSession {
             self.sent.note(&hash);
             entries.push(entry);
         }
-        let (at, prefix) = (log.at, log.prefix);
+        let at = log.at;
+        let prefix = log.prefix;
         let token = Some(self.token(at, prefix));
         Ok(Some(Entries { entries, token }))
     }

@@ -38,11 +38,14 @@ fn fate() -> impl Strategy<Value = Fate> {
 
 /// Store pairs for each mode, with enough batches to drop some.
 fn scene(number: usize) -> (Arc<MemorySource>, Arc<MemorySource>) {
-    let (a, b, large) = (entries(3, 9), entries(4, 6), large_entries(5, 7));
+    let a = entries(3, 9);
+    let b = entries(4, 6);
+    let large = large_entries(5, 7);
     let mut trunk = chain(6);
     let shared = [trunk.next(b"0"), trunk.next(b"1")];
     let mut other = trunk.clone();
-    let (mine, theirs) = ([trunk.next(b"mine")], [other.next(b"a"), other.next(b"b")]);
+    let mine = [trunk.next(b"mine")];
+    let theirs = [other.next(b"a"), other.next(b"b")];
     match number {
         0 => stores(&a, &a),
         1 => stores(&[], &[&a[..], &large[..]].concat()),

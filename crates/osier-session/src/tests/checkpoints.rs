@@ -17,10 +17,8 @@ const FAULT: Fault = Fault::PeerMisbehaved(Rule::CheckpointsForm);
 
 /// The largest well-formed checkpoint.
 pub(super) fn largest() -> Checkpoint {
-    let (store, time) = (
-        StoreId::from_bytes([1; 16]),
-        Timestamp::from_millis(u64::MAX),
-    );
+    let store = StoreId::from_bytes([1; 16]);
+    let time = Timestamp::from_millis(u64::MAX);
     let version = Version {
         position: u64::MAX,
         sequence: u64::MAX,
@@ -71,7 +69,8 @@ fn config() -> PairConfig {
 fn each_side_sends_its_checkpoints_once_and_before_any_entry() {
     let most = with_passed_on(CHECKPOINTS_PASSED_ON_MAX);
     assert!(encode_frame(&Message::Checkpoints(most.clone())).len() < FRAME_BYTES_MAX);
-    let (few, more) = (entries(3, 2), entries(3, 4));
+    let few = entries(3, 2);
+    let more = entries(3, 4);
     let many: Vec<_> = (100..350).flat_map(|author| entries(author, 1)).collect();
     let modes = [
         (&more[..], &more[..]),
@@ -119,7 +118,8 @@ fn too_many_too_large_or_repeated_checkpoints_are_a_fault() {
     let mut oversize = largest();
     oversize.tips.hashes = vec![EntryHash::MAX; GOSSIP_PAYLOAD_BYTES_MAX / 32];
     let oversize = Signed::sign(&secret(2), &oversize);
-    let (mut own, mut passed_on) = (with_passed_on(0), with_passed_on(0));
+    let mut own = with_passed_on(0);
+    let mut passed_on = with_passed_on(0);
     own.own = oversize.clone();
     passed_on.passed_on.push(oversize);
     let cases = [
@@ -155,7 +155,8 @@ fn too_many_too_large_or_repeated_checkpoints_are_a_fault() {
 /// `CMP-42`, `GOS-4`.
 #[test]
 fn the_largest_checkpoint_fits_a_gossip_message() {
-    let (mut more_tips, mut more_covers) = (largest(), largest());
+    let mut more_tips = largest();
+    let mut more_covers = largest();
     more_tips.tips.hashes.push(EntryHash::MIN);
     more_covers.covers.push(largest().covers[0]);
     assert!(largest().is_well_formed());

@@ -293,7 +293,8 @@ fn uploads_other_than_the_wanted_are_a_fault() {
     let mut trunk = chain(3);
     let shared = trunk.next(b"shared");
     let mut fork = trunk.clone();
-    let (mine, theirs) = (trunk.next(b"mine"), fork.next(b"theirs"));
+    let mine = trunk.next(b"mine");
+    let theirs = fork.next(b"theirs");
     let (client, provider) = stores(&[shared.clone(), mine], &[shared.clone(), theirs]);
     let other = shared.to_wire();
     let pair = client_tampered(

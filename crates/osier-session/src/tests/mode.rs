@@ -108,7 +108,8 @@ fn a_token_older_than_what_gossip_brought_still_resumes() {
 
 #[test]
 fn few_authors_exchange_heads_both_ways() {
-    let (a, b) = (entries(3, 60), entries(4, 60));
+    let a = entries(3, 60);
+    let b = entries(4, 60);
     let mine = [&a[..60], &b[..10]].concat();
     let theirs = [&a[..20], &b[..60], &entries(5, 5)].concat();
     let (client, provider) = stores(&mine, &theirs);

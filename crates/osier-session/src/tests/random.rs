@@ -41,7 +41,8 @@ type Histories = (Vec<Verified<Entry>>, Vec<Verified<Entry>>);
 fn write(history: &[Made]) -> Histories {
     let mut branches: Vec<Vec<Chain>> = (0..6).map(|author| vec![chain(author + 10)]).collect();
     let mut last: Option<EntryHash> = None;
-    let (mut client, mut provider) = (Vec::new(), Vec::new());
+    let mut client = Vec::new();
+    let mut provider = Vec::new();
     for (at, made) in history.iter().enumerate() {
         let author = &mut branches[usize::try_from(made.author).unwrap()];
         let from = author.len() - 1 - made.branch.min(author.len() - 1);
@@ -66,7 +67,8 @@ fn write(history: &[Made]) -> Histories {
 }
 
 fn check(client: &Arc<MemorySource>, provider: &Arc<MemorySource>) {
-    let (ours, theirs) = (client.hashes(topic()), provider.hashes(topic()));
+    let ours = client.hashes(topic());
+    let theirs = provider.hashes(topic());
     let received = theirs.difference(&ours).count() as u64;
     let surplus = ours.difference(&theirs).count() as u64;
     let pair = run(client, provider);

@@ -108,7 +108,8 @@ fn an_entry_whose_voucher_a_ring_has_dropped_blames_nobody() {
     let bad = with_bad_signature(chain.at(9_000).signed(b"bad"));
     chain.follow(&bad);
     let voucher = chain.at(1_000).next(b"vouches");
-    let (bad, last) = (bad.trust_stored(), chain.at(9_500).next(b"last"));
+    let bad = bad.trust_stored();
+    let last = chain.at(9_500).next(b"last");
     let floor = bad.order_key();
     let (ring, archive) = stores(&[bad.clone(), voucher, last.clone()], &[last]);
     ring.prune(topic(), floor);

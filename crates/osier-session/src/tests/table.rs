@@ -26,7 +26,8 @@ const NOW: Instant = Instant::START;
 fn messages() -> Vec<Message> {
     let request = RequestId::from_bytes([1; 16]);
     let session = SessionId::from_bytes([0x81; 16]);
-    let (client, provider) = (secret(1).node_id(), secret(2));
+    let client = secret(1).node_id();
+    let provider = secret(2);
     let keys = PairConfig::keys();
     let entry = chain(7).next(b"a message of the table").to_wire();
     let hello = Hello {
@@ -121,7 +122,8 @@ fn other_marker(requester: NodeId) -> HistorySyncComplete {
 
 /// Stores that make the provider choose `mode`.
 fn config(mode: Mode) -> PairConfig {
-    let (a, b) = (entries(3, 4), entries(4, 2));
+    let a = entries(3, 4);
+    let b = entries(4, 2);
     let (client, provider) = match mode {
         Mode::Empty => stores(&[], &a),
         Mode::Heads => stores(&[&a[..2], &b[..]].concat(), &a),

@@ -89,7 +89,8 @@ fn failed() -> HistorySyncFailed {
 }
 
 fn checkpoint() -> Checkpoint {
-    let (store, time) = (StoreId::from_bytes([1; 16]), Timestamp::from_millis(5));
+    let store = StoreId::from_bytes([1; 16]);
+    let time = Timestamp::from_millis(5);
     let version = Version {
         position: 9,
         sequence: 2,

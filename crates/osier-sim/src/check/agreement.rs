@@ -48,7 +48,8 @@ impl World {
                 let held = self.checks.held(node, id);
                 held.into_iter().filter(|(key, _)| *key >= floor).collect()
             };
-            let (ours, theirs) = (above(*first), above(*node));
+            let ours = above(*first);
+            let theirs = above(*node);
             if ours != theirs {
                 let only = ours.symmetric_difference(&theirs).count();
                 return Some(format!(

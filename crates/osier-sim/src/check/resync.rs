@@ -30,7 +30,8 @@ impl ResyncCheck {
             SyncEvent::Behind { .. } => {
                 let under_way = std::mem::take(&mut self.begun);
                 self.begun = under_way.into_iter().map(|(it, _)| (it, false)).collect();
-                (self.behind, self.asked) = (true, false);
+                self.behind = true;
+                self.asked = false;
             }
             SyncEvent::SyncStarted { session, .. } => {
                 self.begun.insert((*session, true));
@@ -49,7 +50,8 @@ impl ResyncCheck {
                 if self.behind && !self.asked && !alone {
                     return Some("HistorySynced without a new session after Behind");
                 }
-                (self.behind, self.unvouched) = (false, false);
+                self.behind = false;
+                self.unvouched = false;
             }
             _ => {}
         }

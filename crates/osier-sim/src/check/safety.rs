@@ -135,7 +135,8 @@ impl Checks {
             let lost = lost.map(|(hash, _)| *hash);
             for (lsn, entry) in read_log(&*view, holdings.last) {
                 holdings.last = lsn;
-                let (hash, key) = (entry.hash(), entry.order_key());
+                let hash = entry.hash();
+                let key = entry.order_key();
                 self.known.insert(hash, EntryInfo::of(&entry));
                 if !entry.has_all_text() {
                     self.textless.insert((node, hash));

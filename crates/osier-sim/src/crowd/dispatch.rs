@@ -178,7 +178,8 @@ impl Crowd {
         let Some(endpoints) = self.streams.get(&stream) else {
             return;
         };
-        let (endpoint, other) = (endpoints[end], endpoints[1 - end]);
+        let endpoint = endpoints[end];
+        let other = endpoints[1 - end];
         if !self.is_current(endpoint.node, endpoint.epoch) {
             return;
         }

@@ -231,7 +231,8 @@ impl Crowd {
             self.push_input(hop.to, Input::Gossip { topic, bytes });
             return self.forward(hop.message, hop.to, hop.from, hop.depth);
         }
-        let (prune, graft) = (hop.is_payload && known, !hop.is_payload && !known);
+        let prune = hop.is_payload && known;
+        let graft = !hop.is_payload && !known;
         if linked && (prune || graft) {
             if broadcast.is_overhead {
                 self.stats.overhead_bytes += CONTROL_BYTES;

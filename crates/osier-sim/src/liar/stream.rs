@@ -64,7 +64,8 @@ impl Liar {
             return vec![Outgoing::Message(message)];
         };
         let one = |(at, entry): (usize, WireEntry)| {
-            let (entries, token) = (vec![entry], batch.token.clone());
+            let entries = vec![entry];
+            let token = batch.token.clone();
             let message = Message::Entries(Entries { entries, token });
             Outgoing::Later(message, (at as u64 + 1) * 400 * MS)
         };

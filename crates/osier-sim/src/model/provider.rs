@@ -86,7 +86,8 @@ impl Provider {
             source: self.source.clone(),
             seal: TokenSeal::new(&self.secret),
         };
-        let (session, key) = (config.session, self.next);
+        let session = config.session;
+        let key = self.next;
         let machine = SessionDriver::accept(config, hello, now)?;
         let held = self.source.hashes(fixture.ticket.topic());
         self.snapshots.insert(session, held);

@@ -221,8 +221,10 @@ impl System {
         }
         let stream = &mut self.streams[slot.stream];
         let item = stream.take(slot.to, slot.at);
-        let (hash, provider, key, session) =
-            (item.hash(), stream.provider, stream.key, stream.session);
+        let hash = item.hash();
+        let provider = stream.provider;
+        let key = stream.key;
+        let session = stream.session;
         let at = [&[slot.stream.to_le_bytes()[0]], &hash[..]].concat();
         let now = Instant::from_nanos(self.now);
         if slot.to == End::Client {

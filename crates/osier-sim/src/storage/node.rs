@@ -144,7 +144,8 @@ impl Node {
     }
 
     pub(super) async fn upload_while_offloading(&mut self, audit: Audit) -> Done {
-        let (process, key) = (self.process.clone(), secret(WRITER));
+        let process = self.process.clone();
+        let key = secret(WRITER);
         let upload = Upload {
             log: Log::new(
                 Arc::new(process.store.clone()),

@@ -23,7 +23,8 @@ impl World {
     /// Does nothing while the node is not running or has pruned. Like a real upload, it never takes
     /// entries or text out of the bucket that the node lacks.
     pub fn upload(&mut self, index: NodeIndex) {
-        let (topic, now) = (self.topic(0), self.nodes[index].clock.read(self.now));
+        let topic = self.topic(0);
+        let now = self.nodes[index].clock.read(self.now);
         let view = self.view(index, 0);
         if !self.is_awake(index) || !view.summary().coverage.is_complete() {
             return;
@@ -47,7 +48,8 @@ impl World {
             log: read_log(&*view, Lsn::START).into_values().collect(),
         };
         let is_recovering = self.detail(index, 0).is_some_and(|it| it.is_recovering);
-        let (node, bucket) = (&self.nodes[index], self.buckets.entry(index).or_default());
+        let node = &self.nodes[index];
+        let bucket = self.buckets.entry(index).or_default();
         if !is_recovering {
             bucket.members = node
                 .storage
@@ -79,7 +81,8 @@ impl World {
     /// Replaces a stopped node's disk with what `osier restore` finds in its bucket, and starts it.
     pub fn restore_from_bucket(&mut self, index: NodeIndex) {
         self.wipe(index);
-        let (node, ticket) = (&mut self.nodes[index], &self.topics[0]);
+        let node = &mut self.nodes[index];
+        let ticket = &self.topics[0];
         keep_record(&node.storage, ticket, &node.spec, false);
         let mut batch = Batch::new();
         for member in self.buckets.get(&index).iter().flat_map(|it| &it.members) {
@@ -93,7 +96,8 @@ impl World {
 
     /// Once the bucket is read, the command declares that it and the members have all that is left.
     pub(super) fn finish_restoring(&mut self, index: NodeIndex) {
-        let (id, state) = (self.node_id(index), self.state(index, 0).expect("it runs"));
+        let id = self.node_id(index);
+        let state = self.state(index, 0).expect("it runs");
         let own = state.buckets.iter().find(|it| it.writer == id);
         match own.map(|it| it.outcome) {
             _ if state.has_everything => {}
@@ -111,7 +115,8 @@ impl World {
     }
 
     pub(super) fn read_bucket(&mut self, index: NodeIndex, request: &ReadBucket) {
-        let (key, writer) = (request.key, self.index_of(request.writer).expect("a node"));
+        let key = request.key;
+        let writer = self.index_of(request.writer).expect("a node");
         trace!(self, index, "-> read {key:?} of n{writer}'s bucket");
         let reader = request.reader(self.nodes[index].storage.source());
         self.nodes[index]

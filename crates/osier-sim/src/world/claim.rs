@@ -105,7 +105,8 @@ impl World {
         let About::Now { began } = claim.about else {
             return None;
         };
-        let (node, topic) = (claim.node, claim.topic);
+        let node = claim.node;
+        let topic = claim.topic;
         for (_, hash) in &self.dropped_text {
             let is_own_choice = self.dropped_text.contains(&(node, *hash));
             let was_held = self.checks.truth.had((node, topic), hash, self.now + 1);

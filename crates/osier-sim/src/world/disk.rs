@@ -13,7 +13,9 @@ use crate::{
 
 impl World {
     pub(super) fn commit(&mut self, index: NodeIndex, commit: Commit) {
-        let (batch, count, token) = (commit.batch, commit.entries.len(), commit.token.is_some());
+        let batch = commit.batch;
+        let count = commit.entries.len();
+        let token = commit.token.is_some();
         trace!(self, index, "-> commit {batch:?} of {count}, token {token}");
         let up = self.nodes[index].running();
         up.disk.push(commit);

@@ -35,7 +35,8 @@ impl World {
 
     /// Executes a node's pending effects and schedules its next tick.
     pub(super) fn poll_driver(&mut self, index: NodeIndex) {
-        let (clock, now) = (self.nodes[index].clock, self.instant(index));
+        let clock = self.nodes[index].clock;
+        let now = self.instant(index);
         while let Some(effect) = self.nodes[index].running().driver.poll(now) {
             match effect {
                 Effect::Output(output) => self.execute(index, output),
@@ -117,7 +118,9 @@ impl World {
     }
 
     fn open_session(&mut self, index: NodeIndex, open: Box<OpenSession>) {
-        let (key, request, provider) = (open.key, open.request, open.provider);
+        let key = open.key;
+        let request = open.request;
+        let provider = open.provider;
         trace!(self, index, "-> open {key:?} {request:?} with {provider:?}");
         self.checks.asked(self.now, index, open.topic);
         let handshake = match self.index_of(provider) {
@@ -136,7 +139,8 @@ impl fmt::Display for Brief<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Input::Open(setup) => {
-                let (topic, set) = (setup.ticket.topic(), setup.summary.set);
+                let topic = setup.ticket.topic();
+                let set = setup.summary.set;
                 write!(f, "open {topic:?} as {} with {set:?}", setup.role)
             }
             Input::Gossip { topic, bytes } => {

@@ -164,7 +164,8 @@ impl World {
         input: impl FnOnce(CommandId, TopicId) -> Input,
     ) {
         self.next_command += 1;
-        let (command, topic) = (CommandId(self.next_command), self.topic(topic));
+        let command = CommandId(self.next_command);
+        let topic = self.topic(topic);
         self.checks.command_issued(index, topic, command);
         self.push_input(index, input(command, topic));
         self.settle();

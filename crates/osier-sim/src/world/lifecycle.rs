@@ -35,7 +35,8 @@ impl World {
             sleep: None,
         });
         trace!(self, index, "starts, epoch {}", node.epoch);
-        let (storage, topics) = (&self.nodes[index].storage, self.topics_of(index));
+        let storage = &self.nodes[index].storage;
+        let topics = self.topics_of(index);
         let wall = self.nodes[index].clock.read(self.now).wall;
         self.checks
             .started((self.now, wall), index, storage, &topics);
@@ -58,7 +59,8 @@ impl World {
         let mut tickets = self.topics.iter();
         let ticket = tickets.find(|it| it.topic() == id).expect("added").clone();
         let node = &self.nodes[index];
-        let (spec, storage) = (&node.spec, &node.storage);
+        let spec = &node.spec;
+        let storage = &node.storage;
         let is_made_here = index == 0 && !self.checks.has_lost_disk(index);
         keep_record(storage, &ticket, spec, is_made_here);
         let view = storage.view(id);
@@ -78,7 +80,9 @@ impl World {
         if spec.outsider {
             // An outsider forges its own grant, newer than any record of the owner.
             let last = Seq::new(u64::MAX).expect("not zero");
-            let (node, rank, role) = (node.id, 1, spec.role);
+            let node = node.id;
+            let rank = 1;
+            let role = spec.role;
             access.note(last, EntryHash::MAX, Control::Grant { node, rank, role });
         }
         let has_bucket = id == self.topic(0) && index < self.knobs.bucket_writers();
@@ -112,7 +116,8 @@ impl World {
         if self.rng.disk.chance(50) {
             torn.clear();
         }
-        let (writes, seed) = (self.rng.disk.below(12), self.rng.disk.bits());
+        let writes = self.rng.disk.below(12);
+        let seed = self.rng.disk.bits();
         self.nodes[index].storage.crash(&torn, writes, seed);
         self.checks.stopped(self.now, index);
         let later = self.now + self.network.idle;

@@ -84,7 +84,8 @@ impl World {
 
     /// Whether the link has been cut for the idle timeout.
     pub(super) fn cut_for_long(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
-        let (now, idle) = (self.now, self.network.idle);
+        let now = self.now;
+        let idle = self.network.idle;
         [(one, other), (other, one)].into_iter().any(|(from, to)| {
             let link = *self.network.link(from, to);
             link.cuts > 0 && now - link.cut_at >= idle

@@ -40,7 +40,8 @@ impl World {
                 self.restore_from_bucket(node);
             }
             Mishap::Grant => {
-                let (id, role) = (self.node_id(node), self.nodes[node].spec.role);
+                let id = self.node_id(node);
+                let role = self.nodes[node].spec.role;
                 let grant = Control::Grant {
                     node: id,
                     rank: 100,
@@ -72,7 +73,8 @@ impl World {
         }
         trace!(self, index, "is suspended");
         self.goes_out_of_reach(index, None);
-        let (until, others) = (self.now + span, self.others(index));
+        let until = self.now + span;
+        let others = self.others(index);
         self.nodes[index].running().sleep = Some(Sleep {
             since: self.now,
             until,
@@ -175,7 +177,8 @@ impl World {
     /// Has a node erase the text of one entry of the first topic for a reason of its own, as a local
     /// moderation rule does. Returns the entry, unless the node holds none with text.
     pub fn drop_text(&mut self, index: NodeIndex, choice: usize) -> Option<EntryHash> {
-        let (topic, store) = (self.topic(0), &self.nodes[index].storage.store);
+        let topic = self.topic(0);
+        let store = &self.nodes[index].storage.store;
         let mut log = read_log(&*self.view(index, 0), Lsn::START);
         log.retain(|_, entry| entry.header().kind() == Kind::APPLICATION);
         let (lsn, entry) = log.iter().nth(choice % log.len().max(1))?;

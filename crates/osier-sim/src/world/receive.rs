@@ -16,7 +16,8 @@ impl World {
         let Some(stream) = self.network.streams.get(&id) else {
             return;
         };
-        let (node, epoch) = (stream.ends[end].node, stream.ends[end].epoch);
+        let node = stream.ends[end].node;
+        let epoch = stream.ends[end].epoch;
         if !self.is_current(node, epoch) {
             // The node is gone. The sender finds out at the idle timeout.
             return;
@@ -35,7 +36,8 @@ impl World {
         if *due > self.now {
             return None;
         }
-        let (from, to) = (stream.ends[1 - end].node, stream.ends[end].node);
+        let from = stream.ends[1 - end].node;
+        let to = stream.ends[end].node;
         let link = *self.network.link(from, to);
         if link.cuts > 0 {
             return None;
@@ -82,7 +84,8 @@ impl World {
                 Ok(None) => {}
                 Ok(Some(Message::Hello(hello))) => {
                     stream.ends[end].reader = Reader::AwaitingGrant(std::mem::take(decoder));
-                    let (node, peer) = (stream.ends[end].node, stream.ends[CLIENT].node);
+                    let node = stream.ends[end].node;
+                    let peer = stream.ends[CLIENT].node;
                     let request = Input::SessionRequested {
                         ask: AskId(id),
                         peer: self.node_id(peer),

@@ -38,7 +38,8 @@ impl World {
             let served = relay::served(index);
             let right = relay::expected(events, storage, &topics);
             if served != right {
-                let (has, should) = (served.len(), right.len());
+                let has = served.len();
+                let should = right.len();
                 return Some(format!("n{node} shows {has} events, and should {should}"));
             }
             let (other, theirs) = first.get_or_insert_with(|| (*node, served.clone()));

@@ -18,8 +18,11 @@ use crate::{
 
 impl World {
     pub(super) fn start_client(&mut self, index: NodeIndex, link: &Connection, open: OpenSession) {
-        let (key, topic, request) = (open.key, open.topic, open.request);
-        let (source, now) = (self.nodes[index].storage.source(), self.instant(index));
+        let key = open.key;
+        let topic = open.topic;
+        let request = open.request;
+        let source = self.nodes[index].storage.source();
+        let now = self.instant(index);
         let driver = &mut self.nodes[index].running().driver;
         if driver.connected(open, link.binding, source, now) {
             let stream = self.network.open(link, index, key);
@@ -28,7 +31,10 @@ impl World {
     }
 
     pub(super) fn grant_session(&mut self, index: NodeIndex, grant: AdmitSession) {
-        let (key, topic, session, stream) = (grant.key, grant.topic, grant.session, grant.ask.0);
+        let key = grant.key;
+        let topic = grant.topic;
+        let session = grant.session;
+        let stream = grant.ask.0;
         trace!(self, index, "-> grant {key:?} {session:?}");
         let client = self.node_id(self.network.streams[&stream].ends[CLIENT].node);
         let now = self.instant(index);
@@ -50,7 +56,8 @@ impl World {
     fn attach(&mut self, key: SessionKey, topic: TopicId, stream: u64, request: Option<RequestId>) {
         let end = if request.is_some() { CLIENT } else { PROVIDER };
         let ends = &mut self.network.streams.get_mut(&stream).expect("open").ends;
-        let (index, peer) = (ends[end].node, ends[1 - end].node);
+        let index = ends[end].node;
+        let peer = ends[1 - end].node;
         let decoder = match std::mem::replace(&mut ends[end].reader, Reader::Session(key)) {
             Reader::AwaitingGrant(rest) => rest,
             _ => FrameDecoder::new(),

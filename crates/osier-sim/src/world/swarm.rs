@@ -55,7 +55,8 @@ impl World {
         for with in member.remembered.clone() {
             self.request_neighbor(index, topic, with);
         }
-        let (at, wait) = (self.now + wait, (wait * 2).min(REJOIN_WAIT_MAX));
+        let at = self.now + wait;
+        let wait = (wait * 2).min(REJOIN_WAIT_MAX);
         self.schedule(at, index, NodeEvent::Rejoin { topic, wait });
     }
 

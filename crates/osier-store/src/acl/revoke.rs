@@ -29,7 +29,8 @@ pub(super) fn remove(
     if revoked.is_empty() {
         return Ok(Vec::new());
     }
-    let (no, tables) = (topic.no, &mut *topic.tables);
+    let no = topic.no;
+    let tables = &mut *topic.tables;
     let mut removed = BTreeSet::new();
     let mut predecessors = BTreeSet::new();
     for lsns in revoked.values() {
@@ -78,7 +79,8 @@ pub(crate) fn rebuild_author(
     id: NodeId,
     predecessors: &BTreeSet<EntryHash>,
 ) -> Result<bool> {
-    let (no, is_ring) = (topic.no, topic.stats.floor.is_some());
+    let no = topic.no;
+    let is_ring = topic.stats.floor.is_some();
     let (author, tables) = topic.author(id)?;
     let number = author.row.number;
     let old_tips: BTreeSet<Tip> = tables.tips(no, &author.row)?.collect::<Result<_>>()?;

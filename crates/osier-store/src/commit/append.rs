@@ -7,7 +7,8 @@ use crate::{commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, 
 
 /// Writes `log`, `body`, `by_hash`, `chain` and `missing_text`, then notifies the projections.
 pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
-    let (no, tables) = (topic.no, &mut *topic.tables);
+    let no = topic.no;
+    let tables = &mut *topic.tables;
     let mut by_hash = Vec::with_capacity(stored.len());
     let mut chain = Vec::with_capacity(stored.len());
     let mut row = Vec::new();

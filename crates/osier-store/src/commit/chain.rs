@@ -41,12 +41,14 @@ pub(crate) fn update_tips(
             pending.demoted.insert((header.author(), (seq, prev)));
         }
     }
-    let (no, has_holes) = (topic.no, topic.stats.hole_rows > 0);
+    let no = topic.no;
+    let has_holes = topic.stats.hole_rows > 0;
     for &at in &pending.new {
         if superseded[at] {
             continue;
         }
-        let (header, hash) = (entries[at].header(), entries[at].hash());
+        let header = entries[at].header();
+        let hash = entries[at].hash();
         let id = header.author();
         let (author, tables) = topic.author(id)?;
         // The successor may have arrived earlier, and may even have been pruned since.
@@ -121,7 +123,8 @@ fn first_fork(
                 .transpose()?,
         };
         if let Some(sibling) = sibling {
-            let (first, second) = (sibling.min(hash), sibling.max(hash));
+            let first = sibling.min(hash);
+            let second = sibling.max(hash);
             return Ok(Some(Fork { seq, first, second }));
         }
     }

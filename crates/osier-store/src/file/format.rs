@@ -60,7 +60,8 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     if meta.get(MAGIC.0)?.is_none_or(|row| row.value() != MAGIC.1) {
         return Err(foreign("another database"));
     }
-    let (found, known) = (read(&meta, FORMAT)?, VERSION);
+    let found = read(&meta, FORMAT)?;
+    let known = VERSION;
     if found > known {
         return Err(StoreFault::Newer { found, known }.into());
     }

@@ -88,7 +88,8 @@ fn pages(offset: u64, length: usize) -> impl Iterator<Item = (u64, usize, usize)
     let mut at = offset;
     std::iter::from_fn(move || {
         (at < end).then(|| {
-            let (number, inside) = (at / PAGE, at % PAGE);
+            let number = at / PAGE;
+            let inside = at % PAGE;
             let taken = (PAGE - inside).min(end - at);
             at += taken;
             (number, to_usize(inside), to_usize(taken))

@@ -78,7 +78,8 @@ impl Author {
     ) -> Result<Option<Seq>> {
         if let Some(at) = self.row.tips.iter().position(|(_, tip)| tip == hash) {
             let (seq, _) = self.row.tips.remove(at);
-            (self.changed, self.tips_changed) = (true, true);
+            self.changed = true;
+            self.tips_changed = true;
             self.refill(table)?;
             return Ok(Some(seq));
         }

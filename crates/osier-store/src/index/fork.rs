@@ -81,7 +81,9 @@ fn backfill(tables: &mut Tables<'_>, authors: usize) -> Result<BTreeSet<TopicNo>
         None => Bound::Unbounded,
     };
     let keys: (Bound<[u8; 36]>, _) = (from, Bound::Unbounded);
-    let (mut forked, mut reached, mut seen) = (Vec::new(), ALL, 0);
+    let mut forked = Vec::new();
+    let mut reached = ALL;
+    let mut seen = 0;
     for row in tables.head.scan(keys)?.take(authors) {
         let (key, row) = row?;
         reached = *key.value();

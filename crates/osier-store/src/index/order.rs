@@ -203,8 +203,8 @@ impl OrderIndex {
         let mut edited = Vec::with_capacity(self.blocks.len() + 1);
         for (at, block_ref) in self.blocks.iter().enumerate() {
             let end = self.blocks.get(at + 1).map(|next| next.block.low());
-            let (mut added, mut removed) =
-                (take_below(&mut added, end), take_below(&mut removed, end));
+            let mut added = take_below(&mut added, end);
+            let mut removed = take_below(&mut removed, end);
             if added.is_empty() && removed.is_empty() {
                 edited.push(Arc::clone(&block_ref.block));
                 continue;

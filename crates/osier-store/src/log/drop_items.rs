@@ -118,7 +118,8 @@ mod tests {
         let txn = store.begin_read().unwrap();
         let topic = store.topic_number(&txn, &topic()).unwrap().unwrap();
         drop(txn);
-        let (lsn, item) = (Lsn::new(lsn), 0);
+        let lsn = Lsn::new(lsn);
+        let item = 0;
         let location = ItemLocation { topic, lsn, item };
         let dropped = store.drop_items("drop items of", |_, _| Ok(vec![(location, reason)]));
         dropped.unwrap()

@@ -209,7 +209,8 @@ fn entries(
     entries_max: usize,
     bytes_max: usize,
 ) -> Result<Vec<(Lsn, WireEntry)>, redb::Error> {
-    let (mut entries, mut bytes) = (Vec::new(), 0);
+    let mut entries = Vec::new();
+    let mut bytes = 0;
     for row in log_table.scan(log::after(topic, after))?.take(entries_max) {
         let (key, row) = row?;
         let lsn = key::fields(key.value())?;

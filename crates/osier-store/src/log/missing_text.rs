@@ -154,7 +154,9 @@ fn move_to_end(
     (from, stored): (Lsn, WireEntry),
     entry: &Verified<Entry>,
 ) -> Result<Lsn> {
-    let (no, header, hash) = (topic.no, entry.header(), entry.hash());
+    let no = topic.no;
+    let header = entry.header();
+    let hash = entry.hash();
     topic.remove_rows(from, header, &hash)?;
     topic.report_dropped(&[(from, stored)], false)?;
     topic.stats.last = Lsn::new(topic.stats.last.get() + 1);

@@ -222,7 +222,8 @@ impl TopicCheck<'_> {
 
     /// The log cannot say who dropped an item, but a listed one must be absent from it.
     fn check_missing_text(&mut self) -> Result<()> {
-        let (tables, no) = (self.tables, self.no);
+        let tables = self.tables;
+        let no = self.no;
         let mut listed = 0;
         for lsn in tables.missing_text.keys(log_row::after(no, Lsn::START))? {
             let lsn: Lsn = lsn?;

@@ -76,7 +76,8 @@ impl Store {
             if !self.projections().is_empty() && drop_entries(txn, topic, no, bytes)? {
                 return Ok(false);
             }
-            let (tables, mut budget) = (&mut txn.tables, bytes);
+            let tables = &mut txn.tables;
+            let mut budget = bytes;
             clear_rows(tables, no, &mut budget)?;
             if budget == 0 {
                 return Ok(false);
@@ -103,7 +104,9 @@ pub(crate) fn unfinished(tables: &ReadTables) -> Result<Vec<(TopicId, TopicNo)>>
 
 /// Removes the oldest log rows and notifies the projections. Returns whether there were any.
 fn drop_entries(txn: &mut WriteTxn<'_>, topic: TopicId, no: TopicNo, bytes: usize) -> Result<bool> {
-    let (mut page, mut size, mut last) = (Vec::new(), 0, None);
+    let mut page = Vec::new();
+    let mut size = 0;
+    let mut last = None;
     for lsn in txn
         .tables
         .log

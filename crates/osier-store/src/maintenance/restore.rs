@@ -177,7 +177,8 @@ mod tests {
     #[test]
     fn a_store_created_during_the_copy_is_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
-        let (part, to) = (folder.path().join("part"), folder.path().join("store"));
+        let part = folder.path().join("part");
+        let to = folder.path().join("store");
         fs::write(&part, "restored").unwrap();
         fs::write(&to, "made meanwhile").unwrap();
         let refused = install(&part, &to, false).unwrap_err();

@@ -63,7 +63,8 @@ impl Store {
     /// the position of the last, or `None` if there are no more.
     fn fetch_headers(&self, no: TopicNo, after: Lsn) -> Result<Option<Lsn>, StoreError> {
         let stubs = self.read(DOING, |txn| {
-            let (tables, mut stubs) = (ReadTables::open(txn)?, Vec::new());
+            let tables = ReadTables::open(txn)?;
+            let mut stubs = Vec::new();
             for row in tables.log.scan(log::after(no, after))? {
                 let (key, row) = row?;
                 if let Some(stub) = Stub::decode(row.value())?.filter(|it| it.header.is_empty()) {
@@ -75,7 +76,8 @@ impl Store {
             }
             Ok(stubs)
         })?;
-        let (cold, mut headers) = (self.cold(), Vec::new());
+        let cold = self.cold();
+        let mut headers = Vec::new();
         for (lsn, stub) in &stubs {
             let copy = cold.fetch(no, stub).map_err(|it| self.error(DOING, it))?;
             // Copied, because the original would keep the whole block in memory.
@@ -96,10 +98,12 @@ impl Store {
 
 /// Without a floor, every link to a pruned entry is a hole.
 fn rebuild_holes(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
-    let (no, tables) = (topic.no, &mut *topic.tables);
+    let no = topic.no;
+    let tables = &mut *topic.tables;
     remove_range(&mut tables.hole, key::prefix(no))?;
     remove_range(&mut tables.awaited, key::prefix(no))?;
-    (topic.stats.holes, topic.stats.hole_rows) = (0, 0);
+    topic.stats.holes = 0;
+    topic.stats.hole_rows = 0;
     let mut missing = Missing::default();
     for lsn in tables.log.keys(key::prefix(no))? {
         let lsn = lsn?;

@@ -82,7 +82,8 @@ impl Store {
         step: OffloadStep,
         copies: Result<Copies, String>,
     ) -> Result<bool, StoreError> {
-        let (no, mut sweep) = (step.no, step.sweep);
+        let no = step.no;
+        let mut sweep = step.sweep;
         let applied = match copies {
             Ok(copies) => self.apply(&step, copies),
             Err(why) => Err(self.error(DOING, unavailable(why))),
@@ -110,7 +111,9 @@ impl Store {
 
     /// Lists the entries that are on the wrong side: on disk in a ring, or else in the bucket.
     fn select(&self, tables: &ReadTables, step: &mut OffloadStep) -> Result<()> {
-        let (no, sweep, mut bytes) = (step.no, step.sweep, 0);
+        let no = step.no;
+        let sweep = step.sweep;
+        let mut bytes = 0;
         let is_recall = sweep.retention == Retention::All;
         let floor = tables.stats(no)?.floor;
         for (row, rows) in tables.log.scan(log::after(no, sweep.after))?.zip(1..) {
@@ -146,7 +149,8 @@ impl Store {
 
     /// Returns the sweep after the step.
     fn apply(&self, step: &OffloadStep, copies: Copies) -> Result<Sweep, StoreError> {
-        let (mut sweep, mut answers) = (step.sweep, Answers::new());
+        let mut sweep = step.sweep;
+        let mut answers = Answers::new();
         for ((lsn, key), copy) in step.wanted.iter().zip(copies.entries) {
             answers.push((*lsn, copy.filter(|copy| copy.hash() == key.hash)));
         }
@@ -245,7 +249,8 @@ fn write_stubs(txn: &mut WriteTxn<'_>, id: TopicId, no: TopicNo, confirmed: Entr
     // A revocation reads every header, including those that it has removed from the bucket.
     let keeps_headers = acl::owner(tables, no)?.is_some();
     for run in entries.chunk_by(|(a, _), (b, _)| a.get() + 1 == b.get()) {
-        let (first, last) = (run[0].0, run[run.len() - 1].0);
+        let first = run[0].0;
+        let last = run[run.len() - 1].0;
         // Overwriting the rows would leave their pages nearly empty.
         remove_range(&mut tables.log, key::between((no, first), (no, last)))?;
         remove_range(&mut tables.body, key::between((no, first), (no, last)))?;

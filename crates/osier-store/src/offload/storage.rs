@@ -84,13 +84,15 @@ impl Store {
     ) -> Result<Self, StoreError> {
         let doing = "fetch offloaded entries of";
         let stubs = self.read(doing, |txn| {
-            let (tables, mut stubs) = (ReadTables::open(txn)?, Vec::new());
+            let tables = ReadTables::open(txn)?;
+            let mut stubs = Vec::new();
             for (no, lsn) in positions {
                 stubs.extend(tables.stub_at(no, lsn)?.map(|stub| (no, stub)));
             }
             Ok(stubs)
         })?;
-        let (cold, mut fetched) = (self.cold(), Fetched::new());
+        let cold = self.cold();
+        let mut fetched = Fetched::new();
         for (no, stub) in stubs {
             let entry = cold.fetch(no, &stub);
             fetched.insert(stub.key.hash, entry.map_err(|it| self.error(doing, it))?);

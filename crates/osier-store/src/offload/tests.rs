@@ -60,7 +60,9 @@ fn assert_clean(store: &Store) {
 }
 
 fn drop_item(store: &Store, lsn: u64) -> u64 {
-    let (topic, lsn, item) = (NO, Lsn::new(lsn), 0);
+    let topic = NO;
+    let lsn = Lsn::new(lsn);
+    let item = 0;
     let chosen = vec![(ItemLocation { topic, lsn, item }, DropReason::Deleted)];
     store.drop_items("drop", |_, _| Ok(chosen)).unwrap()
 }
@@ -70,7 +72,8 @@ fn drop_item(store: &Store, lsn: u64) -> u64 {
 fn only_what_the_bucket_returns_leaves_the_disk() {
     let entries = history();
     let store = ring(Writing::Open, &entries);
-    let (bucket, before) = (MemoryBucket::of(&store), log_of(&store).unwrap());
+    let bucket = MemoryBucket::of(&store);
+    let before = log_of(&store).unwrap();
     bucket.set_down(true);
     assert!(store.offload_step(topic()).is_err());
     assert_eq!(store.prune(topic(), u64::MAX, None).unwrap().floor, None);
@@ -136,10 +139,8 @@ fn an_outage_fails_reads_but_not_writes_and_is_no_loss() {
 /// TIE-2, TIE-3
 #[test]
 fn dropped_items_return_neither_from_the_bucket_nor_with_a_recall() {
-    let (store, plain) = (
-        ring(Writing::Open, &history()),
-        ring(Writing::Open, &history()),
-    );
+    let store = ring(Writing::Open, &history());
+    let plain = ring(Writing::Open, &history());
     let bucket = MemoryBucket::of(&store);
     bucket.fill(&history());
     assert_eq!(drop_item(&store, 3), drop_item(&plain, 3));
@@ -162,7 +163,8 @@ fn dropped_items_return_neither_from_the_bucket_nor_with_a_recall() {
 #[test]
 fn a_revocation_needs_no_bucket() {
     let store = ring(Writing::Granted, &history());
-    let (bucket, node) = (MemoryBucket::of(&store), secret(1).node_id());
+    let bucket = MemoryBucket::of(&store);
+    let node = secret(1).node_id();
     let apply = |seq, control: Control| {
         let row = ControlRow {
             seq: Seq::new(seq).unwrap(),
@@ -173,7 +175,8 @@ fn a_revocation_needs_no_bucket() {
         batch.keep_control(topic(), row);
         store.commit(&batch).unwrap().topics[&topic()].clone()
     };
-    let (rank, role) = (1, Role::Peer);
+    let rank = 1;
+    let role = Role::Peer;
     apply(1, Control::Grant { node, rank, role });
     bucket.archive(&store, topic());
     assert_eq!(stubs(&store), 25);

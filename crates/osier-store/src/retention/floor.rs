@@ -85,7 +85,8 @@ fn by_count(topic: &mut TopicTxn<'_, '_>, entries: u64, now_ms: u64) -> Result<O
 /// The time of the oldest entry to spare, or `u64::MAX`. Ignores tips below the floor, which are
 /// kept anyway.
 fn oldest_unreplicated(topic: &TopicTxn<'_, '_>, unreplicated: Unreplicated) -> Result<u64> {
-    let (no, tables) = (topic.no, &*topic.tables);
+    let no = topic.no;
+    let tables = &*topic.tables;
     let mut oldest_ms = u64::MAX;
     if let Some(head) = tables.head(no, &unreplicated.author)? {
         let chain = tables.chain(no, head.number, unreplicated.from.get()..=u64::MAX)?;

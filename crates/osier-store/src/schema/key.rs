@@ -48,7 +48,8 @@ pub(crate) fn between<const N: usize>(
     from: impl Field + Copy,
     to: impl Field + Copy,
 ) -> RangeInclusive<[u8; N]> {
-    let (mut first, mut last) = ([0; N], [0xff; N]);
+    let mut first = [0; N];
+    let mut last = [0xff; N];
     from.write(&mut first.as_mut_slice());
     to.write(&mut last.as_mut_slice());
     first..=last

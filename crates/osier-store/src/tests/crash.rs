@@ -128,7 +128,8 @@ fn a_failing_disk_loses_nothing_that_was_acknowledged() {
             let disk = SimDisk::new();
             let store = open(&disk);
             let entries = chain(1, topic(), 40);
-            let (mut first, mut second) = (Batch::new(), Batch::new());
+            let mut first = Batch::new();
+            let mut second = Batch::new();
             first.extend(entries[..20].iter().cloned());
             second.extend(entries[20..].iter().cloned());
             // Metadata forces a checkpoint, which has many writes that can fail.

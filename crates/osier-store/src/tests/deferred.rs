@@ -60,10 +60,12 @@ proptest! {
     #[test]
     fn results_and_logs_are_the_same(authors in 1_u64..40, steps in prop::collection::vec(0_usize..24, 50)) {
         let disk = SimDisk::new();
-        let (store, direct) = (open(&disk), Store::in_memory(ID).unwrap());
+        let store = open(&disk);
+        let direct = Store::in_memory(ID).unwrap();
         let mut chains: Vec<_> = (0..authors).map(Chain::new).collect();
         let mut next: Vec<_> = chains.iter_mut().map(|it| it.next(b"x")).collect();
-        let (first, mut late) = (next[0].hash(), Vec::new());
+        let first = next[0].hash();
+        let mut late = Vec::new();
         for step in steps {
             let batch = batch(next.clone());
             prop_assert_eq!(report_in_full(&store, &batch), direct.commit(&batch).unwrap());
@@ -107,7 +109,8 @@ fn a_revoked_author_is_not_deferred() {
         policy: Vec::new(),
     };
     store.set_topic(topic(), &record).unwrap();
-    let (mut owner, node) = (Chain::new(9), secret(1).node_id());
+    let mut owner = Chain::new(9);
+    let node = secret(1).node_id();
     let mut control = |control: Control| {
         let entry = owner.next(b"control");
         let row = ControlRow {
@@ -188,7 +191,8 @@ fn a_backlog_that_cannot_be_applied_closes_the_store_and_is_kept() {
 
 #[test]
 fn another_thread_reads_what_was_acknowledged() {
-    let (store, acknowledged) = (open(&SimDisk::new()), AtomicU64::new(0));
+    let store = open(&SimDisk::new());
+    let acknowledged = AtomicU64::new(0);
     let mut chain = start(&store);
     thread::scope(|scope| {
         let writer = scope.spawn(|| {

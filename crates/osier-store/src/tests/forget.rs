@@ -60,7 +60,8 @@ fn an_interrupted_removal_resumes() {
     };
     store.set_topic(topic(), &record).unwrap();
     store.commit(&batch(topic(), 60)).unwrap();
-    let (whole, others) = (summary(&store, topic()), summary(&store, OTHER));
+    let whole = summary(&store, topic());
+    let others = summary(&store, OTHER);
     let before = disk.syncs();
     let no = store.unregister_topic(topic()).unwrap().unwrap();
     let mut steps = 1;
@@ -93,7 +94,8 @@ fn an_interrupted_removal_resumes() {
 fn a_topic_can_be_rejoined_during_its_removal() {
     let store = Store::in_memory(ID).unwrap();
     store.commit(&batch(topic(), 40)).unwrap();
-    let (whole, needed) = (summary(&store, topic()), rows(&store));
+    let whole = summary(&store, topic());
+    let needed = rows(&store);
     store.unregister_topic(topic()).unwrap().unwrap();
     assert!(store.clear_removed().unwrap());
     store.commit(&batch(topic(), 40)).unwrap();

@@ -244,7 +244,8 @@ fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
             Some((_, osier_core::WriteAccess::All)) => true,
             None | Some((_, osier_core::WriteAccess::UpTo(None))) => false,
             Some((_, osier_core::WriteAccess::UpTo(Some((seq, head))))) => {
-                let (mut part, mut next) = (BTreeSet::new(), Some((seq.get(), *head)));
+                let mut part = BTreeSet::new();
+                let mut next = Some((seq.get(), *head));
                 while let Some((seq, hash)) = next.filter(|(seq, _)| *seq > 0) {
                     let found = by_hash.get(&hash).filter(|found| {
                         found.signer() == author && found.header().seq().get() == seq
@@ -334,7 +335,9 @@ proptest! {
 /// `CMP-43`, `ENT-40`: only entries that are stored lack text.
 #[test]
 fn missing_text_follows_grants_and_revocations() {
-    let (store, mut owner, entries) = (granted(Retention::All), Owner::default(), chain(1, 4));
+    let store = granted(Retention::All);
+    let mut owner = Owner::default();
+    let entries = chain(1, 4);
     let stripped: Vec<_> = entries.iter().map(|it| without(it, &[0])).collect();
     commit(&store, &stripped);
     assert_eq!(missing(&store).0, 0);

@@ -108,7 +108,8 @@ fn stored(store: &Store, entry: &Entry) -> Option<WireEntry> {
 }
 
 fn drop_item(store: &Store, lsn: u64, item: u16) {
-    let (topic, lsn) = (NO, Lsn::new(lsn));
+    let topic = NO;
+    let lsn = Lsn::new(lsn);
     let chosen = vec![(ItemLocation { topic, lsn, item }, DropReason::Deleted)];
     assert_eq!(store.drop_items("drop", |_, _| Ok(chosen)).unwrap(), 1);
 }
@@ -123,7 +124,9 @@ fn edit(path: &std::path::Path, change: impl FnOnce(&WriteTransaction)) {
 
 #[test]
 fn missing_items_are_listed_in_log_order() {
-    let (store, entries, triple) = (open(&SimDisk::new()), chain(1, topic(), 9), triple(9));
+    let store = open(&SimDisk::new());
+    let entries = chain(1, topic(), 9);
+    let triple = triple(9);
     // One at a time, so that they would qualify for a deferred commit.
     for (at, entry) in entries.iter().enumerate() {
         let dropped: &[usize] = if at % 4 == 3 { &[0] } else { &[] };
@@ -171,7 +174,8 @@ fn copies_add_up_and_change_no_summary() {
 
 #[test]
 fn the_fuller_copy_in_a_batch_wins_in_either_order() {
-    let (full, poor) = (triple(9), without(&triple(9), &[1]));
+    let full = triple(9);
+    let poor = without(&triple(9), &[1]);
     for batch in [[full.clone(), poor.clone()], [poor, full.clone()]] {
         let store = Store::in_memory(ID).unwrap();
         commit(&store, &batch);
@@ -182,7 +186,8 @@ fn the_fuller_copy_in_a_batch_wins_in_either_order() {
 
 #[test]
 fn what_this_node_dropped_stays_dropped() {
-    let (store, entry) = (Store::in_memory(ID).unwrap(), triple(9));
+    let store = Store::in_memory(ID).unwrap();
+    let entry = triple(9);
     commit(&store, &[without(&entry, &[0])]);
     drop_item(&store, 1, 1);
     assert_eq!(missing(&store), (1, vec![1]));
@@ -226,7 +231,9 @@ fn a_projection_sees_the_poorer_copy_leave_and_the_fuller_one_arrive() {
     let recorder = Arc::new(Recorder::default());
     let options = StoreOptions::new().projection(Arc::<Recorder>::clone(&recorder));
     let store = options.open_backend(InMemoryBackend::new(), "memory", ID);
-    let (store, full, poor) = (store.unwrap(), triple(9), without(&triple(9), &[1]));
+    let store = store.unwrap();
+    let full = triple(9);
+    let poor = without(&triple(9), &[1]);
     commit(&store, std::slice::from_ref(&poor));
     commit(&store, std::slice::from_ref(&full));
     let expected = [
@@ -239,7 +246,8 @@ fn a_projection_sees_the_poorer_copy_leave_and_the_fuller_one_arrive() {
 
 #[test]
 fn pruned_entries_lack_nothing_and_do_not_come_back() {
-    let (store, entries) = (ring(3), chain(1, topic(), 10));
+    let store = ring(3);
+    let entries = chain(1, topic(), 10);
     commit(&store, &stripped(&entries));
     store.prune(topic(), u64::MAX, None).unwrap();
     assert_eq!(missing(&store), (3, vec![8, 9, 10]));
@@ -265,7 +273,8 @@ fn a_removed_topic_leaves_no_row() {
 /// `TIE-1`.
 #[test]
 fn an_entry_is_not_offloaded_while_only_the_bucket_has_its_text() {
-    let (store, entries) = (ring(1), chain(1, topic(), 4));
+    let store = ring(1);
+    let entries = chain(1, topic(), 4);
     commit(&store, &[&stripped(&entries[..1]), &entries[1..]].concat());
     MemoryBucket::of(&store).fill(&entries);
     while store.offload_step(topic()).unwrap() {}
@@ -277,7 +286,8 @@ fn an_entry_is_not_offloaded_while_only_the_bucket_has_its_text() {
 /// `TIE-1`.
 #[test]
 fn a_full_copy_fills_an_entry_whose_bucket_lacks_the_text_too() {
-    let (store, entries) = (ring(1), chain(1, topic(), 4));
+    let store = ring(1);
+    let entries = chain(1, topic(), 4);
     commit(&store, &[&stripped(&entries[..1]), &entries[1..]].concat());
     MemoryBucket::of(&store).archive(&store, topic());
     commit(&store, &entries);
@@ -304,7 +314,8 @@ fn check_finds_a_wrong_list() {
 #[test]
 fn the_log_of_an_older_release_is_searched_once() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, entries) = (folder.path().join("store"), chain(1, topic(), 4));
+    let path = folder.path().join("store");
+    let entries = chain(1, topic(), 4);
     let store = Store::open(&path, ID).unwrap();
     commit(&store, &entries[..3]);
     commit(
@@ -351,7 +362,8 @@ fn what_an_older_release_has_pruned_meanwhile_is_not_missing() {
 #[test]
 fn the_new_tables_change_no_format() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, entries) = (folder.path().join("store"), chain(1, topic(), 2));
+    let path = folder.path().join("store");
+    let entries = chain(1, topic(), 2);
     let store = Store::open(&path, ID).unwrap();
     commit(&store, &stripped(&entries));
     commit(&store, &entries[..1]);
@@ -384,7 +396,8 @@ fn a_list_byte_by_byte() {
 
 #[test]
 fn a_crash_loses_neither_the_list_nor_acknowledged_text() {
-    let (disk, entries) = (SimDisk::recording(), chain(1, topic(), 3));
+    let disk = SimDisk::recording();
+    let entries = chain(1, topic(), 3);
     let store = open(&disk);
     let mut acknowledged = vec![(disk.syncs(), (0, vec![]))];
     for entry in stripped(&entries).into_iter().chain(entries) {
@@ -394,7 +407,8 @@ fn a_crash_loses_neither_the_list_nor_acknowledged_text() {
     assert_eq!(acknowledged[3].1, (3, vec![1, 2, 3]));
     assert_eq!(acknowledged[6].1, (0, vec![]));
     for pair in acknowledged.windows(2) {
-        let ((from, before), (to, after)) = (&pair[0], &pair[1]);
+        let (from, before) = &pair[0];
+        let (to, after) = &pair[1];
         for sync in *from..*to {
             let image = disk.torn_image_at(sync, sync as u64);
             let found = missing(&open(&SimDisk::from_image(image)));
@@ -415,7 +429,8 @@ proptest! {
         keys in prop::collection::vec(any::<u32>(), 24),
         keep in prop_oneof![Just(1_000_u64), 2_u64..12],
     ) {
-        let (filled, plain) = (ring(keep), ring(keep));
+        let filled = ring(keep);
+        let plain = ring(keep);
         let batches = deal(&write(&steps), &keys, 7);
         for (at, batch) in batches.iter().enumerate() {
             commit(&filled, &stripped(batch));
@@ -431,7 +446,8 @@ proptest! {
             commit(store, &all);
         }
         prop_assert_eq!(missing(&filled), (0, vec![]));
-        let (ours, theirs) = (filled.snapshot(topic()).unwrap(), plain.snapshot(topic()).unwrap());
+        let ours = filled.snapshot(topic()).unwrap();
+        let theirs = plain.snapshot(topic()).unwrap();
         prop_assert_eq!(ours.summary(), theirs.summary());
         for entry in &all {
             prop_assert_eq!(stored(&filled, entry), stored(&plain, entry));

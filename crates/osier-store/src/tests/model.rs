@@ -171,7 +171,8 @@ impl Model {
     }
 
     fn agree_on_log(&self, view: &Snapshot) {
-        let (mut after, mut read) = (Lsn::START, Vec::new());
+        let mut after = Lsn::START;
+        let mut read = Vec::new();
         loop {
             let page = view.log(after, 3, 25_000).unwrap();
             for (lsn, entry) in page.entries {

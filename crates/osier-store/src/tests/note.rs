@@ -179,7 +179,8 @@ fn a_backup_keeps_the_ledger_and_the_port_and_is_a_loss() {
 /// `STO-23`: the write-ahead log has no record for a ledger, which older releases could not replay.
 #[test]
 fn a_ledger_is_durable_with_its_entries_but_never_logged() {
-    let (disk, mut chain) = (SimDisk::new(), osier_core::testing::Chain::new(1));
+    let disk = SimDisk::new();
+    let mut chain = osier_core::testing::Chain::new(1);
     let store = disk.open(StoreOptions::new(), ID).unwrap();
     for round in 0..12 {
         let mut batch = Batch::new();

@@ -73,10 +73,12 @@ proptest! {
         other in prop::collection::vec(any::<u32>(), 60),
     ) {
         let entries = write(&steps);
-        let (one, two) = (Store::in_memory(ID).unwrap(), Store::in_memory(ID).unwrap());
+        let one = Store::in_memory(ID).unwrap();
+        let two = Store::in_memory(ID).unwrap();
         store_all(&one, &mut Model::default(), deal(&entries, &keys, 8));
         store_all(&two, &mut Model::default(), deal(&entries, &other, 8));
-        let (one, two) = (one.snapshot(topic()).unwrap(), two.snapshot(topic()).unwrap());
+        let one = one.snapshot(topic()).unwrap();
+        let two = two.snapshot(topic()).unwrap();
         prop_assert_eq!(one.summary(), two.summary());
         prop_assert_eq!(one.heads(None, 1000).unwrap(), two.heads(None, 1000).unwrap());
         prop_assert_eq!(one.holes(None, 1000).unwrap(), two.holes(None, 1000).unwrap());

@@ -28,7 +28,8 @@ fn count(path: &std::path::Path) -> u64 {
 fn a_backup_takes_the_place_of_a_store_which_is_kept() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
-    let (live, copy) = (path("store.redb"), path("copy"));
+    let live = path("store.redb");
+    let copy = path("copy");
     let store = fill(&live, 10);
     store.backup(&copy).unwrap();
     drop(store);

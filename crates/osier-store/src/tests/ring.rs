@@ -62,16 +62,15 @@ fn held(store: &Store, entries: &[Verified<Entry>]) -> BTreeSet<EntryHash> {
 
 /// Checks invariants across batches and prunes, then redelivers everything.
 fn run(entries: &[Verified<Entry>], batches: &[Vec<Verified<Entry>>], keep: u64) -> (Store, Store) {
-    let (ring, archive) = (
-        ring(Retention::Newest { entries: keep }),
-        Store::in_memory(ID).unwrap(),
-    );
+    let ring = ring(Retention::Newest { entries: keep });
+    let archive = Store::in_memory(ID).unwrap();
     for (at, batch) in batches.iter().enumerate() {
         commit(&ring, batch);
         commit(&archive, batch);
         let before = floor(&ring);
         let snapshot = ring.snapshot(topic()).unwrap();
-        let (summary, items) = (snapshot.summary(), snapshot.order().len().unwrap());
+        let summary = snapshot.summary();
+        let items = snapshot.order().len().unwrap();
         if at % 3 == 1 {
             ring.prune(topic(), 1_050, None).unwrap();
         }
@@ -151,7 +150,8 @@ proptest! {
     ) {
         let entries = write(&honest(&steps));
         let (ring, archive) = run(&entries, &deal(&entries, &keys, 8), keep);
-        let (ring, archive) = (ring.snapshot(topic()).unwrap(), archive.snapshot(topic()).unwrap());
+        let ring = ring.snapshot(topic()).unwrap();
+        let archive = archive.snapshot(topic()).unwrap();
         prop_assert_eq!(ring.summary().state, archive.summary().state);
         prop_assert_eq!(ring.heads(None, 100).unwrap(), archive.heads(None, 100).unwrap());
         prop_assert_eq!(ring.hole_count(), 0);
@@ -195,7 +195,8 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
 fn own_entries_that_nobody_else_has_are_kept() {
     let me = chain(1, topic(), 100);
     let unreplicated = |from: usize| {
-        let (author, from) = (me[0].signer(), me[from].header().seq());
+        let author = me[0].signer();
+        let from = me[from].header().seq();
         Some(Unreplicated { author, from })
     };
     let now = me[99].header().time().as_millis();
@@ -217,7 +218,8 @@ fn own_entries_that_nobody_else_has_are_kept() {
 fn an_own_tip_below_the_floor_holds_nothing_back() {
     let store = ring(Retention::Newest { entries: 10 });
     let own = Chain::new(1).at(5).next(b"long ago");
-    let (author, from) = (own.signer(), own.header().seq());
+    let author = own.signer();
+    let from = own.header().seq();
     let others = chain(2, topic(), 60);
     commit(&store, std::slice::from_ref(&own));
     for part in others.chunks(30) {
@@ -242,7 +244,8 @@ fn own_entries_that_nobody_else_has_have_a_bound() {
     let me = chain(1, topic(), UNREPLICATED_KEPT_MAX + over);
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &me);
-    let (author, from) = (me[0].signer(), me[0].header().seq());
+    let author = me[0].signer();
+    let from = me[0].header().seq();
     let now = me[me.len() - 1].header().time().as_millis();
     let unreplicated = Some(Unreplicated { author, from });
     store.prune(topic(), now, unreplicated).unwrap();

@@ -41,7 +41,8 @@ fn an_unknown_topic_is_an_empty_one() {
 #[test]
 fn tokens_trust_and_topics_are_kept_and_forgotten() {
     let store = filled(&chain(1, topic(), 3));
-    let (a, b) = (secret(1).node_id(), secret(2).node_id());
+    let a = secret(1).node_id();
+    let b = secret(2).node_id();
     let token = Token(vec![1, 2, 3]);
     let mut batch = Batch::new();
     batch.keep_token(topic(), a, token.clone());
@@ -121,7 +122,8 @@ fn the_last_entry_of_an_author_is_found_among_many_tips() {
 #[test]
 fn a_batch_merges_and_spans_topics() {
     let other = TopicId::from_bytes([4; 32]);
-    let (mut one, mut two) = (Batch::new(), Batch::new());
+    let mut one = Batch::new();
+    let mut two = Batch::new();
     one.extend(chain(1, topic(), 2));
     two.extend(chain(1, other, 3));
     two.extend(chain(1, topic(), 4));

@@ -267,7 +267,8 @@ fn rows_round_trip_and_truncated_rows_are_refused() {
     assert!(QuarantineUsage::decode(&bytes).is_err());
     let bytes = note::encode(&completeness());
     assert_eq!(note::decode(bytes).unwrap(), completeness());
-    let (node, bytes) = (known_peer().node, note::encode_peer(&known_peer()));
+    let node = known_peer().node;
+    let bytes = note::encode_peer(&known_peer());
     assert_eq!(note::decode_peer(node, &bytes).unwrap(), known_peer());
     for length in 0..bytes.len() {
         assert!(note::decode_peer(node, &bytes[..length]).is_err());

@@ -125,7 +125,8 @@ fn a_crash_during_replay_loses_nothing() {
 fn a_record_that_is_not_synced_is_never_visible() {
     // First the write fails, then the sync.
     for writes in 0..2 {
-        let (disk, batches) = (SimDisk::new(), batches());
+        let disk = SimDisk::new();
+        let batches = batches();
         let store = open(&disk);
         store.commit(&batches[0]).unwrap();
         store.commit(&batches[1]).unwrap();
@@ -151,7 +152,8 @@ fn an_entry_costs_one_write_and_one_sync_unless_it_evicts_another() {
         policy: Vec::new(),
     };
     store.set_topic(topic(), &record).unwrap();
-    let (mut quiet, mut busy) = (Chain::new(1), Chain::new(2));
+    let mut quiet = Chain::new(1);
+    let mut busy = Chain::new(2);
     let mut batch = single(quiet.next(b"a tip below the floor"));
     batch.extend((0..20).map(|_| busy.next(b"x")));
     store.commit(&batch).unwrap();
@@ -212,7 +214,8 @@ fn format_of(path: &Path) -> u8 {
 fn only_a_store_that_needs_its_wal_has_format_3() {
     let folder = tempfile::tempdir().unwrap();
     let (store, path) = killed(folder.path(), ID);
-    let (live, backup) = (store.path().to_owned(), folder.path().join("backup"));
+    let live = store.path().to_owned();
+    let backup = folder.path().join("backup");
     let expected = logs(&store);
     store.backup(&backup).unwrap();
     drop(store);
@@ -261,7 +264,8 @@ fn a_missing_foreign_or_corrupt_wal_is_refused_until_it_is_back() {
 fn restore_keeps_each_wal_with_its_store() {
     let folder = tempfile::tempdir().unwrap();
     let (store, path) = killed(folder.path(), ID);
-    let (whole, alone) = (folder.path().join("whole"), folder.path().join("alone"));
+    let whole = folder.path().join("whole");
+    let alone = folder.path().join("alone");
     restore(&path, &whole, false).unwrap();
     assert_eq!(logs_at(&whole), logs(&store));
 
@@ -274,7 +278,8 @@ fn restore_keeps_each_wal_with_its_store() {
 #[test]
 fn commits_are_durable_if_the_wal_cannot_be_created() {
     let folder = tempfile::tempdir().unwrap();
-    let (live, copy) = (folder.path().join("live"), folder.path().join("copy"));
+    let live = folder.path().join("live");
+    let copy = folder.path().join("copy");
     fs::create_dir(path_of(&live)).unwrap();
     let store = Store::open(&live, ID).unwrap();
     for batch in &batches()[..3] {
@@ -289,7 +294,8 @@ fn a_note_needs_no_checkpoint() {
     let disk = SimDisk::new();
     let store = open(&disk);
     store.commit(&Batch::new()).unwrap();
-    let (mut batch, syncs) = (single(Chain::new(1).next(b"x")), disk.syncs());
+    let mut batch = single(Chain::new(1).next(b"x"));
+    let syncs = disk.syncs();
     let record = CompletenessRecord::new(true, Timestamp::from_millis(9));
     batch.keep_note(topic(), Note::Completeness(record));
     let writes = disk.writes();

@@ -89,7 +89,8 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
                 .insert(&key::topic(no), &encode(record))?;
         }
         Note::Peer(peer) => {
-            let (key, row) = (key::node(no, &peer.node), encode_peer(peer));
+            let key = key::node(no, &peer.node);
+            let row = encode_peer(peer);
             if tables.known_peer.insert(&key, &*row)?.is_none() {
                 evict_peer(tables, no)?;
             }

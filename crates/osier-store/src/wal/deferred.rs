@@ -123,7 +123,8 @@ impl Store {
             return Ok(None);
         };
 
-        let (topic, reported) = (chain.topic.0, chain.totals());
+        let topic = chain.topic.0;
+        let reported = chain.totals();
         writer.chain = Some(chain);
         let mut backlog = self.inner.backlog.lock();
         let mut batch = backlog.take().map(|it| it.batch).unwrap_or_default();
@@ -161,11 +162,10 @@ impl ChainEnd {
     /// The chain of `next`, unless holes, forks, retention or write access could affect an append.
     fn load(tables: &ReadTables, next: &Entry) -> Result<Option<Self>> {
         let header = next.header();
-        let (no, author) = (tables.number_or_unknown(&header.topic())?, header.author());
-        let (stats, head) = (
-            tables.stats(no)?,
-            tables.head(no, &author)?.unwrap_or_default(),
-        );
+        let no = tables.number_or_unknown(&header.topic())?;
+        let author = header.author();
+        let stats = tables.stats(no)?;
+        let head = tables.head(no, &author)?.unwrap_or_default();
         let [tip] = head.tips[..] else {
             return Ok(None);
         };

@@ -82,7 +82,8 @@ impl Store {
     /// The checkpoint keeps the log's position, because its records are needed until it is written.
     fn queue_checkpoint(&self, writer: &mut Writer) -> Result<QueuedWrites> {
         self.apply_backlog()?;
-        let (file, position) = (&self.inner.write_behind, writer.wal.position());
+        let file = &self.inner.write_behind;
+        let position = writer.wal.position();
         self.transaction(
             |_| Ok(()),
             |txn, _| {

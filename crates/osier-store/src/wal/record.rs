@@ -122,7 +122,8 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
 
 /// The batches to replay. Only deferred ones are merged: others could get different log positions.
 pub(super) fn decode(payloads: Vec<Vec<u8>>, version: u32) -> Result<Vec<Batch>> {
-    let (mut batches, mut was_deferred) = (Vec::<Batch>::new(), false);
+    let mut batches = Vec::<Batch>::new();
+    let mut was_deferred = false;
     for mut bytes in payloads {
         if version == 2 {
             // No notes, and not deferred.

@@ -148,7 +148,8 @@ impl Topic {
     pub(super) fn reset_buckets(&mut self, cx: &mut Context<'_>) {
         self.cancel_reads(cx);
         for bucket in self.buckets.values_mut() {
-            (bucket.evidence, bucket.fault) = (None, None);
+            bucket.evidence = None;
+            bucket.fault = None;
             bucket.due = bucket.due.min(cx.now);
         }
     }
@@ -160,7 +161,8 @@ impl Topic {
             // A node takes whatever its own bucket still has, also after a rollback.
             seen = Some(Timestamp::default());
         }
-        let (held, ticket) = (self.held.summary.set.count(), self.ticket.clone());
+        let held = self.held.summary.set.count();
+        let ticket = self.ticket.clone();
         let text_after = Lsn::new(self.ledger.text_asked(writer, TextSource::Bucket));
         let bucket = self.bucket_mut(writer);
         let verified = bucket.evidence.as_ref().map(|(_, it)| Box::new(it.clone()));
@@ -240,7 +242,8 @@ impl Topic {
         }
         let session = SessionId::from_bytes(cx.random_bytes());
         let progress = &mut self.bucket_mut(writer).progress;
-        (progress.session, progress.expected) = (Some(session), Some(expected));
+        progress.session = Some(session);
+        progress.expected = Some(expected);
         let mode = match expected {
             0 => Mode::Equal,
             _ if self.held.summary.set.is_empty() => Mode::Empty,
@@ -323,7 +326,8 @@ impl Topic {
             return;
         };
         // The checkpoint is an object of its own, and may be from a later upload than the head.
-        let (checkpoint, held) = (&heard.checkpoint, snapshot.summary.set);
+        let checkpoint = &heard.checkpoint;
+        let held = snapshot.summary.set;
         let is_included = checkpoint.set == held
             || checkpoint.time <= snapshot.time && checkpoint.set.count() <= held.count();
         let is_own_store = writer == me && checkpoint.store == self.ledger.store();
@@ -358,7 +362,8 @@ impl Topic {
 
     fn read_succeeded(&mut self, writer: NodeId, cx: &mut Context<'_>) {
         let bucket = self.bucket_mut(writer);
-        (bucket.fault, bucket.due) = (None, cx.now.after(limit::BUCKET_POLL));
+        bucket.fault = None;
+        bucket.due = cx.now.after(limit::BUCKET_POLL);
         bucket.backoff = Backoff::default();
         self.end_read(writer, ProviderOutcome::Drained, cx);
     }
@@ -373,7 +378,8 @@ impl Topic {
 
     fn report_fault(&mut self, writer: NodeId, fault: BucketFault, cx: &mut Context<'_>) {
         let bucket = self.bucket_mut(writer);
-        let (session, reason) = (bucket.progress.session, reason::bucket_fault(&fault));
+        let session = bucket.progress.session;
+        let reason = reason::bucket_fault(&fault);
         if session.is_some() {
             // There is a newer snapshot, whose entries we are known to lack.
             bucket.evidence = None;

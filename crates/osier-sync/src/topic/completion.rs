@@ -213,7 +213,8 @@ impl Topic {
             self.read_buckets(cx);
         }
         let fallback = self.fallback(&facts, &verdict, cx.me);
-        let (was_complete, was_stuck) = (self.completion.is_complete(), self.is_stuck());
+        let was_complete = self.completion.is_complete();
+        let was_stuck = self.is_stuck();
         self.report_verdict(verdict, fallback, cx);
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself(cx.me) {
             // Clients that found this archive incomplete ask again when they hear its watermark.
@@ -549,7 +550,8 @@ fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report
     if !same {
         // When our own floor is the limit, a deeper provider would not help.
         if !new.coverage.is_complete() && !by_own_floor {
-            let (provider, coverage) = (new.provider, new.coverage);
+            let provider = new.provider;
+            let coverage = new.coverage;
             events.push(SyncEvent::HistoryTruncated { provider, coverage });
         }
         events.push(SyncEvent::HistorySynced(new.clone()));

@@ -80,7 +80,8 @@ impl Topic {
     pub(super) fn broadcast_watermark(&mut self, cx: &mut Context<'_>) {
         // First, so that receivers need not remember the watermark as an unsigned announcement.
         self.gossip_checkpoint(cx);
-        let (summary, last) = (self.held.summary, self.held.last);
+        let summary = self.held.summary;
+        let last = self.held.last;
         self.broadcast(Gossip::Watermark(Watermark { summary, last }), cx);
     }
 
@@ -159,7 +160,8 @@ impl Topic {
     }
 
     fn on_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
-        let (mine, theirs) = (self.held.summary, heard.summary);
+        let mine = self.held.summary;
+        let theirs = heard.summary;
         if theirs.set.count() >= mine.set.count() {
             self.note_summary(signer, &theirs, cx.now);
         }

@@ -74,7 +74,9 @@ impl Topic {
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);
         self.recent = self.recent.max(recent.max());
-        let (mut token, mut trust, mut notes) = (None, None, self.take_unsaved(cx));
+        let mut token = None;
+        let mut trust = None;
+        let mut notes = self.take_unsaved(cx);
         match &origin {
             Origin::Session((peer, _), _, it) => token = it.clone().map(|it| (*peer, it)),
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
@@ -168,13 +170,16 @@ impl Topic {
 
     fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
         let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
-        let (mut opened_holes, mut missed) = (false, false);
+        let mut opened_holes = false;
+        let mut missed = false;
         let mut withheld = Vec::new();
         let mut dropped = Vec::new();
         let mut missing_text = None;
-        let (sent, mut known) = (pending.links.len() as u64, 0);
+        let sent = pending.links.len() as u64;
+        let mut known = 0;
         if let Some(mut report) = report {
-            (opened_holes, missed) = (report.holes_opened > 0, report.missed);
+            opened_holes = report.holes_opened > 0;
+            missed = report.missed;
             missing_text = report.missing_text;
             withheld = std::mem::take(&mut report.withheld);
             known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
@@ -279,7 +284,8 @@ impl Topic {
         } else {
             EntryPhase::Backfill
         };
-        let (from, upto) = (*from, *upto);
+        let from = *from;
+        let upto = *upto;
         self.emit(SyncEvent::Appended { from, upto, phase }, cx);
         for fork in report.forked {
             let event = SyncEvent::AuthorForked {
@@ -306,7 +312,8 @@ impl Topic {
                 cx.reply(command, failed());
             }
             Origin::BucketRead(key, _) => {
-                let (doing, cause) = ("recording a bucket's marker", error.to_string());
+                let doing = "recording a bucket's marker";
+                let cause = error.to_string();
                 self.read_stored(key, Err(ViewError { doing, cause }.into()), cx);
             }
             Origin::Ledger => self.ledger_not_saved(cx),

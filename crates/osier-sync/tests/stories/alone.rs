@@ -90,10 +90,8 @@ fn a_writer_that_has_more_is_asked_first() {
 fn what_a_ring_has_brought_is_not_missed() {
     let chain = &mut Chain::in_topic(9, PairConfig::topic());
     let entries: Vec<_> = (0..3).map(|_| chain.next(b"x")).collect();
-    let (whole, ring) = (
-        MemorySource::with(1, &entries),
-        MemorySource::with(2, &entries),
-    );
+    let whole = MemorySource::with(1, &entries);
+    let ring = MemorySource::with(2, &entries);
     ring.prune(PairConfig::topic(), entries[2].order_key());
     let drains = |desk: &mut Desk| {
         let (_, key) = desk.opened().remove(0);

@@ -14,8 +14,10 @@ fn a_named_entry_is_not_forgotten_over_a_summary() {
     let mut summary = Summary::empty();
     summary.set.insert(&entry.hash());
     summary.state = StateHash::from_bytes(*entry.hash().as_bytes());
-    let (hash, author) = (EntryHash::from_bytes([8; 32]), node(1));
-    let (seq, len) = (Seq::FIRST, 5_000);
+    let hash = EntryHash::from_bytes([8; 32]);
+    let author = node(1);
+    let seq = Seq::FIRST;
+    let len = 5_000;
     desk.hear(
         1,
         Gossip::Announce {
@@ -83,7 +85,8 @@ fn a_healed_partition_does_not_report_behind() {
         for (_, key) in desk.opened() {
             desk.starts(key, Mode::Empty);
             let entries = vec![entry.clone()];
-            let (batch, token) = (0, None);
+            let batch = 0;
+            let token = None;
             let event = SessionEvent::Ingest {
                 batch,
                 entries,
@@ -134,7 +137,8 @@ fn failed_retries_are_not_reported_again() {
 
 /// Fails each dial after `silent_ms`. Returns the report count and whether it kept dialling.
 fn tries_in_vain(desk: &mut Desk, silent_ms: u64) -> (usize, bool) {
-    let (mut told, mut tries) = (0, 0);
+    let mut told = 0;
+    let mut tries = 0;
     for _ in 0..600 {
         let outputs: Vec<_> = desk.outputs.drain(..).collect();
         for output in outputs {

@@ -24,7 +24,8 @@ impl Theirs {
     }
 
     fn watermark(&self) -> Gossip {
-        let (summary, last) = (self.summary, Lsn::new(1));
+        let summary = self.summary;
+        let last = Lsn::new(1);
         Gossip::Watermark(Watermark { summary, last })
     }
 }
@@ -75,7 +76,8 @@ fn a_hint_of_what_a_session_brings_waits_for_its_end() {
 /// The hint still applies if the session ends on a different state.
 #[test]
 fn a_hint_of_what_a_session_did_not_bring_stands() {
-    let (theirs, others) = (Theirs::new(b"x"), Theirs::new(b"y"));
+    let theirs = Theirs::new(b"x");
+    let others = Theirs::new(b"y");
     let (mut desk, key) = asking(&theirs);
     desk.hear(3, theirs.watermark());
     desk.pass(1_000);
@@ -89,7 +91,8 @@ fn a_hint_of_what_a_session_did_not_bring_stands() {
 /// A provider cannot suppress another's claim by announcing the same state and stalling.
 #[test]
 fn a_hint_waits_for_a_session_for_a_moment_only() {
-    let (theirs, others) = (Theirs::new(b"x"), Theirs::new(b"y"));
+    let theirs = Theirs::new(b"x");
+    let others = Theirs::new(b"y");
     let (mut desk, key) = asking(&theirs);
     desk.drains_one_of(key, &theirs.entries);
     let slow = desk.opened().into_iter().find(|(by, _)| *by == node(3));
@@ -119,7 +122,8 @@ fn a_hole_is_not_accepted_unseen() {
     desk.holes = 1;
     desk.hear(9, Gossip::Live(next.to_wire()));
     desk.store();
-    let (topic, peer) = (desk.topic, node(5));
+    let topic = desk.topic;
+    let peer = node(5);
     let up = true;
     desk.give(Input::Neighbor { topic, peer, up });
     desk.pass(1_000);
@@ -178,7 +182,8 @@ fn watermark_forged() {
 fn a_stranger_with_many_claims_is_asked_now_and_then() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.drains();
-    let (topic, peer) = (desk.topic, node(5));
+    let topic = desk.topic;
+    let peer = node(5);
     let up = true;
     desk.give(Input::Neighbor { topic, peer, up });
     let mut asked = 0;

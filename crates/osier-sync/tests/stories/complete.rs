@@ -229,7 +229,8 @@ fn an_owner_that_lost_its_store_is_complete_by_an_archive_or_by_declaration() {
     let mut declared = starts_with(1, 1, Role::Archive, notes);
     declared.is_alone_for(10_000);
     assert_eq!(declared.phase(), TopicPhase::Failed);
-    let (command, topic) = (CommandId(9), declared.topic);
+    let command = CommandId(9);
+    let topic = declared.topic;
     declared.give(Input::DeclareComplete { command, topic });
     assert_eq!(declared.phase(), TopicPhase::Failed, "not durable yet");
     declared.store();

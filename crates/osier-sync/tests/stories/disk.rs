@@ -20,7 +20,8 @@ fn receiving() -> (Desk, SessionKey) {
     let (_, key) = desk.opened().pop().expect("the owner is asked");
     desk.starts(key, Mode::Empty);
     let entries = vec![Chain::in_topic(9, desk.topic).next(b"x")];
-    let (batch, token) = (0, None);
+    let batch = 0;
+    let token = None;
     let event = SessionEvent::Ingest {
         batch,
         entries,
@@ -87,7 +88,9 @@ fn a_full_trust_list_is_said_before_anything_is_written() {
     };
     let mut desk = Desk::begin(1, 1, setup);
     desk.outputs.clear();
-    let (command, topic, node) = (CommandId(7), desk.topic, node(5));
+    let command = CommandId(7);
+    let topic = desk.topic;
+    let node = node(5);
     let entry = Some((Rank::DEFAULT, Role::Archive));
     desk.give(Input::Trust {
         command,

@@ -52,7 +52,8 @@ fn a_dispute_is_looked_into_again_when_this_node_has_changed() {
 #[test]
 fn a_dispute_is_looked_into_again_when_the_provider_is_heard_to_agree() {
     let mut desk = disputed();
-    let (summary, last) = (Summary::empty(), Lsn::START);
+    let summary = Summary::empty();
+    let last = Lsn::START;
     desk.hear(1, Gossip::Watermark(Watermark { summary, last }));
     desk.pass(12_000);
     let asked: Vec<NodeId> = desk.opened().into_iter().map(|(node, _)| node).collect();
@@ -70,7 +71,8 @@ fn a_stranger_that_was_lost_and_is_back_is_asked_when_it_counts() {
         }
     };
     unreachable(&mut desk);
-    let (topic, peer) = (desk.topic, node(3));
+    let topic = desk.topic;
+    let peer = node(3);
     let neighbor = |up| Input::Neighbor { topic, peer, up };
     desk.give(neighbor(true));
     let (asked, key) = desk.opened().pop().expect("there is nobody else");

@@ -12,7 +12,8 @@ impl Desk {
             kind: Kind::NOSTR,
             item: vec![b'x'; bytes].into(),
         });
-        let (mut passed, mut broadcasts) = (None, 0);
+        let mut passed = None;
+        let mut broadcasts = 0;
         for output in self.outputs.drain(..) {
             match output {
                 Output::Reply { result, .. } => {
@@ -80,7 +81,8 @@ fn an_ephemeral_item_is_passed_on_or_its_publisher_is_told() {
 #[test]
 fn ephemeral_items_are_heard_up_to_a_rate_of_each_signer() {
     let mut desk = Desk::open(1, 1, Role::Archive);
-    let (topic, burst) = (desk.topic, u64::from(limit::EPHEMERAL_RECEIVED.burst));
+    let topic = desk.topic;
+    let burst = u64::from(limit::EPHEMERAL_RECEIVED.burst);
     let heard: usize = (0..burst * 3)
         .map(|n| desk.hear_ephemeral(2, topic, n))
         .sum();

@@ -128,7 +128,9 @@ fn writers_that_are_away_are_dialled_in_turn() {
     for writer in 10..110 {
         desk.trusts_as(writer, Role::Peer);
     }
-    let (mut under_way, mut most, mut wakes) = (VecDeque::new(), 0, 0);
+    let mut under_way = VecDeque::new();
+    let mut most = 0;
+    let mut wakes = 0;
     let end = desk.now.after(Duration::from_secs(120));
     while let Some(at) = desk.engine.deadline().filter(|at| *at <= end) {
         wakes += 1;

@@ -7,7 +7,8 @@ impl Desk {
     fn asks_a_stranger(&mut self, stranger: u64) -> SessionKey {
         let (_, owner) = self.opened().pop().expect("the owner is asked");
         self.unreachable(owner);
-        let (topic, peer) = (self.topic, node(stranger));
+        let topic = self.topic;
+        let peer = node(stranger);
         let up = true;
         self.give(Input::Neighbor { topic, peer, up });
         let (asked, key) = self.opened().pop().expect("there is nobody else");
@@ -17,7 +18,8 @@ impl Desk {
 
     /// Drains the granted and cancelled sessions.
     fn served(&mut self) -> (Vec<SessionKey>, Vec<SessionKey>) {
-        let (mut granted, mut given_up) = (Vec::new(), Vec::new());
+        let mut granted = Vec::new();
+        let mut given_up = Vec::new();
         for output in self.outputs.drain(..) {
             match output {
                 Output::AdmitSession(grant) => granted.push(grant.key),
@@ -51,7 +53,8 @@ fn a_new_request_replaces_an_earlier_session() {
 #[test]
 fn made_up_signers_fill_no_memory_and_displace_nobody_in_use() {
     let mut desk = Desk::open(1, 9, Role::Peer);
-    let (topic, peer) = (desk.topic, node(5));
+    let topic = desk.topic;
+    let peer = node(5);
     let key = desk.asks_a_stranger(5);
     let up = false;
     desk.give(Input::Neighbor { topic, peer, up });
@@ -149,7 +152,8 @@ fn an_inbound_connection_cancels_the_redial() {
     let (_, carrier) = desk.opened().remove(0);
     desk.starts(carrier, Mode::Empty);
     for up in [true, false].repeat(12) {
-        let (topic, peer) = (desk.topic, node(1));
+        let topic = desk.topic;
+        let peer = node(1);
         desk.give(Input::Neighbor { topic, peer, up });
     }
     desk.is_asked_by(1);

@@ -205,7 +205,8 @@ impl Desk {
 
     /// Delivers a previously signed message.
     fn hear_again(&mut self, said: &Bytes) {
-        let (topic, bytes) = (self.topic, said.clone());
+        let topic = self.topic;
+        let bytes = said.clone();
         self.give(Input::Gossip { topic, bytes });
     }
 
@@ -268,7 +269,8 @@ impl Desk {
 
     /// A node asks for a session.
     fn is_asked_by(&mut self, from: u64) {
-        let (binding, request) = ([5; 32], RequestId::from_bytes([6; 16]));
+        let binding = [5; 32];
+        let request = RequestId::from_bytes([6; 16]);
         let keys = ticket(self.owner).keys();
         let hello = Hello {
             versions: vec![WIRE_VERSION],

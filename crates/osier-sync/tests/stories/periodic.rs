@@ -90,7 +90,8 @@ fn a_slow_audit_keeps_nobody_else_from_being_asked() {
 fn a_neighbor_is_audited_though_its_connection_has_closed() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     let up = true;
-    let (topic, peer) = (desk.topic, node(1));
+    let topic = desk.topic;
+    let peer = node(1);
     desk.give(Input::Neighbor { topic, peer, up });
     answer(&mut desk, &[]);
     desk.give(Input::PeerLost { peer });

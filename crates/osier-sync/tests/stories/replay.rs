@@ -16,7 +16,8 @@ fn announced() -> Gossip {
 
 /// An empty node's watermark.
 pub(super) fn nothing_held() -> Gossip {
-    let (summary, last) = (Summary::empty(), Lsn::START);
+    let summary = Summary::empty();
+    let last = Lsn::START;
     Gossip::Watermark(Watermark { summary, last })
 }
 
@@ -60,7 +61,8 @@ fn reconnecting_resets_the_replay_filter() {
     desk.sequence = 1_000_000;
     desk.hear(1, nothing_held());
     desk.sequence = 0;
-    let (topic, peer) = (desk.topic, node(1));
+    let topic = desk.topic;
+    let peer = node(1);
     desk.hear_watermark(1, 5);
     desk.pass(1_000);
     assert_eq!(desk.phase(), TopicPhase::Synced, "an old word");

@@ -74,7 +74,8 @@ impl Topic {
     /// # Errors
     /// If this node lacks part of the history, or the bucket fails. The next call resumes.
     pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
-        let (buckets, uploads) = (&self.inner.buckets, self.uploads());
+        let buckets = &self.inner.buckets;
+        let uploads = self.uploads();
         let mut sent = uploads.sent.lock().await;
         let former = self.destination();
         let destination = if let Some(to) = &to {
@@ -114,7 +115,8 @@ impl Topic {
             }
             if let Some(former) = former.filter(|it| it.url != to.url) {
                 self.require_present(&former)?;
-                let (left, url) = (self.recovery(&former)?, to.url.to_string());
+                let left = self.recovery(&former)?;
+                let url = to.url.to_string();
                 left.save_successor(self.id(), Some(&url)).await?;
             }
             Ok::<_, Error>(())
@@ -130,7 +132,8 @@ impl Topic {
     /// # Errors
     /// If there is none, the node's settings require one, or the disk fails.
     pub async fn stop_archiving(&self) -> Result<Destination> {
-        let (buckets, uploads) = (&self.inner.buckets, self.uploads());
+        let buckets = &self.inner.buckets;
+        let uploads = self.uploads();
         let mut sent = uploads.sent.lock().await;
         if buckets.settings.destination.is_some() && self.role() == Role::Archive {
             let why = "the setting bucket.url archives this topic; unset it first";
@@ -185,7 +188,8 @@ impl Topic {
         url: Option<&BucketUrl>,
         full: bool,
     ) -> Result<ArchiveReport> {
-        let (buckets, known) = (&self.inner.buckets, self.buckets()?);
+        let buckets = &self.inner.buckets;
+        let known = self.buckets()?;
         let preference = |it: &NodeId| (*it == buckets.me, *it == self.owner());
         let writer = known
             .keys()

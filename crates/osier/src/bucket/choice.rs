@@ -184,7 +184,8 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
 
 fn write(path: &Path, value: &impl Serialize) -> Result<()> {
     let replace = || -> io::Result<()> {
-        let (dir, fresh) = (path.with_file_name(""), path.with_added_extension("new"));
+        let dir = path.with_file_name("");
+        let fresh = path.with_added_extension("new");
         fs::create_dir_all(dir)?;
         let mut file = File::create(&fresh)?;
         file.write_all(&serde_json::to_vec(value)?)?;

@@ -75,9 +75,11 @@ impl Lookups {
     fn archives(&self, store: &Store, id: TopicId) -> Result<(Vec<(NodeId, TopicCopy)>, Reason)> {
         let buckets = &self.buckets;
         let record = store.topic(id)?.ok_or(Error::UnknownTopic(id))?;
-        let (ticket, rows) = (topic_ticket(&record)?, store.control(id)?);
+        let ticket = topic_ticket(&record)?;
+        let rows = store.control(id)?;
         let access = AccessList::read(rows.iter().map(ControlRow::parts));
-        let (mut named, mut archives) = (access.buckets(&ticket), Vec::new());
+        let mut named = access.buckets(&ticket);
+        let mut archives = Vec::new();
         let own = buckets
             .destination(id, record.role)?
             .map(|it| (buckets.me, it.url));

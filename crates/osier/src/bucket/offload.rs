@@ -62,7 +62,8 @@ struct Offloader {
 
 impl Offloader {
     async fn run(self, mut changes: watch::Receiver<u64>, backlog: Arc<Notify>) {
-        let (mut rounds, mut reclaimed) = (Rounds::default(), Instant::now());
+        let mut rounds = Rounds::default();
+        let mut reclaimed = Instant::now();
         let mut topics = Vec::new();
         loop {
             let reclaims = reclaimed.elapsed() >= INTERVAL;

@@ -54,7 +54,8 @@ pub(super) struct RecoveryRecord {
 
 impl RecoveryRecord {
     pub(super) fn of(topic: &Topic, destination: &Destination) -> Result<Self> {
-        let (store, id) = (topic.inner.store()?, topic.id());
+        let store = topic.inner.store()?;
+        let id = topic.id();
         Ok(Self {
             topic: store.topic(id)?.ok_or(Error::UnknownTopic(id))?,
             trust: store
@@ -73,7 +74,8 @@ impl RecoveryRecord {
             trust,
             read_url,
         } = self;
-        let (store, destination) = (osier.store()?, Destination { url, read_url });
+        let store = osier.store()?;
+        let destination = Destination { url, read_url };
         let ticket = topic_ticket(&topic)?.with_bucket(osier.id(), destination.announced())?;
         let id = ticket.topic();
         osier.home().set_destination(id, Some(&destination))?;
@@ -147,9 +149,11 @@ impl Osier {
         url: &BucketUrl,
         records: Vec<Result<(RecoveryRecord, Members)>>,
     ) -> Result<Vec<Result<RestoredTopic>>> {
-        let (mut topics, mut results) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut results = Vec::new();
         for record in records {
-            let (osier, url) = (self.clone(), url.clone());
+            let osier = self.clone();
+            let url = url.clone();
             let install = move || {
                 let (record, members) = record?;
                 record.install(&osier, url, members)
@@ -169,14 +173,16 @@ impl Osier {
 impl Topic {
     /// Where uploads went after they left this bucket, unless it has been copied to that place.
     async fn successor_of(&self, url: &BucketUrl) -> Result<Option<String>> {
-        let (url, read_url) = (url.clone(), None);
+        let url = url.clone();
+        let read_url = None;
         let here = Destination { url, read_url };
         let successor = self.recovery(&here)?.load_successor(self.id()).await?;
         Ok(successor.filter(|it| *it != here.url.to_string()))
     }
 
     async fn until_restored(&self, url: &BucketUrl) -> Result<RestoredTopic> {
-        let (node, name) = (self.inner.node().await?, self.name().to_owned());
+        let node = self.inner.node().await?;
+        let name = self.name().to_owned();
         let (entries, verified) = loop {
             let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
             let own = state.buckets.into_iter().find(|it| it.writer == node.id());

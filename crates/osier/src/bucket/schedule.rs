@@ -23,7 +23,8 @@ const UPLOADS_MAX: usize = 4;
 impl Inner {
     /// Does nothing unless the node is online and some topic has a destination.
     pub(crate) fn start_uploads(self: &Arc<Self>) {
-        let (buckets, node) = (&self.buckets, Arc::downgrade(self));
+        let buckets = &self.buckets;
+        let node = Arc::downgrade(self);
         if !buckets.is_online
             || buckets.settings.destination.is_none() && !buckets.home.has_destinations()
         {
@@ -31,7 +32,8 @@ impl Inner {
         }
         let interval = buckets.settings.interval;
         let repeat = async move {
-            let (mut rounds, turns) = (Rounds::default(), Arc::new(Semaphore::new(UPLOADS_MAX)));
+            let mut rounds = Rounds::default();
+            let turns = Arc::new(Semaphore::new(UPLOADS_MAX));
             while let Some(inner) = node.upgrade() {
                 Osier { inner }.start_round(&mut rounds, &turns, Audit::Daily);
                 rounds.run_until(sleep(interval)).await;
@@ -51,7 +53,8 @@ impl Osier {
         };
         task.abort();
         let _cancelled = task.await;
-        let (mut rounds, turns) = (Rounds::default(), Arc::new(Semaphore::new(UPLOADS_MAX)));
+        let mut rounds = Rounds::default();
+        let turns = Arc::new(Semaphore::new(UPLOADS_MAX));
         self.start_round(&mut rounds, &turns, Audit::Later);
         if timeout(LAST_UPLOAD_MAX, rounds.finish()).await.is_err() {
             tracing::warn!("stopping before the newest history has reached the bucket");

@@ -178,11 +178,10 @@ impl Topic {
     ) -> Result<bool> {
         self.require_present(to)?;
         let records = self.records(to).await?;
-        let (uploader, marker) = (self.uploader(to, sent)?, self.statement().await?.marker);
-        let (is_current, archive) = (
-            uploader.is_current(&marker, audit),
-            uploader.archive().clone(),
-        );
+        let uploader = self.uploader(to, sent)?;
+        let marker = self.statement().await?.marker;
+        let is_current = uploader.is_current(&marker, audit);
+        let archive = uploader.archive().clone();
         let has_records = sent.records.as_ref() == Some(&records);
         if is_current && has_records {
             return Ok(false);
@@ -227,7 +226,8 @@ impl Topic {
     /// A node that has just started may need an answer from the other archives. Without it, the
     /// copy would confirm nothing.
     async fn wait_for_verdict(&self) -> Result<()> {
-        let (node, deadline) = (self.inner.node().await?, Instant::now() + VERDICT_WAIT_MAX);
+        let node = self.inner.node().await?;
+        let deadline = Instant::now() + VERDICT_WAIT_MAX;
         while Instant::now() < deadline {
             let marker = node.bucket_snapshot(self.id()).await?.marker;
             let phase = node.state(self.id()).await.map(|state| state.phase);
@@ -261,7 +261,8 @@ impl Topic {
         sent: &mut Sent,
         audit: Audit,
     ) -> Result<Uploaded> {
-        let (writer, url) = (self.inner.id(), Some(to.announced().to_owned()));
+        let writer = self.inner.id();
+        let url = Some(to.announced().to_owned());
         let uploader = self.uploader(to, sent)?;
         let history = self.upload(uploader, audit).await?;
         // An empty topic stays empty, so that it still yields its name to a joined one.

@@ -318,7 +318,8 @@ impl SpaceWatch {
     }
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {
-        let (id, sender) = (topic.id(), self.sender.clone());
+        let id = topic.id();
+        let sender = self.sender.clone();
         self.followed.insert(id);
         self.streams.spawn(async move {
             while let Some(event) = watch.next().await {

@@ -43,7 +43,8 @@ fn synced(event: SpaceEvent) -> (u64, usize) {
 /// `POL-6`: one verdict covers all topics. It is withdrawn when the list grows, then reissued.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_space_of_twenty_topics_joins_with_one_word() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let owner = node(here.path()).await;
     let space = owner.create_space("team").await.unwrap();
     for n in 0..20 {
@@ -85,7 +86,8 @@ async fn a_space_of_twenty_topics_joins_with_one_word() {
 /// `POL-6`: the verdict stays `Synced` while a topic goes from complete to a floor.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_reports_a_change_of_completeness_alone() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let owner = node(here.path()).await;
     let space = owner.create_space("team").await.unwrap();
     let topic = owner.create_topic("general").await.unwrap();
@@ -159,7 +161,8 @@ async fn a_list_that_comes_while_a_watch_begins_is_not_missed() {
 /// `ENT-33`.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_owner_grants() {
-    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
     let owner = node(here.path()).await;
     let topic = owner.create_topic("lobby").await.unwrap();
     let other = node(there.path()).await;

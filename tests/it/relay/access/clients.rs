@@ -30,7 +30,8 @@ fn upgrade(node: &Node, headers: &str) -> String {
          Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n{headers}\r\n"
     );
     stream.write_all(request.as_bytes()).expect("it reads");
-    let (mut head, mut byte) = (String::new(), [0]);
+    let mut head = String::new();
+    let mut byte = [0];
     while !head.ends_with("\r\n\r\n") {
         stream.read_exact(&mut byte).expect("it answers");
         head.push(byte[0].into());

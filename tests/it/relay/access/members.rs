@@ -39,7 +39,8 @@ fn users_join_by_invite_and_leave() {
     let own = document(&node)["self"].clone();
 
     let code = node.ok(&["member", "invite"]);
-    let (mut first, mut second) = (user(&node, 1), user(&node, 2));
+    let mut first = user(&node, 1);
+    let mut second = user(&node, 2);
     assert_refused(&mut first, &note(1, 1, ""), "restricted: ");
     assert_refused(&mut first, &join(1, "guess"), "not valid");
     first.publish_all([&join(1, &code), &note(1, 1, "")]);
@@ -175,7 +176,8 @@ fn the_member_list_has_allowed_keys_and_lacks_banned_ones() {
 #[test]
 fn strangers_reach_the_inbox_of_members_only() {
     let node = start("write = 'members'");
-    let (member, other) = (pubkey(1).to_string(), pubkey(2).to_string());
+    let member = pubkey(1).to_string();
+    let other = pubkey(2).to_string();
     node.ok(&["member", "add", &member]);
     let to = |key: &str, kind| event(7, now(), kind, &[&["p", key]], "hello");
     let mut stranger = Client::connect(&node);

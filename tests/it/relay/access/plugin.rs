@@ -75,7 +75,8 @@ fn a_plugin_decides_and_its_failures_refuse() {
 fn a_hanging_plugin_holds_up_only_its_client() {
     let node = start("");
     use_plugin(&node, "plugin_timeout_s = 600");
-    let (mut stuck, mut other) = (Client::connect(&node), Client::connect(&node));
+    let mut stuck = Client::connect(&node);
+    let mut other = Client::connect(&node);
     stuck.text(&format!("[\"EVENT\",{}]", note(1, 1, "hang").json()));
     until(|| !requests(&node).is_empty());
     other.publish_all([&note(2, 1, "")]);
@@ -88,9 +89,11 @@ fn a_hanging_plugin_holds_up_only_its_client() {
 
 #[test]
 fn mirrored_events_pass_the_plugin() {
-    let (source, node) = (Node::start(), start(""));
+    let source = Node::start();
+    let node = start("");
     let mut writer = Client::connect(&source);
-    let (url, good) = (writer.url().to_owned(), note(1, 1, "good"));
+    let url = writer.url().to_owned();
+    let good = note(1, 1, "good");
     writer.publish_all([&good, &note(1, 1, "spam"), &note(1, 1, "shadow")]);
     reload(&node, "plugin = 'exit 1'");
     assert!(

@@ -12,7 +12,8 @@ use crate::{
 #[test]
 fn only_the_chosen_audience_may_write() {
     let node = start("write = 'authenticated'");
-    let (mut anonymous, mut former) = (Client::connect(&node), user(&node, 2));
+    let mut anonymous = Client::connect(&node);
+    let mut former = user(&node, 2);
     assert_eq!(document(&node)["limitation"]["restricted_writes"], true);
     assert_refused(&mut anonymous, &note(2, 1, ""), "auth-required: ");
     former.publish_all([&note(2, 1, "")]);
@@ -66,7 +67,8 @@ fn only_the_chosen_audience_may_read() {
     let listed = |n| format!("read = 'listed'\nlisted_keys = ['{}']\n", pubkey(n));
     let node = start(&(listed(1) + "auth_grace_ms = 60000"));
     assert_eq!(document(&node)["limitation"]["auth_required"], true);
-    let (all, stored) = ([json!({})], note(3, 1, ""));
+    let all = [json!({})];
+    let stored = note(3, 1, "");
     let mut anonymous = Client::connect(&node);
     anonymous.publish_all([&stored]);
     assert!(

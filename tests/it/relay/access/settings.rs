@@ -87,7 +87,8 @@ fn advertised_limits_are_the_enforced_ones() {
     for (_, field, value) in limits {
         assert_eq!(shown["limitation"][field], value, "{field}");
     }
-    let (mut client, at) = (Client::connect(&node), now());
+    let mut client = Client::connect(&node);
+    let at = now();
     client.publish_all(&[1, 2, 3].map(|n| event(n, at, 1, &[&["t"]], "abc")));
     assert_refused(&mut client, &note(1, at, "abcd"), "content");
     assert_refused(&mut client, &note(1, at - 601, ""), "too old");
@@ -123,13 +124,12 @@ fn advertised_limits_are_the_enforced_ones() {
 #[test]
 fn a_signer_that_slept_finds_its_requests() {
     let node = start("");
-    let (at, to) = (now(), pubkey(2).to_string());
+    let at = now();
+    let to = pubkey(2).to_string();
     let request = |at, kind| event(1, at, kind, &[&["p", &to]], "");
-    let (old, new, wrap) = (
-        request(at - 1, 24_133),
-        request(at, 24_133),
-        request(at, 21_059),
-    );
+    let old = request(at - 1, 24_133);
+    let new = request(at, 24_133);
+    let wrap = request(at, 21_059);
     let mut app = Client::connect(&node);
     app.publish_all([&old, &new, &wrap]);
 

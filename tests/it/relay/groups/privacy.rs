@@ -121,7 +121,8 @@ fn adding_private_events_changes_no_answer_to_an_outsider() {
     ];
     let node = Node::start_with(Folder::new(), &settings);
     node.until_status("lobby", is_complete);
-    let (mut admin, bait) = (login(&node, ADMIN), bait());
+    let mut admin = login(&node, ADMIN);
+    let bait = bait();
     let target = bait[0].id().to_string();
     admin.publish_all(&bait);
     admin.publish_all(&[

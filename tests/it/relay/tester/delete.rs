@@ -32,7 +32,8 @@ fn deletes_by_id() {
 #[test]
 fn deletes_by_a_tag_address() {
     let (_node, mut client) = relay();
-    let (event, delete) = (article(1, 1, "x"), delete_address(1, 0, "x"));
+    let event = article(1, 1, "x");
+    let delete = delete_address(1, 0, "x");
     client.publish_all([&event, &delete]);
     assert!(!is_there(&mut client, &event));
     assert_eq!(find(&mut client, json!({ "kinds": [5] })), ids([&delete]));
@@ -41,7 +42,8 @@ fn deletes_by_a_tag_address() {
 #[test]
 fn delete_by_a_tag_deletes_older_but_not_newer() {
     let (_node, mut client) = relay();
-    let (older, newer) = (article(1, 5, "x"), article(1, 1, "x"));
+    let older = article(1, 5, "x");
+    let newer = article(1, 1, "x");
     client.publish_all([&older, &newer, &delete_address(1, 3, "x")]);
     let of_address = json!({ "authors": [author(1)], "kinds": [30_023], "#d": ["x"] });
     assert_eq!(find(&mut client, of_address), ids([&newer]));

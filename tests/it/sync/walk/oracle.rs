@@ -250,7 +250,8 @@ impl Oracle {
         archive: Who,
         taken: u64,
     ) -> bool {
-        let (node, source) = (&self.nodes[who as usize], &self.nodes[archive as usize]);
+        let node = &self.nodes[who as usize];
+        let source = &self.nodes[archive as usize];
         let mut away = claim.away.as_array().into_iter().flatten();
         let listed = away.find(|away| away["node"] == source.id);
         let since = listed.map(|away| away["since"].as_u64().expect("a time"));

@@ -35,7 +35,8 @@ pub(super) async fn bulk(
     connections: usize,
     column: &mut Column<'_>,
 ) -> Result<()> {
-    let (before, begun) = (relay.usage(), Instant::now());
+    let before = relay.usage();
+    let begun = Instant::now();
     publish(relay, events, connections).await?;
     let rate = events.len() as f64 / begun.elapsed().as_secs_f64();
     let what = format!("ingest, {connections} connections");
@@ -58,7 +59,8 @@ pub(super) async fn bulk(
 
 pub(super) async fn singly(relay: &Relay, events: &[Event], column: &mut Column<'_>) -> Result<()> {
     let mut client = relay.connect().await?;
-    let (before, begun) = (relay.usage(), Instant::now());
+    let before = relay.usage();
+    let begun = Instant::now();
     let mut times = Vec::new();
     for event in events
         .iter()

@@ -19,7 +19,9 @@ const STRIDE_US: u64 = 7_919;
 const IDS_PER_REQUEST: usize = 200;
 
 pub(super) async fn measure(relay: &mut Relay, kills: u64, column: &mut Column<'_>) -> Result<()> {
-    let (corpus, mut next, mut all) = (Corpus::new(), 0, Vec::new());
+    let corpus = Corpus::new();
+    let mut next = 0;
+    let mut all = Vec::new();
     for (kill, windows) in (1..=kills).zip(WINDOWS.into_iter().cycle()) {
         let mut loads = Vec::new();
         for &window in windows {

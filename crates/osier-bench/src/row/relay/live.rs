@@ -110,7 +110,8 @@ pub(super) async fn publish_to(
             publisher.publish(&events, BURST_WINDOW).await?;
         }
     }
-    let (mut delays, mut listeners) = (Vec::new(), Vec::new());
+    let mut delays = Vec::new();
+    let mut listeners = Vec::new();
     while let Some(latencies) = tasks.join_next().await {
         let (client, own) = latencies??;
         listeners.push(client);

@@ -98,7 +98,8 @@ pub(super) async fn measure(
 async fn run(client: &mut Client, filter: &str, own: &ClientSet) -> Result<RunCost> {
     let limit = FrameLimit::new(FRAME_BYTES)?;
     let (mut initiator, frame) = MemoryInitiator::start(&own.items, limit)?;
-    let (mut have, mut need) = (Vec::new(), Vec::new());
+    let mut have = Vec::new();
+    let mut need = Vec::new();
     let mut done = RunCost::default();
     let mut text = format!("[\"NEG-OPEN\",\"n\",{filter},\"{}\"]", HEX.encode(&frame));
     loop {

@@ -63,7 +63,8 @@ pub(super) async fn newest<'c>(
     connections: usize,
     column: &'c mut Column<'_>,
 ) -> Result<&'c mut Measurement> {
-    let (before, begun) = (relay.usage(), Instant::now());
+    let before = relay.usage();
+    let begun = Instant::now();
     let pages = try_join_all((0..connections).map(|_| repeat(relay, query))).await?;
     let events = pages.iter().sum::<u64>() * query.events;
     let rate = events as f64 / begun.elapsed().as_secs_f64();
@@ -77,7 +78,8 @@ pub(super) async fn newest<'c>(
 /// Returns the number of answers. Each request replaces the previous subscription.
 async fn repeat(relay: &Relay, query: &Query<'_>) -> Result<u64> {
     let mut client = relay.connect().await?;
-    let (begun, mut answers) = (Instant::now(), 0);
+    let begun = Instant::now();
+    let mut answers = 0;
     while begun.elapsed() < PAGE_TIME {
         client
             .send(format!(r#"["REQ","q",{}]"#, query.filter))
@@ -118,7 +120,8 @@ pub(crate) async fn counts(
         ),
         ("a rare tag", r##"{"#t":["rare"]}"##, RARE),
     ] {
-        let (begun, mut times) = (Instant::now(), Vec::new());
+        let begun = Instant::now();
+        let mut times = Vec::new();
         while begun.elapsed() < COUNT_TIME {
             let sent = Instant::now();
             client.send(format!(r#"["COUNT","c",{filter}]"#)).await?;

@@ -13,7 +13,8 @@ use crate::{
 
 /// Reports the running node's addresses or, if none is running, whether one could start.
 pub(super) fn node(context: &Context) -> Vec<Finding> {
-    let (check, config) = (Check("node"), &context.config);
+    let check = Check("node");
+    let config = &context.config;
     match context.connect_running().and_then(|node| node.info()) {
         Ok(node) => {
             let running = check.ok(format!("running, reached at {}", node.addresses.join(", ")));
@@ -42,7 +43,8 @@ pub(super) fn node(context: &Context) -> Vec<Finding> {
 }
 
 fn api_port(config: &Config) -> Finding {
-    let (check, address) = (Check("API port"), config.listen_api);
+    let check = Check("API port");
+    let address = config.listen_api;
     let Err(error) = TcpListener::bind(address) else {
         return check.ok(format!("{address} is free"));
     };

@@ -109,12 +109,13 @@ impl Report {
         let mut json = json!({ "refused": self.refused });
         let mut imported = Vec::new();
         if self.imports_events {
-            (json["stored"], json["held"]) = (self.stored.into(), self.held.into());
+            json["stored"] = self.stored.into();
+            json["held"] = self.held.into();
             imported.push(plural(self.stored, "Nostr event"));
         }
         if self.imports_text {
-            (json["entries"], json["lines_before"]) =
-                (self.entries.into(), self.lines_before.into());
+            json["entries"] = self.entries.into();
+            json["lines_before"] = self.lines_before.into();
             imported.push(plural(self.entries, "line"));
         }
         let mut parts = vec![format!("imported {}", imported.join(" and "))];

@@ -63,7 +63,9 @@ struct Topic {
 
 impl fmt::Display for Banner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (api, page, data) = (or_dash(self.api.as_ref()), &self.dashboard, &self.data_dir);
+        let api = or_dash(self.api.as_ref());
+        let page = &self.dashboard;
+        let data = &self.data_dir;
         writeln!(f, "node    {}", self.node)?;
         writeln!(f, "peers   {}", self.addresses.join(" "))?;
         writeln!(f, "API     {api} (token in {data}/api.token)")?;

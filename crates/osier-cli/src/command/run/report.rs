@@ -60,7 +60,8 @@ async fn follow(out: Output, me: NodeId, topic: Topic) {
                 if !is_reported(&event) {
                     continue;
                 }
-                let (at, detail) = (watch.cursor(), watch.completion());
+                let at = watch.cursor();
+                let detail = watch.completion();
                 let message = Message::read(&topic, me, at, detail, &event).await;
                 out.note(format!("{name}: {}", text::event(out, &message)));
             }

@@ -96,12 +96,14 @@ impl Running {
         let mut state = self.state.lock();
         let (layers, mut report) = state.layers.reload()?;
         let mut config = Config::for_node(self.out, &layers)?;
-        let (old, new) = (&state.config.relay, &mut config.relay);
+        let old = &state.config.relay;
+        let new = &mut config.relay;
         if old.relay_key.is_some() && old.relay_key != new.relay_key {
             report
                 .needs_restart
                 .extend(new.relay_key.map(|_| "relay.key_file".to_owned()));
-            (new.relay_key, new.key) = (old.relay_key, old.key.clone());
+            new.relay_key = old.relay_key;
+            new.key = old.key.clone();
         }
         let reroutes = report.applied.iter().any(|it| ROUTING.contains(&&*it.key));
         let target = reroutes
@@ -115,7 +117,8 @@ impl Running {
         }
         state.attached.configure(settings);
         self.intake.configure(&config);
-        (state.layers, state.config) = (layers, config);
+        state.layers = layers;
+        state.config = config;
         if let Some(target) = target {
             self.retarget(&mut state, target);
         }

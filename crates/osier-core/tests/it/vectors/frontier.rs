@@ -108,8 +108,10 @@ fn states() -> Vec<Value> {
     let state = |name: &str, authors: &[Value]| json!({ "name": name, "authors": authors });
     let of = |name: &str, n: u32| json!({ "name": name, "numbered": n });
     // Ids that differ only in their last nibble give the deepest tree.
-    let (mut low, mut high) = ([4; 32], [4; 32]);
-    (low[31], high[31]) = (0x40, 0x41);
+    let mut low = [4; 32];
+    let mut high = [4; 32];
+    low[31] = 0x40;
+    high[31] = 0x41;
     vec![
         state("no author", &[]),
         state("one author", &[author([1; 32], &[(1, 7)])]),

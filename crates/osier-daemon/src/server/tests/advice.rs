@@ -13,7 +13,8 @@ async fn synced(topic: &Topic) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn joining_through_a_replay_node_names_the_trust_command() {
-    let (owner, joiner) = (Rig::start(|_| {}).await, Rig::start(|_| {}).await);
+    let owner = Rig::start(|_| {}).await;
+    let joiner = Rig::start(|_| {}).await;
     let topic = owner.osier.create_topic("photos").await.unwrap();
     topic.publish_many(vec!["x".into(); 50]).await.unwrap();
     let dir = tempfile::tempdir().unwrap();
@@ -34,7 +35,8 @@ async fn joining_through_a_replay_node_names_the_trust_command() {
             .unwrap()
             .unwrap();
         if let Event::Sync(SyncEvent::HistorySyncFailed { .. }) = event {
-            let (at, detail) = (watch.cursor(), watch.completion());
+            let at = watch.cursor();
+            let detail = watch.completion();
             break osier_api::Message::read(&topic, joiner.osier.id(), at, detail, &event).await;
         }
     };
@@ -57,7 +59,8 @@ async fn joining_through_a_replay_node_names_the_trust_command() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_writer_without_a_grant_is_told_to_ask_for_a_peer_grant() {
-    let (owner, writer) = (Rig::start(|_| {}).await, Rig::start(|_| {}).await);
+    let owner = Rig::start(|_| {}).await;
+    let writer = Rig::start(|_| {}).await;
     let topic = owner
         .osier
         .create_topic_for(Writing::Granted, "news")
@@ -66,7 +69,8 @@ async fn a_writer_without_a_grant_is_told_to_ask_for_a_peer_grant() {
     writer.osier.join(&topic.ticket().unwrap()).await.unwrap();
     let (status, body) = writer.post("/v1/topics/news/entries", "text/plain", b"hello");
     assert_eq!(status, 400);
-    let (id, node) = (topic.id().short(), writer.osier.id());
+    let id = topic.id().short();
+    let node = writer.osier.id();
     let error = body["error"].as_str().unwrap();
     assert!(
         error.ends_with(&format!("`osier grant {id} {node} --role peer`")),

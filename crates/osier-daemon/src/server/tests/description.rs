@@ -302,7 +302,8 @@ async fn every_path_answers_as_it_is_described() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn archiving_answers_as_it_is_described() {
-    let (rig, bucket) = (with_lobby().await, tempfile::tempdir().unwrap());
+    let rig = with_lobby().await;
+    let bucket = tempfile::tempdir().unwrap();
     let description = Description::of(&rig);
     let url = json!({ "url": bucket.path() }).to_string();
     for (method, path, body) in [

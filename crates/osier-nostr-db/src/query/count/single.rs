@@ -81,7 +81,8 @@ impl Single {
         context: &mut QueryContext,
         budget: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
-        let (filter, tally) = (&self.filter, &mut self.tally);
+        let filter = &self.filter;
+        let tally = &mut self.tally;
         let remaining = match &mut self.remaining {
             Some(remaining) => remaining,
             none => none.insert(Remaining::new(context, filter, tally, budget)?),
@@ -222,7 +223,8 @@ impl Cached {
         let set =
             sets::for_filter(snapshot.db.settings(), filter).filter(|_| tally.sketch.is_none());
         let Some(set) = set else { return Ok(None) };
-        let (items, window) = (snapshot.set(set)?, plan::window(filter));
+        let items = snapshot.set(set)?;
+        let window = plan::window(filter);
         let rank = |second: u64| {
             let rank = items.rank(&Bound::at_time(second));
             rank.map_err(|error| unreadable(&error))

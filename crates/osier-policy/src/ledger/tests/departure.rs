@@ -12,7 +12,8 @@ fn in_sync() -> Ledger {
 
 #[test]
 fn a_store_that_was_seen_to_leave_stays_settled() {
-    let (mut ledger, last) = (in_sync(), signed(A, 5, 100));
+    let mut ledger = in_sync();
+    let last = signed(A, 5, 100);
     assert_eq!(account(&ledger, A), Account::Settled);
     assert_eq!(ledger.covers(), [cover_of(&last, Sequel::Open)]);
     ledger.leave(id(A));
@@ -61,10 +62,8 @@ fn a_checkpoint_from_after_its_departure_reopens_a_store() {
     for (run, ms, expected) in table {
         let mut watching = in_sync();
         watching.leave(id(A));
-        let (mut restarted, later) = (
-            reloaded(&watching),
-            signed_with(A, 5, ms, |it| it.run = run),
-        );
+        let mut restarted = reloaded(&watching);
+        let later = signed_with(A, 5, ms, |it| it.run = run);
         restarted.learn(&later);
         assert_eq!(account(&restarted, A), expected, "run {run} at {ms}");
 
@@ -127,7 +126,8 @@ fn a_successor_replaces_a_store_but_a_clone_does_not() {
 
 #[test]
 fn a_declaration_gives_up_only_what_was_announced_before_it() {
-    let (mut ledger, lost) = (in_sync(), signed(B, 9, 200));
+    let mut ledger = in_sync();
+    let lost = signed(B, 9, 200);
     ledger.learn(&lost);
     ledger.hint(id(C), 30, None);
     ledger.set_recovery(Recovery::default());
@@ -159,7 +159,8 @@ fn a_declaration_gives_up_only_what_was_announced_before_it() {
 #[test]
 fn a_declaration_gives_up_own_stores_that_turn_up_later() {
     for (ms, expected) in [(500, Account::Settled), (501, Account::Ahead)] {
-        let (mut ledger, earlier) = (ledger(), signed_with(ME, 9, ms, |it| it.store = store(7)));
+        let mut ledger = ledger();
+        let earlier = signed_with(ME, 9, ms, |it| it.store = store(7));
         let mut undeclared = ledger.clone();
         undeclared.learn_own(&earlier);
         assert_eq!(account(&undeclared, ME), Account::Ahead);
@@ -171,7 +172,8 @@ fn a_declaration_gives_up_own_stores_that_turn_up_later() {
 
 #[test]
 fn the_end_of_a_recovery_closes_only_own_stores_and_excuses_no_entry() {
-    let (mut ledger, earlier) = (reloaded(&in_sync()), signed(ME, 9, 100));
+    let mut ledger = reloaded(&in_sync());
+    let earlier = signed(ME, 9, 100);
     ledger.renew(store(7));
     ledger.set_recovery(Recovery::default());
     ledger.learn_own(&earlier);

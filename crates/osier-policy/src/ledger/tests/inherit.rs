@@ -18,7 +18,8 @@ fn a_list_counts_once_its_checkpoint_is_covered() {
         (Sequel::Lost, Account::Settled, 0),
     ];
     for (sequel, expected, since) in table {
-        let (mut ledger, archive) = (ledger(), listing(B, &owner, sequel));
+        let mut ledger = ledger();
+        let archive = listing(B, &owner, sequel);
         ledger.learn(&owner);
         ledger.meet(&archive);
         assert_eq!(account(&ledger, A), Account::Ahead);
@@ -57,7 +58,8 @@ fn lists_are_followed_in_whatever_order_they_arrive() {
 
 #[test]
 fn a_list_does_not_answer_for_a_later_checkpoint() {
-    let (listed, later) = (signed(A, 5, 100), signed(A, 6, 200));
+    let listed = signed(A, 5, 100);
+    let later = signed(A, 6, 200);
     for (sequel, since) in [(Sequel::Left, 100), (Sequel::Lost, 0)] {
         let mut ledger = ledger();
         ledger.learn(&later);
@@ -98,7 +100,8 @@ fn a_false_list_does_not_outlive_the_trust_in_its_signer() {
 
 #[test]
 fn a_list_counts_although_its_signer_has_gone_on() {
-    let (mut ledger, owner) = (ledger(), signed(A, 5, 100));
+    let mut ledger = ledger();
+    let owner = signed(A, 5, 100);
     let archive = listing(B, &owner, Sequel::Left);
     ledger.learn(&owner);
     ledger.meet(&archive);
@@ -118,7 +121,8 @@ fn a_list_names_a_store_and_not_a_node() {
 
 #[test]
 fn an_inherited_declaration_gives_up_the_hint_too() {
-    let (mut ledger, owner) = (ledger(), signed(A, 5, 100));
+    let mut ledger = ledger();
+    let owner = signed(A, 5, 100);
     ledger.learn(&owner);
     ledger.hint(id(A), 9, None);
     drain(&mut ledger, &listing(B, &owner, Sequel::Lost));

@@ -78,7 +78,8 @@ impl GroupHost {
     }
 
     fn remove_events(&self, backlog: &mut Backlog) {
-        let (index, now) = (&self.relay.index, self.relay.clock.now().wall);
+        let index = &self.relay.index;
+        let now = self.relay.clock.now().wall;
         backlog.removals.extend(self.groups.take_removals());
         backlog.removals.retain(
             |Removal {
@@ -118,7 +119,8 @@ impl GroupHost {
     }
 
     pub(super) fn list_update(&self, id: &str) -> Result<ListUpdate, Reason> {
-        let (filter, now) = (self.groups.list_filter(id), self.relay.clock.now().wall);
+        let filter = self.groups.list_filter(id);
+        let now = self.relay.clock.now().wall;
         let index = &self.relay.index;
         let stored: Vec<Event> = on_index(|| index.view()?.scan_as_relay(filter, now).collect())?;
         Ok(self.groups.update_lists(id, &stored, now))
@@ -126,7 +128,8 @@ impl GroupHost {
 
     /// Removes some events of a deleted group, and returns whether those were the last.
     fn purge(&self, id: &str) -> Result<bool, EventDbError> {
-        let (view, now) = (self.relay.index.view()?, self.relay.clock.now().wall);
+        let view = self.relay.index.view()?;
+        let now = self.relay.clock.now().wall;
         let stays = |it: &Event| self.groups.outlives_group(it);
         let ids = [self.groups.list_filter(id), groups::timeline_filter(id)]
             .into_iter()

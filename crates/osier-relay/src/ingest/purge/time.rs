@@ -113,7 +113,8 @@ mod tests {
 
     /// The times to purge by, for readings of the wall clock after so many seconds.
     fn believed<const N: usize>(readings: [(u64, u64); N]) -> [u64; N] {
-        let (wall, at) = (Seconds::new(NOW).unwrap(), Instant::now());
+        let wall = Seconds::new(NOW).unwrap();
+        let at = Instant::now();
         let mut belief = Belief { wall, at };
         readings.map(|(after_s, wall)| {
             let at = at + Duration::from_secs(after_s);

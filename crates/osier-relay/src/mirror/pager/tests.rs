@@ -45,7 +45,8 @@ impl Relay {
     fn read(&self, filter: &Filter) -> Read {
         let mut pager = Pager::new(filter, Seconds::MAX);
         assert!(pager.begin(Span::ALL));
-        let (mut seen, mut covered) = (BTreeSet::new(), Coverage::none());
+        let mut seen = BTreeSet::new();
+        let mut covered = Coverage::none();
         for _ in 0..10_000 {
             let page = self.answer(&pager.filter());
             seen.extend(page.iter().map(UnverifiedEvent::claimed_id));

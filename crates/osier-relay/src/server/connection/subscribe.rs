@@ -87,7 +87,8 @@ impl Connection {
             filters.truncate(limit::EPHEMERAL_FILTERS_MAX);
             self.shortfalls.insert(generation, Shortfall::Unread);
         }
-        let (view, now) = (self.relay.index.view()?, self.relay.clock.now().wall);
+        let view = self.relay.index.view()?;
+        let now = self.relay.clock.now().wall;
         let order = |event: &Event| (Reverse(event.created_at()), event.id());
         let mut chosen = BTreeMap::new();
         for filter in filters {

@@ -77,7 +77,8 @@ impl Burst {
         };
         self.release();
         // RFC 1951, section 3.2.4.
-        let (len, nlen) = (length.to_le_bytes(), (!length).to_le_bytes());
+        let len = length.to_le_bytes();
+        let nlen = (!length).to_le_bytes();
         let payload = [&[0][..], &len, &nlen, head.as_bytes(), &event.payload].concat();
         LAST_EVENT.set(Some(event));
         Ok(payload)

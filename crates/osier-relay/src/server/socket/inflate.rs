@@ -15,7 +15,8 @@ pub(super) fn inflate(payload: &[u8], max_size: usize) -> Result<Vec<u8>, Error>
     let input = [payload, &TRAILER].concat();
     DECOMPRESSOR.with_borrow_mut(|decompressor| {
         decompressor.reset(false);
-        let (mut message, mut rest) = (Vec::new(), &input[..]);
+        let mut message = Vec::new();
+        let mut rest = &input[..];
         let mut streams = 0;
         loop {
             let room = max_size + 1 - message.len();

@@ -162,7 +162,8 @@ fn invalid_compression_closes_the_connection() {
 fn inflation_stops_at_the_limit() {
     assert_eq!(inflate(&deflated(&vec![0; MAX]), MAX).unwrap().len(), MAX);
     let error = inflate(&deflated(&vec![0; 50 * MAX]), MAX).unwrap_err();
-    let (size, max_size) = (MAX + 1, MAX);
+    let size = MAX + 1;
+    let max_size = MAX;
     let expected = CapacityError::MessageTooLong { size, max_size };
     assert!(matches!(error, Error::Capacity(it) if it == expected));
 }

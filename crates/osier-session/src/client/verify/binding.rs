@@ -29,7 +29,8 @@ impl Granted {
             marker.request,
         );
         self.check_binding(signer, ids, config)?;
-        let (covers, announced) = (&marker.covers, &self.ack.summary);
+        let covers = &marker.covers;
+        let announced = &self.ack.summary;
         let same = covers.set == announced.set
             && covers.state == announced.state
             && covers.authors == announced.authors

@@ -209,7 +209,8 @@ fn an_owner_restored_from_its_bucket_confirms_nothing_by_itself() {
 #[test]
 fn a_checkpoint_from_the_future_is_refused() {
     let mut world = uploaded(5, 1);
-    let (node, by_ms) = (OWNER, 86_400_000);
+    let node = OWNER;
+    let by_ms = 86_400_000;
     world.act(&Action::WallJump { node, by_ms });
     world.upload(OWNER);
     world.stop(OWNER);

@@ -78,7 +78,8 @@ fn case_ir_09_the_last_stamp_of_all_drags_no_clock_along() {
 
 /// Each node keeps stamping entries by its own clock. Node 0's is right, node 1's is off.
 fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
-    let (right, wrong) = (world.node_id(0), world.node_id(1));
+    let right = world.node_id(0);
+    let wrong = world.node_id(1);
     let (_, first) = world.stamps(0, 0)[0];
     world.publish(0, 0, 4);
     reaches(world, 1, held + 4, 20 * SEC);
@@ -322,7 +323,8 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
     reaches(&mut world, 1, 600, 90 * SEC);
     assert_eq!(world.duplicates_received(1), 0, "nothing begins again");
     let mut last = BTreeMap::new();
-    let (mut reached, mut steps) = (Vec::new(), 0);
+    let mut reached = Vec::new();
+    let mut steps = 0;
     for (_, event) in world.events(1, 0) {
         match event {
             SyncEvent::Progress {
@@ -362,7 +364,8 @@ fn case_wi_01_an_owner_needs_no_grant() {
     world.publish(0, 0, 5);
     world.start(1);
     reaches(&mut world, 1, 5, 20 * SEC);
-    let (owner, member) = (world.node_id(0), world.node_id(1));
+    let owner = world.node_id(0);
+    let member = world.node_id(1);
     assert!(vouchers(&world, 1).contains(&owner));
     world.stop(0);
     world.start(2);

@@ -37,7 +37,10 @@ fn shortfalls(world: &World, node: usize) -> Vec<(osier_core::TopicId, Shortfall
 /// Situation 8 (`POL-6`): an archive has the control topic, and only a ring has the channel.
 #[test]
 fn a_space_whose_channel_has_a_floor_is_not_complete() {
-    let (owner, archive, ring, joiner) = (0, 1, 2, 3);
+    let owner = 0;
+    let archive = 1;
+    let ring = 2;
+    let joiner = 3;
     let in_topics = |topics: &[usize], spec| NodeSpec {
         topics: topics.to_vec(),
         ..spec

@@ -213,7 +213,8 @@ fn a_joiner_learns_the_grants_from_a_ring() {
     world.run_for(20 * SEC);
     no_violation(&world);
     assert_eq!(phase(&world, 3), Some(TopicPhase::Synced));
-    let (ring, joiner) = (world.state(2, 0), world.state(3, 0));
+    let ring = world.state(2, 0);
+    let joiner = world.state(3, 0);
     let state = |state: Option<osier_status::TopicState>| state.map(|state| state.state_hash);
     assert_eq!(state(ring), state(joiner));
     assert!(entries(&world, 3) >= 5);

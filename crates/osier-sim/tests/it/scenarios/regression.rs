@@ -55,7 +55,8 @@ fn dial_cancelled_for_a_faster_provider_is_retried() {
 #[test]
 fn ring_stores_a_write_that_races_with_pruning() {
     let mut world = tuned(archive_and_ring(), |knobs| {
-        (knobs.disk_ms, knobs.report_ms) = (0, 100);
+        knobs.disk_ms = 0;
+        knobs.report_ms = 100;
     });
     fill_ring(&mut world);
     world.deliver(1, chain(&world, AUTHOR, RECENT + 500, 20));
@@ -74,7 +75,8 @@ fn ring_stores_a_write_that_races_with_pruning() {
 fn revocation_during_a_session_blames_no_honest_provider() {
     for revoke_after in (0..800).step_by(50) {
         let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], |knobs| {
-            (knobs.granted, knobs.delay_ms) = (1, 50);
+            knobs.granted = 1;
+            knobs.delay_ms = 50;
         });
         start_all(&mut world);
         grant(&mut world);
@@ -278,7 +280,9 @@ fn chain(world: &World, key: u64, time: u64, len: u64) -> Vec<Verified<Entry>> {
 }
 
 fn grant(world: &mut World) {
-    let (node, rank, role) = (secret(AUTHOR).node_id(), 200, Role::Peer);
+    let node = secret(AUTHOR).node_id();
+    let rank = 200;
+    let role = Role::Peer;
     world.publish_control(0, 0, &Control::Grant { node, rank, role });
 }
 
@@ -297,7 +301,8 @@ fn a_clock_jump_does_not_put_off_the_failure() {
     world.stop(0);
     for _ in 0..3 {
         world.run_for(3 * SEC);
-        let (node, by_ms) = (1, 86_400_000);
+        let node = 1;
+        let by_ms = 86_400_000;
         world.act(&Action::WallJump { node, by_ms });
     }
     no_violation(&world);

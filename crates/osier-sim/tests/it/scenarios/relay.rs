@@ -61,7 +61,8 @@ fn bytes_to_look_again(written: u64) -> u64 {
     assert_eq!(world.entries_sent(0, 1), written);
     world.run_for(10 * SEC);
     let moved = |world: &World| world.bytes_sent(0, 1) + world.bytes_sent(1, 0);
-    let (before, begun) = (moved(&world), world.now());
+    let before = moved(&world);
+    let begun = world.now();
     for _ in 0..6 {
         world.notify_lag(1);
         world.run_for(10 * SEC);
@@ -77,7 +78,8 @@ fn bytes_to_look_again(written: u64) -> u64 {
 /// history size.
 #[test]
 fn case_pl_14_a_bad_item_is_passed_over_and_not_fetched_again() {
-    let (few, many) = (bytes_to_look_again(50), bytes_to_look_again(1_500));
+    let few = bytes_to_look_again(50);
+    let many = bytes_to_look_again(1_500);
     // Larger counts take more bytes, in markers and in checkpoints.
     assert!(many < few + 200, "{few} and {many} bytes");
 }

@@ -18,7 +18,8 @@ fn four_nodes(buckets: u64) -> World {
 }
 
 fn in_ticket(bootstrap: &[usize], buckets: u64) -> World {
-    let (archive, peer) = (NodeSpec::archive(), NodeSpec::peer());
+    let archive = NodeSpec::archive();
+    let peer = NodeSpec::peer();
     let specs = vec![archive.clone(), archive, peer.clone(), peer];
     made(specs, bootstrap, |knobs| {
         knobs.buckets = buckets;

@@ -61,7 +61,8 @@ fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     let times: Vec<Time> = requests.map(|(_, at)| *at).collect();
     let in_minute_from = |first| times.partition_point(|at| *at < times[first] + 60 * SEC) - first;
     let asked = (0..times.len()).map(in_minute_from).max().unwrap_or(0);
-    let (refused, at_once) = (stats.refusals, stats.served_max);
+    let refused = stats.refusals;
+    let at_once = stats.served_max;
     println!(
         "{name}: all synced {took} ms after the restart; the archive was asked {asked} times, \
          refused {refused}, served {at_once} at once"

@@ -5,7 +5,8 @@ use osier_sim::crowd::measure;
 /// `GOS-8`. Takes about 30 s: a thousand engines each verify every broadcast.
 #[test]
 fn traffic_per_node_is_flat_in_swarm_size() {
-    let (small, large) = (measure(100, 1), measure(1_000, 1));
+    let small = measure(100, 1);
+    let large = measure(1_000, 1);
     println!("100 nodes: {small:?}\n1,000 nodes: {large:?}");
     assert!(large.busy < 1.25 * small.busy);
     assert!(large.quiet < 1.5 * small.quiet);

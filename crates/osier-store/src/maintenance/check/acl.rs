@@ -15,7 +15,8 @@ use crate::{
 
 impl TopicCheck<'_> {
     pub(super) fn check_acl(&mut self) -> Result<()> {
-        let (no, tables) = (self.no, self.tables);
+        let no = self.no;
+        let tables = self.tables;
         let Some(owner) = acl::owner(tables, no)? else {
             self.compare_rows(&tables.writer, 0)?;
             return self.compare_rows(&tables.waiting, 0);
@@ -53,7 +54,8 @@ impl TopicCheck<'_> {
         head: &HeadRow,
         mut point: RevocationPoint,
     ) -> Result<()> {
-        let (no, tables) = (self.no, self.tables);
+        let no = self.no;
+        let tables = self.tables;
         let on_chain = acl::follow_chain(tables, no, author, &mut point, std::iter::empty())?;
         let stored = access::read(tables, no, &author)?.and_then(|row| row.revoked);
         let what = format!("revocation point of {}", author.short());

@@ -25,7 +25,8 @@ impl TopicCheck<'_> {
             referrers.retain(|referrer| referrer.lsn >= row.since);
             let refs = referrers.len() as u64;
             self.compare(&format!("referrers of {hash:?}"), row.refs, refs);
-            let (awaited, expected) = (self.awaited(*hash)?, hole::prev_links(&referrers));
+            let awaited = self.awaited(*hash)?;
+            let expected = hole::prev_links(&referrers);
             self.compare(&format!("authors who await {hash:?}"), &awaited, &expected);
         }
         self.compare("holes", self.stats.holes, holes);

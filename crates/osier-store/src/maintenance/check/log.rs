@@ -39,7 +39,8 @@ impl TopicCheck<'_> {
 
     fn read_row(&mut self, lsn: Lsn, row: &[u8]) -> Result<Option<SignedEntry>> {
         self.totals.entries += 1;
-        let (tables, no) = (self.tables, self.no);
+        let tables = self.tables;
+        let no = self.no;
         let external = Cell::new(0);
         let wire = if is_stub(row) {
             tables.entry_at(no, lsn)
@@ -70,8 +71,10 @@ impl TopicCheck<'_> {
     }
 
     fn check_indexes(&mut self, lsn: Lsn, entry: &Verified<Entry>) -> Result<()> {
-        let (tables, no) = (self.tables, self.no);
-        let (header, hash) = (entry.header(), entry.hash());
+        let tables = self.tables;
+        let no = self.no;
+        let header = entry.header();
+        let hash = entry.hash();
         self.totals.set.insert(&hash);
         let author = Author::load(tables, no, &header.author())?;
         let order = key::order(no, &entry.order_key());
@@ -117,7 +120,8 @@ impl TopicCheck<'_> {
     fn verify(&mut self, batch: Vec<SignedEntry>, keys: &mut KeyCache) -> Result<()> {
         self.report.entries += batch.len() as u64;
         for waiting in authenticate(batch, keys, &|_, _| false).waiting {
-            let (author, hash) = (waiting.claimed_author(), waiting.hash());
+            let author = waiting.claimed_author();
+            let hash = waiting.hash();
             if !self.view.links(&author, &hash).map_err(Cause::invalid)? {
                 self.add_finding(ADVICE_LOST, format!("{hash:?} has no valid signature"));
             }

@@ -49,7 +49,8 @@ fn is_in_a_file(folder: &Path, text: &str) -> bool {
 #[test]
 fn dropped_text_leaves_all_files() {
     let folder = tempfile::tempdir().unwrap();
-    let (store, mut chain) = (open(folder.path()), Chain::new(1));
+    let store = open(folder.path());
+    let mut chain = Chain::new(1);
     let words = ["<first>", "<second>", "<kept>"];
     for at in 0..60 {
         let times = if at % 20 == 19 { 3_000 } else { 30 };
@@ -68,7 +69,8 @@ fn dropped_text_leaves_all_files() {
 #[test]
 fn pages_of_snapshots_and_of_later_writes_are_spared() {
     let folder = tempfile::tempdir().unwrap();
-    let (store, mut chain) = (open(folder.path()), Chain::new(1));
+    let store = open(folder.path());
+    let mut chain = Chain::new(1);
     (0..20).for_each(|_| publish(&store, &mut chain, "<secret>"));
     let old = store.snapshot(topic()).unwrap();
     let read = || old.log(Lsn::START, 99, usize::MAX).unwrap().entries;
@@ -93,7 +95,8 @@ fn pages_of_snapshots_and_of_later_writes_are_spared() {
 #[test]
 fn closing_clears_what_a_snapshot_kept() {
     let folder = tempfile::tempdir().unwrap();
-    let (store, mut chain) = (open(folder.path()), Chain::new(1));
+    let store = open(folder.path());
+    let mut chain = Chain::new(1);
     (0..20).for_each(|_| publish(&store, &mut chain, "<secret>"));
     let old = store.snapshot(topic()).unwrap();
     drop_bodies(&store, 1..=20);
@@ -107,7 +110,8 @@ fn closing_clears_what_a_snapshot_kept() {
 /// STO-25
 #[test]
 fn a_crash_does_not_cancel_a_scrub() {
-    let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let crashed = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     publish(&store, &mut Chain::new(1), "<secret>");
     assert!(!store.take_scrub_flag());

@@ -268,7 +268,8 @@ impl Topic {
         let Some(presented) = &peer.presented else {
             return;
         };
-        let (old, new) = (&presented.heard.checkpoint, &heard.checkpoint);
+        let old = &presented.heard.checkpoint;
+        let new = &heard.checkpoint;
         if new.store == old.store && new.version > old.version && new.currency != old.currency {
             peer.comparison.has_new_currency = true;
         }

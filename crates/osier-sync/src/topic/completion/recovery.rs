@@ -78,7 +78,8 @@ impl Topic {
             self.duplicate_seen = Some(cx.now);
         }
         if is_this_store {
-            let (theirs, ours) = (checkpoint.version.position, self.run.start.get());
+            let theirs = checkpoint.version.position;
+            let ours = self.run.start.get();
             let differs = is_unknown_run
                 && self.is_whole()
                 && self.held.last == self.run.start

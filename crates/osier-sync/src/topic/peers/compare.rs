@@ -154,7 +154,8 @@ impl Topic {
     /// If `why` applies, returns the earliest time to ask and the state in question.
     fn applies(&self, why: ResyncReason, node: NodeId, me: NodeId) -> Option<(Instant, StateHash)> {
         let peer = self.peers.get(&node)?;
-        let (known, ours) = (&peer.comparison, self.held.summary.state);
+        let known = &peer.comparison;
+        let ours = self.held.summary.state;
         match why {
             ResyncReason::ClaimsMore => known.claim.map(|_| (Instant::START, ours)),
             _ if !peer.is_connected() || peer.session.is_some() => None,
@@ -209,7 +210,8 @@ impl Topic {
             && from <= cx.now
             && self.has_room_to_ask(node, cx.now)
         {
-            let (at, ours) = (cx.now, self.held.summary.state);
+            let at = cx.now;
+            let ours = self.held.summary.state;
             if reason == ResyncReason::Stale {
                 self.comparisons.last_nudge = at;
             }
@@ -241,7 +243,8 @@ impl Topic {
     pub(crate) fn on_matching_watermark(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let is_awaited = self.applies(ResyncReason::Incomplete, node, cx.me);
         let known = &mut self.peer_mut(node, cx.now).comparison;
-        (known.agreed, known.stale) = (Some(cx.now), None);
+        known.agreed = Some(cx.now);
+        known.stale = None;
         // An archive sends a watermark soon after it has become complete: skip the backoff.
         known.probe.take_if(|_| is_awaited.is_some());
         self.schedule_comparisons(cx);
@@ -277,7 +280,8 @@ impl Topic {
     /// This catches gossip partitions, inside which everything looks consistent. A ring with
     /// unreplicated entries always needs the session (`STO-12`).
     pub(crate) fn periodic_due(&mut self, cx: &mut Context<'_>) {
-        let (interval, changed) = (self.comparisons.interval, self.comparisons.changed);
+        let interval = self.comparisons.interval;
+        let changed = self.comparisons.changed;
         self.comparisons.interval = interval.times(2).min(limit::PERIODIC_MAX);
         self.schedule_periodic(cx);
         if self.completion.is_behind() || self.peers.values().any(|it| it.session.is_some()) {

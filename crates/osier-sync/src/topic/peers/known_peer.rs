@@ -29,7 +29,8 @@ impl Topic {
                 .extend(known.checkpoint.map(|time| (known.node, time)));
             let peer = self.peer_mut(known.node, now);
             peer.addresses = known.addresses;
-            (peer.reached, peer.reached_saved) = (known.reached, known.reached);
+            peer.reached = known.reached;
+            peer.reached_saved = known.reached;
         }
         for node in self.recent_peers() {
             self.peer_mut(node, now).may_be_ahead = true;
@@ -81,7 +82,8 @@ impl Topic {
 
     /// Asks these peers to be gossip neighbours.
     pub(crate) fn join_through(&self, nodes: &[NodeId], cx: &mut Context<'_>) {
-        let (topic, peers) = (self.id(), self.addresses_of(nodes));
+        let topic = self.id();
+        let peers = self.addresses_of(nodes);
         cx.push(Output::JoinPeers { topic, peers });
     }
 

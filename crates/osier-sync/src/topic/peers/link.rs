@@ -29,9 +29,11 @@ impl Topic {
         if peer.is_reached() == was_reached || !is_running {
             return;
         }
-        (peer.heard, peer.reached) = (cx.now, cx.wall);
+        peer.heard = cx.now;
+        peer.reached = cx.wall;
         if !peer.is_connected() && peer.session.is_none() {
-            (peer.unanswered, peer.retry_at) = (None, None);
+            peer.unanswered = None;
+            peer.retry_at = None;
             peer.invalidate_evidence();
         }
         let event = if was_reached {
@@ -78,7 +80,8 @@ impl Topic {
     /// Called when either side grants a session.
     pub(crate) fn connected(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
-        (peer.heard, peer.reached) = (cx.now, cx.wall);
+        peer.heard = cx.now;
+        peer.reached = cx.wall;
         if peer.link == Link::Up {
             return;
         }

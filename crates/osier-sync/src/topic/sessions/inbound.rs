@@ -186,7 +186,9 @@ impl Topic {
             return;
         };
         session.is_covered = true;
-        let (client, opened, entries) = (session.client, session.opened, session.entries);
+        let client = session.client;
+        let opened = session.opened;
+        let entries = session.entries;
         if let Some(heard) = session.checkpoint.clone() {
             if heard.signed.is_none() {
                 self.present(&heard, opened, cx);

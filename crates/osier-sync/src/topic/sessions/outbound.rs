@@ -99,7 +99,8 @@ impl Topic {
         let checkpoints = self.checkpoints_for(provider, &completeness, cx);
         let peer = self.peer_mut(provider, cx.now);
         assert!(peer.session.is_none(), "one session a provider and topic");
-        (peer.comparison.asked, peer.comparison.stale) = (cx.now, None);
+        peer.comparison.asked = cx.now;
+        peer.comparison.stale = None;
         peer.comparison.has_replaced = false;
         peer.comparison.has_new_currency = false;
         peer.retry_at = None;
@@ -344,7 +345,8 @@ impl Topic {
             "progress never goes backwards"
         );
         let brings_entries = received > progress.received;
-        (progress.received, progress.expected) = (received, expected);
+        progress.received = received;
+        progress.expected = expected;
         if let (true, Some(session)) = (is_due, session) {
             let progress = SyncEvent::Progress {
                 provider,
@@ -387,7 +389,8 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         if let Some(session) = self.outbound_mut(with) {
-            let (key, reason) = (session.key, FailureReason::Cancelled);
+            let key = session.key;
+            let reason = FailureReason::Cancelled;
             cx.push(Output::CancelSession { key, reason });
             self.on_session_end(with, why, cx);
         }

@@ -55,7 +55,8 @@ impl Topic {
         cx.routes.forget_session(session.key);
         cx.cancel(TopicTimer::Silence(provider));
         if !matches!(result, SessionResult::Superseded(_)) {
-            (peer.unanswered, peer.may_be_ahead) = (None, false);
+            peer.unanswered = None;
+            peer.may_be_ahead = false;
         }
         // A cancelled attempt says nothing about the provider, so its last failure stands.
         if !matches!(
@@ -97,9 +98,11 @@ impl Topic {
         result: SessionResult,
         cx: &mut Context<'_>,
     ) -> Option<DegradedReason> {
-        let (now, random) = (cx.now, cx.random_u64());
+        let now = cx.now;
+        let random = cx.random_u64();
         let peer = self.peer_mut(node, now);
-        let (link, is_connected) = (peer.link, peer.is_connected());
+        let link = peer.link;
+        let is_connected = peer.is_connected();
         let mut backoff = |pacing| Some(peer.backoff.failed(now, pacing, random));
         let (outcome, degraded, retry_at) = match result {
             SessionResult::Drained(evidence) => {
@@ -107,7 +110,8 @@ impl Topic {
                 return None;
             }
             SessionResult::Lost(cause) => {
-                let (down, retry_at) = (Link::Down { reported: true }, backoff(None));
+                let down = Link::Down { reported: true };
+                let retry_at = backoff(None);
                 self.update_link(node, |peer| peer.link = down, cx);
                 let degraded = (link != down).then_some(DegradedReason::ProviderLost { cause });
                 (Outcome::Lost, degraded, retry_at)
@@ -203,10 +207,8 @@ impl Topic {
     ) -> Arc<Heard> {
         let evidence = &proof.evidence;
         let heard = session.checkpoint.clone().unwrap_or_else(|| {
-            let (shown, currency) = (
-                (evidence.set(), evidence.state()),
-                currency(&proof.completeness),
-            );
+            let shown = (evidence.set(), evidence.state());
+            let currency = currency(&proof.completeness);
             let stand_in = Arc::new(Heard::unsigned(
                 (cx.topic, node),
                 shown,

@@ -62,7 +62,8 @@ impl Split {
                 .fold(0, u64::saturating_add);
             left = left.saturating_sub(size.saturating_sub(slice.stored));
         }
-        let (mut share, mut taken) = (left / 2, Vec::new());
+        let mut share = left / 2;
+        let mut taken = Vec::new();
         while let Some(spans) = &mut self.spans
             && let Some(span) = spans.pop_if(|it| taken.len() < most && it.entries <= share)
         {
@@ -96,7 +97,8 @@ impl Topic {
             slice.stored += sent;
             split.stored += sent - known;
         }
-        let (provider, is_main) = (split.provider, is_full_session && peer == split.provider);
+        let provider = split.provider;
+        let is_main = is_full_session && peer == split.provider;
         let is_repeating = known * 2 > sent;
         let have_met = is_main && is_repeating || self.held.summary.set.count() >= split.total;
         if have_met && split.stored > 0 {

@@ -53,7 +53,8 @@ async fn until<T>(
 #[tokio::test]
 async fn events_are_published_fetched_and_counted() {
     let osier = Osier::start();
-    let (keys, client) = (Keys::generate(), Client::default());
+    let keys = Keys::generate();
+    let client = Client::default();
     let client = connect(&osier.url(), client).await;
     let notes: Vec<Event> = (0..30).map(|n| note(&keys, 1_000 + n, "note")).collect();
     for note in &notes {
@@ -131,7 +132,8 @@ async fn sets_are_brought_together_both_ways() {
     let all: Vec<Event> = (0..200)
         .map(|n| note(&keys, 5_000 + n / 3, &n.to_string()))
         .collect();
-    let (mine, theirs) = (&all[..180], &all[20..]);
+    let mine = &all[..180];
+    let theirs = &all[20..];
     let writer = connect(&osier.url(), Client::default()).await;
     for event in theirs {
         send(&writer, event).await;

@@ -29,7 +29,8 @@ fn said(report: &Value, names: [&str; 2]) -> [u64; 2] {
 /// By negentropy, and by nothing else; what both hold is not moved, and a second run moves nothing.
 #[tokio::test]
 async fn a_peer_is_pulled_from_pushed_to_and_synced_with() {
-    let (osier, peer) = (Osier::start(), Peer::start());
+    let osier = Osier::start();
+    let peer = Peer::start();
     let keys = Keys::generate();
     let all: Vec<Event> = (0..120)
         .map(|n| note(&keys, 1_000 + n / 2, &n.to_string()))
@@ -59,7 +60,8 @@ async fn a_peer_is_pulled_from_pushed_to_and_synced_with() {
 /// What was deleted here goes there, too, and does not come back.
 #[tokio::test]
 async fn a_deletion_reaches_the_peer() {
-    let (osier, peer) = (Osier::start(), Peer::start());
+    let osier = Osier::start();
+    let peer = Peer::start();
     let keys = Keys::generate();
     let all: Vec<Event> = (0..5)
         .map(|n| note(&keys, 1_000 + n, &n.to_string()))
@@ -81,7 +83,8 @@ async fn a_deletion_reaches_the_peer() {
 /// Counts of two relays that hold the same are not added.
 #[tokio::test]
 async fn counts_of_a_peer_are_read() {
-    let (osier, peer) = (Osier::start(), Peer::start());
+    let osier = Osier::start();
+    let peer = Peer::start();
     let keys = Keys::generate();
     let all: Vec<Event> = (0..40).map(|n| note(&keys, 1_000 + n, "x")).collect();
     filled(&osier.url(), &all).await;
