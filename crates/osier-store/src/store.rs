@@ -60,7 +60,7 @@ pub(crate) struct Inner {
     id: StoreId,
     options: StoreOptions,
     /// Held until a transaction has ended and the projections have been notified.
-    writer: Mutex<Writer>,
+    writer: Mutex<WriteState>,
     /// Held while waiting for `writer`, so that a multi-step job cannot starve other writers.
     next: Mutex<()>,
     /// Filled only under `writer`, which empties it before it begins a transaction.
@@ -73,7 +73,8 @@ pub(crate) struct Inner {
     pub(crate) failure: OnceLock<String>,
 }
 
-pub(crate) struct Writer {
+/// The state that only the holder of the write lock may use.
+pub(crate) struct WriteState {
     pub(crate) wal: Wal,
     /// Set while the last write was a deferred commit.
     pub(crate) chain: Option<ChainEnd>,
@@ -90,7 +91,9 @@ impl Drop for CloseGuard {
             let _ = store.final_scrub();
             let _ = store.close_wal(&mut store.wait_for_writer());
         }
-        store.projections().iter().for_each(|it| it.invalidate());
+        for projection in store.projections() {
+            projection.invalidate();
+        }
     }
 }
 
@@ -111,7 +114,7 @@ impl Store {
             path,
             id,
             options,
-            writer: Mutex::new(Writer { wal, chain: None }),
+            writer: Mutex::new(WriteState { wal, chain: None }),
             next: Mutex::new(()),
             backlog: Mutex::new(None),
             indexes: IndexCache::new(),
@@ -135,17 +138,19 @@ impl Store {
     pub(crate) fn recover(&self) -> Result<()> {
         let wal = &self.wait_for_writer().wal;
         let position = format::wal_position(&self.inner.db.begin_read()?)?;
-        if let Some((at, version)) = position {
-            let batches = wal.read(at, version)?;
-            self.transaction(
-                |txn| {
-                    batches
-                        .iter()
-                        .try_for_each(|batch| commit::run(txn, batch).map(drop))
-                },
-                |txn, _| wal::detach(txn),
-            )?;
+        if let Some(at) = position {
+            let batches = wal.read(at)?;
+            // The batches and the removal of the position become durable together. After a crash
+            // during replay, the next open therefore starts from the same place.
+            let replay = |txn: &mut WriteTxn<'_>| {
+                for batch in &batches {
+                    commit::run(txn, batch)?;
+                }
+                Ok(())
+            };
+            self.transaction(replay, |txn, _| wal::detach(txn))?;
         }
+        // Also without a position: a crash can leave a file that the store does not refer to.
         wal.discard();
         let is_unscrubbed = scrub::is_unscrubbed(&self.inner.db.begin_read()?)?;
         self.inner.scrub_flag.store(is_unscrubbed, Ordering::SeqCst);
@@ -153,7 +158,7 @@ impl Store {
     }
 
     /// Leaves the store as one self-contained file.
-    pub(crate) fn close_wal(&self, writer: &mut Writer) -> Result<()> {
+    pub(crate) fn close_wal(&self, writer: &mut WriteState) -> Result<()> {
         if !writer.wal.is_active() {
             return Ok(());
         }
@@ -195,13 +200,20 @@ impl Store {
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
         let run = || {
             let writer = &mut *self.writer()?;
-            let is_logged = self.projections().iter().all(|it| it.catches_up());
+            // The store may be reopened without a projection, which then misses the replay. So the
+            // write-ahead log is used only if every projection can catch up afterwards.
+            let is_logged = self
+                .projections()
+                .iter()
+                .all(|projection| projection.catches_up());
             if is_logged && let Some(committed) = catch_panic(|| self.defer(writer, batch))? {
                 return Ok(committed);
             }
             self.check_disk_space()?;
             self.write_with(writer, |txn| {
-                txn.redo = wal::record::encode(batch, false).filter(|_| is_logged);
+                if is_logged {
+                    txn.redo = wal::record::encode(batch, false);
+                }
                 commit::run(txn, batch)
             })
         };
@@ -263,10 +275,12 @@ impl Store {
 
     pub(crate) fn write_with<T>(
         &self,
-        writer: &mut Writer,
+        writer: &mut WriteState,
         write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
     ) -> Result<T> {
+        // This write may change anything that the cached chain end assumes.
         writer.chain = None;
+        // Deferred entries were promised their positions, so they go first.
         self.apply_backlog()?;
         self.transaction(write, |txn, redo| writer.wal.commit(txn, redo))
     }
@@ -278,7 +292,9 @@ impl Store {
         write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
         commit: impl FnOnce(WriteTransaction, Option<&[u8]>) -> Result<()>,
     ) -> Result<T> {
-        self.projections().iter().for_each(|it| it.invalidate());
+        for projection in self.projections() {
+            projection.invalidate();
+        }
         let done = catch_panic(|| {
             let inner = self.inner.db.begin_write()?;
             let (value, redo) = {
@@ -289,18 +305,23 @@ impl Store {
                     redo: None,
                 };
                 let value = write(&mut txn)?;
-                (value, txn.redo.filter(|_| !txn.tables.cold.was_used()))
+                // Replay runs while the store opens, when it has no bucket to read from.
+                if txn.tables.cold.was_used() {
+                    txn.redo = None;
+                }
+                (value, txn.redo)
             };
-            commit(inner, redo.as_deref()).map(|()| value)
+            commit(inner, redo.as_deref())?;
+            Ok(value)
         });
-        self.projections()
-            .iter()
-            .for_each(|it| it.ended(done.is_ok()));
+        for projection in self.projections() {
+            projection.ended(done.is_ok());
+        }
         done
     }
 
     /// The right to write, unless the store has failed.
-    pub(crate) fn writer(&self) -> Result<MutexGuard<'_, Writer>> {
+    pub(crate) fn writer(&self) -> Result<MutexGuard<'_, WriteState>> {
         let writer = self.wait_for_writer();
         match self.failure() {
             Some(why) => Err(StoreFault::Closed(why.to_owned()).into()),
@@ -309,14 +330,15 @@ impl Store {
     }
 
     /// The right to write, if nobody has it now.
-    pub(crate) fn idle_writer(&self) -> Option<MutexGuard<'_, Writer>> {
-        self.inner
-            .writer
-            .try_lock()
-            .filter(|_| self.failure().is_none())
+    pub(crate) fn idle_writer(&self) -> Option<MutexGuard<'_, WriteState>> {
+        let writer = self.inner.writer.try_lock()?;
+        if self.failure().is_some() {
+            return None;
+        }
+        Some(writer)
     }
 
-    fn wait_for_writer(&self) -> MutexGuard<'_, Writer> {
+    fn wait_for_writer(&self) -> MutexGuard<'_, WriteState> {
         let _next = self.inner.next.lock();
         self.inner.writer.lock()
     }

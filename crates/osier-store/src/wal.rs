@@ -1,12 +1,19 @@
-//! The write-ahead log (`STO-23`).
+//! The write-ahead log, or WAL (`STO-23`).
 //!
 //! A durable redb commit writes some 40 pages and syncs twice, even for one entry, and a page for
-//! each random key of a larger batch. So a batch is appended here instead, and its transaction
-//! commits in memory only. Any other transaction is a *checkpoint*: it makes everything before it
-//! durable in redb, and rewinds the WAL.
+//! each random key of a larger batch. So a small batch is appended here instead, and its
+//! transaction commits in memory only. Any other transaction is a *flush*: it makes everything
+//! before it durable in redb, and rewinds the WAL.
 //!
 //! Each transaction stores the [`Position`] of the next record. Whichever of them survives a crash
 //! therefore says exactly what remains to be replayed.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | this one | the file, and [`Wal::commit`], which chooses between a record and a flush |
+//! | `record` | the bytes of the file |
+//! | `deferred` | commits that write a record and postpone their transaction |
+//! | `flush`, `write_behind` | flushes that another thread writes while commits go on |
 
 pub(crate) mod deferred;
 pub(crate) mod flush;
@@ -26,12 +33,12 @@ use self::record::Position;
 use crate::{
     commit::batch::Batch,
     error::{Cause, Result, StoreFault},
-    file::{format, format::VERSION, remove_if_exists, with_suffix},
+    file::{format, remove_if_exists, with_suffix},
     store::commit_durably,
-    wal::flush::Progress,
+    wal::flush::FlushProgress,
 };
 
-/// The file's size. It bounds the pause for a checkpoint, and the replay after a crash.
+/// The file's size. It bounds the pause for a flush, and the replay after a crash.
 const FILE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// A new file is filled with zeros in steps of this size, ahead of its records. A sync that has to
@@ -47,7 +54,7 @@ pub(crate) fn path_of(store: &Path) -> PathBuf {
 }
 
 pub(crate) enum Location {
-    /// Every transaction is a checkpoint.
+    /// Every transaction is a flush.
     Nowhere,
     File(PathBuf),
     #[cfg(any(test, feature = "testing"))]
@@ -61,12 +68,14 @@ pub(crate) struct Wal {
     active: Option<Active>,
 }
 
+/// A WAL that the store refers to.
 struct Active {
     file: Box<dyn StorageBackend>,
+    /// Where the next record goes.
     next: Position,
     /// Bytes that have been written at least once.
     allocated: usize,
-    progress: Progress,
+    progress: FlushProgress,
 }
 
 impl Wal {
@@ -88,58 +97,76 @@ impl Wal {
     }
 
     pub(crate) fn is_half_full(&self) -> bool {
-        let position = self.position();
-        position.is_some_and(|next| next.offset(VERSION) * 2 >= next.file_bytes(VERSION))
+        self.position()
+            .is_some_and(|next| next.offset() * 2 >= next.file_bytes())
     }
 
-    pub(crate) fn progress(&mut self) -> Option<&mut Progress> {
+    pub(crate) fn progress(&mut self) -> Option<&mut FlushProgress> {
         self.active.as_mut().map(|active| &mut active.progress)
     }
 
-    /// Makes a record durable and returns the position after it, or `None` if there is no room.
+    /// Makes a record durable and returns the position after it. Returns `None` if the WAL is full
+    /// or has no file yet.
     pub(crate) fn append(&mut self, redo: &[u8]) -> Result<Option<Position>> {
-        self.active
-            .as_mut()
-            .map_or(Ok(None), |active| active.append(redo))
+        match &mut self.active {
+            Some(active) => active.append(redo),
+            None => Ok(None),
+        }
     }
 
     /// Commits a transaction so that it survives a crash. `redo` is a record that reproduces it.
     pub(crate) fn commit(&mut self, txn: WriteTransaction, redo: Option<&[u8]>) -> Result<()> {
-        // Readers see the batch as soon as it commits, so the sync comes first.
-        if let Some(redo) = redo
-            && let Some(next) = self.append(redo)?
-        {
-            return commit_logged(txn, next);
+        let Some(redo) = redo else {
+            // Replay could not reproduce this transaction, so redb itself must make it durable.
+            return self.flush(txn);
+        };
+        if !self.is_active() {
+            return self.activate(txn, redo);
         }
-        // Failing to create the file, say for lack of descriptors, only costs speed.
-        let created = redo
-            .filter(|_| !self.is_active())
-            .and_then(|redo| self.create(redo).ok()?);
-        let Some(next) = created
-            .as_ref()
-            .or(self.active.as_ref())
-            .map(|it| it.next.rewound())
-        else {
+        // Readers see the batch as soon as it commits, and may tell peers about it. So the record
+        // is synced first. If that fails, the transaction is dropped, which rolls it back.
+        match self.append(redo)? {
+            Some(next) => commit_logged(txn, next),
+            // The WAL is full. A flush makes this batch durable too, and frees the whole file.
+            None => self.flush(txn),
+        }
+    }
+
+    /// Commits durably in redb, and rewinds the WAL if there is one.
+    fn flush(&mut self, txn: WriteTransaction) -> Result<()> {
+        match &mut self.active {
+            Some(active) => active.flush(txn),
+            None => commit_durably(txn),
+        }
+    }
+
+    /// Commits the first small batch, and creates the WAL for those that follow.
+    fn activate(&mut self, txn: WriteTransaction, redo: &[u8]) -> Result<()> {
+        // Failing to create the file, say for lack of descriptors, only costs speed. The next small
+        // batch tries again.
+        let Ok(Some(mut active)) = self.create(redo) else {
             return commit_durably(txn);
         };
-        format::set_wal_position(&txn, Some(next))?;
-        commit_durably(txn)?;
-        self.active = self.active.take().or(created).map(|active| Active {
-            next,
-            progress: Progress::default(),
-            ..active
-        });
+        // Recovery reads the WAL only if the store on disk refers to it. So this batch cannot be a
+        // record: it is the flush that stores that reference. Records may follow only once the
+        // flush has succeeded.
+        active.flush(txn)?;
+        self.active = Some(active);
         Ok(())
     }
 
-    /// Creates an empty WAL. It must be durable before the store refers to it.
+    /// Creates an empty WAL, or returns `None` if the store has no place for one.
+    ///
+    /// The file is durable on return. A store that refers to a missing WAL cannot be opened.
     fn create(&self, seed: &[u8]) -> Result<Option<Active>> {
         let file: Box<dyn StorageBackend> = match &self.location {
             Location::Nowhere => return Ok(None),
             Location::File(path) => {
+                // The store does not refer to a WAL at this point, so any file here is a leftover.
                 remove_if_exists(path)?;
                 let file = osier_fs::create_private_file(path)?;
                 file.set_len(FILE_BYTES)?;
+                // Syncing the file does not make its name durable. Syncing the directory does.
                 osier_fs::sync_parent(path)?;
                 Box::new(FileBackend::new(file)?)
             }
@@ -151,13 +178,18 @@ impl Wal {
             file,
             next,
             allocated: 0,
-            progress: Progress::default(),
+            progress: FlushProgress::default(),
         };
-        Ok(active.append(&[])?.map(|_| active))
+        // The header is an empty record. It lets recovery tell this WAL, while it has no records,
+        // from the WAL of another store. Its sync also makes the file's length durable.
+        if active.append(&[])?.is_none() {
+            return Ok(None);
+        }
+        Ok(Some(active))
     }
 
     /// The batches from `at` on, in commit order.
-    pub(crate) fn read(&self, at: Position, version: u32) -> Result<Vec<Batch>> {
+    pub(crate) fn read(&self, at: Position) -> Result<Vec<Batch>> {
         let file: Box<dyn StorageBackend> = match &self.location {
             Location::Nowhere => return Err(unusable("is missing")),
             Location::File(path) => match File::open(path) {
@@ -169,26 +201,27 @@ impl Wal {
             #[cfg(any(test, feature = "testing"))]
             Location::Simulated(backend) => Box::new(backend.clone()),
         };
-        let mut bytes = vec![0; at.file_bytes(version)];
+        let mut bytes = vec![0; at.file_bytes()];
+        // A truncated file could look like a log that ends early, and lose acknowledged batches.
         if file.len()? != bytes.len() as u64 {
             return Err(unusable("has the wrong size"));
         }
         file.read(0, &mut bytes)?;
-        record::decode(
-            record::scan(&bytes, at, version).map_err(unusable)?,
-            version,
-        )
+        let payloads = record::scan(&bytes, at).map_err(unusable)?;
+        record::decode(payloads)
     }
 
-    /// Commits a last checkpoint and deletes the file.
+    /// Commits a last flush and deletes the file.
     pub(crate) fn close(&mut self, txn: WriteTransaction) -> Result<()> {
+        // The reference goes first. A crash in between leaves a file that the next open deletes,
+        // whereas the other order would leave a store that cannot be opened.
         detach(txn)?;
         self.active = None;
         self.discard();
         Ok(())
     }
 
-    /// Deletes a WAL that the store no longer refers to. If that fails, the file is just ignored.
+    /// Deletes a WAL that the store does not refer to. If that fails, the file is just ignored.
     pub(crate) fn discard(&self) {
         if let Location::File(path) = &self.location {
             let _ = remove_if_exists(path);
@@ -198,36 +231,59 @@ impl Wal {
 
 impl Active {
     fn append(&mut self, payload: &[u8]) -> Result<Option<Position>> {
-        let Some(end) = self.next.after(payload, VERSION) else {
+        let Some(end) = self.next.after(payload) else {
             return Ok(None);
         };
-        let needed = end
-            .offset(VERSION)
-            .next_multiple_of(ZERO_STEP)
-            .min(end.file_bytes(VERSION));
-        while self.allocated < needed {
-            self.file.write(self.allocated as u64, &[0; PAGE])?;
-            self.allocated += PAGE;
-        }
-        self.file.write(
-            self.next.offset(VERSION) as u64,
-            &record::frame(self.next, payload),
-        )?;
+        self.allocate_up_to(end)?;
+        let blocks = record::frame(self.next, payload);
+        self.file.write(self.next.offset() as u64, &blocks)?;
+        // Each record is synced before the next is written. Recovery relies on that: only the last
+        // record can be torn, so a valid record after an invalid one means corruption.
         self.file.sync_data()?;
         self.next = end;
         self.progress.records += 1;
         Ok(Some(end))
     }
+
+    /// Writes zeros ahead of the records, so that most syncs need not allocate disk blocks.
+    fn allocate_up_to(&mut self, end: Position) -> Result<()> {
+        let needed = end
+            .offset()
+            .next_multiple_of(ZERO_STEP)
+            .min(end.file_bytes());
+        // `allocated` is never rewound, so the zeros cannot overwrite a record.
+        while self.allocated < needed {
+            self.file.write(self.allocated as u64, &[0; PAGE])?;
+            self.allocated += PAGE;
+        }
+        Ok(())
+    }
+
+    /// Commits durably in redb, which covers all earlier commits in memory, and rewinds the WAL.
+    fn flush(&mut self, txn: WriteTransaction) -> Result<()> {
+        // The old records stay in the file. The new position has another epoch, so their checksums
+        // do not match it, and they are never replayed twice.
+        let rewound = self.next.rewound();
+        format::set_wal_position(&txn, Some(rewound))?;
+        commit_durably(txn)?;
+        // Until that commit is durable, recovery needs the old records. Only from here on may new
+        // ones overwrite them.
+        self.next = rewound;
+        self.progress = FlushProgress::default();
+        Ok(())
+    }
 }
 
 /// Commits, in memory, a transaction that the records before `next` reproduce.
 pub(crate) fn commit_logged(mut txn: WriteTransaction, next: Position) -> Result<()> {
+    // The position is part of the transaction. A state that contains the batch therefore never
+    // replays its record, and a state that lacks the batch always does.
     format::set_wal_position(&txn, Some(next))?;
     txn.set_durability(Durability::None)?;
     Ok(txn.commit()?)
 }
 
-/// Commits a checkpoint after which the store needs no WAL.
+/// Commits a flush after which the store needs no WAL.
 pub(crate) fn detach(txn: WriteTransaction) -> Result<()> {
     format::set_wal_position(&txn, None)?;
     commit_durably(txn)

@@ -31,7 +31,7 @@ pub(crate) struct TopicBatch {
 
 impl TopicBatch {
     /// Whether it has more than the entries and notes that the write-ahead log can hold.
-    pub(crate) fn needs_checkpoint(&self) -> bool {
+    pub(crate) fn needs_flush(&self) -> bool {
         // Exhaustive, so that the write-ahead log cannot lose a field added later.
         let Self {
             entries: _,
@@ -120,7 +120,7 @@ impl Batch {
     /// The entries, if they are of one topic and the batch has nothing else.
     pub(crate) fn only_entries(&self) -> Option<&[Verified<Entry>]> {
         let part = self.topics.values().next()?;
-        (self.topics.len() == 1 && part.notes.is_empty() && !part.needs_checkpoint())
+        (self.topics.len() == 1 && part.notes.is_empty() && !part.needs_flush())
             .then_some(&part.entries)
     }
 

@@ -1,8 +1,13 @@
 //! Identifies a file as a store of a supported version (`STO-7`).
 //!
-//! Versions 2 and 3 are version 1 with a write-ahead log in use. Releases that would overlook the
-//! log refuse them (`STO-23`). Version 4 may have such a log and stubs (`TIE-1`). Any other
-//! migration must first copy the file.
+//! | format | meaning |
+//! | --- | --- |
+//! | 1 | The file is self-contained. |
+//! | 2 | No release has written it, and it is refused. |
+//! | 3 | Format 1 with a write-ahead log in use. Releases that would overlook the log refuse it (`STO-23`). |
+//! | 4 | The file may have stubs (`TIE-1`), with or without a write-ahead log. |
+//!
+//! Any other migration must first copy the file.
 
 use osier_session::StoreId;
 use redb::{
@@ -22,6 +27,7 @@ use crate::{
 };
 
 const SELF_CONTAINED: u32 = 1;
+const UNRELEASED: u32 = 2;
 const WITH_WAL: u32 = 3;
 pub(crate) const WITH_STUBS: u32 = 4;
 /// The newest format of a store.
@@ -61,30 +67,45 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
         return Err(foreign("another database"));
     }
     let found = read(&meta, FORMAT)?;
-    let known = VERSION;
-    if found > known {
-        return Err(StoreFault::Newer { found, known }.into());
+    match found {
+        SELF_CONTAINED => ensure(meta.get(WAL)?.is_none(), FORMAT)?,
+        WITH_WAL => ensure(meta.get(WAL)?.is_some(), FORMAT)?,
+        WITH_STUBS => {}
+        // Its write-ahead log has another block size and payload, so replay would misread it.
+        UNRELEASED => {
+            return Err(foreign(
+                "it has format 2, which only unreleased builds wrote",
+            ));
+        }
+        0 => return Err(Cause::Damaged(FORMAT)),
+        _ => {
+            return Err(StoreFault::Newer {
+                found,
+                known: VERSION,
+            }
+            .into());
+        }
     }
-    ensure(
-        found == WITH_STUBS || found > 0 && (found > SELF_CONTAINED) == meta.get(WAL)?.is_some(),
-        FORMAT,
-    )?;
     read(&meta, STORE_ID).map(StoreId::from_bytes)
 }
 
-/// Where the write-ahead log continues this state, and its version, if one is in use.
-pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<(Position, u32)>> {
+/// Where the write-ahead log continues this state, if one is in use.
+pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<Position>> {
     let meta = txn.open_table(schema::meta)?;
     let row = meta.get(WAL)?;
-    row.map(|row| Ok((Position::decode(row.value())?, read(&meta, FORMAT)?)))
-        .transpose()
+    row.map(|row| Position::decode(row.value())).transpose()
 }
 
+/// Sets or removes the position. The format changes in the same transaction, so a release without
+/// a write-ahead log can never open a store that needs one.
 pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
     let mut meta = txn.open_table(schema::meta)?;
-    let version = match read::<u32>(&meta, FORMAT)? {
-        WITH_STUBS => WITH_STUBS,
-        _ => at.map_or(SELF_CONTAINED, |_| WITH_WAL),
+    let version = if read::<u32>(&meta, FORMAT)? == WITH_STUBS {
+        WITH_STUBS
+    } else if at.is_some() {
+        WITH_WAL
+    } else {
+        SELF_CONTAINED
     };
     meta.insert(FORMAT, version.to_be_bytes().as_slice())?;
     match at {

@@ -100,7 +100,7 @@ fn copy(from: &Path, part: &Path) -> Result<u64> {
     }
     catch_corruption(|| {
         transact(&Builder::new().open(part)?, |txn| {
-            // A store that has lost its write-ahead log is a backup as of its last checkpoint.
+            // A store that has lost its write-ahead log is a backup as of its last flush.
             format::set_wal_position(txn, None)?;
             // The backup lacks everything written after it (`STO-22`).
             note::clear_all_completeness(txn)

@@ -1,7 +1,7 @@
 //! Erases deleted data from the store's files (`STO-25`).
 //!
 //! redb neither clears the pages that it frees nor lists them. To find them, a second instance
-//! opens the last checkpoint, with its writes diverted to memory, and inserts rows until the file
+//! opens the last flush, with its writes diverted to memory, and inserts rows until the file
 //! would have to grow. Every page that it wrote was free, and stays safe to clear until the real
 //! instance writes it.
 

@@ -132,7 +132,7 @@ fn a_failing_disk_loses_nothing_that_was_acknowledged() {
             let mut second = Batch::new();
             first.extend(entries[..20].iter().cloned());
             second.extend(entries[20..].iter().cloned());
-            // Metadata forces a checkpoint, which has many writes that can fail.
+            // Metadata forces a flush, which has many writes that can fail.
             second.keep_token(topic(), entries[0].signer(), Token(vec![1]));
             // Starts the write-ahead log, so that `first` is only there.
             store.commit(&Batch::new()).unwrap();

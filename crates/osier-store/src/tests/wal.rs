@@ -8,7 +8,6 @@ use std::{
 
 use osier_core::{
     CompletenessRecord, Entry, Note, Role, Timestamp, TopicId, Verified, WireEntry,
-    encode_canonical,
     testing::{Chain, secret, topic},
 };
 use osier_session::{Lsn, StoreId, Token, View};
@@ -19,12 +18,9 @@ use crate::{
     Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord, compact,
     file::format::FORMAT,
     restore, schema,
-    schema::codec::Row,
+    store::transact,
     testing::{DiskFault, SimDisk},
-    wal::{
-        path_of,
-        record::{BLOCK, Position, frame},
-    },
+    wal::{path_of, record::BLOCK},
 };
 
 const ID: StoreId = StoreId::from_bytes([7; 16]);
@@ -54,7 +50,7 @@ fn single(entry: Verified<Entry>) -> Batch {
     batch
 }
 
-/// Short and long records, a checkpoint, and at the end deferred commits. One chain arrives
+/// Short and long records, a flush, and at the end deferred commits. One chain arrives
 /// backwards, so its positions depend on the batching.
 fn batches() -> Vec<Batch> {
     let mut second = Chain::in_topic(2, SECOND);
@@ -163,7 +159,7 @@ fn an_entry_costs_one_write_and_one_sync_unless_it_evicts_another() {
 }
 
 #[test]
-fn a_projection_that_cannot_catch_up_gets_checkpoints() {
+fn a_projection_that_cannot_catch_up_gets_flushes() {
     struct Plain;
     impl Projection for Plain {
         fn stored(
@@ -271,7 +267,7 @@ fn restore_keeps_each_wal_with_its_store() {
 
     fs::copy(&path, &alone).unwrap();
     let before = restore(&alone, &path, true).unwrap().before.unwrap();
-    assert_eq!(logs_at(&path)[0].len(), 1, "as of the last checkpoint");
+    assert_eq!(logs_at(&path)[0].len(), 1, "as of the last flush");
     assert_eq!(logs_at(&before), logs(&store));
 }
 
@@ -290,7 +286,7 @@ fn commits_are_durable_if_the_wal_cannot_be_created() {
 }
 
 #[test]
-fn a_note_needs_no_checkpoint() {
+fn a_note_needs_no_flush() {
     let disk = SimDisk::new();
     let store = open(&disk);
     store.commit(&Batch::new()).unwrap();
@@ -307,34 +303,48 @@ fn a_note_needs_no_checkpoint() {
     );
 }
 
-#[test]
-fn a_wal_of_format_2_is_replayed() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("store");
-    drop(Store::open(&path, ID).unwrap());
-    let entry = Chain::new(1).next(b"x").to_wire();
-    let header = Position::new(ID, &[], 2 * BLOCK as u64);
-    let mut blocks = [
-        frame(header, &[]),
-        frame(header.rewound(), &encode_canonical(&vec![&entry])),
-    ];
-    for block in &mut blocks {
-        block.resize(4096, 0);
-    }
-    fs::write(path_of(&path), blocks.concat()).unwrap();
-    crate::store::transact(&Database::open(&path).unwrap(), |txn| {
+fn set_format(path: &Path, format: u32) {
+    let written = transact(&Database::open(path).unwrap(), |txn| {
         let mut meta = txn.open_table(schema::meta)?;
-        meta.insert(FORMAT, &[0, 0, 0, 2][..])?;
-        meta.insert("wal", &*header.rewound().encode())?;
+        meta.insert(FORMAT, format.to_be_bytes().as_slice())?;
         Ok(())
-    })
-    .unwrap();
-    assert_eq!(logs_at(&path)[0], [(Lsn::new(1), entry)]);
+    });
+    written.unwrap();
 }
 
-/// STO-26: commits go on beside a queued checkpoint, and each crash image has them.
+/// STO-7.
 #[test]
-fn a_queued_checkpoint_costs_no_sync_and_loses_nothing() {
+fn a_store_of_format_2_is_refused_and_neither_file_is_modified() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_store, path) = killed(folder.path(), ID);
+    set_format(&path, 2);
+    let files = || [fs::read(&path).unwrap(), fs::read(path_of(&path)).unwrap()];
+    let before = files();
+    let restored = folder.path().join("restored");
+    for error in [
+        Store::open(&path, ID).unwrap_err(),
+        compact(&path).unwrap_err(),
+        restore(&path, &restored, false).unwrap_err(),
+    ] {
+        assert!(error.is_refused_file(), "{error}");
+        assert!(error.to_string().contains("format 2"), "{error}");
+    }
+    assert!(files() == before, "a file was modified");
+    assert!(!restored.exists());
+}
+
+#[test]
+fn a_store_of_format_4_replays_its_wal_and_keeps_its_format() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, path) = killed(folder.path(), ID);
+    set_format(&path, 4);
+    assert_eq!(logs_at(&path), logs(&store));
+    assert_eq!(format_of(&path), 4);
+}
+
+/// STO-26: commits go on beside a queued flush, and each crash image has them.
+#[test]
+fn a_queued_flush_costs_no_sync_and_loses_nothing() {
     let disk = SimDisk::recording();
     let store = open(&disk);
     let mut chain = Chain::in_topic(1, topic());
@@ -359,7 +369,7 @@ fn a_queued_checkpoint_costs_no_sync_and_loses_nothing() {
     assert!(store.flush_wal().unwrap().is_none(), "it rewinds the log");
     assert!(!store.is_flush_due());
     commit(10);
-    // Nobody writes these out, so the next checkpoint has to.
+    // Nobody writes these out, so the next flush has to.
     drop(store.flush_wal().unwrap().expect("it is worth queueing"));
     assert!(store.flush_wal().unwrap().is_none());
     commit(2);
@@ -375,7 +385,7 @@ fn a_queued_checkpoint_costs_no_sync_and_loses_nothing() {
 
 /// STO-26.
 #[test]
-fn a_queued_checkpoint_that_fails_closes_the_store_and_keeps_the_log() {
+fn a_queued_flush_that_fails_closes_the_store_and_keeps_the_log() {
     let disk = SimDisk::new();
     let store = open(&disk);
     for entry in chain(1, topic(), 12) {

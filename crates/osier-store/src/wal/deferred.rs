@@ -18,7 +18,7 @@ use crate::{
         key::TopicNo,
         row::{Tip, TopicStats},
     },
-    store::{Store, WriteTxn, Writer},
+    store::{Store, WriteState, WriteTxn},
     wal,
     wal::record::Position,
 };
@@ -57,17 +57,21 @@ impl Store {
             .backlog
             .lock()
             .as_ref()
-            .map_or(0, |it| it.batch.bytes())
+            .map_or(0, |backlog| backlog.batch.bytes())
     }
 
+    /// Runs the transaction that the deferred commits have postponed.
     pub(crate) fn apply_backlog(&self) -> Result<()> {
+        // The lock is held until the transaction has ended. A second reader thus waits here, and
+        // cannot take a snapshot that lacks acknowledged entries.
         let mut slot = self.inner.backlog.lock();
         let Some(backlog) = &*slot else { return Ok(()) };
         let apply = |txn: &mut WriteTxn<'_>| {
             let mut topics = commit::run(txn, &backlog.batch)?.topics.into_values();
+            // The callers were given results that `ChainEnd` predicted. The real ones must agree.
             let reported = (backlog.reported.summary(), backlog.reported.last);
             ensure(
-                topics.all(|it| (it.summary, it.point.last) == reported),
+                topics.all(|topic| (topic.summary, topic.point.last) == reported),
                 "a deferred commit",
             )
         };
@@ -84,56 +88,76 @@ impl Store {
     }
 
     /// Commits a batch to the backlog. Returns `None` if it needs a transaction.
-    pub(crate) fn defer(&self, writer: &mut Writer, batch: &Batch) -> Result<Option<Committed>> {
+    pub(crate) fn defer(
+        &self,
+        writer: &mut WriteState,
+        batch: &Batch,
+    ) -> Result<Option<Committed>> {
         let waiting = self.backlog_bytes();
-        let fits = writer.wal.is_active() && waiting + batch.bytes() <= BACKLOG_BYTES_MAX;
-        let Some(entries @ [first, ..]) = batch.only_entries().filter(|_| fits) else {
+        if !writer.wal.is_active() || waiting + batch.bytes() > BACKLOG_BYTES_MAX {
+            return Ok(None);
+        }
+        let Some(entries @ [first, ..]) = batch.only_entries() else {
             return Ok(None);
         };
+        // Once per backlog is enough, because a backlog is small.
         if waiting == 0 {
             self.check_disk_space()?;
         }
-        let mut chain = writer
-            .chain
-            .take()
-            .filter(|chain| chain.is_continued_by(first));
-        if chain.is_none() {
-            self.apply_backlog()?;
-            chain = ChainEnd::load(&ReadTables::open(&self.inner.db.begin_read()?)?, first)?;
+
+        // The writer gets the chain back only after the record is durable. Every early return below
+        // discards it, together with the entries that were pushed but not committed.
+        let mut chain = match writer.chain.take() {
+            Some(chain) if chain.is_continued_by(first) => chain,
+            _ => {
+                // A backlog holds one chain, and the next one is loaded from up-to-date tables.
+                self.apply_backlog()?;
+                let tables = ReadTables::open(&self.inner.db.begin_read()?)?;
+                let Some(chain) = ChainEnd::load(&tables, first)? else {
+                    return Ok(None);
+                };
+                chain
+            }
+        };
+        let mut stored = Vec::with_capacity(entries.len());
+        for entry in entries {
+            let Some(lsn) = chain.push(entry) else {
+                return Ok(None);
+            };
+            stored.push((lsn, entry));
         }
-        let Some(mut chain) = chain else {
-            return Ok(None);
-        };
-        let mut prepare = || {
-            let stored = entries
-                .iter()
-                .map(|entry| Some((chain.push(entry)?, entry)));
-            let stored: Vec<_> = stored.collect::<Option<_>>()?;
-            let asked = self
-                .projections()
-                .iter()
-                .map(|it| it.defer(self, chain.topic, &stored));
-            let callbacks: Vec<_> = asked.collect::<Option<_>>()?;
-            Some((stored, callbacks, wal::record::encode(batch, true)?))
-        };
-        let Some((stored, callbacks, redo)) = prepare() else {
+        // Any projection can insist on a transaction. The others learn that the entries exist only
+        // from their callbacks, which run after the sync.
+        let mut callbacks = Vec::new();
+        for projection in self.projections() {
+            let Some(on_durable) = projection.defer(self, chain.topic, &stored) else {
+                return Ok(None);
+            };
+            callbacks.push(on_durable);
+        }
+        let Some(redo) = wal::record::encode(batch, true) else {
             return Ok(None);
         };
         let Some(wal) = writer.wal.append(&redo)? else {
             return Ok(None);
         };
 
+        // The batch is durable and would be replayed after a crash, so nothing below may fail.
         let topic = chain.topic.0;
         let reported = chain.totals();
         writer.chain = Some(chain);
         let mut backlog = self.inner.backlog.lock();
-        let mut batch = backlog.take().map(|it| it.batch).unwrap_or_default();
+        let mut batch = backlog
+            .take()
+            .map(|earlier| earlier.batch)
+            .unwrap_or_default();
         batch.extend(entries.iter().cloned());
         *backlog = Some(Backlog {
             batch,
             wal,
             reported,
         });
+        // The backlog is still locked, so no reader can apply it before the projections know of it.
         for on_durable in callbacks {
             on_durable();
         }
@@ -169,14 +193,19 @@ impl ChainEnd {
         let [tip] = head.tips[..] else {
             return Ok(None);
         };
+        // With a hole, the entry might close it. With a floor, it might be rejected or evict the
+        // old tip. If the tip is not the highest seq, the entry might be a fork. Only a transaction
+        // finds out.
         let is_plain = stats.hole_rows == 0
             && stats.floor.is_none()
             && (head.max_seq, head.dropped_seq) == (tip.0.get(), 0);
         let may_write = acl::owner(tables, no)?.is_none_or(|owner| owner == author)
-            || acl::access::read(tables, no, &author)?.is_some_and(|it| it.revoked.is_none());
+            || acl::access::read(tables, no, &author)?
+                .is_some_and(|access| access.revoked.is_none());
         if !is_plain || !may_write {
             return Ok(None);
         }
+        // A missing dependency would open a hole.
         for dep in header.deps() {
             if tables.find(no, dep)?.is_none() {
                 return Ok(None);
@@ -199,16 +228,20 @@ impl ChainEnd {
             && header.deps().iter().all(|dep| self.deps.contains(dep))
     }
 
+    /// Appends an entry in memory, and returns the position that a transaction will give it.
+    /// Returns `None` if it does not continue the chain, or lacks text.
     fn push(&mut self, entry: &Entry) -> Option<Lsn> {
-        (self.is_continued_by(entry) && entry.has_all_text()).then(|| {
-            self.tip = (entry.header().seq(), entry.hash());
-            self.stats.set.insert(&entry.hash());
-            self.stats.last = Lsn::new(self.stats.last.get() + 1);
-            self.stats.last
-        })
+        if !self.is_continued_by(entry) || !entry.has_all_text() {
+            return None;
+        }
+        self.tip = (entry.header().seq(), entry.hash());
+        self.stats.set.insert(&entry.hash());
+        self.stats.last = Lsn::new(self.stats.last.get() + 1);
+        Some(self.stats.last)
     }
 
     fn totals(&self) -> TopicStats {
+        // Only this author's leaf has changed, so the rest of its Merkle path still holds.
         let root = self.path.root(frontier_leaf(&self.author, &[self.tip]));
         TopicStats {
             state: frontier_root(self.stats.authors.into(), &root),

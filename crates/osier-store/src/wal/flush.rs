@@ -1,19 +1,19 @@
-//! Checkpoints that do not hold up a steady stream of small commits (`STO-26`).
+//! Flushes that do not hold up a steady stream of small commits (`STO-26`).
 //!
-//! Each small commit changes a few random index pages. A checkpoint of thousands takes a tenth of a
+//! Each small commit changes a few random index pages. A flush of thousands takes a tenth of a
 //! second, nearly all of it for the disk. So it is queued, and the write-ahead log goes on meanwhile.
-//! Only a checkpoint that has few commits left to cover is waited for, and rewinds the log.
+//! Only a flush that has few commits left to cover is waited for, and rewinds the log.
 
 use std::sync::Arc;
 
 use crate::{
     error::{Result, StoreError},
     file::format,
-    store::{Store, Writer, commit_durably},
+    store::{Store, WriteState, commit_durably},
     wal::write_behind::QueuedWrites,
 };
 
-/// Records after which a checkpoint is due. Copying their pages to the queue takes about as long as
+/// Records after which a flush is due. Copying their pages to the queue takes about as long as
 /// ten commits. Fewer would shorten that little, and write the same pages more often.
 const DUE_RECORDS: u32 = 1_024;
 
@@ -24,25 +24,27 @@ const DUE_RECORDS_WHEN_HALF_FULL: u32 = 256;
 /// Records for whose pages it is acceptable to wait.
 const WAITED_RECORDS_MAX: u32 = 8;
 
-/// Queued checkpoints in a row. Each covers the commits made while the one before was written, so
+/// Queued flushes in a row. Each covers the commits made while the one before was written, so
 /// they shrink, unless the disk is too slow.
 const QUEUED_MAX: u8 = 4;
 
 /// What has happened since the write-ahead log was last rewound.
 #[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Progress {
-    /// Records since the last checkpoint of either kind.
+pub(crate) struct FlushProgress {
+    /// Records since the last flush of either kind.
     pub(crate) records: u32,
+    /// Queued flushes in a row.
     queued: u8,
 }
 
-impl Progress {
+impl FlushProgress {
     fn is_due(self, is_half_full: bool) -> bool {
         let records_min = if is_half_full {
             DUE_RECORDS_WHEN_HALF_FULL
         } else {
             DUE_RECORDS
         };
+        // A queued flush does not rewind the log, so flushes stay due until an ordinary one has.
         self.queued > 0 || self.records >= records_min
     }
 
@@ -52,14 +54,15 @@ impl Progress {
 }
 
 impl Store {
-    /// Whether calling [`Store::checkpoint`] now would spare a later commit a long wait. Cheap.
+    /// Whether calling [`Store::flush_wal`] now would spare a later commit a long wait. Cheap.
     pub fn is_flush_due(&self) -> bool {
         let Some(mut writer) = self.idle_writer() else {
             return false;
         };
         let is_half_full = writer.wal.is_half_full();
         let progress = writer.wal.progress();
-        progress.is_some_and(|it| it.is_due(is_half_full)) && !self.inner.write_behind.is_busy()
+        progress.is_some_and(|progress| progress.is_due(is_half_full))
+            && !self.inner.write_behind.is_busy()
     }
 
     /// Moves the write-ahead log's commits to the store's file. If that is much work, it returns
@@ -67,22 +70,24 @@ impl Store {
     pub fn flush_wal(&self) -> Result<Option<QueuedWrites>, StoreError> {
         let run = || {
             let writer = &mut *self.writer()?;
-            if writer
-                .wal
-                .progress()
-                .is_some_and(|it| it.is_worth_queueing())
-            {
-                return self.queue_checkpoint(writer).map(Some);
+            let progress = writer.wal.progress();
+            if progress.is_some_and(|progress| progress.is_worth_queueing()) {
+                return self.queue_flush(writer).map(Some);
             }
+            // An empty transaction has no record, so it is an ordinary flush.
             self.write_with(writer, |_| Ok(None))
         };
-        run().map_err(|cause| self.error("write a checkpoint of", cause))
+        run().map_err(|cause| self.error("flush the write-ahead log of", cause))
     }
 
-    /// The checkpoint keeps the log's position, because its records are needed until it is written.
-    fn queue_checkpoint(&self, writer: &mut Writer) -> Result<QueuedWrites> {
+    /// Commits a flush whose writes go to the queue instead of the disk.
+    fn queue_flush(&self, writer: &mut WriteState) -> Result<QueuedWrites> {
+        // The position is after the records of the backlog, so the flush must contain their
+        // entries.
         self.apply_backlog()?;
         let file = &self.inner.write_behind;
+        // The WAL is not rewound. Until the queue is written, a crash recovers from the previous
+        // flush, and needs every record since then.
         let position = writer.wal.position();
         self.transaction(
             |_| Ok(()),

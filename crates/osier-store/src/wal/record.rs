@@ -16,11 +16,7 @@ use crate::{
 /// earlier records with the same bytes, and that is safe only because sector writes are atomic.
 pub(crate) const BLOCK: usize = 512;
 
-const fn block_bytes(version: u32) -> usize {
-    if version == 2 { 4096 } else { BLOCK }
-}
-
-/// Half the file. A larger batch would save no checkpoint, and be written twice.
+/// Half the file. A larger batch would save no flush, and be written twice.
 const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 // The first byte of each block. Without it, a peer could craft an entry that looks like a record
@@ -36,7 +32,7 @@ const PREFIX_BYTES: usize = 32 + 4;
 pub(crate) struct Position {
     file_id: [u8; 32],
     file_blocks: u16,
-    /// The number of checkpoints since the file was created.
+    /// The number of flushes since the file was created.
     epoch: u64,
     block: u16,
 }
@@ -57,7 +53,7 @@ impl Position {
         }
     }
 
-    /// The first position after a checkpoint.
+    /// The first position after a flush. Block 0 keeps the header.
     pub(crate) fn rewound(self) -> Self {
         Self {
             epoch: self.epoch + 1,
@@ -67,18 +63,18 @@ impl Position {
     }
 
     /// The position after a record here, or `None` if it does not fit.
-    pub(super) fn after(self, payload: &[u8], version: u32) -> Option<Self> {
-        let blocks = (PREFIX_BYTES + payload.len()).div_ceil(block_bytes(version) - 1);
+    pub(super) fn after(self, payload: &[u8]) -> Option<Self> {
+        let blocks = (PREFIX_BYTES + payload.len()).div_ceil(BLOCK - 1);
         let block = u16::try_from(usize::from(self.block) + blocks).ok()?;
         (block <= self.file_blocks).then_some(Self { block, ..self })
     }
 
-    pub(super) fn offset(self, version: u32) -> usize {
-        usize::from(self.block) * block_bytes(version)
+    pub(super) fn offset(self) -> usize {
+        usize::from(self.block) * BLOCK
     }
 
-    pub(super) fn file_bytes(self, version: u32) -> usize {
-        usize::from(self.file_blocks) * block_bytes(version)
+    pub(super) fn file_bytes(self) -> usize {
+        usize::from(self.file_blocks) * BLOCK
     }
 }
 
@@ -97,7 +93,7 @@ enum NoteRow {
 
 /// The payload for a batch, if it is small and has nothing but entries and notes.
 pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
-    if batch.bytes() > BATCH_BYTES_MAX || batch.topics.values().any(TopicBatch::needs_checkpoint) {
+    if batch.bytes() > BATCH_BYTES_MAX || batch.topics.values().any(TopicBatch::needs_flush) {
         return None;
     }
     let mut payload = Payload {
@@ -121,19 +117,17 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
 }
 
 /// The batches to replay. Only deferred ones are merged: others could get different log positions.
-pub(super) fn decode(payloads: Vec<Vec<u8>>, version: u32) -> Result<Vec<Batch>> {
+pub(super) fn decode(payloads: Vec<Vec<u8>>) -> Result<Vec<Batch>> {
     let mut batches = Vec::<Batch>::new();
     let mut was_deferred = false;
     for mut bytes in payloads {
-        if version == 2 {
-            // No notes, and not deferred.
-            bytes.extend([0, 0]);
-        }
         let payload: Payload =
             decode_canonical("WAL record", &bytes, bytes.len()).map_err(Cause::invalid)?;
-        let mut batch = batches
-            .pop_if(|_| was_deferred && payload.deferred)
-            .unwrap_or_default();
+        let mut batch = if was_deferred && payload.deferred {
+            batches.pop().unwrap_or_default()
+        } else {
+            Batch::new()
+        };
         was_deferred = payload.deferred;
         for wire in payload.entries {
             batch.push(log::trusted(wire)?);
@@ -169,37 +163,34 @@ pub(crate) fn frame(at: Position, payload: &[u8]) -> Vec<u8> {
 }
 
 /// The payloads from `at` on, or what is wrong with the file.
-pub(super) fn scan(
-    file: &[u8],
-    mut at: Position,
-    version: u32,
-) -> Result<Vec<Vec<u8>>, &'static str> {
-    let read = |at| unframe(file, at, version);
+pub(super) fn scan(file: &[u8], mut at: Position) -> Result<Vec<Vec<u8>>, &'static str> {
+    let read = |at| unframe(file, at);
     let header = Position {
         epoch: 0,
         block: 0,
         ..at
     };
+    // The header is never overwritten. Without it, a foreign file would pass for an empty log.
     read(header).ok_or("is corrupt or belongs to another store")?;
     let mut payloads = Vec::new();
     while let Some(payload) = read(at) {
-        at = at.after(&payload, version).ok_or("is corrupt")?;
+        at = at.after(&payload).ok_or("is corrupt")?;
         payloads.push(payload);
     }
-    // Each record is synced before the next is written, so a crash can tear only the last.
+    // The first invalid record is normally the end of the log: zeros, a record of an earlier epoch,
+    // or a torn write that was never acknowledged. But each record is synced before the next is
+    // written, so a valid one further on proves that an acknowledged record was damaged.
     if (at.block..at.file_blocks).any(|block| read(Position { block, ..at }).is_some()) {
         return Err("is corrupt");
     }
     Ok(payloads)
 }
 
-fn unframe(file: &[u8], at: Position, version: u32) -> Option<Vec<u8>> {
-    let blocks = file.get(at.offset(version)..)?;
+/// The payload of the record at `at`, or `None` if there is no valid one.
+fn unframe(file: &[u8], at: Position) -> Option<Vec<u8>> {
+    let blocks = file.get(at.offset()..)?;
     let (checksum, length): ([u8; 32], u32) = Field::read(&mut blocks.strip_prefix(&[FIRST])?)?;
-    let record = blocks
-        .chunks(block_bytes(version))
-        .flat_map(|block| &block[1..])
-        .copied();
+    let record = blocks.chunks(BLOCK).flat_map(|block| &block[1..]).copied();
     let payload: Vec<u8> = record.skip(PREFIX_BYTES).take(length as usize).collect();
     (hash(&at.encode(), &payload) == checksum).then_some(payload)
 }

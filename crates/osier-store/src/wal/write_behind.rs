@@ -40,14 +40,14 @@ enum Operation {
     Sync,
 }
 
-/// The writes of a checkpoint that have yet to reach the disk.
+/// The writes of a flush that have yet to reach the disk.
 #[derive(Debug)]
-#[must_use = "otherwise the next checkpoint waits for all of them"]
+#[must_use = "otherwise the next flush waits for all of them"]
 pub struct QueuedWrites(pub(crate) Arc<WriteBehind>);
 
 impl QueuedWrites {
     /// Writes them a few at a time. Call it on another thread than the writer's. The next
-    /// checkpoint reports a failure.
+    /// flush reports a failure.
     pub fn write_out(self) {
         let mut unsynced = 0;
         while matches!(self.0.step(), Ok(true)) {
@@ -74,7 +74,8 @@ impl WriteBehind {
 
     /// Queues what `commit` writes.
     pub(crate) fn queue<T>(&self, commit: impl FnOnce() -> T) -> io::Result<T> {
-        self.flush()?;
+        // The queue holds one commit at a time, which bounds its memory.
+        self.drain()?;
         self.queue.lock().is_open = true;
         let _closes = CloseQueue(self);
         Ok(commit())
@@ -86,7 +87,8 @@ impl WriteBehind {
         !queue.operations.is_empty() && queue.failure.is_none()
     }
 
-    fn flush(&self) -> io::Result<()> {
+    /// Carries out all queued operations on this thread.
+    fn drain(&self) -> io::Result<()> {
         while self.step()? {}
         Ok(())
     }
@@ -155,6 +157,7 @@ impl StorageBackend for WriteBehindFile {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let queue = self.queue.lock();
+        // redb believes that the queued pages are written, so reads must see them.
         let last = queue.writes.range(..offset + out.len() as u64).next_back();
         let overlap = last.filter(|(start, bytes)| **start + bytes.len() as u64 > offset);
         let Some((start, bytes)) = overlap else {
@@ -165,24 +168,26 @@ impl StorageBackend for WriteBehindFile {
             out.copy_from_slice(bytes);
             return Ok(());
         }
+        // The read does not match one queued write exactly, so the file has to answer it.
         drop(queue);
-        self.flush()?;
+        self.drain()?;
         self.file.read(offset, out)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.flush()?;
+        self.drain()?;
         self.file.set_len(length)
     }
 
     fn sync_data(&self) -> io::Result<()> {
         let mut queue = self.queue.lock();
         if queue.is_open {
+            // redb relies on syncs to order its writes, so each keeps its place in the queue.
             queue.operations.push(Operation::Sync);
             return Ok(());
         }
         drop(queue);
-        self.flush()?;
+        self.drain()?;
         self.file.sync_data()
     }
 
@@ -195,13 +200,13 @@ impl StorageBackend for WriteBehindFile {
             return Ok(());
         }
         drop(queue);
-        self.flush()?;
+        self.drain()?;
         self.file.write(offset, data)
     }
 
     fn close(&self) -> io::Result<()> {
-        let flushed = self.flush();
-        self.file.close().and(flushed)
+        let drained = self.drain();
+        self.file.close().and(drained)
     }
 
     forward_locks!(bool: try_lock_range try_lock_shared_range query_lock_range);
