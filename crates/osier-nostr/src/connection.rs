@@ -24,7 +24,7 @@ use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 pub use input::{Commit, Forwarding, Input, Now, Published, Purpose, ScanEnd};
 use osier_core::{Instant, TokenBucket};
-pub use output::{Frame, Output, Page, Verdict};
+pub use output::{AnswerKind, Frame, Output, Page};
 pub use settings::{Quotas, Settings};
 
 use self::{
@@ -187,7 +187,7 @@ impl Connection {
                 }
             }
             Input::Binary => {
-                let sentence = "messages are text, not binary";
+                let sentence = "expected a text message, not a binary one";
                 self.refuse(Refusal::new(Target::Frame, Prefix::Invalid, sentence), out);
             }
             Input::Verified {
@@ -294,10 +294,17 @@ impl Connection {
             let sentence = format!("a filter has more than {max} values");
             return Err(Reason::new(Prefix::Invalid, &sentence));
         }
-        let deferred = self.deferred.iter().flatten().map(|(_, it)| it.weight);
-        let subscriptions = self.subscriptions.values().map(|it| it.weight);
-        let counts = self.counts.values().map(|it| it.weight);
-        let sessions = self.sessions.values().map(|it| it.weight);
+        let deferred = self
+            .deferred
+            .iter()
+            .flatten()
+            .map(|(_, request)| request.weight);
+        let subscriptions = self
+            .subscriptions
+            .values()
+            .map(|subscription| subscription.weight);
+        let counts = self.counts.values().map(|count| count.weight);
+        let sessions = self.sessions.values().map(|session| session.weight);
         let open: usize = subscriptions
             .chain(deferred)
             .chain(self.held.values().flatten().map(Filter::weight))
@@ -350,9 +357,9 @@ fn value_count(filter: &Filter) -> usize {
 
 fn send(message: &RelayMessage, out: &mut Vec<Output>) {
     let text = message.to_json();
-    let verdict = Verdict::of(message);
-    out.push(Output::Send(match verdict {
-        Some(verdict) => Frame::Answer { text, verdict },
+    let kind = AnswerKind::of(message);
+    out.push(Output::Send(match kind {
+        Some(kind) => Frame::Answer { text, kind },
         None => Frame::Text(text),
     }));
 }
@@ -362,7 +369,7 @@ mod tests {
     use osier_core::Duration;
 
     use super::*;
-    use crate::{connection::Verdict, time::Seconds};
+    use crate::{connection::AnswerKind, time::Seconds};
 
     fn at(ms: u64) -> Now {
         Now {
@@ -372,11 +379,11 @@ mod tests {
     }
 
     /// The refusals among what a connection says to a frame.
-    fn refusals(connection: &mut Connection, now: Now, text: &str) -> Vec<(String, Verdict)> {
+    fn refusals(connection: &mut Connection, now: Now, text: &str) -> Vec<(String, AnswerKind)> {
         let mut out = Vec::new();
         connection.handle(now, Input::Text(text), &mut out);
         let said = out.into_iter().filter_map(|output| match output {
-            Output::Send(Frame::Answer { text, verdict }) => Some((text, verdict)),
+            Output::Send(Frame::Answer { text, kind }) => Some((text, kind)),
             _ => None,
         });
         said.collect()
@@ -406,11 +413,11 @@ mod tests {
         }
         assert_eq!(connection.open_requests(), 3);
         for (ask, refused) in asks {
-            let [(text, verdict)] = &refusals(&mut connection, at(6), ask)[..] else {
+            let [(text, kind)] = &refusals(&mut connection, at(6), ask)[..] else {
                 panic!("one answer to {ask}");
             };
             assert!(text.starts_with(refused), "{text}");
-            assert_eq!(*verdict, Verdict::RequestRefused(Prefix::RateLimited));
+            assert_eq!(*kind, AnswerKind::RequestRefused(Prefix::RateLimited));
         }
         // What is refused ends what was open under its id (NOS-40).
         assert_eq!(connection.open_requests(), 0);

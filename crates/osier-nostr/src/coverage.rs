@@ -131,7 +131,7 @@ mod tests {
 
     /// NOS-72.
     #[test]
-    fn stretches_that_touch_become_one() {
+    fn adjacent_spans_are_merged() {
         let mut covered = Coverage::none();
         assert_eq!(covered.gaps(Span::ALL), [Span::ALL]);
         covered.add(span(10, 19));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shortest_are_forgotten_first() {
+    fn the_shortest_spans_are_forgotten_first() {
         let mut covered = Coverage::none();
         (0..10).for_each(|n| covered.add(span(n * 100, n * 100 + n)));
         covered.keep(3);
@@ -168,7 +168,7 @@ mod tests {
             covered
                 .spans()
                 .iter()
-                .any(|it| (it.since..=it.until).contains(&second(s)))
+                .any(|span| (span.since..=span.until).contains(&second(s)))
         };
         (0..TOP).map(holds).collect()
     }
@@ -179,8 +179,8 @@ mod tests {
             let mut model = vec![false; 40];
             for (a, b) in pairs {
                 covered.add(span(a.min(b), a.max(b)));
-                for it in a.min(b)..=a.max(b) {
-                    model[index(it)] = true;
+                for at in a.min(b)..=a.max(b) {
+                    model[index(at)] = true;
                 }
             }
             (covered, model)
@@ -190,7 +190,7 @@ mod tests {
     proptest! {
         /// The oracle is a list of seconds.
         #[test]
-        fn it_is_a_set_of_seconds(
+        fn coverage_behaves_like_a_set_of_seconds(
             (one, of_one) in any_coverage(),
             (two, of_two) in any_coverage(),
             (a, b) in (0..TOP, 0..TOP),
@@ -206,7 +206,9 @@ mod tests {
             let from = a.min(b);
             let to = a.max(b);
             let gaps = one.gaps(span(from, to));
-            let in_gaps = |s: u64| gaps.iter().any(|it| (it.since..=it.until).contains(&second(s)));
+            let in_gaps = |s: u64| {
+                gaps.iter().any(|gap| (gap.since..=gap.until).contains(&second(s)))
+            };
             for s in 0..TOP {
                 let expected = (from..=to).contains(&s) && !of_one[index(s)];
                 prop_assert_eq!(in_gaps(s), expected, "second {}", s);

@@ -75,7 +75,7 @@ mod tests {
 
         /// NOS-1: a JSON library writes the same text.
         #[test]
-        fn strings_are_written_as_the_second_writer_writes_them(text in "[\\x00-\\x7f\\PC]{0,20}") {
+        fn strings_are_escaped_as_serde_json_escapes_them(text in "[\\x00-\\x7f\\PC]{0,20}") {
             prop_assert_eq!(string(&text), serde_json::to_string(&text).unwrap());
         }
     }

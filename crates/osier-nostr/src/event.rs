@@ -130,7 +130,7 @@ impl UnverifiedEvent {
     pub fn verify_all(events: &[Self]) -> Vec<Result<Event, EventForged>> {
         let mut outcomes = Vec::with_capacity(events.len());
         for batch in events.chunks(limit::VERIFY_BATCH_MAX) {
-            let signed: Vec<_> = batch.iter().map(|it| it.0.signed_message()).collect();
+            let signed: Vec<_> = batch.iter().map(|event| event.0.signed_message()).collect();
             let are_valid = batch.len() >= limit::VERIFY_BATCH_MIN && bip340::are_valid(&signed);
             outcomes.extend(batch.iter().map(|event| event.clone().check(are_valid)));
         }

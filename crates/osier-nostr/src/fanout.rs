@@ -3,13 +3,16 @@
 //! Each filter is registered under **one** dimension: its ids, its authors, one of its tags, its
 //! kinds, or none. An event looks up its own id, author, tag values and kind, and only the filters
 //! found there are evaluated (`NOS-40`). Unrelated subscriptions therefore cost nothing.
+//!
+//! The filters under one value form a *slot*. For example, `{"authors":[a,b],"kinds":[1]}` normally
+//! goes into the slots of `a` and `b`, and a note by any other author never evaluates it.
 
 mod slot;
 mod update;
 
 use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
-use self::slot::{Bucket, Slot, cost, values_of};
+use self::slot::{FilterKey, Slot, cost, values_of};
 pub use self::update::FanoutUpdate;
 use crate::{
     event::Event,
@@ -29,14 +32,14 @@ const ID_WEIGHT: usize = 1;
 /// The index, for subscriptions named by `K`.
 #[derive(Debug, Clone)]
 pub struct Fanout<K> {
-    next: Slot,
-    slots: BTreeMap<Slot, Registered<K>>,
-    by_key: BTreeMap<K, Vec<Slot>>,
-    ids: BTreeMap<EventId, Bucket>,
-    authors: BTreeMap<PublicKey, Bucket>,
-    tags: BTreeMap<Letter, BTreeMap<Box<str>, Bucket>>,
-    kinds: BTreeMap<EventKind, Bucket>,
-    unindexed: Bucket,
+    next: FilterKey,
+    filters: BTreeMap<FilterKey, Registered<K>>,
+    by_key: BTreeMap<K, Vec<FilterKey>>,
+    ids: BTreeMap<EventId, Slot>,
+    authors: BTreeMap<PublicKey, Slot>,
+    tags: BTreeMap<Letter, BTreeMap<Box<str>, Slot>>,
+    kinds: BTreeMap<EventKind, Slot>,
+    unindexed: Slot,
 }
 
 #[derive(Debug, Clone)]
@@ -60,13 +63,13 @@ impl<K> Default for Fanout<K> {
     fn default() -> Self {
         Self {
             next: 0,
-            slots: BTreeMap::new(),
+            filters: BTreeMap::new(),
             by_key: BTreeMap::new(),
             ids: BTreeMap::new(),
             authors: BTreeMap::new(),
             tags: BTreeMap::new(),
             kinds: BTreeMap::new(),
-            unindexed: Bucket::new(),
+            unindexed: Slot::new(),
         }
     }
 }
@@ -89,33 +92,34 @@ impl<K: Ord + Copy> Fanout<K> {
         self.remove(&key);
         self.by_key.insert(key, Vec::new());
         for filter in filters {
-            if let Some(mut insertion) = self.enter(key, filter) {
-                self.go_on(&mut insertion, usize::MAX);
+            if let Some(mut insertion) = self.begin_insert(key, filter) {
+                self.advance(&mut insertion, usize::MAX);
             }
         }
     }
 
     /// Removes a subscription. Returns whether it existed.
     pub fn remove(&mut self, key: &K) -> bool {
-        let Some(removals) = self.leave(key) else {
+        let Some(removals) = self.begin_remove(key) else {
             return false;
         };
         for mut filter in removals {
-            self.go_on(&mut filter, usize::MAX);
+            self.advance(&mut filter, usize::MAX);
         }
         true
     }
 
     /// Starts registering a filter, unless it matches nothing. It may miss events until
-    /// [`Self::go_on`] has finished.
-    pub fn enter(&mut self, key: K, filter: Filter) -> Option<FanoutUpdate> {
-        let slots = self.by_key.entry(key).or_default();
+    /// [`Self::advance`] has finished.
+    pub fn begin_insert(&mut self, key: K, filter: Filter) -> Option<FanoutUpdate> {
+        let filter_keys = self.by_key.entry(key).or_default();
         if filter.matches_nothing() {
             return None;
         }
-        let slot = self.next;
+        // Keys are never reused, so an unfinished removal cannot take a newer filter out of a slot.
+        let filter_key = self.next;
         self.next += 1;
-        slots.push(slot);
+        filter_keys.push(filter_key);
         let dimension = self.most_selective(&filter);
         let filter = Arc::new(filter);
         let registered = Registered {
@@ -123,9 +127,9 @@ impl<K: Ord + Copy> Fanout<K> {
             filter: Arc::clone(&filter),
             dimension,
         };
-        self.slots.insert(slot, registered);
+        self.filters.insert(filter_key, registered);
         Some(FanoutUpdate {
-            slot,
+            filter_key,
             filter,
             dimension,
             is_removal: false,
@@ -133,15 +137,15 @@ impl<K: Ord + Copy> Fanout<K> {
         })
     }
 
-    /// Ends a subscription at once. Pass the results to [`Self::go_on`] to free its memory.
-    pub fn leave(&mut self, key: &K) -> Option<Vec<FanoutUpdate>> {
-        let slots = self.by_key.remove(key)?;
-        let removals = slots.into_iter().filter_map(|slot| {
+    /// Ends a subscription at once. Pass the results to [`Self::advance`] to free its memory.
+    pub fn begin_remove(&mut self, key: &K) -> Option<Vec<FanoutUpdate>> {
+        let filter_keys = self.by_key.remove(key)?;
+        let removals = filter_keys.into_iter().filter_map(|filter_key| {
             let Registered {
                 filter, dimension, ..
-            } = self.slots.remove(&slot)?;
+            } = self.filters.remove(&filter_key)?;
             Some(FanoutUpdate {
-                slot,
+                filter_key,
                 filter,
                 dimension,
                 is_removal: true,
@@ -153,7 +157,7 @@ impl<K: Ord + Copy> Fanout<K> {
 
     /// Processes up to `values_max` values and returns whether any remain. A registration must
     /// finish before its subscription ends.
-    pub fn go_on(&mut self, update: &mut FanoutUpdate, values_max: usize) -> bool {
+    pub fn advance(&mut self, update: &mut FanoutUpdate, values_max: usize) -> bool {
         let filter = Arc::clone(&update.filter);
         match update.dimension {
             Dimension::Ids => {
@@ -165,9 +169,9 @@ impl<K: Ord + Copy> Fanout<K> {
                 update.step(&mut self.authors, authors, values_max)
             }
             Dimension::Tag(letter) => {
-                let buckets = self.tags.entry(letter).or_default();
-                let has_more = update.step(buckets, values_of(&filter, letter), values_max);
-                if buckets.is_empty() {
+                let slots = self.tags.entry(letter).or_default();
+                let has_more = update.step(slots, values_of(&filter, letter), values_max);
+                if slots.is_empty() {
                     self.tags.remove(&letter);
                 }
                 has_more
@@ -178,9 +182,9 @@ impl<K: Ord + Copy> Fanout<K> {
             }
             Dimension::Unindexed => {
                 if update.is_removal {
-                    self.unindexed.remove(&update.slot);
+                    self.unindexed.remove(&update.filter_key);
                 } else {
-                    self.unindexed.insert(update.slot);
+                    self.unindexed.insert(update.filter_key);
                 }
                 false
             }
@@ -190,11 +194,19 @@ impl<K: Ord + Copy> Fanout<K> {
     /// The subscriptions that match the event, each once, in order (`NOS-40`).
     pub fn matching(&self, event: &Event) -> Vec<K> {
         let tags = IndexedTags::of(event.tags());
-        let slots = self.slots_for(event, &tags);
-        let candidates = slots.iter().filter_map(|slot| self.slots.get(slot));
+        // The event's text is split into words at most once, and only if a candidate has a search.
         let text = OnceCell::new();
-        let matching = candidates.filter(|it| it.filter.matches_prepared(event, &tags, &text));
-        let mut keys: Vec<K> = matching.map(|it| it.key).collect();
+        let mut keys = Vec::new();
+        for filter_key in self.candidates(event, &tags) {
+            // A filter that is being removed is still in some slots, but must match nothing.
+            let Some(candidate) = self.filters.get(&filter_key) else {
+                continue;
+            };
+            // A slot settles one condition only, so the whole filter is evaluated.
+            if candidate.filter.matches_prepared(event, &tags, &text) {
+                keys.push(candidate.key);
+            }
+        }
         // Several filters of one subscription may match.
         keys.sort_unstable();
         keys.dedup();
@@ -203,11 +215,11 @@ impl<K: Ord + Copy> Fanout<K> {
 
     /// The number of filters evaluated for this event.
     pub fn candidates_count(&self, event: &Event) -> usize {
-        self.slots_for(event, &IndexedTags::of(event.tags())).len()
+        self.candidates(event, &IndexedTags::of(event.tags())).len()
     }
 
     /// The candidate filters, deduplicated so that repeated tags add no work.
-    fn slots_for(&self, event: &Event, tags: &IndexedTags<'_>) -> Vec<Slot> {
+    fn candidates(&self, event: &Event, tags: &IndexedTags<'_>) -> Vec<FilterKey> {
         let of_id = self.ids.get(&event.id());
         let of_author = self.authors.get(&event.pubkey());
         let of_kind = self.kinds.get(&event.kind());
@@ -218,12 +230,12 @@ impl<K: Ord + Copy> Fanout<K> {
         };
         let of_tag = |(letter, value): &(Letter, &str)| self.tags.get(letter)?.get(*value);
         let of_tags = values.iter().filter_map(of_tag);
-        let buckets = [of_id, of_author, of_kind, Some(&self.unindexed)];
-        let all = buckets.into_iter().flatten().chain(of_tags);
-        let mut slots: Vec<Slot> = all.flatten().copied().collect();
-        slots.sort_unstable();
-        slots.dedup();
-        slots
+        let slots = [of_id, of_author, of_kind, Some(&self.unindexed)];
+        let all = slots.into_iter().flatten().chain(of_tags);
+        let mut filter_keys: Vec<FilterKey> = all.flatten().copied().collect();
+        filter_keys.sort_unstable();
+        filter_keys.dedup();
+        filter_keys
     }
 
     /// Picks the dimension with the fewest expected evaluations, assuming that popular values get
@@ -245,8 +257,8 @@ impl<K: Ord + Copy> Fanout<K> {
         }
         for condition in filter.tags() {
             let letter = condition.letter();
-            let buckets = self.tags.get(&letter);
-            let cost = cost(TAG_WEIGHT, condition.values(), |value| buckets?.get(value));
+            let slots = self.tags.get(&letter);
+            let cost = cost(TAG_WEIGHT, condition.values(), |value| slots?.get(value));
             offer(cost, Dimension::Tag(letter));
         }
         if let Some(kinds) = filter.kinds() {

@@ -187,7 +187,9 @@ impl Filter {
             || self.authors() == Some(&[])
             || self.kinds() == Some(&[])
             || self.tags.iter().any(|tag| tag.values.is_empty())
-            || self.search().is_some_and(|it| it.phrases().is_empty())
+            || self
+                .search()
+                .is_some_and(|query| query.phrases().is_empty())
             || matches!((self.since, self.until), (Some(since), Some(until)) if since > until)
     }
 
@@ -209,7 +211,7 @@ impl Filter {
         text: &OnceCell<SearchText>,
     ) -> bool {
         let text = || text.get_or_init(|| SearchText::of(event));
-        let has = |it: &TagCondition| tags.contains_any(it.letter, &it.values);
+        let has = |condition: &TagCondition| tags.contains_any(condition.letter, &condition.values);
         self.since.is_none_or(|since| since <= event.created_at())
             && self.until.is_none_or(|until| event.created_at() <= until)
             && self.reaches(event.kind())

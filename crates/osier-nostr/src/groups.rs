@@ -8,6 +8,17 @@
 //!
 //! The state comes from the relay's records and not from the moderation events, which their authors
 //! can backdate or delete. The rules are in `specs/11-groups.md`.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `record`, `change` | the signed events that hold the state, and how a request yields them |
+//! | `group`, `branch` | the state of one group, and how conflicting copies of it are combined |
+//! | `decide` | whether a message or request is accepted |
+//! | `decider`, `forward` | which node decides, and the messages by which other nodes ask it |
+//! | `read` | who may read an event |
+//! | `accepted`, `held`, `foreign` | why an event can be hidden even from members |
+//! | `list` | the events that describe a group to clients |
+//! | `kind`, `limit` | constants |
 
 mod accepted;
 mod branch;
@@ -56,11 +67,11 @@ pub struct Groups(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     relay: PublicKey,
-    state: RwLock<State>,
+    state: RwLock<GroupsState>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-struct State {
+struct GroupsState {
     groups: BTreeMap<Box<str>, Group>,
     /// The sum of [`Group::records`].
     records: usize,
@@ -71,7 +82,7 @@ struct State {
     held: Held,
 }
 
-impl State {
+impl GroupsState {
     fn merge(&mut self, record: &Record<'_>) {
         let group = self.groups.entry(record.group.into()).or_default();
         self.records -= group.records();
@@ -157,11 +168,11 @@ impl Groups {
         event.values("h").any(|id| state.groups.contains_key(id))
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, State> {
+    fn read(&self) -> RwLockReadGuard<'_, GroupsState> {
         self.0.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn write(&self) -> RwLockWriteGuard<'_, State> {
+    fn write(&self) -> RwLockWriteGuard<'_, GroupsState> {
         self.0.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,8 +1,22 @@
 //! A strict, bounded, single-pass JSON pull parser.
 //!
-//! The caller states what it expects at each position, so a frame costs no more than its length.
 //! Input on which parsers are known to disagree is refused: raw control bytes, lone surrogates, and
 //! fractions in integers (`NOS-1`).
+//!
+//! Events, filters and messages are read with this parser, and not into a `serde_json::Value`,
+//! because their readers need control at each step:
+//!
+//! - The caller states what it expects at each position and checks limits as it goes. An event with
+//!   too many tags is refused at the first tag over the limit, and unknown keys are skipped without
+//!   building their values. So a frame costs no more than its length.
+//! - The caller sees every key in order, so it can refuse a repeated one. A `Value` keeps the last.
+//! - An integer that does not fit a `u64` is reported as such ([`Int`]), and is never rounded to a
+//!   float. A filter must tell such a number from a fraction (`NOS-10`).
+//! - The unread input stays available ([`Reader::rest`]), so the refusal of a malformed event can
+//!   still name its id (`NOS-40`).
+//!
+//! The texts of the errors appear in `specs/vectors`. The tests compare this parser with
+//! `serde_json`, which the crate uses where none of this matters.
 
 mod skip;
 mod string;
@@ -31,7 +45,7 @@ pub enum SyntaxError {
     #[error("a number that is no integer")]
     NotAnInteger,
     /// Nested deeper than [`limit::SKIP_DEPTH_MAX`].
-    #[error("nested too deep")]
+    #[error("values are nested too deeply")]
     TooDeep,
     #[error("more after the end")]
     Trailing,

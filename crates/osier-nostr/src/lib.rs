@@ -13,10 +13,11 @@
 //! | [`inbox`] | what strangers may send to a restricted relay |
 //! | [`parts`] | ephemeral items that exceed a gossip message |
 //! | `bip340` | signature checks, singly and in batches |
-//! | `filter` | filters, search queries and matching |
+//! | `filter` | filters, search queries (NIP-50) and matching |
 //! | `json`, `escape` | strict, bounded JSON parsing and writing |
 //! | `message`, `reason`, `subscription` | client and relay messages, refusals, request ids |
-//! | [`nip`] | one file per NIP |
+//! | [`nip`] | one file per NIP, except NIP-29 and NIP-50 |
+//! | [`groups`] | NIP-29: the state of groups, who may change them and who may read them |
 //! | `effect`, `visible` | replacement, deletion and vanishing; the visibility rule |
 //! | `audience` | who may read and write |
 //! | [`moderation`] | moderation records, ban and allow lists |
@@ -31,7 +32,8 @@
 //! Client input never causes a panic, unbounded recursion, or allocations beyond a small multiple
 //! of its length. No event is acknowledged before it is durable.
 //!
-//! Rules are numbered in `specs/07-nostr.md`, choices are explained in `docs/reference/nips.md`.
+//! Rules are numbered in `specs/07-nostr.md`, and those of groups in `specs/11-groups.md`. Choices
+//! are explained in `docs/reference/nips.md`.
 
 mod audience;
 mod bip340;
@@ -65,8 +67,8 @@ mod visible;
 
 pub use audience::Audience;
 pub use connection::{
-    Commit, Connection, Forwarding, Frame, Input, Now, Output, Page, Published, Purpose, Quotas,
-    ScanEnd, Settings, Verdict,
+    AnswerKind, Commit, Connection, Forwarding, Frame, Input, Now, Output, Page, Published,
+    Purpose, Quotas, ScanEnd, Settings,
 };
 pub use coverage::{Coverage, Span};
 pub use effect::{Effect, Effects, Ledger, effects};

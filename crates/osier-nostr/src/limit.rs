@@ -51,7 +51,7 @@ pub const VALUE_BYTES: usize = 256;
 /// Characters of a subscription id (NIP-01). Over it: refused with the id cut to this length.
 pub const SUBSCRIPTION_ID_CHARS_MAX: usize = 64;
 
-/// Characters of peer input echoed in a reason. The rest is truncated.
+/// Characters of client input echoed in a reason. The rest is truncated.
 pub const ECHO_CHARS_MAX: usize = 64;
 
 /// Open `REQ` subscriptions of one connection, and likewise its negentropy sessions. Some clients

@@ -32,7 +32,7 @@ pub enum ItemInvalid {
     #[error("an item is an event of a kind that is never stored")]
     NeverStored,
     /// Stored kinds travel in entries, and kind 22242 is never forwarded.
-    #[error("an item that is passed on is not of an ephemeral kind")]
+    #[error("a forwarded item is not of an ephemeral kind")]
     NotEphemeral,
 }
 
@@ -114,16 +114,14 @@ impl Routes {
 
     pub fn topic_of(&self, event: &Event) -> Option<TopicId> {
         let route = self.routes.iter().find(|(filter, _)| filter.matches(event));
+        if let Some((_, topic)) = route {
+            return Some(*topic);
+        }
         // A relay that takes any events must also take requests to remove them.
-        let fallback = || {
-            self.topics()
-                .next()
-                .filter(|_| nip09::is_exempt_removal(event))
-        };
-        route
-            .map(|(_, topic)| *topic)
-            .or(self.default)
-            .or_else(fallback)
+        if self.default.is_none() && nip09::is_exempt_removal(event) {
+            return self.topics().next();
+        }
+        self.default
     }
 
     /// Every destination. All must be complete before the relay sends `finish`, because a topic may
@@ -163,7 +161,7 @@ mod tests {
 
     /// NOS-32.
     #[test]
-    fn only_ephemeral_events_are_passed_on() {
+    fn only_ephemeral_events_are_forwarded() {
         let ephemeral = testing::event(1, 1, 20_001, &[], "");
         let read = read_ephemeral_item(&ephemeral.to_bytes()).unwrap();
         assert_eq!(read.trust_stored(), ephemeral);

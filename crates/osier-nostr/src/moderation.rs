@@ -178,7 +178,9 @@ pub fn subjects_of(event: &Event) -> Vec<Subject> {
             ("p", Subject::Key(original.pubkey())),
         ] {
             let value = subject.to_string();
-            subjects.extend(event.values(tag).any(|it| it == value).then_some(subject));
+            if event.values(tag).any(|named| named == value) {
+                subjects.push(subject);
+            }
         }
     }
     subjects

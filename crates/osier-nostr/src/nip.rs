@@ -1,5 +1,7 @@
 //! One module per NIP, as pure functions of events, filters and time.
 //!
+//! Two NIPs are elsewhere: NIP-29 is [`crate::groups`], and NIP-50 is part of [`crate::Filter`].
+//!
 //! `docs/reference/nips.md` lists our choices where a NIP leaves room.
 
 pub mod nip01;

@@ -216,13 +216,11 @@ impl OutboundRequest {
     /// Retries once after `auth-required:`, if there is a challenge to answer.
     fn refused(&mut self, reason: Reason) -> Step {
         let needs_auth = reason.prefix() == Some(Prefix::AuthRequired) && !self.has_authenticated;
-        match self.challenge.clone().filter(|_| needs_auth) {
-            Some(challenge) => {
-                self.has_authenticated = true;
-                Step::Authenticate(challenge)
-            }
-            None => self.end(Ending::Refused(reason)),
+        if needs_auth && let Some(challenge) = self.challenge.clone() {
+            self.has_authenticated = true;
+            return Step::Authenticate(challenge);
         }
+        self.end(Ending::Refused(reason))
     }
 
     fn reads(&self) -> Option<&Filter> {

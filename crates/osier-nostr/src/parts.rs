@@ -52,9 +52,10 @@ impl Assembler {
             return None;
         }
         let whole: Vec<u8> = parts.into_values().flatten().collect();
-        let (kind, item) = whole
-            .split_first_chunk()
-            .filter(|_| digest(&whole) == *claimed)?;
+        let (kind, item) = whole.split_first_chunk()?;
+        if digest(&whole) != *claimed {
+            return None;
+        }
         Some((Kind::from_u16(u16::from_be_bytes(*kind)), item.to_vec()))
     }
 }

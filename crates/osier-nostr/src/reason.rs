@@ -67,14 +67,14 @@ impl Reason {
         Self(format!("{}: {cut}", prefix.as_str()).into())
     }
 
-    /// Takes a peer's text as it is, but truncated.
-    pub fn from_peer(text: &str) -> Self {
+    /// Takes text from another relay, node or plugin without adding a prefix. Truncates it.
+    pub fn verbatim(text: &str) -> Self {
         Self(text.chars().take(REASON_CHARS_MAX).collect())
     }
 
     /// A caveat on a success. NIP-01 requires a prefix but defines none for this.
     pub fn warning(sentence: &str) -> Self {
-        Self::from_peer(&format!("warning: {sentence}"))
+        Self::verbatim(&format!("warning: {sentence}"))
     }
 
     /// The empty reason of a plain success.
@@ -97,7 +97,7 @@ mod tests {
 
     /// NOS-40.
     #[test]
-    fn prefixes_return_from_their_text() {
+    fn prefixes_round_trip_through_text() {
         for (index, prefix) in Prefix::ALL.into_iter().enumerate() {
             assert_eq!(prefix.index(), index);
             let reason = Reason::new(prefix, "why: because");

@@ -142,11 +142,14 @@ impl CommonQuery {
             && filter.since().is_none()
             && filter.until().is_none()
             && filter.limit().is_none();
+        if !plain {
+            return None;
+        }
         let asks = |query: &Self| {
             let (letter, kinds) = query.shape();
             Letter::new(letter) == Some(condition.letter()) && filter.kinds() == Some(kinds)
         };
-        let query = Self::ALL.into_iter().find(asks).filter(|_| plain)?;
+        let query = Self::ALL.into_iter().find(asks)?;
         Some((query, value))
     }
 
@@ -201,7 +204,7 @@ mod tests {
 
     /// NOS-60.
     #[test]
-    fn canonical_questions_are_those_of_nip_45() {
+    fn common_queries_are_those_of_nip_45() {
         for query in CommonQuery::ALL {
             let text = query.filter_text(&"ab".repeat(32));
             let filter = Filter::parse(&text).unwrap();
@@ -217,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn an_estimate_of_nothing_is_nothing_and_full_registers_do_not_overflow() {
+    fn estimates_handle_empty_and_full_sketches() {
         assert_eq!(Sketch::empty().estimate(), 0);
         assert!(Sketch::from_registers([255; REGISTERS]).estimate() > 1 << 60);
         assert_eq!(Sketch::from_hex(&"0".repeat(510)), None);

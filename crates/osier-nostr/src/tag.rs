@@ -63,18 +63,24 @@ impl<'e> IndexedTags<'e> {
     }
 
     /// Whether a tag with `letter` has one of the sorted `values`. Iterates over the shorter list
-    /// and searches the longer.
+    /// and looks each item up in the longer.
     pub(crate) fn contains_any(&self, letter: Letter, values: &[Box<str>]) -> bool {
         let all = self.all();
         let from = all.partition_point(|(own, _)| *own < letter);
         let count = all[from..].partition_point(|(own, _)| *own == letter);
         let own = &all[from..from + count];
         if own.len() < values.len() {
-            let is_asked_for =
-                |value: &str| values.binary_search_by(|it| (**it).cmp(value)).is_ok();
+            let is_asked_for = |value: &str| {
+                values
+                    .binary_search_by(|asked| (**asked).cmp(value))
+                    .is_ok()
+            };
             return own.iter().any(|(_, value)| is_asked_for(value));
         }
-        let is_there = |value: &str| own.binary_search_by(|(_, it)| (*it).cmp(value)).is_ok();
+        let is_there = |value: &str| {
+            own.binary_search_by(|(_, present)| (*present).cmp(value))
+                .is_ok()
+        };
         values.iter().any(|value| is_there(value))
     }
 }
@@ -142,7 +148,10 @@ impl Address {
         let (kind, rest) = text.split_once(':')?;
         let (pubkey, d) = rest.split_once(':')?;
         let plain = !kind.is_empty() && kind.bytes().all(|byte| byte.is_ascii_digit());
-        let kind = EventKind::new(kind.parse().ok().filter(|_| plain)?);
+        if !plain {
+            return None;
+        }
+        let kind = EventKind::new(kind.parse().ok()?);
         let fits = match kind.class() {
             Class::Addressable => true,
             Class::Replaceable => d.is_empty(),

@@ -52,12 +52,12 @@ impl Hidden {
             ),
             Self::Vanished => (
                 Prefix::Blocked,
-                "it is dated before its author or recipient asked to vanish",
+                "the event is dated before its author or recipient asked to vanish",
             ),
             Self::Deleted => (Prefix::Blocked, "its author deleted this event"),
-            Self::Replaced => (Prefix::Blocked, "a newer version of this event is held"),
+            Self::Replaced => (Prefix::Blocked, "a newer version of this event is stored"),
             Self::Expired => (Prefix::Invalid, "the event has expired"),
-            Self::Gated => (Prefix::Restricted, "the event is for others"),
+            Self::Gated => (Prefix::Restricted, "you are not allowed to read this event"),
         };
         Reason::new(prefix, sentence)
     }
@@ -69,6 +69,8 @@ pub fn hidden_from_all<E: Effects>(
     effects: &E,
     now: Seconds,
 ) -> Result<Option<Hidden>, E::Error> {
+    // Several reasons can apply, and the first is reported. Expiry comes last: it alone depends on
+    // the clock, which can turn out to be wrong.
     if effects.removes(event)? {
         return Ok(Some(Hidden::Removed));
     }
@@ -103,6 +105,7 @@ fn vanished<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
         return Ok(false);
     }
     for key in nip09::owners(event) {
+        // `None` is less than any `Some`, so a key that has not asked to vanish hides nothing.
         if effects.vanished_until(&key)? >= Some(event.created_at()) {
             return Ok(true);
         }
@@ -112,6 +115,8 @@ fn vanished<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
 
 fn deleted<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
     for key in nip09::owners(event) {
+        // A request can arrive before its target, so the signer's right is checked here, where the
+        // target is known.
         let asked = effects.deletes_event(&event.id(), &key)?;
         if asked && nip09::may_delete(&key, event) {
             return Ok(true);
@@ -120,6 +125,7 @@ fn deleted<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
     let Some(address) = event.address() else {
         return Ok(false);
     };
+    // A deletion by address covers versions up to its own time. A later one is visible.
     Ok(effects.address_deleted_until(&address)? >= Some(event.created_at()))
 }
 

@@ -15,7 +15,9 @@ pub enum RelayError {
     Thread(#[source] io::Error),
     #[error("relay.plugin failed: {0}")]
     Plugin(#[from] crate::PluginError),
-    #[error("the relay's own key and events must stay: they hold its members and groups")]
+    #[error(
+        "the relay's own key and events cannot be banned or removed: they record its members and groups"
+    )]
     OwnKey,
     #[error(transparent)]
     Index(#[from] osier_nostr_db::EventDbError),

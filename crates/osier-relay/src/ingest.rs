@@ -5,6 +5,19 @@
 //!                                         (ephemeral) -> forwarder -> node, hub -> OK
 //!                                        (in a group) -> group host -> one of the above
 //! ```
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `verify` | checks ids and signatures |
+//! | `budget` | limits the bytes of events that wait for their `OK` |
+//! | `admission` | finds duplicates and hidden events, within a batch too |
+//! | `target` | chooses an event's topic |
+//! | `append` | the group commit |
+//! | `ephemeral`, `forward`, `gossip` | ephemeral events, on this node and between nodes |
+//! | `group` | messages and requests in NIP-29 groups |
+//! | `import`, `running_imports` | events from files and other relays; they withhold `finish` |
+//! | `signer` | events that the relay signs itself |
+//! | `propagate`, `purge` | copies deletion requests to other topics, and erases hidden events |
 
 pub(crate) mod admission;
 mod append;
@@ -40,7 +53,7 @@ pub(crate) use self::{
 };
 use crate::{
     limit,
-    server::{connection_handle::Peer, workers::Workers},
+    server::{connection_handle::ConnectionHandle, workers::Workers},
 };
 
 #[derive(Debug)]
@@ -75,33 +88,40 @@ impl Ingest {
 
     /// Refuses all events under overload.
     pub(crate) fn refusal(&self) -> Option<Reason> {
-        let message = "too many events wait to be stored; try again";
+        let message = "too many events are waiting to be stored; try again";
         let overfull = self.budget.is_overfull();
         overfull.then(|| Reason::new(Prefix::RateLimited, message))
     }
 
     /// Whether to read from this client. If not, it is woken when that changes.
-    pub(crate) fn has_room(&self, peer: &Arc<Peer>) -> bool {
-        self.budget.has_room(peer)
+    pub(crate) fn has_room(&self, handle: &Arc<ConnectionHandle>) -> bool {
+        self.budget.has_room(handle)
     }
 
-    pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
-        let permit = self.budget.reserve(peer, event.size());
+    pub(crate) fn verify(
+        &self,
+        handle: &Arc<ConnectionHandle>,
+        purpose: Purpose,
+        event: UnverifiedEvent,
+    ) {
+        let permit = self.budget.reserve(handle, event.size());
         self.verifiers.submit(VerifyJob {
-            peer: Arc::clone(peer),
+            handle: Arc::clone(handle),
             purpose,
             event,
             _permit: permit,
         });
     }
 
-    pub(crate) fn publish(&self, peer: &Arc<Peer>, event: Event) {
-        let permit = self.budget.reserve(peer, event.json().len());
+    pub(crate) fn publish(&self, handle: &Arc<ConnectionHandle>, event: Event) {
+        // The permit travels with the event until its `OK`. The queues have no limit of their own:
+        // a client that has used up its share is not read from.
+        let permit = self.budget.reserve(handle, event.json().len());
         let queue = match self.to_groups.get() {
             Some(queue) if groups::is_group_event(&event) => queue,
             _ => self.queue_for(&event),
         };
-        queue.push(peer, event, permit);
+        queue.push(handle, event, permit);
     }
 
     fn queue_for(&self, event: &Event) -> &PendingQueue {

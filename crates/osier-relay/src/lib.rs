@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  accept -> http (NIP-11, upgrade) -> connection: socket <-> osier_nostr::Connection
-//!                                        |    ^ mail
+//!                                        |    ^ inbox
 //!             verifiers, appender <- ingest  scan -> readers -> event index (snapshots)
 //!                   |                    |    ^
 //!                   v                    hub: who is subscribed to what
@@ -12,22 +12,16 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | `server`, `settings`, `handle`, `relay`, `clock` | startup, reload, shutdown and shared state |
-//! | `accept`, `http`, `connection_limiter`, `proxies` | everything before the upgrade |
-//! | `connection`, `socket` | the per-client task and its WebSocket |
-//! | `peer`, `hub`, `observers`, `keepalive` | bounded inboxes, live fan-out, pings |
-//! | `write_policy`, `plugin` | who may publish what |
-//! | `membership`, `signer`, `stored` | members, and the events that the relay signs |
-//! | `ingest`, `admission`, `target`, `ephemeral` | verifying, admitting and routing events |
-//! | `gossip` | ephemeral events and requests between the relay's nodes |
-//! | `quota`, `rate_limiter` | rate limits per key and address |
-//! | `scan`, `search`, `memory_budget` | scans, searches, counts and negentropy, in bounded steps |
-//! | `topics`, `suspension`, `feed`, `postponed`, `purge` | topic completion, new entries, expired events |
-//! | `moderator`, `management` | removals and bans, and NIP-86 |
-//! | `import`, `mirror` | events from files, and the client for other relays |
-//! | `running_imports` | the imports during which `finish` is withheld |
-//! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
-//! | `metric`, [`limit`] | counters, and every limit with its reason |
+//! | `server` | startup and shutdown, HTTP, the WebSocket, and one task per client |
+//! | `access` | who may connect and publish: quotas, members, plugins, moderation |
+//! | `ingest` | the path of an event from a client or a file into the log |
+//! | `query` | answers from stored events, and whether `EOSE` may say `finish` |
+//! | `live` | delivery of new events to open subscriptions |
+//! | `mirror` | the client for other relays |
+//! | `settings` | the server's settings, and the protocol settings that follow from them |
+//! | `relay`, `clock`, `error` | shared state, time and errors |
+//! | `metric` | counters |
+//! | [`limit`] | every limit with its reason |
 //!
 //! An idle connection has no timer and no write buffer. Nothing is acknowledged before it is
 //! durable.

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use osier_nostr::{Frame, Prefix, Verdict};
+use osier_nostr::{AnswerKind, Frame, Prefix};
 
 use crate::{live::hub::Hub, relay::Relay};
 
@@ -82,11 +82,11 @@ impl Counters {
         let counter = match frame {
             Frame::Text(_) => return,
             Frame::Event { .. } => &self.sent,
-            Frame::Answer { verdict, .. } => match verdict {
-                Verdict::Taken => &self.taken,
-                Verdict::Known => &self.known,
-                Verdict::EventRefused(prefix) => &self.events[prefix.index()],
-                Verdict::RequestRefused(prefix) => &self.requests[prefix.index()],
+            Frame::Answer { kind, .. } => match kind {
+                AnswerKind::Taken => &self.taken,
+                AnswerKind::Known => &self.known,
+                AnswerKind::EventRefused(prefix) => &self.events[prefix.index()],
+                AnswerKind::RequestRefused(prefix) => &self.requests[prefix.index()],
             },
         };
         counter.fetch_add(1, Ordering::Relaxed);
@@ -100,13 +100,13 @@ mod tests {
     #[test]
     fn answers_are_counted_by_reason() {
         let counters = Counters::default();
-        let answer = |verdict| Frame::Answer {
+        let answer = |kind| Frame::Answer {
             text: String::new(),
-            verdict,
+            kind,
         };
-        counters.record(&answer(Verdict::Taken));
-        counters.record(&answer(Verdict::EventRefused(Prefix::Closed)));
-        counters.record(&answer(Verdict::RequestRefused(Prefix::RateLimited)));
+        counters.record(&answer(AnswerKind::Taken));
+        counters.record(&answer(AnswerKind::EventRefused(Prefix::Closed)));
+        counters.record(&answer(AnswerKind::RequestRefused(Prefix::RateLimited)));
         counters.record(&Frame::Text("[\"EOSE\"]".into()));
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         assert_eq!((read(&counters.taken), read(&counters.sent)), (1, 0));

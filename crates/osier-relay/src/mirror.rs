@@ -1,7 +1,7 @@
 //! The client for other relays: pull, push, follow and count.
 //!
 //! A run finds the difference by negentropy (`compare`, `fetch`), or else reads by pages (`paging`,
-//! `pager`, `checkpoint`). It is complete only if every event is accounted for. An event that the
+//! `pager`, `progress`). It is complete only if every event is accounted for. An event that the
 //! relay withholds or rejects is named and skipped. A refused request, a timeout or a lost
 //! connection is an error (`NOS-72`).
 
@@ -23,7 +23,7 @@ use osier_nostr::{EventId, EventKey, Filter, Reason, Seconds, nip::nip17::Viewer
 use osier_nostr_db::EventIndex;
 use tokio::task::block_in_place;
 
-use self::{compare::Difference, error::Result, link::Link, progress::Checkpoint};
+use self::{compare::Difference, error::Result, link::RelayLink, progress::Progress};
 pub use self::{
     count::{Answer, Counted, count},
     error::MirrorError,
@@ -153,7 +153,7 @@ struct Transfer<'a> {
     mirror: &'a Mirror,
     target: &'a Target,
     options: &'a TransferOptions,
-    link: Link,
+    link: RelayLink,
     /// Whether this connection follows live events.
     is_live: bool,
     /// Hides private messages that do not belong to our key, and private groups from a push.
@@ -196,8 +196,7 @@ impl<'a> Transfer<'a> {
     }
 
     async fn run(mut self) -> Result<TransferReport> {
-        let checkpoint =
-            Checkpoint::open(&self.mirror.index, self.target, self.options, self.now())?;
+        let progress = Progress::open(&self.mirror.index, self.target, self.options, self.now())?;
         loop {
             let compared = match self.compare().await {
                 // Some relays hang up on a message that they do not like.
@@ -211,7 +210,7 @@ impl<'a> Transfer<'a> {
                 Ok(difference) => difference,
                 Err(why) => {
                     self.report.paged_because = Some(why);
-                    self.transfer_by_pages(&checkpoint).await?;
+                    self.transfer_by_pages(&progress).await?;
                     break;
                 }
             };
@@ -221,14 +220,15 @@ impl<'a> Transfer<'a> {
                 if self.report.withheld > 0 {
                     self.report.extent = Extent::AllServed;
                 } else if self.options.direction != Direction::Push {
-                    checkpoint.cover_all()?;
+                    progress.cover_all()?;
                     self.report.extent = Extent::Everything;
                 }
                 break;
             }
             if self.report.stored == stored {
                 // Another round would find the same difference.
-                self.report.extent = Extent::Part("it offers too many events that we refuse");
+                self.report.extent =
+                    Extent::Part("it offers too many events that this node refuses");
                 break;
             }
         }
@@ -241,8 +241,8 @@ impl<'a> Transfer<'a> {
         Ok(())
     }
 
-    async fn open_link(mirror: &Mirror, options: &TransferOptions) -> Result<Link> {
-        Link::open(
+    async fn open_link(mirror: &Mirror, options: &TransferOptions) -> Result<RelayLink> {
+        RelayLink::open(
             &options.url,
             options.key.clone(),
             options.patience,
@@ -262,14 +262,14 @@ impl<'a> Transfer<'a> {
         Ok(())
     }
 
-    async fn transfer_by_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
+    async fn transfer_by_pages(&mut self, progress: &Progress) -> Result<()> {
         // Listed first, to leave out what the pull is about to bring.
         let outgoing = match self.options.direction {
             Direction::Pull => Vec::new(),
             Direction::Push | Direction::Sync => self.local_ids(self.options.filter.clone())?,
         };
         if self.options.direction != Direction::Push {
-            self.pull_pages(checkpoint).await?;
+            self.pull_pages(progress).await?;
         }
         self.push_missing(&outgoing).await
     }

@@ -1,4 +1,14 @@
 //! Answers from stored events, and whether those answers are complete.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `scan` | runs `REQ`, `COUNT` and negentropy in bounded steps |
+//! | `search` | starts the search index (NIP-50) |
+//! | `memory_budget` | limits the records that negentropy sessions hold |
+//! | `topics` | follows each topic's completion, on which `finish` depends, and its new entries |
+//! | `suspension` | notices that the process was suspended, which outdates that completion |
+//! | `stored` | reads for the relay's own use |
+//! | `export` | the visibility rule for items read straight from the log |
 
 pub(crate) mod export;
 pub(crate) mod memory_budget;

@@ -1,4 +1,15 @@
 //! Starts and stops the relay.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `accept`, `connection_limiter`, `proxies` | TCP connections, their limits and client addresses |
+//! | `http` | the NIP-11 document and the WebSocket upgrade |
+//! | `socket` | WebSocket frames and compression |
+//! | `connection` | one task per client |
+//! | `connection_handle` | how other threads reach that task |
+//! | `keepalive` | pings and timeouts |
+//! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
+//! | `handle` | the operator's control of a running relay |
 
 pub(crate) mod accept;
 pub(crate) mod connection;
@@ -174,7 +185,7 @@ fn check(index: &EventIndex) -> Result<Vec<String>, String> {
     let mut faults: Vec<String> = report
         .findings
         .iter()
-        .map(|it| format!("event index, table {}: {}", it.table, it.what))
+        .map(|finding| format!("event index, table {}: {}", finding.table, finding.what))
         .collect();
     if report.more > 0 {
         faults.push(format!("and {} more in the event index", report.more));
@@ -353,7 +364,7 @@ impl Server {
     pub async fn failed(&mut self) -> String {
         match self.tasks.join_next().await {
             Some(Err(error)) => error.to_string(),
-            Some(Ok(())) | None => "one of its tasks has ended".to_owned(),
+            Some(Ok(())) | None => "a relay task ended unexpectedly".to_owned(),
         }
     }
 

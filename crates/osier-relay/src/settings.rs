@@ -208,7 +208,7 @@ mod tests {
 
     /// NOS-47: the advertised limit is the enforced one.
     #[test]
-    fn a_page_has_its_bound_where_settings_are_enforced() {
+    fn the_page_size_setting_is_clamped() {
         let listen = ([127, 0, 0, 1], 7_777).into();
         for (asked, enforced) in [
             (0, 1),

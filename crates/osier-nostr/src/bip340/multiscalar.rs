@@ -31,7 +31,7 @@ pub(super) fn sum(terms: &[(AffinePoint, Scalar)]) -> ProjectivePoint {
         total = (0..u8::BITS).fold(total, |total, _| total.double());
         // A bucket stays in the running sum for `n + 1` steps.
         let mut running = ProjectivePoint::IDENTITY;
-        for bucket in buckets.iter().rev().skip_while(|it| it.is_none()) {
+        for bucket in buckets.iter().rev().skip_while(|bucket| bucket.is_none()) {
             if let Some(bucket) = bucket {
                 running += bucket;
             }
@@ -67,7 +67,7 @@ mod tests {
         let byte = prop_oneof![any::<u8>(), select(vec![0, 1, 127, 128, 129, 255])];
         let bytes = proptest::array::uniform32(byte);
         prop_oneof![
-            4 => bytes.prop_map(|it| Scalar::reduce(&FieldBytes::from(it))),
+            4 => bytes.prop_map(|bytes| Scalar::reduce(&FieldBytes::from(bytes))),
             1 => select(vec![Scalar::ZERO, Scalar::ONE, -Scalar::ONE]),
         ]
     }
@@ -79,8 +79,9 @@ mod tests {
         #[test]
         fn the_sum_equals_separate_multiplications(terms in vec((0..5_u64, scalar()), 0..24)) {
             let point = |n| ProjectivePoint::GENERATOR * (Scalar::from(n) - Scalar::from(2_u64));
-            let expected: ProjectivePoint = terms.iter().map(|&(n, it)| point(n) * it).sum();
-            let terms: Vec<_> = terms.iter().map(|&(n, it)| (point(n).to_affine(), it)).collect();
+            let expected: ProjectivePoint = terms.iter().map(|&(n, scalar)| point(n) * scalar).sum();
+            let affine = |&(n, scalar): &(u64, Scalar)| (point(n).to_affine(), scalar);
+            let terms: Vec<_> = terms.iter().map(affine).collect();
             prop_assert_eq!(sum(&terms), expected);
         }
     }

@@ -86,7 +86,7 @@ impl Connection {
             }
             let deferred = self.deferred.iter().flatten().map(|(id, _)| id);
             let requests = self.by_id.keys().chain(deferred).cloned();
-            let sessions = self.sessions.values().map(|it| it.id.clone());
+            let sessions = self.sessions.values().map(|session| session.id.clone());
             let open = requests
                 .map(Target::Request)
                 .chain(sessions.map(Target::Negentropy));

@@ -50,15 +50,15 @@ impl Connection {
     /// Checks that the count is allowed, and returns its filters' weight.
     fn admit_count(&self, filters: &[Filter]) -> Result<usize, Reason> {
         if !self.settings.counts {
-            let sentence = "events are not counted here";
+            let sentence = "COUNT is disabled on this relay";
             return Err(Reason::new(Prefix::Unsupported, sentence));
         }
         // One number covers all filters, so none can be skipped.
-        if !self.settings.search && filters.iter().any(|it| it.search().is_some()) {
+        if !self.settings.search && filters.iter().any(|filter| filter.search().is_some()) {
             return Err(FilterInvalid::Search.reason());
         }
         if self.counts.len() >= limit::COUNTS_MAX {
-            let sentence = "too many counts are being made";
+            let sentence = "too many COUNT requests are in progress";
             return Err(Reason::new(Prefix::RateLimited, sentence));
         }
         let access = Access::of_all(filters.iter().map(|filter| self.viewer.access(filter)));
@@ -94,7 +94,11 @@ impl Connection {
     pub(super) fn expire_counts(&mut self, now: Now, out: &mut Vec<Output>) {
         let max_age = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |count: &&PendingCount| now.instant.since(count.started_at) >= max_age;
-        let old = self.counts.values().filter(is_old).map(|it| it.id.clone());
+        let old = self
+            .counts
+            .values()
+            .filter(is_old)
+            .map(|count| count.id.clone());
         for id in old.collect::<BTreeSet<_>>() {
             let sentence = "counting took too long; ask for fewer conditions or a shorter time";
             let refusal = Refusal::new(Target::Request(id), Prefix::Error, sentence);

@@ -66,7 +66,7 @@ impl Connection {
     /// Checks that there is room for the session, and returns its filter's weight.
     fn admit_session(&self, filter: &Filter) -> Result<usize, Reason> {
         if !self.settings.negentropy {
-            let sentence = "negentropy is not offered here";
+            let sentence = "negentropy is disabled on this relay";
             return Err(Reason::new(Prefix::Unsupported, sentence));
         }
         if self.open_sessions() >= self.settings.subscriptions_max {
@@ -83,11 +83,16 @@ impl Connection {
         frame: Vec<u8>,
         out: &mut Vec<Output>,
     ) -> Result<(), Refusal> {
-        let (prefix, sentence) = match self.sessions.iter_mut().find(|(_, it)| it.id == id) {
+        let (prefix, sentence) = match self
+            .sessions
+            .iter_mut()
+            .find(|(_, session)| session.id == id)
+        {
             None => (Prefix::Closed, "no such session is open"),
-            Some((_, session)) if session.is_busy => {
-                (Prefix::Invalid, "a message came before its turn")
-            }
+            Some((_, session)) if session.is_busy => (
+                Prefix::Invalid,
+                "wait for the reply before sending the next NEG-MSG",
+            ),
             Some((&generation, session)) => {
                 session.is_busy = true;
                 out.push(Output::NegFrame { generation, frame });

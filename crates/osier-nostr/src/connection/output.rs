@@ -77,10 +77,10 @@ impl Output {
     /// Whether it asks the client to authenticate, or waits for that.
     pub(super) fn needs_auth(&self) -> bool {
         match self {
-            Self::Send(Frame::Answer { verdict, .. }) => matches!(
-                verdict,
-                Verdict::EventRefused(Prefix::AuthRequired)
-                    | Verdict::RequestRefused(Prefix::AuthRequired)
+            Self::Send(Frame::Answer { kind, .. }) => matches!(
+                kind,
+                AnswerKind::EventRefused(Prefix::AuthRequired)
+                    | AnswerKind::RequestRefused(Prefix::AuthRequired)
             ),
             other => matches!(other, Self::StartAuthGrace),
         }
@@ -105,7 +105,7 @@ pub enum Frame {
     /// A message with an outcome to count in the metrics.
     Answer {
         text: String,
-        verdict: Verdict,
+        kind: AnswerKind,
     },
     /// An `EVENT` message in two shared parts, so that fan-out copies nothing.
     Event {
@@ -118,7 +118,7 @@ pub enum Frame {
 
 /// The outcome of an event or request, for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Verdict {
+pub enum AnswerKind {
     /// The event was stored or broadcast.
     Taken,
     /// The event was a duplicate.
@@ -128,7 +128,7 @@ pub enum Verdict {
     RequestRefused(Prefix),
 }
 
-impl Verdict {
+impl AnswerKind {
     pub(super) fn of(message: &RelayMessage) -> Option<Self> {
         let prefix = |reason: &Reason| reason.prefix().unwrap_or(Prefix::Error);
         match message {

@@ -20,7 +20,10 @@ impl Connection {
         out: &mut Vec<Output>,
     ) {
         if self.unanswered >= limit::UNANSWERED_EVENTS_MAX {
-            let reason = Reason::new(Prefix::RateLimited, "too many events wait for their OK");
+            let reason = Reason::new(
+                Prefix::RateLimited,
+                "too many events are waiting for their OK",
+            );
             return send(&ok_message(event.claimed_id(), Err(reason)), out);
         }
         self.unanswered += 1;
@@ -52,7 +55,7 @@ impl Connection {
             Purpose::Authenticate => {
                 let outcome = self.authenticate(now, &event);
                 self.unanswered = self.unanswered.saturating_sub(1);
-                // No verdict: `AUTH` does not count as a published event in the metrics.
+                // Not a `Frame::Answer`: `AUTH` does not count as a published event in the metrics.
                 let text = ok_message(id, outcome).to_json();
                 out.push(Output::Send(Frame::Text(text)));
                 self.end_auth_grace(now, out);
@@ -80,9 +83,10 @@ impl Connection {
     pub(super) fn published(&mut self, id: EventId, outcome: Published, out: &mut Vec<Output>) {
         self.finish_auth(id);
         let result = match outcome {
-            Published::Duplicate => {
-                Ok(Reason::new(Prefix::Duplicate, "this event is here already"))
-            }
+            Published::Duplicate => Ok(Reason::new(
+                Prefix::Duplicate,
+                "this event is already stored",
+            )),
             Published::Broadcast { listeners, reach } => broadcast(listeners, reach),
             Published::Stored => Ok(Reason::none()),
             Published::Accepted(reason) => Ok(reason),
@@ -94,7 +98,10 @@ impl Connection {
     /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-40`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
         nip42::check(event, &self.challenge, &self.settings.urls, now.wall)?;
-        let known = self.viewer.authenticated().any(|it| *it == event.pubkey());
+        let known = self
+            .viewer
+            .authenticated()
+            .any(|key| *key == event.pubkey());
         if !known && self.viewer.authenticated().count() >= limit::AUTH_KEYS_MAX {
             let sentence = "this connection has authenticated too many keys";
             return Err(Reason::new(Prefix::RateLimited, sentence));
@@ -109,7 +116,7 @@ impl Connection {
         let settings = &self.settings;
         let invalid = |sentence: &str| Err(Reason::new(Prefix::Invalid, sentence));
         if event.kind() == EventKind::AUTH {
-            return invalid("events of kind 22242 authenticate; they are not published");
+            return invalid("send events of kind 22242 with AUTH; they are not published");
         }
         if event.created_at() > now.wall.after(settings.newest_s) {
             return invalid("the event is dated too far in the future");
@@ -150,8 +157,8 @@ fn broadcast(listeners: usize, reach: Forwarding) -> Result<Reason, Reason> {
         Forwarding::Topic => return Ok(Reason::none()),
         Forwarding::Alone if listeners > 0 => return Ok(Reason::none()),
         Forwarding::Alone => return Err(Reason::new(Prefix::Mute, NOBODY)),
-        Forwarding::TooLarge => "it is too large to be passed on to other nodes",
-        Forwarding::TooMany => "too many are passed on to other nodes at once",
+        Forwarding::TooLarge => "it is too large to be forwarded to other nodes",
+        Forwarding::TooMany => "too many events are being forwarded to other nodes",
     };
     if listeners > 0 {
         let sentence = format!("only clients of this node got it: {obstacle}");
@@ -160,7 +167,7 @@ fn broadcast(listeners: usize, reach: Forwarding) -> Result<Reason, Reason> {
     Err(Reason::new(Prefix::Mute, &format!("{NOBODY}; {obstacle}")))
 }
 
-const NOBODY: &str = "nobody listens to this ephemeral event here";
+const NOBODY: &str = "no client here is subscribed to this ephemeral event";
 
 fn ok_message(id: EventId, result: Result<Reason, Reason>) -> RelayMessage {
     let accepted = result.is_ok();

@@ -32,11 +32,11 @@ pub(super) struct Subscription {
     mixed: Option<Arc<[Filter]>>,
     /// All filters, if each names a group. A change to those groups can forbid them.
     of_groups: Option<Arc<[Filter]>>,
-    state: State,
+    state: SubscriptionState,
 }
 
 #[derive(Debug)]
-enum State {
+enum SubscriptionState {
     Scanning(Scanning),
     /// `EOSE` has been sent, for a snapshot that ends with this commit.
     Live {
@@ -125,7 +125,10 @@ impl Connection {
         weight: usize,
         out: &mut Vec<Output>,
     ) {
-        let withheld = Withheld::new(&self.viewer, filters.iter().filter(|it| is_scanned(it)));
+        let withheld = Withheld::new(
+            &self.viewer,
+            filters.iter().filter(|filter| is_scanned(filter)),
+        );
         // Subscribe to forbidden filters too: the client may authenticate later, and each live
         // event is checked for visibility (`NOS-40`).
         let live: Arc<[Filter]> = filters.iter().cloned().collect();
@@ -147,7 +150,7 @@ impl Connection {
             mixed: (unread && !pages.is_empty()).then_some(filters),
             of_groups: (self.settings.groups && live.iter().all(groups::names_groups))
                 .then(|| Arc::clone(&live)),
-            state: State::Scanning(Scanning {
+            state: SubscriptionState::Scanning(Scanning {
                 started_at: now.instant,
                 buffered: Vec::new(),
                 buffered_bytes: 0,
@@ -157,6 +160,8 @@ impl Connection {
         };
         self.subscriptions.insert(generation, subscription);
         self.by_id.insert(id, generation);
+        // Subscribing comes before the snapshot, so no event falls between the two. One that is in
+        // both is recognised by its commit, in `live`.
         out.push(Output::Subscribe {
             generation,
             filters: live,
@@ -212,7 +217,7 @@ impl Connection {
         let Some(subscription) = self.subscriptions.get_mut(&generation) else {
             return;
         };
-        if let State::Scanning(scan) = &mut subscription.state
+        if let SubscriptionState::Scanning(scan) = &mut subscription.state
             && self.viewer.sees(event)
         {
             scan.withheld.sent(&event.id());
@@ -241,12 +246,13 @@ impl Connection {
         let Some(subscription) = self.subscriptions.get_mut(&generation) else {
             return;
         };
-        let State::Scanning(scan) = &mut subscription.state else {
+        let SubscriptionState::Scanning(scan) = &mut subscription.state else {
             return;
         };
         let mut hints = Hints::default();
         if self.settings.hints {
             hints = Hints::decide(ScanSummary {
+                // A `limit: 0` filter was not read, so stored matches of it may exist.
                 drained: drained && !scan.unread,
                 more,
                 withheld: scan.withheld.is_possible(),
@@ -256,9 +262,10 @@ impl Connection {
             });
         }
         let buffered = std::mem::take(&mut scan.buffered);
-        subscription.state = State::Live { after };
+        subscription.state = SubscriptionState::Live { after };
         let id = subscription.id.clone();
         send(&RelayMessage::Eose { id, hints }, out);
+        // These go through `live` again, because only now is the snapshot's commit known.
         for (event, commit) in buffered {
             self.live(now, generation, &event, commit, out);
         }
@@ -276,6 +283,8 @@ impl Connection {
         let Some(subscription) = self.subscriptions.get_mut(&generation) else {
             return;
         };
+        // Checked at the time of sending: the event may have expired in a queue, and the client may
+        // have lost access since the event was matched.
         let shown = event.kind() != EventKind::AUTH && !nip40::is_expired(event, now.wall);
         if !shown || !self.viewer.sees(event) {
             return;
@@ -283,18 +292,19 @@ impl Connection {
         let mixed = subscription.mixed.as_ref();
         match &mut subscription.state {
             // A late notification of an event that the scan has covered.
-            State::Live { after }
+            SubscriptionState::Live { after }
                 if commit.is_some_and(|commit| commit <= *after)
                     && mixed.is_none_or(|filters| matches_scanned(filters, event)) => {}
-            State::Live { .. } => out.push(Output::Send(subscription.frame(event))),
-            State::Scanning(scan)
+            SubscriptionState::Live { .. } => out.push(Output::Send(subscription.frame(event))),
+            SubscriptionState::Scanning(scan)
                 if scan.buffered.len() < limit::BUFFERED_EVENTS_MAX
                     && scan.buffered_bytes < limit::BUFFERED_BYTES_MAX =>
             {
                 scan.buffered_bytes += event.json().len();
                 scan.buffered.push((event.clone(), commit));
             }
-            State::Scanning(_) => self.lagged(generation, out),
+            // The buffer is full. Ending the subscription is better than a silent gap.
+            SubscriptionState::Scanning(_) => self.lagged(generation, out),
         }
     }
 
@@ -321,10 +331,13 @@ impl Connection {
     pub(super) fn expire_scans(&mut self, now: Now, out: &mut Vec<Output>) {
         let max_age = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |subscription: &Subscription| match &subscription.state {
-            State::Scanning(scan) => now.instant.since(scan.started_at) >= max_age,
-            State::Live { .. } => false,
+            SubscriptionState::Scanning(scan) => now.instant.since(scan.started_at) >= max_age,
+            SubscriptionState::Live { .. } => false,
         };
-        let old = self.subscriptions.iter().filter(|(_, it)| is_old(it));
+        let old = self
+            .subscriptions
+            .iter()
+            .filter(|(_, subscription)| is_old(subscription));
         for generation in old.map(|(generation, _)| *generation).collect::<Vec<_>>() {
             let sentence = "the stored events were not read in time; ask for fewer at once";
             self.end(generation, Reason::new(Prefix::Error, sentence), out);

@@ -20,8 +20,11 @@ pub(crate) fn recover_id(text: &str) -> Option<EventId> {
             }
             ":" if depth == 1 && last == "id" => {
                 let value = rest.trim_start().strip_prefix('"')?;
-                return EventId::from_hex(value.get(..64)?)
-                    .filter(|_| value[64..].starts_with('"'));
+                let (hex, tail) = value.split_at_checked(64)?;
+                if !tail.starts_with('"') {
+                    return None;
+                }
+                return EventId::from_hex(hex);
             }
             "{" | "[" => depth += 1,
             "}" | "]" => depth = depth.checked_sub(1).filter(|depth| *depth > 0)?,

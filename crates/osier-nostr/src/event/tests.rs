@@ -17,7 +17,7 @@ fn sample() -> Value {
 
 /// NOS-1: what was changed after it was signed is not an event.
 #[test]
-fn an_event_is_had_only_by_checking_it() {
+fn an_altered_event_fails_verification() {
     let event = testing::note(1, 100, "hello");
     let parsed = UnverifiedEvent::parse(event.json()).unwrap();
     assert_eq!(parsed.clone().verify(), Ok(event.clone()));
@@ -66,7 +66,7 @@ fn numbers_out_of_range_are_refused() {
 
 /// NOS-1: unknown keys are dropped, known ones are there exactly once.
 #[test]
-fn keys_are_known_and_there_once() {
+fn unknown_keys_are_dropped_and_known_ones_appear_once() {
     let event = testing::note(1, 100, "hello");
     let more = event
         .json()
@@ -121,7 +121,7 @@ proptest! {
 
     /// NOS-1: the second reader reads what we write; we read what the second writer writes.
     #[test]
-    fn an_event_makes_the_round_trip_through_a_second_reader(
+    fn an_event_round_trips_through_serde_json(
         created_at in 0..=Seconds::MAX.get(),
         kind: u16,
         tags in prop::collection::vec(prop::collection::vec(text(), 1..4), 0..4),
@@ -171,7 +171,7 @@ fn a_batch_has_the_outcomes_of_single_checks() {
     other_signature["sig"] = json!(testing::note(2, 100, "").signature().to_string());
     for (at, value) in [(0, sample()), (9, other_content), (70, other_signature)] {
         events[at] = parse(&value).unwrap();
-        let singly: Vec<_> = events.iter().map(|it| it.clone().verify()).collect();
+        let singly: Vec<_> = events.iter().map(|event| event.clone().verify()).collect();
         assert_eq!(singly[at].is_ok(), at == 0);
         assert_eq!(UnverifiedEvent::verify_all(&events), singly);
     }

@@ -1,4 +1,4 @@
-//! Buckets of filters and their estimated cost.
+//! Slots of filters and their estimated cost.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use crate::{
 };
 
 /// Identifies a registered filter.
-pub(super) type Slot = u64;
+pub(super) type FilterKey = u64;
 
 /// The filters registered under one value.
-pub(super) type Bucket = BTreeSet<Slot>;
+pub(super) type Slot = BTreeSet<FilterKey>;
 
 /// The number of values sampled from a long list.
 const SAMPLE: usize = 64;
@@ -27,10 +27,10 @@ pub(super) fn values_of(filter: &Filter, letter: Letter) -> &[Box<str>] {
 pub(super) fn cost<'a, V>(
     weight: usize,
     values: &[V],
-    bucket_of: impl Fn(&V) -> Option<&'a Bucket>,
+    slot_of: impl Fn(&V) -> Option<&'a Slot>,
 ) -> usize {
     let step = values.len() / SAMPLE + 1;
-    let sampled = values.iter().step_by(step).map(bucket_of);
-    let each = sampled.map(|bucket| weight * step * (bucket.map_or(0, Bucket::len) + 1));
+    let sampled = values.iter().step_by(step).map(slot_of);
+    let each = sampled.map(|slot| weight * step * (slot.map_or(0, Slot::len) + 1));
     each.fold(0, usize::saturating_add)
 }

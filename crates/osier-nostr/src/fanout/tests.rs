@@ -7,9 +7,9 @@ fn filter(text: &str) -> Filter {
     Filter::parse(text).unwrap()
 }
 
-/// NOS-40: an event asks those whom it concerns, not all who subscribe to its kind.
+/// NOS-40: an event is checked against its author's filters, not all filters for its kind.
 #[test]
-fn a_subscription_to_one_author_is_asked_about_that_author_only() {
+fn an_author_filter_is_evaluated_only_for_that_author() {
     let mut fanout = Fanout::new();
     for n in 0..200_u8 {
         let author = testing::pubkey(n);
@@ -28,7 +28,7 @@ fn a_subscription_to_one_author_is_asked_about_that_author_only() {
 
 /// A crowd that asks for one author and many kinds is spread over the kinds.
 #[test]
-fn a_crowded_value_gives_way_to_another_dimension() {
+fn filters_avoid_a_crowded_slot() {
     let author = testing::pubkey(1);
     let mut fanout = Fanout::new();
     for n in 0..2_000_u16 {
@@ -44,7 +44,7 @@ fn a_crowded_value_gives_way_to_another_dimension() {
 }
 
 #[test]
-fn removal_frees_all_buckets() {
+fn removal_frees_all_slots() {
     let mut fanout = Fanout::new();
     let ids = format!(r##"{{"ids":["{0}"],"#t":["x","y"]}}"##, "ab".repeat(32));
     fanout.insert(
@@ -59,35 +59,35 @@ fn removal_frees_all_buckets() {
     fanout.insert(1, [filter(r#"{"since":5}"#)]);
     assert_eq!(fanout.matching(&testing::note(1, 5, "")), [1, 2]);
     assert!(fanout.remove(&1) && fanout.remove(&2) && !fanout.remove(&2));
-    assert!(fanout.is_empty() && fanout.slots.is_empty() && fanout.unindexed.is_empty());
+    assert!(fanout.is_empty() && fanout.filters.is_empty() && fanout.unindexed.is_empty());
     assert!(fanout.ids.is_empty() && fanout.authors.is_empty());
     assert!(fanout.tags.is_empty() && fanout.kinds.is_empty());
 }
 
-/// A long list is registered and forgotten in parts, between which events are told: never twice,
-/// all of them once it is registered, and none once it is to go.
+/// Events can be matched between the steps. None is reported twice, all are reported once the
+/// filter is inserted, and none once its removal has begun.
 #[test]
-fn a_long_filter_moves_in_parts() {
+fn a_long_filter_is_inserted_and_removed_in_steps() {
     let kinds = (0..5_000).map(EventKind::new);
     let mut fanout = Fanout::new();
     fanout.insert(1, [filter(r#"{"kinds":[4999]}"#)]);
     let events = [0, 4_999].map(|kind| testing::event(1, 1, kind, &[], ""));
     let matching = |fanout: &Fanout<u8>| events.each_ref().map(|event| fanout.matching(event));
-    let entering = fanout.enter(2, Filter::default().with_kinds(kinds));
+    let entering = fanout.begin_insert(2, Filter::default().with_kinds(kinds));
     let mut entering = entering.unwrap();
     let mut parts = 1;
-    while fanout.go_on(&mut entering, 256) {
+    while fanout.advance(&mut entering, 256) {
         assert_eq!(matching(&fanout), [vec![2], vec![1]]);
         parts += 1;
     }
     assert_eq!(parts, 20);
     assert_eq!(matching(&fanout), [vec![2], vec![1, 2]]);
-    let leaving = fanout.leave(&2).unwrap();
+    let leaving = fanout.begin_remove(&2).unwrap();
     for mut filter in leaving {
         assert_eq!(matching(&fanout), [vec![], vec![1]]);
-        while fanout.go_on(&mut filter, 256) {}
+        while fanout.advance(&mut filter, 256) {}
     }
-    assert_eq!((fanout.kinds.len(), fanout.slots.len()), (1, 1));
+    assert_eq!((fanout.kinds.len(), fanout.filters.len()), (1, 1));
 }
 
 /// An event cannot make itself expensive by repeating what others subscribe to.

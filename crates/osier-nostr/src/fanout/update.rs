@@ -4,15 +4,15 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::Dimension;
 use crate::{
-    fanout::slot::{Bucket, Slot},
+    fanout::slot::{FilterKey, Slot},
     filter::Filter,
 };
 
 /// An unfinished insertion or removal. A long filter takes milliseconds, so the owner of the index
-/// can release its lock between calls to [`super::Fanout::go_on`].
+/// can release its lock between calls to [`super::Fanout::advance`].
 #[derive(Debug)]
 pub struct FanoutUpdate {
-    pub(super) slot: Slot,
+    pub(super) filter_key: FilterKey,
     pub(super) filter: Arc<Filter>,
     pub(super) dimension: Dimension,
     pub(super) is_removal: bool,
@@ -24,7 +24,7 @@ impl FanoutUpdate {
     /// Processes up to `values_max` values and returns whether any remain.
     pub(super) fn step<V: Ord + Clone>(
         &mut self,
-        buckets: &mut BTreeMap<V, Bucket>,
+        slots: &mut BTreeMap<V, Slot>,
         values: &[V],
         values_max: usize,
     ) -> bool {
@@ -32,11 +32,14 @@ impl FanoutUpdate {
         let (now, later) = left.split_at(values_max.min(left.len()));
         for value in now {
             if !self.is_removal {
-                buckets.entry(value.clone()).or_default().insert(self.slot);
-            } else if let Some(bucket) = buckets.get_mut(value) {
-                bucket.remove(&self.slot);
-                if bucket.is_empty() {
-                    buckets.remove(value);
+                slots
+                    .entry(value.clone())
+                    .or_default()
+                    .insert(self.filter_key);
+            } else if let Some(slot) = slots.get_mut(value) {
+                slot.remove(&self.filter_key);
+                if slot.is_empty() {
+                    slots.remove(value);
                 }
             }
         }

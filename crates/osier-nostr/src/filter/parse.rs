@@ -17,7 +17,7 @@ pub enum FilterInvalid {
     Json(#[from] Malformed),
     #[error("a filter has the unknown key {0:?}")]
     UnknownKey(String),
-    #[error("search is not offered here")]
+    #[error("search is disabled on this relay")]
     Search,
     #[error("only REQ and COUNT can search")]
     MisplacedSearch,
@@ -196,7 +196,8 @@ impl Filter {
         };
         self.since = since.and_then(in_range);
         self.until = until.and_then(in_range);
-        let since_too_large = self.since.is_none() && since.is_some_and(|it| it != Int::Negative);
+        let since_too_large =
+            self.since.is_none() && since.is_some_and(|value| value != Int::Negative);
         if since_too_large || until == Some(Int::Negative) {
             self.ids = Some(Box::default());
         }

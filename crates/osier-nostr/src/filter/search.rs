@@ -36,13 +36,13 @@ impl SearchQuery {
             if n % 2 == 1 {
                 terms.push(part);
             } else {
-                terms.extend(part.split_whitespace().filter(|it| !is_extension(it)));
+                terms.extend(part.split_whitespace().filter(|term| !is_extension(term)));
             }
         }
         if terms.is_empty() {
             // On its own, "error:timeout" is more likely text than an unknown extension.
             let is_standard = |term: &str| EXTENSIONS.iter().any(|key| term.starts_with(key));
-            terms.extend(start.split_whitespace().filter(|it| !is_standard(it)));
+            terms.extend(start.split_whitespace().filter(|term| !is_standard(term)));
         }
         if terms.is_empty() {
             return None;
@@ -67,14 +67,18 @@ impl SearchQuery {
     }
 
     pub(super) fn matches(&self, text: &SearchText) -> bool {
-        !self.phrases.is_empty() && self.phrases.iter().all(|it| text.occurrences(it) > 0)
+        !self.phrases.is_empty()
+            && self
+                .phrases
+                .iter()
+                .all(|phrase| text.occurrences(phrase) > 0)
     }
 }
 
 /// Whether a term is a `key:value` pair, as opposed to a link or a time of day.
 fn is_extension(term: &str) -> bool {
     term.split_once(':').is_some_and(|(key, value)| {
-        let is_name = !key.is_empty() && key.bytes().all(|it| it.is_ascii_lowercase());
+        let is_name = !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_lowercase());
         is_name && key != "nostr" && value.starts_with(char::is_alphanumeric)
     })
 }
@@ -101,7 +105,7 @@ impl SearchText {
         } else {
             text.words = words(event.content());
         }
-        for tag in event.tags().iter().filter(|it| TAGS.contains(&it.name())) {
+        for tag in event.tags().iter().filter(|tag| TAGS.contains(&tag.name())) {
             text.words += &words(tag.value().unwrap_or_default());
         }
         text
@@ -197,7 +201,7 @@ mod tests {
 
     /// NOS-50.
     #[test]
-    fn what_a_query_finds() {
+    fn search_queries_match_the_expected_events() {
         for (query, found, missed) in [
             ("red FOX", "A fox, Red.", "red foxes"),
             ("\"red fox\"", "a red\nfox", "fox red"),

@@ -51,7 +51,7 @@ fn invalid_filters_are_refused() {
 
 /// NOS-10.
 #[test]
-fn conditions_are_all_to_be_met() {
+fn a_filter_requires_all_its_conditions() {
     let event = testing::event(1, 100, 7, &[&["e", &"ab".repeat(32)], &["t", "x", "y"]], "");
     let author = event.pubkey().to_string();
     for (filter, expected) in [

@@ -26,7 +26,11 @@ impl Filter {
             });
         }
         for (index, condition) in self.tags.iter().enumerate() {
-            let first = self.first_value.as_deref().filter(|_| index == 0);
+            let first = if index == 0 {
+                self.first_value.as_deref()
+            } else {
+                None
+            };
             push_tag(&mut out, condition, first);
         }
         let numbers = [

@@ -80,7 +80,9 @@ pub(super) fn name(group: &str, generation: u64, writer: NodeId, now: Seconds) -
 
 /// Zero for the branch of an older release, which any node could write.
 pub(super) fn generation(name: &str) -> u64 {
-    let rank = name.strip_prefix(MARK).and_then(|it| it.split('-').next());
+    let rank = name
+        .strip_prefix(MARK)
+        .and_then(|rest| rest.split('-').next());
     let rank = rank.and_then(|hex| u64::from_str_radix(hex, 16).ok());
     rank.map_or(0, |rank| u64::MAX - rank)
 }

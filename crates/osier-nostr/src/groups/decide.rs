@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER;
 use osier_core::NodeId;
 
 use super::{
-    Groups, State,
+    Groups, GroupsState,
     accepted::Acceptance,
     change::Change,
     decider::Term,
@@ -99,8 +99,9 @@ impl Groups {
         let state = self.read();
         let group = group_of(request).and_then(|id| state.groups.get(id));
         request.pubkey() == self.relay()
-            || group
-                .is_some_and(|it| it.accepted.contains(request) || it.may_predate_records(request))
+            || group.is_some_and(|group| {
+                group.accepted.contains(request) || group.may_predate_records(request)
+            })
     }
 
     /// Accepts or refuses an event. Returns what the relay must sign and store with it, which is
@@ -112,7 +113,11 @@ impl Groups {
         facts: &Facts,
     ) -> Result<Vec<EventDraft>, Reason> {
         let is_reserved = kind::is_list(event.kind()) || self.is_record(event);
-        ensure(!is_reserved, Blocked, "only the relay describes its groups")?;
+        ensure(
+            !is_reserved,
+            Blocked,
+            "only the relay may publish group lists and records",
+        )?;
         let id =
             group_of(event).ok_or_else(|| Reason::new(Invalid, "name one group in an h tag"))?;
         check_size(event)?;
@@ -131,6 +136,7 @@ impl Groups {
             }
             _ if event.kind() == kind::CREATE_GROUP => &created,
             Some(group) => group,
+            // The group may exist on another node, so the client is asked to retry.
             None if !facts.is_complete => return Err(Reason::new(Prefix::Error, SYNCING)),
             None => return Err(Reason::new(Invalid, "this relay has no such group")),
         };
@@ -150,6 +156,8 @@ impl Groups {
             request.take_turn()?;
             request.run()?;
             request.drafts.push(Acceptance::draft(id, event, facts.now));
+            // Nothing has changed yet: a refusal above simply drops the drafts. The state follows
+            // only from stored records, so it is the same on every node that has them.
             request.drafts.splice(..0, request.change.into_records());
         } else {
             request.message()?;
@@ -187,12 +195,17 @@ pub fn references(event: &Event) -> Result<Vec<[u8; 4]>, Reason> {
     ensure(is_few, Invalid, "too many references to previous events")?;
     let parse = |hex: &str| HEXLOWER.decode(hex.as_bytes()).ok()?.try_into().ok();
     let prefixes: Option<_> = values.into_iter().map(parse).collect();
-    prefixes.ok_or_else(|| Reason::new(Invalid, "a previous tag holds the first 8 digits of ids"))
+    prefixes.ok_or_else(|| {
+        Reason::new(
+            Invalid,
+            "a previous tag must hold the first 8 hex digits of event ids",
+        )
+    })
 }
 
 struct Request<'a> {
     groups: &'a Groups,
-    state: &'a State,
+    state: &'a GroupsState,
     policy: Policy<'a>,
     id: &'a str,
     group: &'a Group,
@@ -213,6 +226,8 @@ impl Request<'_> {
         };
         let sentence = "another node decides changes to groups now; try again";
         ensure(term.node == self.facts.node, Prefix::Error, sentence)?;
+        // A node that lacks records could obey an admin who has been removed. Only removals are
+        // allowed then, since they give nobody access.
         ensure(
             self.facts.is_complete || only_removes(self.event),
             Prefix::Error,
@@ -338,6 +353,7 @@ impl Request<'_> {
         self.require(Role::Moderator)?;
         let mut removed = BTreeMap::new();
         for key in users(self.event)?.into_keys() {
+            // A moderator may remove only members without a role.
             if self.group.role(key) > Some(Role::Member) {
                 self.require(Role::Admin)?;
             }
@@ -363,8 +379,9 @@ impl Request<'_> {
 
     fn delete_events(&mut self) -> Result<(), Reason> {
         self.require(Role::Moderator)?;
-        let is_target =
-            |it: &&Event| group_of(it) == Some(self.id) && it.pubkey() != self.groups.relay();
+        let is_target = |target: &&Event| {
+            group_of(target) == Some(self.id) && target.pubkey() != self.groups.relay()
+        };
         let mut targets = self.facts.found.iter().filter(is_target);
         let named = self.event.values("e").count();
         let are_all_here = named > 0 && targets.clone().count() == named;
@@ -373,7 +390,7 @@ impl Request<'_> {
             Invalid,
             "the e tags must name users' events in this group",
         )?;
-        if targets.any(|it| kind::is_management(it.kind())) {
+        if targets.any(|target| kind::is_management(target.kind())) {
             self.require(Role::Admin)?;
         }
         self.drafts
@@ -404,6 +421,8 @@ impl Request<'_> {
         let group = self.group;
         let admin = Some(Role::Admin);
         let stays_admin = |(key, role)| role == Role::Admin && !roles.contains_key(&key);
+        // A group must keep an admin. It does if the request affects no admin, names one, or leaves
+        // one untouched.
         let keeps_admin = roles.keys().all(|key| group.role(*key) != admin)
             || roles.values().any(|role| *role == admin)
             || group.members().any(stays_admin);
@@ -456,6 +475,7 @@ impl Request<'_> {
     }
 
     fn set(&mut self, slot: Slot, value: Vec<Tag>) -> Result<(), Reason> {
+        // Only a new slot takes room, so a full group can still remove members and change roles.
         let grows =
             matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(&slot).is_none();
         let has_room = !grows
@@ -474,7 +494,7 @@ impl Request<'_> {
         ensure(
             is_in_time || only_removes(self.event),
             RateLimited,
-            "this changes too often; try again later",
+            "too many changes in a short time; try again later",
         )?;
         self.change.set(slot, value);
         Ok(())
@@ -528,9 +548,11 @@ fn metadata(tags: &[Tag]) -> Result<Vec<Tag>, Reason> {
 }
 
 fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
-    holds
-        .then_some(())
-        .ok_or_else(|| Reason::new(prefix, sentence))
+    if holds {
+        Ok(())
+    } else {
+        Err(Reason::new(prefix, sentence))
+    }
 }
 
 const WRONG_KEY: &str = "this node lacks the key of the relay's groups; ask the operator";

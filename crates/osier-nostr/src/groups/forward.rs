@@ -96,7 +96,7 @@ impl Message {
             }
             STORED => Published::Stored,
             DUPLICATE => Published::Duplicate,
-            REFUSED => Published::Refused(Reason::from_peer(text)),
+            REFUSED => Published::Refused(Reason::verbatim(text)),
             _ => return None,
         };
         let id = EventId::from_bytes(*subject);
@@ -127,7 +127,8 @@ mod tests {
         let refusal = Published::Refused(Reason::new(Prefix::Restricted, "no"));
         let answers = [Published::Stored, Published::Duplicate, refusal];
         let answers = answers.map(|outcome| Message::Answer { id, outcome });
-        let (key, other) = (testing::key(9), testing::key(8));
+        let key = testing::key(9);
+        let other = testing::key(8);
         let at = Seconds::ZERO.after(77);
         let others = [
             Message::Ask { to },

@@ -63,6 +63,8 @@ impl Group {
         if !branch.merge(record) {
             return false;
         }
+        // A reference names a branch as it was at one moment. A late record changes that branch's
+        // digest and so makes it current again, which is why all heads are computed afresh.
         self.heads.clear();
         for (name, branch) in &self.branches {
             let is_replaced = self.branches.len() > 1 && {
@@ -114,7 +116,7 @@ impl Group {
             let known = self.branches.iter();
             slots.insert(
                 Slot::Base,
-                known.map(|(name, it)| it.reference(name)).collect(),
+                known.map(|(name, branch)| branch.reference(name)).collect(),
             );
         }
         slots
@@ -126,8 +128,11 @@ impl Group {
 
     /// What counts towards the limits.
     pub(super) fn records(&self) -> usize {
+        if self.is_deleted() {
+            return 0;
+        }
         let largest = self.heads().map(|head| head.slots().len()).max();
-        largest.filter(|_| !self.is_deleted()).unwrap_or(0)
+        largest.unwrap_or(0)
     }
 
     pub(super) fn value(&self, slot: &Slot) -> Option<&[Tag]> {
@@ -135,7 +140,8 @@ impl Group {
         match slot {
             _ if self.heads.len() == 1 => leading,
             Slot::Member(_) => self.weakest_role(slot, leading),
-            Slot::Invite(_) => leading.filter(|_| self.heads().all(|it| it.value(slot) == leading)),
+            // An invite counts only if all current branches agree on it.
+            Slot::Invite(_) if self.heads().any(|head| head.value(slot) != leading) => None,
             _ => leading,
         }
     }
@@ -160,7 +166,7 @@ impl Group {
         let mut value = vec![tag("role", &[role.as_ref()])];
         if self.role(key).is_some() {
             let present = self.value(&Slot::Member(key)).unwrap_or_default();
-            value.extend(present.iter().filter(|it| it.name() == ADMITTED).cloned());
+            value.extend(present.iter().filter(|tag| tag.name() == ADMITTED).cloned());
         } else if request.kind() != kind::CREATE_GROUP {
             value.push(request_tag(ADMITTED, request));
         }
@@ -221,7 +227,7 @@ impl Group {
     pub(super) fn metadata(&self) -> Option<Vec<Tag>> {
         let mut tags = self
             .heads()
-            .find_map(|it| it.value(&Slot::Metadata))?
+            .find_map(|head| head.value(&Slot::Metadata))?
             .to_vec();
         for flag in self.flags() {
             if tags.iter().all(|tag| tag.name() != flag.name()) {
@@ -234,7 +240,7 @@ impl Group {
     pub(super) fn supports(&self, kind: EventKind) -> bool {
         let metadata = self.value(&Slot::Metadata).unwrap_or_default();
         let kinds = metadata.iter().find(|tag| tag.name() == "supported_kinds");
-        kinds.is_none_or(|tag| tag.strings().any(|it| it.parse() == Ok(kind.get())))
+        kinds.is_none_or(|tag| tag.strings().any(|number| number.parse() == Ok(kind.get())))
     }
 
     pub(super) fn role(&self, key: PublicKey) -> Option<Role> {
@@ -254,7 +260,10 @@ impl Group {
         let invite = self.value(slot)?;
         let removed_at = self.value(&Slot::Member(key)).and_then(serial_in);
         let is_newer = removed_at < Some(serial_in(invite).unwrap_or(0));
-        EventId::from_hex(field(invite, "invite")?).filter(|_| is_newer)
+        if !is_newer {
+            return None;
+        }
+        EventId::from_hex(field(invite, "invite")?)
     }
 
     /// Invites are numbered, which orders them against removals within one second.
@@ -269,7 +278,7 @@ impl Group {
             .branches
             .iter()
             .filter(|(name, _)| branch::generation(name) == 0);
-        old.any(|(_, it)| request.created_at() <= it.newest().after(limit::RECORD_LEAD_S))
+        old.any(|(_, branch)| request.created_at() <= branch.newest().after(limit::RECORD_LEAD_S))
     }
 }
 

@@ -64,7 +64,10 @@ impl Groups {
 }
 
 fn lists(group: &Group) -> Vec<(EventKind, Vec<Tag>)> {
-    let Some(mut metadata) = group.metadata().filter(|_| !group.is_deleted()) else {
+    if group.is_deleted() {
+        return Vec::new();
+    }
+    let Some(mut metadata) = group.metadata() else {
         return Vec::new();
     };
     // 0xchat takes a group for private and closed unless it finds these.

@@ -29,6 +29,8 @@ impl Groups {
             return true;
         }
         let kind = event.kind();
+        // Records list members and invites, so they are for the relay alone. A list that another
+        // key has signed could pass itself off as the group's description.
         if record::is_any_record(event)
             || self.is_record(event)
             || (kind::is_list(kind) && event.pubkey() != self.relay())
@@ -40,12 +42,16 @@ impl Groups {
         let Some(group) = group_of(event).and_then(|id| state.groups.get(id)) else {
             return false;
         };
+        // An entry that is still missing may have removed this reader (`GRP-8`).
         if state.held.contains(event) {
             return false;
         }
+        // Clients take a stored request for one that has taken effect. A node without groups stores
+        // requests without deciding them.
         if is_request(event) && event.pubkey() != self.relay() && !was_accepted(group, event) {
             return false;
         }
+        // Outsiders may see their own requests, and the events that add or remove them.
         let is_own = match kind {
             kind::PUT_USER | kind::REMOVE_USER => event.values("p").any(|hex| has(keys, hex)),
             kind::JOIN | kind::LEAVE => keys.contains(&event.pubkey()),
@@ -71,7 +77,10 @@ impl Groups {
         let state = self.read();
         let tags = inner.claimed_tags().iter().filter(|tag| tag.name() == "h");
         for id in tags.filter_map(Tag::value) {
-            let is_private = state.groups.get(id).is_some_and(|it| it.is(Flag::Private));
+            let is_private = state
+                .groups
+                .get(id)
+                .is_some_and(|group| group.is(Flag::Private));
             if is_private && group_of(event) != Some(id) {
                 let sentence = "a message of a private group can only be reposted in that group";
                 return Err(Reason::new(Prefix::Blocked, sentence));
@@ -89,7 +98,7 @@ impl Groups {
             return false;
         }
         let kinds = filter.kinds().unwrap_or(&[EventKind::TEXT]);
-        let is_shut = |group: &Group| !readable(group, kinds, keys).any(|it| it);
+        let is_shut = |group: &Group| !readable(group, kinds, keys).any(|is_readable| is_readable);
         let state = self.read();
         ids.iter()
             .all(|id| state.groups.get(id).is_some_and(is_shut))
@@ -103,7 +112,7 @@ impl Groups {
         };
         let state = self.read();
         let mut groups = ids.iter().filter_map(|id| state.groups.get(id));
-        groups.any(|group| !readable(group, kinds, keys).all(|it| it))
+        groups.any(|group| !readable(group, kinds, keys).all(|is_readable| is_readable))
     }
 }
 
@@ -119,7 +128,7 @@ fn was_accepted(group: &Group, request: &Event) -> bool {
 }
 
 fn may_read(group: &Group, kind: EventKind, keys: &Keys) -> bool {
-    readable(group, &[kind], keys).all(|it| it)
+    readable(group, &[kind], keys).all(|is_readable| is_readable)
 }
 
 /// For each kind, whether the keys may read it.
@@ -142,7 +151,7 @@ fn readable(group: &Group, kinds: &[EventKind], keys: &Keys) -> impl Iterator<It
 /// connection's task. Such a filter is served, with every event checked as usual.
 pub(super) fn named_groups(filter: &Filter) -> Option<&[Box<str>]> {
     let kinds = filter.kinds().unwrap_or_default();
-    let only_lists = !kinds.is_empty() && kinds.iter().all(|it| kind::is_list(*it));
+    let only_lists = !kinds.is_empty() && kinds.iter().all(|kind| kind::is_list(*kind));
     let ids = filter.tag(if only_lists { D } else { H })?.values();
     (ids.len() * kinds.len() <= limit::FILTER_CHECKS_MAX).then_some(ids)
 }

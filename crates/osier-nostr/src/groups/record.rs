@@ -64,7 +64,10 @@ impl<'e> Record<'e> {
 
 /// Whether the event has the form of a record, whichever relay key has signed it.
 pub(super) fn is_any_record(event: &Event) -> bool {
-    event.kind() == kind::RECORD && event.values("d").any(|it| it.starts_with("osier/group"))
+    event.kind() == kind::RECORD
+        && event
+            .values("d")
+            .any(|address| address.starts_with("osier/group"))
 }
 
 pub(super) fn draft(

@@ -60,7 +60,7 @@ impl Node {
         let ids = self.groups.lookups(&event);
         let found = ids
             .iter()
-            .filter_map(|id| self.log.iter().find(|it| it.id() == *id));
+            .filter_map(|id| self.log.iter().find(|stored| stored.id() == *id));
         let facts = Facts {
             found: found.cloned().collect(),
             ..Facts::new(self.id, self.now, true)
@@ -70,7 +70,8 @@ impl Node {
             self.receive(&[draft.unsigned(&self.groups.relay())]);
         }
         for removal in self.groups.take_removals() {
-            self.log.retain(|it| !removal.ids.contains(&it.id()));
+            self.log
+                .retain(|stored| !removal.ids.contains(&stored.id()));
         }
         self.log.push(event.clone());
         Ok(event.id().to_string())
@@ -120,15 +121,19 @@ impl Node {
         let drafts = self.groups.update_lists("g", stored, self.now).drafts;
         drafts
             .iter()
-            .map(|it| it.unsigned(&self.groups.relay()))
+            .map(|draft| draft.unsigned(&self.groups.relay()))
             .collect()
     }
 
     fn visible_kinds(&self, users: &[u8]) -> Vec<u16> {
         let viewer = self.viewer(users);
         let lists = self.lists(&[]);
-        let visible = self.log.iter().chain(&lists).filter(|it| viewer.sees(it));
-        let kinds: BTreeSet<u16> = visible.map(|it| it.kind().get()).collect();
+        let visible = self
+            .log
+            .iter()
+            .chain(&lists)
+            .filter(|event| viewer.sees(event));
+        let kinds: BTreeSet<u16> = visible.map(|event| event.kind().get()).collect();
         kinds.into_iter().collect()
     }
 }
@@ -218,7 +223,10 @@ fn admins_are_bound_by_the_rules_too() {
 #[test]
 fn creation_cannot_claim_the_events_of_others() {
     let refusal = |user, creators: &[u8], has_history, is_syncing: bool| {
-        let creators = creators.iter().map(|it| testing::pubkey(*it)).collect();
+        let creators = creators
+            .iter()
+            .map(|creator| testing::pubkey(*creator))
+            .collect();
         let policy = Policy {
             creators: &creators,
             ..POLICY
@@ -273,7 +281,7 @@ fn joining_and_leaving_cannot_block_a_removal() {
 
 /// GRP-4.
 #[test]
-fn flags_decide_what_outsiders_see() {
+fn flags_limit_the_events_shown_to_outsiders() {
     let for_members = [9, 9000, 9007, 39_000, 39_001, 39_002, 39_003];
     let cases: [(Tags<'_>, &[u16]); 4] = [
         (&[], &for_members),
@@ -390,14 +398,14 @@ fn a_group_of_an_older_release_keeps_working() {
         .log
         .iter()
         .filter_map(Record::parse)
-        .map(|it| it.branch)
+        .map(|record| record.branch)
         .min();
     assert_ne!(lowest, Some("01"), "older releases follow the new branch");
 }
 
 /// GRP-1: one id, created twice by an older release.
 #[test]
-fn of_two_creations_the_more_private_wins() {
+fn conflicting_creations_keep_the_more_private_group() {
     let mut node = Node::new();
     node.receive(&old_group("01", STRANGER, &[]));
     node.receive(&old_group("02", ADMIN, &[&["private"]]));
@@ -474,7 +482,7 @@ fn a_handover_changes_nothing() {
     assert!(
         [ADMIN, MODERATOR, MEMBER, STRANGER]
             .into_iter()
-            .all(|it| old.reads(it))
+            .all(|user| old.reads(user))
     );
     assert!(!old.reads(5));
 }
@@ -516,8 +524,8 @@ fn no_flood_of_changes_delays_a_removal() {
     let about_member = node
         .log
         .iter()
-        .filter(|it| it.values("p").eq([hex(MEMBER).as_str()]));
-    let latest = about_member.max_by_key(|it| it.created_at());
+        .filter(|event| event.values("p").eq([hex(MEMBER).as_str()]));
+    let latest = about_member.max_by_key(|event| event.created_at());
     assert_eq!(latest.map(Event::kind), Some(kind::REMOVE_USER));
 }
 

@@ -38,7 +38,7 @@ fn strings_that_readers_disagree_on_are_refused() {
 
 #[test]
 fn integers_are_classified_by_range() {
-    let read = |text: &str| Reader::new(text).integer().map_err(|it| it.fault);
+    let read = |text: &str| Reader::new(text).integer().map_err(|error| error.fault);
     assert_eq!(read("0"), Ok(Int::Value(0)));
     assert_eq!(read("-0"), Ok(Int::Negative));
     assert_eq!(read("18446744073709551615"), Ok(Int::Value(u64::MAX)));
@@ -61,7 +61,7 @@ fn depth_is_bounded_without_recursion() {
     let nested = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     assert!(Reader::new(&nested(limit::SKIP_DEPTH_MAX)).skip().is_ok());
     let deep = Reader::new(&nested(limit::SKIP_DEPTH_MAX + 1)).skip();
-    assert_eq!(deep.map_err(|it| it.fault), Err(SyntaxError::TooDeep));
+    assert_eq!(deep.map_err(|error| error.fault), Err(SyntaxError::TooDeep));
     let million = "[".repeat(1_000_000);
     assert!(Reader::new(&million).skip().is_err());
 }
@@ -87,7 +87,7 @@ proptest! {
     #![proptest_config(crate::testing::cases())]
 
     #[test]
-    fn a_string_is_read_as_the_second_reader_reads_it(text in "[\"\\\\\\PC\\x00-\\x1f]{0,12}") {
+    fn strings_are_read_as_serde_json_reads_them(text in "[\"\\\\\\PC\\x00-\\x1f]{0,12}") {
         let quoted = format!("\"{text}\"");
         let second = serde_json::from_str::<String>(&quoted).ok();
         prop_assert_eq!(read_string(&quoted).ok(), second);

@@ -153,7 +153,7 @@ fn optional_reason(reader: &mut Reader<'_>) -> Result<Reason, Malformed> {
     if !reader.take(b',') {
         return Ok(Reason::none());
     }
-    reader.string().map(|text| Reason::from_peer(&text))
+    reader.string().map(|text| Reason::verbatim(&text))
 }
 
 /// Accepts any JSON value, but only strings in a list are hints.

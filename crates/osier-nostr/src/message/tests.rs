@@ -111,7 +111,7 @@ fn a_session_may_be_opened_with_a_list_of_one_filter() {
 
 /// NOS-60: hints of any shape are read, and unknown ones say nothing.
 #[test]
-fn a_hint_of_any_shape_is_no_reason_to_drop_the_message() {
+fn eose_is_parsed_with_hints_of_any_shape() {
     for (text, finish, more) in [
         (r#"["EOSE","s"]"#, false, false),
         (r#"["EOSE","s",[]]"#, false, false),

@@ -60,7 +60,11 @@ pub struct Retention {
 /// The NIPs that these settings enable (`NOS-47`).
 pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     let mut nips = vec![1, 9, 11, 40, 42, 70];
-    let mut add = |on: bool, more: &[u16]| nips.extend(more.iter().copied().filter(|_| on));
+    let mut add = |on: bool, more: &[u16]| {
+        if on {
+            nips.extend_from_slice(more);
+        }
+    };
     add(settings.min_pow > 0, &[13]);
     add(settings.gate.kinds().next().is_some(), &[4, 17, 59]);
     add(settings.vanish_urls.iter().next().is_some(), &[62]);

@@ -56,7 +56,7 @@ mod tests {
 
     /// NOS-32.
     #[test]
-    fn a_commitment_to_less_does_not_count() {
+    fn a_lower_committed_difficulty_is_refused() {
         let event = |target: &str| testing::event(1, 1, 1, &[&["nonce", "1", target]], "");
         assert!(check(&event("0"), 0).is_ok());
         let refused = check(&event("300"), 200).unwrap_err();

@@ -3,7 +3,7 @@
 //! <https://github.com/nostr-protocol/nips/blob/master/59.md>,
 //! <https://github.com/nostr-protocol/nips/blob/master/04.md>.
 //!
-//! The gate also applies the read rules of [groups](nip29). Refusals and hints depend only on the
+//! The gate also applies the read rules of [`crate::groups`]. Refusals and hints depend only on the
 //! filter, the client's keys and its memberships, so they reveal no stored message (`NOS-27`).
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
@@ -124,7 +124,11 @@ impl Viewer {
     }
 
     pub fn authenticate(&mut self, key: PublicKey) {
-        if self.lists.as_ref().is_some_and(|it| it.bans_key(&key)) {
+        if self
+            .lists
+            .as_ref()
+            .is_some_and(|lists| lists.bans_key(&key))
+        {
             self.banned.insert(key);
         } else {
             self.keys.insert(key);
@@ -165,15 +169,20 @@ impl Viewer {
     /// Whether this viewer may see the event. For a gated kind, one of the keys must have signed it
     /// or be named in a `p` tag (`NOS-27`). In a group, its rules apply too (`GRP-4`).
     pub fn sees(&self, event: &Event) -> bool {
-        let groups = self.gate.groups().filter(|_| groups::is_group_event(event));
-        let nobody = BTreeSet::new();
-        let members = if self.is_outside_groups {
-            &nobody
-        } else {
-            &self.keys
+        // Both rules must allow it: being named in a direct message opens no private group.
+        if self.gate.covers(event.kind()) && !self.is_involved(event) {
+            return false;
+        }
+        let Some(groups) = self.gate.groups() else {
+            return true;
         };
-        (!self.gate.covers(event.kind()) || self.is_involved(event))
-            && groups.is_none_or(|groups| groups.shows(event, members))
+        if !groups::is_group_event(event) {
+            return true;
+        }
+        if self.is_outside_groups {
+            return groups.shows(event, &BTreeSet::new());
+        }
+        groups.shows(event, &self.keys)
     }
 
     fn is_involved(&self, event: &Event) -> bool {
@@ -206,7 +215,7 @@ impl Viewer {
         if !self
             .gate
             .groups()
-            .is_some_and(|it| it.refuses(filter, &self.keys))
+            .is_some_and(|groups| groups.refuses(filter, &self.keys))
         {
             Access::Served
         } else if self.is_anonymous() {
@@ -228,7 +237,7 @@ impl Viewer {
         let in_groups = self
             .gate
             .groups()
-            .is_some_and(|it| it.may_withhold(filter, &self.keys));
+            .is_some_and(|groups| groups.may_withhold(filter, &self.keys));
         (in_groups || (reaches && !own_authors && !own_named)) && !filter.matches_nothing()
     }
 
@@ -253,7 +262,7 @@ impl Access {
             Self::Served => None,
             Self::AuthRequired => Some(Reason::new(
                 Prefix::AuthRequired,
-                "direct messages are shown to those involved only",
+                "only the sender and the recipients may read direct messages",
             )),
             Self::GroupAuthRequired => Some(Reason::new(
                 Prefix::AuthRequired,
@@ -303,7 +312,7 @@ mod tests {
 
     /// NOS-27.
     #[test]
-    fn only_those_involved_see_what_is_gated() {
+    fn gated_events_are_visible_only_to_signer_and_recipients() {
         let wrap = testing::event(1, 1, 1059, &[&["p", &testing::pubkey(2).to_string()]], "");
         assert!(!viewer(&[]).sees(&wrap) && !viewer(&[3]).sees(&wrap));
         assert!(viewer(&[1]).sees(&wrap) && viewer(&[3, 2]).sees(&wrap));

@@ -7,7 +7,10 @@ pub fn expiration(event: &Event) -> Option<Seconds> {
     let first = event.tags().iter().find(|tag| tag.name() == "expiration")?;
     let value = first.value()?;
     let plain = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
-    value.parse().ok().filter(|_| plain).and_then(Seconds::new)
+    if !plain {
+        return None;
+    }
+    Seconds::new(value.parse().ok()?)
 }
 
 /// An event is expired from the second of its expiration (`NOS-27`).

@@ -112,10 +112,10 @@ pub fn check(event: &Event, challenge: &str, urls: &RelayUrls, now: Seconds) -> 
         return invalid("an authentication event has kind 22242");
     }
     if event.created_at().distance(now) > limit::AUTH_WINDOW_S {
-        return invalid("the event is more than ten minutes off our clock");
+        return invalid("the event is more than ten minutes off the relay's clock");
     }
     if event.values("challenge").next() != Some(challenge) {
-        return invalid("the challenge is not the one of this connection");
+        return invalid("the challenge does not match this connection");
     }
     let relay = event.values("relay").next();
     if !relay.is_some_and(|url| urls.contains(url)) {
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_segment_goes_behind_the_path() {
+    fn a_segment_is_appended_to_the_url_path() {
         let urls = ["wss://h/", "ws://h/relay?x=1"].map(|url| RelayUrl::parse(url).unwrap());
         let below = RelayUrls::from_iter(urls).below("plain");
         assert!(below.contains("wss://h/plain/") && below.contains("ws://h/relay/plain?x=1"));

@@ -106,7 +106,7 @@ impl Roster {
             .changes
             .get(&key)
             .map_or(now, |(last, _)| now.max(last.after(1)));
-        let invite = invite.map(|it| ("invite", it.id()));
+        let invite = invite.map(|invite| ("invite", invite.id()));
         protected(kind, at, [("p", key.to_string())].into_iter().chain(invite))
     }
 
@@ -118,14 +118,16 @@ impl Roster {
         published: Option<&Event>,
         now: Seconds,
     ) -> Option<EventDraft> {
-        let at = published.map_or(now, |it| now.max(it.created_at().after(1)));
+        let at = published.map_or(now, |published| now.max(published.created_at().after(1)));
         let members = self.members().filter(|key| !lists.bans_key(key));
         let members: BTreeSet<PublicKey> = members.chain(lists.allowed_keys()).collect();
         // Without any change, this node has probably not synced yet.
         let has_news = !self.changes.is_empty() || *lists != Lists::default();
         let listed = members.iter().take(limit::MEMBER_LIST_MAX);
         let list = protected(LIST, at, listed.map(|key| ("member", key.to_string())));
-        let is_due = published.map_or(!members.is_empty(), |it| it.tags() != list.tags);
+        let is_due = published.map_or(!members.is_empty(), |published| {
+            published.tags() != list.tags
+        });
         (has_news && is_due).then_some(list)
     }
 }

@@ -75,10 +75,12 @@ impl HllRule {
 
 /// Reads the digit from the value if it is hex, from an address's key, or else from its SHA-256.
 fn merged_offset(value: &str) -> Offset {
-    let key_of_address = value
-        .split(':')
-        .nth(1)
-        .filter(|_| value.split(':').count() > 2);
+    let is_address = value.split(':').count() > 2;
+    let key_of_address = if is_address {
+        value.split(':').nth(1)
+    } else {
+        None
+    };
     let hex = [Some(value), key_of_address]
         .into_iter()
         .flatten()

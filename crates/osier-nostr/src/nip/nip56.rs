@@ -18,7 +18,7 @@ pub fn reported(report: &Event) -> Option<(Subject, &str)> {
         .filter_map(|tag| tag.get(2));
     Some((
         subject,
-        types.find(|it| TYPES.contains(it)).unwrap_or("other"),
+        types.find(|name| TYPES.contains(name)).unwrap_or("other"),
     ))
 }
 

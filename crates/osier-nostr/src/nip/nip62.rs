@@ -48,7 +48,7 @@ mod tests {
 
     /// NOS-27.
     #[test]
-    fn only_requests_that_name_us_count() {
+    fn vanish_requests_must_name_this_relay() {
         let urls: RelayUrls = RelayUrl::parse("wss://us").into_iter().collect();
         let asks = |kind, url: &str| {
             vanish(&testing::event(1, 9, kind, &[&["relay", url]], ""), &urls).is_some()

@@ -69,7 +69,7 @@ impl Withheld {
     pub(crate) fn new<'a>(viewer: &Viewer, filters: impl Iterator<Item = &'a Filter>) -> Self {
         let mut unsent = BTreeSet::new();
         // An authenticated client that followed the hint would only get it again.
-        for filter in filters.filter(|it| viewer.is_anonymous() && viewer.may_miss(it)) {
+        for filter in filters.filter(|filter| viewer.is_anonymous() && viewer.may_miss(filter)) {
             match filter.ids() {
                 Some(ids) => unsent.extend(ids),
                 None => return Self::Anything,
@@ -93,6 +93,8 @@ impl Hints {
     /// Sets only the hints that are certain (`NOS-60`).
     pub const fn decide(scan: ScanSummary) -> Self {
         let auth = scan.withheld && scan.challenged;
+        // `finish` needs two things: all stored matches were sent, and the store has all matches.
+        // Withheld events are allowed only together with `auth`, which tells the client of them.
         let has_sent_all = scan.drained && !scan.more && (!scan.withheld || auth);
         let holds_all = scan.synced && !scan.gaps.is_any();
         Self {
@@ -141,7 +143,7 @@ mod tests {
 
     /// NOS-60, NOS-61: the whole table.
     #[test]
-    fn finish_is_said_only_when_everything_holds() {
+    fn finish_requires_every_condition() {
         for bits in 0..=u8::MAX {
             let bit = |n: u8| bits & (1 << n) != 0;
             let scan = ScanSummary {

@@ -66,7 +66,7 @@ impl NegEnd {
     }
 
     pub fn idle() -> Self {
-        Self::new(Prefix::Closed, "no message for too long")
+        Self::new(Prefix::Closed, "the session was idle for too long")
     }
 }
 
@@ -111,7 +111,7 @@ impl NegSession {
 
 /// Reports an internal error without leaking its details to the client.
 fn failed(error: &dyn Error) -> NegEnd {
-    let end = NegEnd::new(Prefix::Error, "the records cannot be read now");
+    let end = NegEnd::new(Prefix::Error, "could not read the records");
     NegEnd {
         internal_error: Some(error.to_string().into()),
         ..end

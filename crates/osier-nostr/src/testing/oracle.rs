@@ -41,7 +41,7 @@ impl Oracle {
         }
     }
 
-    /// Adds an event from a peer, even if it is hidden.
+    /// Adds an event from another node, even if it is hidden.
     pub fn receive(&mut self, event: &Event) {
         if !event.kind().is_ephemeral() {
             self.ledger.record_event(event, &self.urls);
@@ -127,10 +127,10 @@ fn page_length(found: &[&Event], page: &Page) -> usize {
             .min(found.len())
     };
     let length = most(page.events_max);
-    let last = found
-        .get(length.saturating_sub(1))
-        .filter(|_| page.whole_second && length > 0);
-    let Some(last) = last else {
+    if !page.whole_second {
+        return length;
+    }
+    let Some(last) = found[..length].last() else {
         return length;
     };
     let same = |event: &&&Event| event.created_at() == last.created_at();

@@ -218,7 +218,7 @@ impl World {
         let mut keys = self.fanout.matching(event);
         keys.retain(|key| {
             let connection = self.connections.get(&key.connection);
-            connection.is_some_and(|it| it.viewer().sees(event))
+            connection.is_some_and(|connection| connection.viewer().sees(event))
         });
         for key in &keys {
             let input = Input::Live {

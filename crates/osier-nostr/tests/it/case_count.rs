@@ -28,7 +28,7 @@ fn filled(settings: Settings, notes: u64) -> World {
 
 /// NOS-60.
 #[test]
-fn case_ct_01_a_count_knows_no_page() {
+fn case_ct_01_a_count_ignores_the_page_size() {
     let mut world = filled(Settings::default(), 1_200);
     let id = world.connect();
     world.frames(id);
@@ -148,7 +148,7 @@ fn case_ct_06_a_refused_count_gives_no_number() {
 
 /// NOS-60.
 #[test]
-fn case_ct_07_finish_is_said_only_of_what_was_drained() {
+fn case_ct_07_finish_requires_a_drained_scan() {
     for (stored, limit, hint) in [
         (299, Some(500), Some("finish")),
         (299, None, Some("finish")),
@@ -211,7 +211,7 @@ fn a_page_holds_the_whole_of_its_last_second() {
 
 /// NOS-72.
 #[test]
-fn case_ct_10_four_ends_are_told_apart() {
+fn case_ct_10_the_four_endings_of_a_request_are_distinguished() {
     let patience = Duration::from_secs(5);
     let start = Instant::START;
     let ask = || {
@@ -254,14 +254,14 @@ fn case_ct_10_four_ends_are_told_apart() {
     let mut silent = ask();
     say(&mut silent, r#"["NOTICE","busy"]"#);
     assert_eq!(silent.tick(start), Step::None);
-    let notice = Some(Reason::from_peer("busy"));
+    let notice = Some(Reason::verbatim("busy"));
     let end = silent.tick(start.after(patience));
     assert_eq!(end, Step::Ended(Ending::Silent { notice }));
 }
 
 /// NOS-72: what was not asked for is no answer, and does not put the end off.
 #[test]
-fn events_that_were_not_asked_for_are_passed_over() {
+fn unrequested_events_are_ignored() {
     let patience = Duration::from_secs(5);
     let start = Instant::START;
     let id = SubscriptionId::new("s").unwrap();

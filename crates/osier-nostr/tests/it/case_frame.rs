@@ -120,7 +120,9 @@ fn case_nr_25_several_keys_on_one_connection() {
     let foreign = testing::event(1, 1_000_000, 22_242, tags, "");
     let frames = world.say(other, &format!("[\"AUTH\",{}]", foreign.json()));
     assert!(
-        frames.iter().any(|it| it.contains(",false,\"invalid: ")),
+        frames
+            .iter()
+            .any(|frame| frame.contains(",false,\"invalid: ")),
         "another's challenge"
     );
 
@@ -135,7 +137,7 @@ fn case_nr_25_several_keys_on_one_connection() {
 
 /// NOS-40. Joining fragments and the size of a frame are the driver's part.
 #[test]
-fn case_nr_31_a_bad_frame_costs_nothing_but_itself() {
+fn case_nr_31_a_bad_frame_leaves_the_connection_usable() {
     let mut world = world();
     let id = world.connect();
     world.frames(id);

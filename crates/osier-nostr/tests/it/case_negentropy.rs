@@ -118,7 +118,7 @@ fn case_ng_01_a_refusal_is_never_in_sync() {
 
 /// NOS-72: a relay may greet, and still compare.
 #[test]
-fn a_notice_beside_an_answer_refuses_nothing() {
+fn a_notice_next_to_an_answer_is_not_a_refusal() {
     let id = SubscriptionId::new("n").unwrap();
     let patience = Duration::from_secs(30);
     let start = Instant::START;
@@ -187,7 +187,7 @@ fn case_ng_05_a_deleted_event_does_not_come_back() {
 
 /// NOS-80.
 #[test]
-fn case_ng_07_malformed_and_foreign_frames_harm_nobody_else() {
+fn case_ng_07_malformed_and_foreign_frames_affect_only_their_session() {
     let mut world = world();
     let note = testing::note(1, 5, "x");
     world.oracle.receive(&note);
@@ -264,7 +264,7 @@ fn case_ng_10_a_large_set_against_a_small_one_ends() {
 
 /// NOS-80.
 #[test]
-fn a_session_is_idle_by_its_own_progress() {
+fn an_idle_session_times_out_despite_other_traffic() {
     let mut world = world();
     let id = world.connect();
     world.frames(id);

@@ -74,7 +74,7 @@ fn case_nr_02_the_empty_filter_is_everything_and_unknown_keys_are_refused() {
 
 /// NOS-10.
 #[test]
-fn case_nr_03_an_empty_list_matches_nothing_and_harms_nobody() {
+fn case_nr_03_an_empty_list_matches_nothing_and_spares_other_filters() {
     let mut world = world();
     three(&mut world);
     let e = "ab".repeat(32);
@@ -95,7 +95,7 @@ fn case_nr_03_an_empty_list_matches_nothing_and_harms_nobody() {
 }
 
 #[test]
-fn case_nr_04_filters_are_or_each_with_its_limit_each_event_once() {
+fn case_nr_04_filters_form_a_union_with_separate_limits() {
     let mut world = world();
     let a = 1;
     let b = 2;

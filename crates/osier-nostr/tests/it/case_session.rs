@@ -304,7 +304,7 @@ fn the_filters_of_open_requests_have_a_bound() {
 
 /// NOS-40: what follows an `AUTH` waits until it has been checked, or refused unchecked.
 #[test]
-fn what_follows_an_auth_waits_for_it() {
+fn input_is_paused_while_an_auth_is_checked() {
     let mut out = Vec::new();
     let mut connection = open(&mut out);
     let tags: &[&[&str]] = &[&["relay", "wss://relay.test"], &["challenge", "c"]];

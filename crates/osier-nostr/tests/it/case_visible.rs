@@ -125,7 +125,7 @@ fn case_nr_10_deletion_by_address_is_bounded_by_its_time() {
 
 /// NOS-27.
 #[test]
-fn case_nr_12_expired_events_are_on_no_path() {
+fn case_nr_12_expired_events_are_hidden_on_every_path() {
     let mut world = world();
     let id = world.connect();
     let expiring =
@@ -158,7 +158,7 @@ fn case_nr_12_expired_events_are_on_no_path() {
 
 /// NOS-27.
 #[test]
-fn case_nr_26_what_is_gated_is_gated_on_every_path() {
+fn case_nr_26_gated_events_are_hidden_on_every_path() {
     let mut world = world();
     let wrap = testing::event(9, 5, 1059, &[&["p", &testing::pubkey(1).to_string()]], "");
     let note = testing::note(2, 6, "open");
@@ -212,7 +212,7 @@ fn case_nr_26_what_is_gated_is_gated_on_every_path() {
 
 /// NOS-47. The headers are sent by the driver.
 #[test]
-fn case_nr_27_the_document_says_what_is_enforced() {
+fn case_nr_27_nip_11_advertises_the_enforced_limits() {
     assert!(nip11::is_asked_for(
         "text/html, Application/nostr+json; q=1, */*"
     ));
@@ -267,7 +267,7 @@ fn case_nr_27_the_document_says_what_is_enforced() {
 
 /// NOS-27.
 #[test]
-fn vanishing_takes_everything_up_to_its_second() {
+fn a_vanish_request_hides_events_up_to_its_second() {
     let mut oracle = Oracle::default();
     let own = testing::pubkey(1).to_string();
     let events = [
@@ -289,7 +289,7 @@ fn vanishing_takes_everything_up_to_its_second() {
 /// NOS-40: clients send all filters of a relay in one request, and authenticate when they are asked
 /// to. What is new for their key then comes by that request.
 #[test]
-fn letters_come_live_to_a_request_from_before_the_key() {
+fn direct_messages_reach_a_subscription_opened_before_auth() {
     let mut world = world();
     let id = world.connect();
     world.frames(id);

@@ -37,7 +37,7 @@ impl Machine {
 }
 
 fn frames(out: &[Output]) -> Vec<String> {
-    let sent = out.iter().filter_map(|it| match it {
+    let sent = out.iter().filter_map(|output| match output {
         Output::Send(frame) => Some(frame.to_text()),
         _ => None,
     });
@@ -121,7 +121,7 @@ fn nothing_is_sent_for_a_request_that_is_over() {
 
 /// NOS-40: live events wait for `EOSE`, and those of the snapshot are not sent twice.
 #[test]
-fn stored_and_live_meet_without_a_hole_or_a_double() {
+fn stored_and_live_events_have_no_gap_or_duplicate() {
     let mut machine = Machine::new();
     let out = machine.text(r#"["REQ","s",{"kinds":[1]}]"#);
     assert!(
@@ -202,7 +202,7 @@ fn held_events_have_a_bound_in_bytes() {
 /// NOS-10: what was durable before a request that wants live events only is not live, however late
 /// it is told.
 #[test]
-fn limit_zero_begins_where_it_is_asked() {
+fn limit_zero_skips_events_committed_before_the_request() {
     let mut machine = Machine::new();
     let out = machine.text(r#"["REQ","s",{"kinds":[1],"limit":0}]"#);
     let generation = Generation(1);
@@ -254,7 +254,7 @@ fn snapshot_events_are_live_for_unscanned_filters() {
 
 /// NOS-40: the client takes a refusal for the end of whatever has that id.
 #[test]
-fn a_refusal_ends_what_is_open_under_its_id() {
+fn a_refusal_ends_all_requests_with_its_id() {
     let stop = Output::Stop {
         generation: Generation(1),
     };
@@ -342,7 +342,7 @@ fn unanswered_events_make_the_client_wait() {
     while machine
         .text(&text)
         .iter()
-        .all(|it| !matches!(it, Output::Send(_)))
+        .all(|output| !matches!(output, Output::Send(_)))
     {}
     let refused = frames(&machine.text(&text));
     assert!(refused[0].contains(",false,\"rate-limited: "));

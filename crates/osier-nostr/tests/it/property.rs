@@ -97,7 +97,7 @@ fn history() -> impl Strategy<Value = Vec<Event>> {
             let id = target.id().to_string();
             let address = target
                 .address()
-                .map(|it| format!("{}:{}:{}", it.kind.get(), it.pubkey, it.d));
+                .map(|address| format!("{}:{}:{}", address.kind.get(), address.pubkey, address.d));
             let by = if form < 3 {
                 target.pubkey()
             } else {
@@ -126,7 +126,7 @@ proptest! {
     /// NOS-40: the index finds what a walk over all filters finds, whatever was registered,
     /// replaced and removed before.
     #[test]
-    fn fan_out_is_the_walk(
+    fn fan_out_agrees_with_a_linear_scan(
         steps in prop::collection::vec((0_u8..12, prop::collection::vec(filter(), 0..3)), 1..40),
         events in prop::collection::vec(event(), 1..20),
     ) {
@@ -147,7 +147,7 @@ proptest! {
 
     /// NOS-10: what a filter finds stored it would have found live.
     #[test]
-    fn stored_is_live(
+    fn stored_and_live_matching_agree(
         filters in prop::collection::vec(filter(), 1..4),
         events in prop::collection::vec(event(), 1..20),
     ) {
@@ -157,7 +157,7 @@ proptest! {
         for event in &events {
             let mut alone = Oracle::default();
             alone.receive(event);
-            let found = |it: &Filter| !alone.matching(it, &everybody, now()).is_empty();
+            let found = |filter: &Filter| !alone.matching(filter, &everybody, now()).is_empty();
             let stored = filters.iter().any(found);
             prop_assert_eq!(stored, !fanout.matching(event).is_empty());
         }
@@ -165,7 +165,7 @@ proptest! {
 
     /// NOS-60, NOS-27: a count is the length of the answer.
     #[test]
-    fn count_is_req(
+    fn a_count_equals_the_number_of_returned_events(
         filters in prop::collection::vec(filter(), 1..4),
         events in prop::collection::vec(event(), 0..20),
         keys in prop::collection::vec(0_u8..4, 0..2),
@@ -193,7 +193,7 @@ proptest! {
     /// NOS-27: deletion, replacement and vanishing converge in any order of arrival, and from
     /// any two halves.
     #[test]
-    fn the_fate_of_events_does_not_depend_on_their_order(
+    fn visibility_does_not_depend_on_arrival_order(
         (events, shuffled) in history().prop_flat_map(|events| {
             let shuffled = Just(events.clone()).prop_shuffle();
             (Just(events), shuffled)
@@ -229,7 +229,7 @@ proptest! {
 
     /// NOS-27: what is hidden from all stays hidden as more comes in.
     #[test]
-    fn what_is_hidden_stays_hidden(events in history()) {
+    fn hidden_events_stay_hidden(events in history()) {
         let mut oracle = Oracle::default();
         let mut hidden: BTreeSet<EventId> = BTreeSet::new();
         for (index, event) in events.iter().enumerate() {
@@ -251,8 +251,9 @@ proptest! {
         let shown = visible(&oracle);
         for event in &events {
             let Some(address) = event.address() else { continue };
-            let versions = events.iter().filter(|it| it.address().as_ref() == Some(&address));
-            let newest = versions.min_by_key(|it| (std::cmp::Reverse(it.created_at()), it.id()));
+            let versions = events.iter().filter(|event| event.address().as_ref() == Some(&address));
+            let newest =
+                versions.min_by_key(|event| (std::cmp::Reverse(event.created_at()), event.id()));
             prop_assert_eq!(shown.contains(&event.id()), newest.map(Event::id) == Some(event.id()));
         }
     }

@@ -56,7 +56,7 @@ proptest! {
 
     /// NOS-40.
     #[test]
-    fn events_come_only_for_what_is_open(all in prop::collection::vec(said(), 1..24)) {
+    fn events_are_sent_only_for_open_subscriptions(all in prop::collection::vec(said(), 1..24)) {
         let mut world = world();
         let id = world.connect();
         world.frames(id);

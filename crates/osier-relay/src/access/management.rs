@@ -83,10 +83,10 @@ async fn serve(frontend: &Frontend, request: Request<Incoming>) -> Result<Outcom
         Method::Reports => block_in_place(|| reports(relay)),
         Method::List(category, verbs) => block_in_place(|| {
             let mut rules = relay.index.view()?.rules(category)?;
-            rules.retain(|it| verbs.contains(&it.record.action.verb()));
+            rules.retain(|rule| verbs.contains(&rule.record.action.verb()));
             Ok(rules
                 .iter()
-                .map(|it| nip86::list_item(&it.record.action))
+                .map(|rule| nip86::list_item(&rule.record.action))
                 .collect())
         }),
         Method::Change(category, change) => {
@@ -132,9 +132,10 @@ async fn authorize(relay: &Relay, request: Request<Incoming>) -> Result<(Event, 
 
 fn reports(relay: &Relay) -> Outcome {
     let open = relay.index.view()?.reports()?.open.into_iter();
-    let events = open.filter(|it| it.event.is_some()).map(
-        |it| json!({ "id": it.subject.to_string(), "reason": Vec::from_iter(it.types).join(", ") }),
-    );
+    let events = open.filter(|report| report.event.is_some()).map(|report| {
+        let reason = Vec::from_iter(report.types).join(", ");
+        json!({ "id": report.subject.to_string(), "reason": reason })
+    });
     Ok(events.collect())
 }
 
@@ -169,5 +170,7 @@ fn unauthorized(why: &'static str) -> Refusal {
 
 fn header<'r>(request: &'r Request<Incoming>, name: &HeaderName) -> &'r str {
     let value = request.headers().get(name);
-    value.and_then(|it| it.to_str().ok()).unwrap_or_default()
+    value
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }

@@ -62,9 +62,10 @@ impl Membership {
 impl Relay {
     /// Reads the members once a policy needs them, and follows their changes. Blocks on the disk.
     pub(crate) fn load_members(&self, settings: &Settings) -> Result<(), EventDbError> {
-        let is_due =
-            settings.nostr.has_members() && !self.membership.is_loaded.load(Ordering::SeqCst);
-        let Some(own) = settings.identity.relay_key.filter(|_| is_due) else {
+        if !settings.nostr.has_members() || self.membership.is_loaded.load(Ordering::SeqCst) {
+            return Ok(());
+        }
+        let Some(own) = settings.identity.relay_key else {
             return Ok(());
         };
         let changes = nip43::roster_filters(own);
@@ -90,8 +91,12 @@ impl Relay {
     }
 
     pub(crate) fn new_invite(&self, sponsor: Option<PublicKey>) -> Result<Invite, Reason> {
-        let nonce = random_bytes()
-            .map_err(|_| Reason::new(Prefix::Error, "no randomness for an invite"))?;
+        let nonce = random_bytes().map_err(|_| {
+            Reason::new(
+                Prefix::Error,
+                "could not generate random bytes for an invite",
+            )
+        })?;
         Ok(Invite {
             issued_at: self.clock.now().wall,
             nonce,
@@ -186,7 +191,7 @@ impl Relay {
         if kind == nip43::ADD && draft.created_at > latest.after(10 * limit::MEMBER_CHANGE_LEAD_S) {
             return Err(Reason::new(
                 Prefix::Restricted,
-                "this key was removed by a clock that was ahead, and cannot join before that time",
+                "this key's removal is dated in the future; it cannot join before that time",
             ));
         }
         if kind == nip43::ADD && draft.created_at > latest {
@@ -228,7 +233,7 @@ pub(crate) async fn publish_lists(relay: Arc<Relay>) {
         if let Ok(key) = relay.signer.key()
             && let Err(reason) = relay.publish_list(key.pubkey()).await
         {
-            tracing::warn!(reason = reason.text(), "the member list is not published");
+            tracing::warn!(reason = reason.text(), "could not publish the member list");
         }
         // Each version needs a second of its own.
         tokio::time::sleep(Duration::from_secs(1)).await;

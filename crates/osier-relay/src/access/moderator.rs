@@ -120,8 +120,10 @@ impl Moderator {
         let records = moderated
             .decisions
             .iter()
-            .filter(|it| it.record.is_shareable());
-        let items: Vec<Bytes> = records.map(|it| it.record.to_json().into()).collect();
+            .filter(|decision| decision.record.is_shareable());
+        let items: Vec<Bytes> = records
+            .map(|decision| decision.record.to_json().into())
+            .collect();
         let mut outcomes = Vec::new();
         if items.is_empty() {
             return Ok(outcomes);

@@ -39,7 +39,7 @@ pub(crate) fn allows(allowed: &[Origin], headers: &HeaderMap) -> bool {
         || origins.all(|origin| {
             allowed
                 .iter()
-                .any(|it| it.0.as_bytes() == origin.as_bytes())
+                .any(|own| own.0.as_bytes() == origin.as_bytes())
         })
 }
 

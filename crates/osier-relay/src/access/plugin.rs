@@ -27,7 +27,7 @@ use tokio::{
 
 use self::process::Process;
 pub(crate) use self::{
-    protocol::{Decision, Request, Source},
+    protocol::{Decision, Request, RequestSource},
     queue::PluginQueue,
 };
 use crate::{access::quota::ClientAddr, limit};
@@ -43,7 +43,7 @@ pub struct PluginSettings {
 
 #[derive(Debug, thiserror::Error)]
 pub enum PluginError {
-    #[error("cannot talk to it: {0}")]
+    #[error("could not communicate with the plugin: {0}")]
     Io(#[from] io::Error),
     #[error("it exited without an answer")]
     Exited,
@@ -88,7 +88,7 @@ impl Plugin {
     /// Restarts the plugin if its settings differ.
     pub(crate) fn configure(&self, settings: Option<PluginSettings>) {
         let mut pool = self.pool.write();
-        if pool.as_ref().map(|it| &it.settings) != settings.as_ref() {
+        if pool.as_ref().map(|pool| &pool.settings) != settings.as_ref() {
             *pool = settings.map(Pool::new);
         }
     }
@@ -147,8 +147,8 @@ impl Pool {
     }
 
     /// Lets an address hold one process, however many connections it opens.
-    async fn address_turn(&self, source: Source<'_>) -> Option<OwnedSemaphorePermit> {
-        let Source::Client(ip) = source else {
+    async fn address_turn(&self, source: RequestSource<'_>) -> Option<OwnedSemaphorePermit> {
+        let RequestSource::Client(ip) = source else {
             return None;
         };
         let address = ClientAddr::of(ip);
@@ -163,7 +163,7 @@ impl Pool {
         if let Some(semaphore) = addresses.get(&address).and_then(Weak::upgrade) {
             return semaphore;
         }
-        addresses.retain(|_, it| it.strong_count() > 0);
+        addresses.retain(|_, semaphore| semaphore.strong_count() > 0);
         let semaphore = Arc::new(Semaphore::new(1));
         addresses.insert(address, Arc::downgrade(&semaphore));
         semaphore
@@ -217,8 +217,8 @@ mod tests {
         })
     }
 
-    fn client(ip: &str) -> Source<'static> {
-        Source::Client(ip.parse().unwrap())
+    fn client(ip: &str) -> RequestSource<'static> {
+        RequestSource::Client(ip.parse().unwrap())
     }
 
     /// ACC-3.

@@ -53,15 +53,21 @@ impl Quota {
 
     /// Charges one event to an address. Returns a refusal if it is over quota.
     pub(crate) fn charge_address(&self, address: ClientAddr, now: Instant) -> Option<Reason> {
-        let addresses = self.addresses.as_ref().filter(|_| !address.is_loopback())?;
+        if address.is_loopback() {
+            return None;
+        }
+        let addresses = self.addresses.as_ref()?;
         let message = "too many events from your address in a minute; see NIP-11";
         refusal(addresses, address, now, message)
     }
 
-    /// The same for a deletion or vanish request. These have their own bucket, so that publishing
-    /// cannot block them and claiming their kind does not allow a flood.
+    /// The same for a deletion or vanish request. These have their own rate limit, so that
+    /// publishing cannot block them and claiming their kind does not allow a flood.
     pub(crate) fn charge_removal(&self, address: ClientAddr, now: Instant) -> Option<Reason> {
-        let removals = self.removals.as_ref().filter(|_| !address.is_loopback())?;
+        if address.is_loopback() {
+            return None;
+        }
+        let removals = self.removals.as_ref()?;
         let message = "too many deletions from your address in a minute; one can name many events";
         refusal(removals, address, now, message)
     }
@@ -69,7 +75,7 @@ impl Quota {
     /// The same for a key. Verify the event first, or anyone could use up another's quota.
     pub(crate) fn charge_key(&self, key: PublicKey, now: Instant) -> Option<Reason> {
         let keys = self.keys.as_ref()?;
-        let message = "too many events of this key in a minute; see NIP-11";
+        let message = "too many events from this key in a minute; see NIP-11";
         refusal(keys, key, now, message)
     }
 }
@@ -106,7 +112,7 @@ mod tests {
 
     /// NOS-47.
     #[test]
-    fn a_key_and_an_address_have_shares_of_their_own() {
+    fn keys_and_addresses_have_separate_quotas() {
         let quota = quota();
         let key = |n, ms| quota.charge_key(testing::pubkey(n), at(ms)).is_none();
         assert_eq!((0..100).filter(|_| key(1, 5)).count(), 60);

@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn each_key_has_its_own_share() {
+    fn each_key_has_its_own_rate() {
         let mut rates = RateLimiter::new(Rate::per_second(1, 3), 100);
         let taken =
             |rates: &mut RateLimiter<u32>, key| (0..9).filter(|_| rates.take(key, at(5))).count();
@@ -71,7 +71,10 @@ mod tests {
         assert!(rates.take(0, at(0)));
         for key in 1..10_000 {
             assert!(rates.take(key, at(1)));
-            assert!(!rates.take(0, at(1)), "who goes on asking is not forgotten");
+            assert!(
+                !rates.take(0, at(1)),
+                "a key that keeps asking is not evicted"
+            );
             assert!(rates.young.len() + rates.old.len() <= 100);
         }
         // Refilled buckets are evicted before those still in use.

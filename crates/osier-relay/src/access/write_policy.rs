@@ -14,7 +14,7 @@ use crate::{
     limit,
     query::scan::index_failure,
     relay::Relay,
-    server::connection_handle::{ConnectionEvent, Peer},
+    server::connection_handle::{ConnectionEvent, ConnectionHandle},
 };
 
 impl Relay {
@@ -26,6 +26,7 @@ impl Relay {
         if let Some(groups) = self.index.db().settings().gate.groups() {
             groups.check_repost(event)?;
         }
+        // An author who has used up the quota must still be able to take events back.
         if nip09::is_exempt_removal(event) {
             return Ok(());
         }
@@ -33,22 +34,25 @@ impl Relay {
             .quota
             .read()
             .charge_key(event.pubkey(), self.clock.now().instant);
-        refusal.map_or(Ok(()), Err)
+        match refusal {
+            Some(reason) => Err(reason),
+            None => Ok(()),
+        }
     }
 
     /// Stores, forwards or carries out an event. Its `OK` arrives in the client's inbox.
-    pub(crate) fn accept(self: &Arc<Self>, peer: &Arc<Peer>, event: Event) {
+    pub(crate) fn accept(self: &Arc<Self>, handle: &Arc<ConnectionHandle>, event: Event) {
         if !matches!(event.kind(), nip43::JOIN | nip43::LEAVE)
             || !self.settings().nostr.has_members()
         {
-            return self.ingest.publish(peer, event);
+            return self.ingest.publish(handle, event);
         }
         let relay = Arc::clone(self);
-        let peer = Arc::clone(peer);
+        let handle = Arc::clone(handle);
         tokio::spawn(async move {
             let done = relay.join_or_leave(&event).await;
             let outcome = done.map_or_else(Published::Refused, Published::Accepted);
-            peer.post(ConnectionEvent::Published {
+            handle.post(ConnectionEvent::Published {
                 id: event.id(),
                 outcome,
             });
@@ -114,8 +118,8 @@ impl Relay {
             return Ok(false);
         }
         // Enough to get past the requests of both kinds.
-        self.for_each_stored(key, signed(2 * max), |it| {
-            found |= it.kind() != request.kind() && it.kind() != EventKind::VANISH;
+        self.for_each_stored(key, signed(2 * max), |event| {
+            found |= event.kind() != request.kind() && event.kind() != EventKind::VANISH;
         })?;
         let received = Filter::default()
             .with_kinds([EventKind::GIFT_WRAP])

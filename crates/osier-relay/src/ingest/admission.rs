@@ -36,11 +36,14 @@ impl<'i> BatchAdmission<'i> {
         if self.has_admitted(&event.id()) {
             return Ok(Admission::Duplicate);
         }
+        // The snapshot predates the batch, so deletions and replacements within it are checked
+        // apart.
         let Ok(hidden) = hidden_from_all(event, &self.effects, self.now);
         if let Some(hidden) = hidden {
             return Ok(Admission::Hidden(hidden));
         }
         let admission = self.view.admit(event, self.now)?;
+        // Only an event that will be written may hide later ones.
         if admission == Admission::New {
             self.admitted.insert(event.id());
             let urls = &self.index.db().settings().urls;

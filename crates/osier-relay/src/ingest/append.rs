@@ -23,7 +23,7 @@ use crate::{
     ingest::{admission::BatchAdmission, target::Target},
     limit,
     query::scan::index_failure,
-    server::connection_handle::{ConnectionEvent, Peer},
+    server::connection_handle::{ConnectionEvent, ConnectionHandle},
 };
 
 #[derive(Debug, Default)]
@@ -37,7 +37,7 @@ pub(crate) struct PendingQueue {
 /// A verified event awaiting its `OK`. Dropping it answers with an error.
 #[derive(Debug)]
 pub(super) struct Pending {
-    peer: Arc<Peer>,
+    handle: Arc<ConnectionHandle>,
     event: Event,
     answered: bool,
     _permit: IngestPermit,
@@ -56,9 +56,9 @@ pub(crate) struct Appender {
 type NewEvents = BTreeMap<TopicId, Vec<Pending>>;
 
 impl PendingQueue {
-    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
+    pub(super) fn push(&self, handle: &Arc<ConnectionHandle>, event: Event, permit: IngestPermit) {
         self.enqueue(Pending {
-            peer: Arc::clone(peer),
+            handle: Arc::clone(handle),
             event,
             answered: false,
             _permit: permit,
@@ -77,6 +77,7 @@ impl PendingQueue {
             if !batch.is_empty() {
                 return batch;
             }
+            // No wakeup is lost: if an event arrived after the check, `notify_one` left a permit.
             self.notify.notified().await;
         }
     }
@@ -94,9 +95,11 @@ impl PendingQueue {
                 bytes += pending.event.json().len();
                 bytes <= limit::APPEND_BYTES_MAX
             });
+        // At least one event, so that the queue always advances.
         let count = fits.count().max(1).min(queue.len());
         self.last.store(count, Ordering::Relaxed);
         let batch = queue.drain(..count).collect();
+        // Give back the memory of a burst.
         if queue.is_empty() {
             *queue = VecDeque::new();
         }
@@ -107,6 +110,8 @@ impl PendingQueue {
 impl Appender {
     pub(crate) async fn run(self) {
         loop {
+            // There is no timer, so a lone event is written at once. Batches run one at a time, so
+            // the admission of each sees what the earlier ones stored.
             let batch = self.waiting.take().await;
             // A panic must not stop later batches.
             let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;
@@ -145,6 +150,8 @@ impl Appender {
                 pending.answer(Published::Refused(no_topic()));
                 continue;
             };
+            // A second copy in this batch must not get `duplicate:` yet. The client would take the
+            // event for stored, and the write can still fail. So it waits with the first.
             let answer = if admission.has_admitted(&event.id()) {
                 Ok(None)
             } else {
@@ -160,9 +167,13 @@ impl Appender {
     }
 
     async fn write(&self, target: &Target, topic: TopicId, batch: Vec<Pending>) {
+        // Each id is written once. Afterwards the same set tells the first copy from later ones.
         let mut unanswered = BTreeSet::new();
         let events = batch.iter().map(Pending::event);
-        let events: Vec<_> = events.filter(|it| unanswered.insert(it.id())).collect();
+        let events: Vec<_> = events
+            .filter(|event| unanswered.insert(event.id()))
+            .collect();
+        // This returns once the events are durable. No `OK true` for them may precede it.
         let written = target.store(&self.index, topic, &events).await;
         let refusal = written.err().map(|error| refusal(&error));
         for pending in batch {
@@ -182,7 +193,7 @@ impl Pending {
     }
 
     pub(super) fn connection(&self) -> ConnectionId {
-        self.peer.id
+        self.handle.id
     }
 
     pub(super) fn answer(mut self, outcome: Published) {
@@ -192,21 +203,23 @@ impl Pending {
     fn post(&mut self, outcome: Published) {
         self.answered = true;
         let id = self.event.id();
-        self.peer.post(ConnectionEvent::Published { id, outcome });
+        self.handle.post(ConnectionEvent::Published { id, outcome });
     }
 }
 
 impl Drop for Pending {
     fn drop(&mut self) {
+        // The batch panicked, or the relay is stopping. The event may or may not be stored, and a
+        // retry is safe either way.
         if !self.answered {
-            let message = "the relay failed at this event, or stops; try again";
+            let message = "could not store the event; try again";
             self.post(Published::Refused(Reason::new(Prefix::Error, message)));
         }
     }
 }
 
 pub(crate) fn no_topic() -> Reason {
-    let message = "no topic takes this event: the relay's operator has to choose one";
+    let message = "no topic is configured for this event; ask the relay's operator";
     Reason::new(Prefix::Blocked, message)
 }
 
@@ -217,8 +230,9 @@ pub(super) fn refusal(error: &osier::Error) -> Reason {
             "the relay was restored, and stores nothing until it has recovered; ask its operator";
         return Reason::new(Prefix::Error, message);
     }
+    // Overload is not logged as a failure, and the prefix tells the client to slow down.
     if error.fault() == Fault::Busy {
-        let message = "too much waits to be stored; try again";
+        let message = "the relay's write queue is full; try again";
         return Reason::new(Prefix::RateLimited, message);
     }
     tracing::error!(%error, "events cannot be stored");
@@ -237,18 +251,18 @@ mod tests {
 
     /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
     #[test]
-    fn an_event_that_is_lost_is_answered() {
-        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+    fn a_dropped_event_gets_an_error() {
+        let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));
         let budget = Arc::new(IngestBudget::new(9, 9));
         let waiting = PendingQueue::default();
         for n in 1..3 {
-            let permit = budget.reserve(&peer, 1);
-            waiting.push(&peer, testing::note(1, n, ""), permit);
+            let permit = budget.reserve(&handle, 1);
+            waiting.push(&handle, testing::note(1, n, ""), permit);
         }
         let mut batch = waiting.take_now().into_iter();
         batch.next().unwrap().answer(Published::Stored);
         drop(batch);
-        let said: Vec<_> = peer.take_events().into_iter().collect();
+        let said: Vec<_> = handle.take_events().into_iter().collect();
         match &said[..] {
             [
                 ConnectionEvent::Published {
@@ -266,9 +280,9 @@ mod tests {
 
     /// NOS-32: `OK true` must not be given for a duplicate of an event that was refused.
     #[tokio::test(flavor = "multi_thread")]
-    async fn copies_in_one_batch_share_their_fate() {
+    async fn copies_in_one_batch_succeed_or_fail_together() {
         let fixture = Fixture::with_notes(0).await;
-        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));
         let budget = Arc::new(IngestBudget::new(9, 9));
         let refused = || Published::Refused(no_topic());
         for (target, expected) in [
@@ -282,13 +296,13 @@ mod tests {
                 clock: fixture.clock,
             };
             for _ in 0..2 {
-                let permit = budget.reserve(&peer, 1);
+                let permit = budget.reserve(&handle, 1);
                 appender
                     .waiting
-                    .push(&peer, testing::note(1, 1, ""), permit);
+                    .push(&handle, testing::note(1, 1, ""), permit);
             }
             appender.append(appender.waiting.take_now()).await;
-            let answers = peer.take_events().into_iter().map(|event| match event {
+            let answers = handle.take_events().into_iter().map(|event| match event {
                 ConnectionEvent::Published { outcome, .. } => outcome,
                 other => panic!("{other:?}"),
             });
@@ -299,12 +313,13 @@ mod tests {
 
     #[test]
     fn a_closed_loop_of_clients_settles_into_two_even_batches() {
-        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));
         let budget = Arc::new(IngestBudget::new(9, 9));
         let waiting = PendingQueue::default();
         let event = testing::note(1, 1, "");
         let send = |count| {
-            (0..count).for_each(|_| waiting.push(&peer, event.clone(), budget.reserve(&peer, 1)));
+            (0..count)
+                .for_each(|_| waiting.push(&handle, event.clone(), budget.reserve(&handle, 1)));
         };
         send(100);
         let mut last = waiting.take_now().len();

@@ -11,7 +11,7 @@ use std::{
 use osier_nostr::ConnectionId;
 use parking_lot::Mutex;
 
-use crate::server::connection_handle::Peer;
+use crate::server::connection_handle::ConnectionHandle;
 
 /// A soft limit: it is checked before reading, so each client may overshoot by one frame.
 #[derive(Debug)]
@@ -20,14 +20,14 @@ pub(super) struct IngestBudget {
     per_client_max: usize,
     bytes: AtomicUsize,
     /// Clients paused by the total limit.
-    paused: Mutex<BTreeMap<ConnectionId, Arc<Peer>>>,
+    paused: Mutex<BTreeMap<ConnectionId, Arc<ConnectionHandle>>>,
 }
 
 /// Releases its bytes on drop.
 #[derive(Debug)]
 pub(super) struct IngestPermit {
     budget: Arc<IngestBudget>,
-    peer: Arc<Peer>,
+    handle: Arc<ConnectionHandle>,
     bytes: usize,
 }
 
@@ -42,27 +42,31 @@ impl IngestBudget {
     }
 
     /// Always succeeds, because the event is already in memory.
-    pub(super) fn reserve(self: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
-        peer.ingest_bytes.fetch_add(bytes, Ordering::SeqCst);
+    pub(super) fn reserve(
+        self: &Arc<Self>,
+        handle: &Arc<ConnectionHandle>,
+        bytes: usize,
+    ) -> IngestPermit {
+        handle.ingest_bytes.fetch_add(bytes, Ordering::SeqCst);
         self.bytes.fetch_add(bytes, Ordering::SeqCst);
         IngestPermit {
             budget: Arc::clone(self),
-            peer: Arc::clone(peer),
+            handle: Arc::clone(handle),
             bytes,
         }
     }
 
     /// Whether to read from this client. If not, it is woken later. A client without pending events
     /// is never paused, so queries keep working and every publisher makes progress.
-    pub(super) fn has_room(&self, peer: &Arc<Peer>) -> bool {
-        let own = peer.ingest_bytes.load(Ordering::SeqCst);
+    pub(super) fn has_room(&self, handle: &Arc<ConnectionHandle>) -> bool {
+        let own = handle.ingest_bytes.load(Ordering::SeqCst);
         if own == 0 || own < self.per_client_max && !self.is_full() {
             return true;
         }
         if own >= self.per_client_max {
             return false;
         }
-        self.paused.lock().insert(peer.id, Arc::clone(peer));
+        self.paused.lock().insert(handle.id, Arc::clone(handle));
         // Check again: bytes may have been released before we registered.
         !self.is_full()
     }
@@ -76,18 +80,21 @@ impl IngestBudget {
         self.bytes.load(Ordering::SeqCst) >= self.bytes_max
     }
 
-    fn release(&self, peer: &Peer, bytes: usize) {
-        let own = peer.ingest_bytes.fetch_sub(bytes, Ordering::SeqCst);
+    fn release(&self, handle: &ConnectionHandle, bytes: usize) {
+        let own = handle.ingest_bytes.fetch_sub(bytes, Ordering::SeqCst);
         let before = self.bytes.fetch_sub(bytes, Ordering::SeqCst);
         let own_left = own - bytes;
         let has_share_again = own >= self.per_client_max && own_left < self.per_client_max;
+        // A paused client may go on when it falls below its share, or when it has nothing pending:
+        // then even a full budget does not pause it.
         if has_share_again || own_left == 0 && before - bytes >= self.bytes_max {
-            peer.wake();
+            handle.wake();
         }
+        // Only the release that crosses the total limit wakes the clients that it paused.
         if before >= self.bytes_max && before - bytes < self.bytes_max {
             let woken = std::mem::take(&mut *self.paused.lock());
-            for peer in woken.values() {
-                peer.wake();
+            for handle in woken.values() {
+                handle.wake();
             }
         }
     }
@@ -95,7 +102,7 @@ impl IngestBudget {
 
 impl Drop for IngestPermit {
     fn drop(&mut self) {
-        self.budget.release(&self.peer, self.bytes);
+        self.budget.release(&self.handle, self.bytes);
     }
 }
 
@@ -120,25 +127,25 @@ mod tests {
     }
 
     struct Client {
-        peer: Arc<Peer>,
+        handle: Arc<ConnectionHandle>,
         woken: Arc<Woken>,
     }
 
     impl Client {
         fn new(id: u64) -> Self {
-            let peer = Peer::new(ConnectionId(id), Viewer::default(), 0);
+            let handle = ConnectionHandle::new(ConnectionId(id), Viewer::default(), 0);
             Self {
-                peer: Arc::new(peer),
+                handle: Arc::new(handle),
                 woken: Arc::default(),
             }
         }
 
         /// Whether it may be read from; if not, it sleeps.
         fn may(&self, budget: &IngestBudget) -> bool {
-            self.peer
+            self.handle
                 .register_waker(&Waker::from(Arc::clone(&self.woken)));
             self.woken.0.store(false, Ordering::SeqCst);
-            budget.has_room(&self.peer)
+            budget.has_room(&self.handle)
         }
 
         fn woke(&self) -> bool {
@@ -151,12 +158,12 @@ mod tests {
     fn a_full_budget_pauses_only_publishers() {
         let budget = Arc::new(IngestBudget::new(100, 80));
         let [one, two, asks] = [1, 2, 3].map(Client::new);
-        let first = budget.reserve(&one.peer, 60);
-        let small = budget.reserve(&one.peer, 1);
+        let first = budget.reserve(&one.handle, 60);
+        let small = budget.reserve(&one.handle, 1);
         assert!(one.may(&budget) && two.may(&budget));
-        let second = budget.reserve(&two.peer, 60);
+        let second = budget.reserve(&two.handle, 60);
         assert!(!one.may(&budget) && !two.may(&budget) && !one.may(&budget));
-        assert!(asks.may(&budget), "who only asks is served");
+        assert!(asks.may(&budget), "a client that only queries is served");
         assert_eq!(budget.paused.lock().len(), 2);
         drop(small);
         assert!(!one.woke(), "the room is still full");
@@ -169,27 +176,27 @@ mod tests {
 
     /// NOS-47: a client without pending events is never paused.
     #[test]
-    fn each_client_gets_an_event_in() {
+    fn a_client_without_pending_events_is_never_paused() {
         let budget = Arc::new(IngestBudget::new(100, 80));
         let [one, two] = [1, 2].map(Client::new);
         let _others: Vec<IngestPermit> = (3..6)
-            .map(|id| budget.reserve(&Client::new(id).peer, 50))
+            .map(|id| budget.reserve(&Client::new(id).handle, 50))
             .collect();
-        let first = budget.reserve(&one.peer, 10);
+        let first = budget.reserve(&one.handle, 10);
         assert!(!one.may(&budget) && two.may(&budget) && !budget.is_overfull());
         drop(first);
         assert!(one.woke() && one.may(&budget));
-        let _more = budget.reserve(&two.peer, 50);
+        let _more = budget.reserve(&two.handle, 50);
         assert!(budget.is_overfull());
     }
 
     /// NOS-47: one client cannot use the whole budget.
     #[test]
-    fn a_client_has_its_share() {
+    fn one_client_cannot_use_the_whole_budget() {
         let budget = Arc::new(IngestBudget::new(100, 20));
         let [one, two] = [1, 2].map(Client::new);
-        let permit = [10, 10].map(|bytes| budget.reserve(&one.peer, bytes));
-        let _other = budget.reserve(&two.peer, 10);
+        let permit = [10, 10].map(|bytes| budget.reserve(&one.handle, bytes));
+        let _other = budget.reserve(&two.handle, 10);
         assert!(!one.may(&budget) && two.may(&budget));
         drop(permit);
         assert!(one.woke() && one.may(&budget));

@@ -24,13 +24,13 @@ pub(crate) struct Ephemeral {
     index: EventIndex,
     hub: Arc<Hub>,
     clock: Clock,
-    state: Mutex<State>,
+    state: Mutex<AdmissionState>,
     /// Locked during delivery, so that a subscription gets an event either kept or live.
     kept: Mutex<Kept>,
 }
 
 #[derive(Debug)]
-struct State {
+struct AdmissionState {
     seen: Seen,
     signers: RateLimiter<PublicKey>,
 }
@@ -43,7 +43,7 @@ impl Ephemeral {
             hub,
             clock,
             kept: Mutex::default(),
-            state: Mutex::new(State {
+            state: Mutex::new(AdmissionState {
                 seen: Seen::default(),
                 signers,
             }),
@@ -78,6 +78,8 @@ impl Ephemeral {
         let Ok(event) = read_ephemeral_item(item) else {
             return;
         };
+        // Trusting the claimed id is safe here: only verified events enter `seen`, so a forgery
+        // cannot suppress a real event.
         if self.state.lock().seen.contains(&event.claimed_id()) {
             return;
         }
@@ -110,7 +112,7 @@ impl Ephemeral {
                 return Some(Published::Duplicate);
             }
             if !state.signers.take(event.pubkey(), now.instant) {
-                let message = "too many ephemeral events of this key; slow down";
+                let message = "too many ephemeral events from this key; slow down";
                 let reason = Reason::new(Prefix::RateLimited, message);
                 return Some(Published::Refused(reason));
             }
@@ -179,7 +181,7 @@ mod tests {
 
     /// NOS-32: of two copies admitted concurrently, one is delivered.
     #[tokio::test(flavor = "multi_thread")]
-    async fn an_event_is_handed_out_once() {
+    async fn an_ephemeral_event_is_delivered_once() {
         let fixture = Fixture::with_notes(0).await;
         let hub = Arc::new(Hub::new(1));
         let ephemeral = Ephemeral::new(fixture.index.clone(), hub, fixture.clock);

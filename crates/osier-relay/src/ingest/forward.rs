@@ -43,6 +43,7 @@ impl EphemeralForwarder {
         let Some(listeners) = self.ephemeral.deliver(event) else {
             return Published::Duplicate;
         };
+        // The client is told `mute:` and may retry, which must not count as a duplicate.
         if listeners == 0 && reach != Forwarding::Topic {
             self.ephemeral.forget(&id);
         }
@@ -61,7 +62,7 @@ impl EphemeralForwarder {
             Ok(PassedOn::TooMany) => Forwarding::TooMany,
             Ok(PassedOn::Alone) => Forwarding::Alone,
             Err(error) => {
-                tracing::warn!(%error, "an ephemeral event is not passed on");
+                tracing::warn!(%error, "could not forward an ephemeral event to other nodes");
                 Forwarding::Alone
             }
         }

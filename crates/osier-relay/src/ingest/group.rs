@@ -109,6 +109,7 @@ impl GroupHost {
         let mut next = Some(first);
         while let Some(pending) = next {
             self.handle(pending).await;
+            // One lock covers both steps, so `dispatch` cannot add to a lane that is ending.
             let mut lanes = self.lanes.lock();
             next = lanes.get_mut(&connection).and_then(VecDeque::pop_front);
             if next.is_none() {
@@ -124,6 +125,7 @@ impl GroupHost {
                 let outcome = self.request(event).await;
                 return pending.answer(outcome.unwrap_or_else(Published::Refused));
             }
+            // A message changes no state, so any node may accept it. It then takes the usual path.
             match self.decide(event) {
                 Ok(_) => self.relay.ingest.queue_for(event).enqueue(pending),
                 Err(reason) => pending.answer(Published::Refused(reason)),
@@ -138,6 +140,7 @@ impl GroupHost {
         groups::check_size(event)?;
         match self.groups.decider() {
             Some(node) if node != self.me() => self.forward(event, node).await,
+            // This node decides, or none does yet and this request claims the role.
             _ => self.carry_out(event).await,
         }
     }
@@ -155,7 +158,7 @@ impl GroupHost {
         self.records_topic()?;
         let _deciding = self.backlog.lock().await;
         // It might lack the latest claim, and it could decide nothing anyway.
-        let sentence = "this node is not complete, so it may lack changes to groups; `osier status` says what it waits for; if that is gone for good, run `osier topic declare-complete`";
+        let sentence = "this node is not complete, so it may lack changes to groups; `osier status` shows what it is waiting for; if that is gone for good, run `osier topic declare-complete`";
         if !self.is_complete() {
             return Err(Reason::new(Prefix::Error, sentence));
         }

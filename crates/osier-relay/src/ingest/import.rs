@@ -11,7 +11,7 @@ use osier_nostr::{
 use osier_nostr_db::{Admission, EventIndex, verify_in_parallel};
 
 use crate::{
-    access::plugin::{Decision, Plugin, Request, Source},
+    access::plugin::{Decision, Plugin, Request, RequestSource},
     clock::Clock,
     error::RelayError,
     ingest::{
@@ -53,14 +53,19 @@ impl EventSource<'_> {
             Self::Own => None,
             Self::Operator => lists.refusal(event),
             // The other relay did not apply this group's rules (`GRP-2`).
-            Self::Relay { .. } if groups.is_some_and(|it| it.hosts(event)) => Some(Reason::new(
-                Prefix::Restricted,
-                "its group is hosted here; publish it to this relay",
-            )),
+            Self::Relay { .. } if groups.is_some_and(|groups| groups.hosts(event)) => {
+                Some(Reason::new(
+                    Prefix::Restricted,
+                    "its group is hosted here; publish it to this relay",
+                ))
+            }
             // Anybody can sign one, and it would cost every broad query its `finish` (`NOS-61`).
-            Self::Relay { .. } if groups.is_some_and(|it| it.is_foreign_record(event)) => Some(
-                Reason::new(Prefix::Restricted, "it is a group record of another relay"),
-            ),
+            Self::Relay { .. } if groups.is_some_and(|groups| groups.is_foreign_record(event)) => {
+                Some(Reason::new(
+                    Prefix::Restricted,
+                    "it is a group record of another relay",
+                ))
+            }
             Self::Relay { keys, .. } => lists
                 .refusal(event)
                 .or_else(|| nip70::check(event, keys).err()),
@@ -147,12 +152,12 @@ impl Importer {
             let mut batch = tokio::task::block_in_place(|| self.verify(batch));
             self.ask_plugin(&mut batch, event_source).await?;
             let fresh = tokio::task::block_in_place(|| {
-                self.admit_batch(batch, (target, event_source), &mut imported)
+                self.admit_batch(batch, target, event_source, &mut imported)
             })?;
             for id in target.topics().map(Topic::id) {
                 let own: Vec<_> = fresh
                     .iter()
-                    .filter(|it| target.of(it) == Some(id))
+                    .filter(|event| target.of(event) == Some(id))
                     .collect();
                 if !own.is_empty() {
                     target.store(&self.index, id, &own).await?;
@@ -171,8 +176,8 @@ impl Importer {
     ) -> Result<(), RelayError> {
         let source = match event_source {
             EventSource::Operator | EventSource::Own => return Ok(()),
-            EventSource::Relay { url, is_live, .. } if is_live => Source::Stream(url),
-            EventSource::Relay { url, .. } => Source::Sync(url),
+            EventSource::Relay { url, is_live, .. } if is_live => RequestSource::Stream(url),
+            EventSource::Relay { url, .. } => RequestSource::Sync(url),
         };
         let received_at = self.clock.now().wall;
         for (_, outcome) in batch {
@@ -195,7 +200,8 @@ impl Importer {
     fn admit_batch(
         &self,
         batch: Vec<Checked>,
-        (target, event_source): (&Target, EventSource<'_>),
+        target: &Target,
+        event_source: EventSource<'_>,
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
         let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
@@ -212,9 +218,11 @@ impl Importer {
                     continue;
                 }
             };
-            let unrouted = target.of(&event).is_none().then(no_topic);
-            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists, groups))
-            {
+            let refusal = match target.of(&event) {
+                Some(_) => event_source.refusal(&event, &lists, groups),
+                None => Some(no_topic()),
+            };
+            if let Some(reason) = refusal {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }

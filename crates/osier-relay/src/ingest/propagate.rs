@@ -14,8 +14,9 @@ use crate::{error::RelayError, ingest::target::Target};
 /// A failed copy goes to the outbox. The sender could not repeat it, since the request is now a
 /// duplicate.
 pub(crate) async fn to_routes(index: &EventIndex, target: &Target, events: &[&Event]) {
-    for topic in target.topics().filter(|it| target.routes_to(it.id())) {
-        let is_needed = |it: &&Event| it.kind().is_removal() && target.of(it) != Some(topic.id());
+    for topic in target.topics().filter(|topic| target.routes_to(topic.id())) {
+        let is_needed =
+            |event: &&Event| event.kind().is_removal() && target.of(event) != Some(topic.id());
         let requests: Vec<&Event> = events.iter().copied().filter(is_needed).collect();
         if !matches!(copy(topic, requests.clone()).await, Ok(true))
             && let Err(error) = block_in_place(|| index.enqueue(topic.id(), &requests))

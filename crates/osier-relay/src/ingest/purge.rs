@@ -26,7 +26,7 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
         ticks.tick().await;
         // First, because a body can only leave a topic that holds what hides it.
         let drained = propagate::drain_outbox(&osier, &index).await;
-        health("outbox").record("cannot pass removals on to other topics", &drained);
+        health("outbox").record("cannot copy removals to other topics", &drained);
         let now = clock.read().await;
         let store = index.store();
         let index = index.clone();

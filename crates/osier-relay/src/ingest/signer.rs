@@ -53,7 +53,7 @@ impl Signer {
             Ok(imported) => match imported.reasons.first() {
                 Some((_, why)) => Err(Reason::new(
                     Prefix::Error,
-                    &format!("the relay's own event is refused ({why})"),
+                    &format!("the relay's own event was refused ({why})"),
                 )),
                 None => Ok(event),
             },

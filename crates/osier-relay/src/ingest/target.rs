@@ -89,6 +89,7 @@ impl Target {
         events: &[&Event],
     ) -> osier::Result<()> {
         let topic = self.topic(id).ok_or(osier::Error::UnknownTopic(id))?;
+        // The index would otherwise check each signature again when the entry is committed.
         for event in events {
             index.db().mark_verified(event);
         }

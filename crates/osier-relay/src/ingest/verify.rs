@@ -9,7 +9,7 @@ use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
 
 use super::budget::IngestPermit;
 use crate::server::{
-    connection_handle::{ConnectionEvent, Peer},
+    connection_handle::{ConnectionEvent, ConnectionHandle},
     workers::Job,
 };
 
@@ -18,7 +18,7 @@ const QUICK_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Debug)]
 pub(super) struct VerifyJob {
-    pub(super) peer: Arc<Peer>,
+    pub(super) handle: Arc<ConnectionHandle>,
     pub(super) purpose: Purpose,
     pub(super) event: UnverifiedEvent,
     pub(super) _permit: IngestPermit,
@@ -26,13 +26,13 @@ pub(super) struct VerifyJob {
 
 impl Job for VerifyJob {
     fn owner(&self) -> u64 {
-        self.peer.id.0
+        self.handle.id.0
     }
 
     /// A small event from a client that has no other under way.
     fn is_quick(&self) -> bool {
         let size = self.event.size();
-        size <= QUICK_BYTES_MAX && self.peer.ingest_bytes.load(Ordering::SeqCst) == size
+        size <= QUICK_BYTES_MAX && self.handle.ingest_bytes.load(Ordering::SeqCst) == size
     }
 }
 
@@ -41,9 +41,10 @@ pub(super) fn check(jobs: Vec<VerifyJob>) {
     // The clients get an answer even after a panic.
     let outcomes = catch_unwind(|| UnverifiedEvent::verify_all(&events));
     let mut outcomes = outcomes.unwrap_or_default().into_iter();
+    // Each result returns to its connection, which knows the client's keys and applies the policy.
     for job in jobs {
         let id = job.event.claimed_id();
-        job.peer.post(if let Some(outcome) = outcomes.next() {
+        job.handle.post(if let Some(outcome) = outcomes.next() {
             ConnectionEvent::Verified(job.purpose, id, outcome)
         } else {
             let reason = Reason::new(Prefix::Error, "internal error; this is a bug");

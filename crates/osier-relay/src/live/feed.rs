@@ -56,6 +56,7 @@ impl Feeder {
     fn deliver(&self, range: LogRange) -> Result<Option<LogRange>, EventDbError> {
         let groups = self.index.db().settings().gate.groups();
         if let Some(groups) = groups {
+            // Events that are ready go out ahead of the newer ones in this range.
             self.hub.postponed.release(groups, &self.hub);
         }
         let mut delivered = 0;
@@ -68,15 +69,17 @@ impl Feeder {
                 let after = Lsn::new(lsn - 1);
                 return Ok(Some(LogRange { after, ..range }));
             }
+            // A position without events counts too, since reading it takes time.
             delivered += 1;
             let now = self.clock.now().wall;
             let fresh = self.index.fresh(range.topic, Lsn::new(lsn), now)?;
             let Some(fresh) = fresh else { continue };
             delivered += fresh.events.len();
             for event in fresh.events {
-                if groups.is_some_and(|it| it.holds_back(&event)) {
+                if groups.is_some_and(|groups| groups.holds_back(&event)) {
                     self.hub.postponed.push(event, &self.hub);
                 } else {
+                    // By the commit, a subscription skips what its snapshot already contained.
                     self.hub.publish(event, Some(fresh.commit));
                 }
             }
@@ -90,15 +93,15 @@ mod tests {
     use osier_nostr::{ConnectionId, Filter, Generation, RequestKey, nip::nip17::Viewer};
 
     use super::*;
-    use crate::{server::connection_handle::Peer, testing::Fixture};
+    use crate::{server::connection_handle::ConnectionHandle, testing::Fixture};
 
     /// Other topics get a turn between the parts of a long log.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_long_range_is_delivered_in_parts() {
         let fixture = Fixture::with_notes(1_000).await;
         let hub = Arc::new(Hub::new(1));
-        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
-        hub.register(&peer);
+        let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));
+        hub.register(&handle);
         let key = RequestKey {
             connection: ConnectionId(1),
             generation: Generation(1),
@@ -119,7 +122,7 @@ mod tests {
         let mut delivered = 0;
         while let Some(range) = left {
             left = feeder.run(range);
-            let events = peer.take_live(usize::MAX).len();
+            let events = handle.take_live(usize::MAX).len();
             assert!(events <= limit::FEED_EVENTS + 256, "{events} at once");
             parts += 1;
             delivered += events;

@@ -11,7 +11,7 @@ use crate::{
     limit,
     live::{observers::Observers, postponed::Postponed},
     server::{
-        connection_handle::{ConnectionEvent, Live, Peer},
+        connection_handle::{ConnectionEvent, ConnectionHandle, Live},
         socket::CloseReason,
     },
 };
@@ -26,7 +26,7 @@ pub(crate) struct Hub {
 #[derive(Debug, Default)]
 struct Shard {
     index: Fanout<RequestKey>,
-    peers: BTreeMap<ConnectionId, Arc<Peer>>,
+    handles: BTreeMap<ConnectionId, Arc<ConnectionHandle>>,
     is_closed: bool,
 }
 
@@ -39,11 +39,11 @@ impl Hub {
         }
     }
 
-    pub(crate) fn register(&self, peer: &Arc<Peer>) {
-        let mut shard = self.shard(peer.id);
-        shard.peers.insert(peer.id, Arc::clone(peer));
+    pub(crate) fn register(&self, handle: &Arc<ConnectionHandle>) {
+        let mut shard = self.shard(handle.id);
+        shard.handles.insert(handle.id, Arc::clone(handle));
         if shard.is_closed {
-            peer.post(ConnectionEvent::Close(CloseReason::Shutdown));
+            handle.post(ConnectionEvent::Close(CloseReason::Shutdown));
         }
     }
 
@@ -51,19 +51,19 @@ impl Hub {
     pub(crate) fn close(&self) {
         for mut shard in self.all() {
             shard.is_closed = true;
-            for peer in shard.peers.values() {
-                peer.post(ConnectionEvent::Close(CloseReason::Shutdown));
+            for handle in shard.handles.values() {
+                handle.post(ConnectionEvent::Close(CloseReason::Shutdown));
             }
         }
     }
 
     /// The caller must unsubscribe first.
     pub(crate) fn unregister(&self, id: ConnectionId) {
-        self.shard(id).peers.remove(&id);
+        self.shard(id).handles.remove(&id);
     }
 
     pub(crate) fn connections(&self) -> usize {
-        self.all().map(|shard| shard.peers.len()).sum()
+        self.all().map(|shard| shard.handles.len()).sum()
     }
 
     pub(crate) fn subscriptions(&self) -> usize {
@@ -77,17 +77,17 @@ impl Hub {
 
     /// Makes every connection apply the current settings and lists of keys.
     pub(crate) fn refresh_clients(&self) {
-        for peer in self.peers() {
-            peer.refresh();
+        for handle in self.handles() {
+            handle.refresh();
         }
     }
 
-    pub(crate) fn peers(&self) -> Vec<Arc<Peer>> {
-        let mut peers = Vec::new();
+    pub(crate) fn handles(&self) -> Vec<Arc<ConnectionHandle>> {
+        let mut handles = Vec::new();
         for shard in self.all() {
-            peers.extend(shard.peers.values().cloned());
+            handles.extend(shard.handles.values().cloned());
         }
-        peers
+        handles
     }
 
     /// A snapshot taken after this call leaves no gap before the live events. An event published
@@ -95,7 +95,7 @@ impl Hub {
     pub(crate) fn subscribe(&self, key: RequestKey, filters: &[Filter]) {
         let mut shard = self.shard(key.connection);
         for filter in filters {
-            if let Some(filter) = shard.index.enter(key, filter.clone()) {
+            if let Some(filter) = shard.index.begin_insert(key, filter.clone()) {
                 apply_in_steps(&mut shard, filter);
             }
         }
@@ -103,7 +103,7 @@ impl Hub {
 
     pub(crate) fn unsubscribe(&self, key: RequestKey) {
         let mut shard = self.shard(key.connection);
-        for filter in shard.index.leave(&key).into_iter().flatten() {
+        for filter in shard.index.begin_remove(&key).into_iter().flatten() {
             apply_in_steps(&mut shard, filter);
         }
     }
@@ -111,13 +111,17 @@ impl Hub {
     /// Delivers to all matching subscriptions that may see the event, and returns their number.
     pub(crate) fn publish(&self, event: Event, commit: Option<Commit>) -> usize {
         self.observers.notify(&event);
+        // All inboxes share one copy. Delivery only queues it and never waits for a socket, so a
+        // slow client delays no other.
         let live = Arc::new(Live { event, commit });
         let mut listeners = 0;
         for shard in self.all() {
             for key in shard.index.matching(&live.event) {
-                let peer = shard.peers.get(&key.connection);
-                if let Some(peer) = peer.filter(|peer| peer.sees(&live.event)) {
-                    peer.deliver(key.generation, &live);
+                // Visibility is checked here as well as before sending. Otherwise hidden events
+                // would fill an outsider's inbox, and it would count as a listener.
+                let handle = shard.handles.get(&key.connection);
+                if let Some(handle) = handle.filter(|handle| handle.sees(&live.event)) {
+                    handle.deliver(key.generation, &live);
                     listeners += 1;
                 }
             }
@@ -132,8 +136,8 @@ impl Hub {
 
     /// Closes all subscriptions after live events were lost (`NOS-40`).
     pub(crate) fn close_subscriptions(&self) {
-        for peer in self.peers() {
-            peer.post(ConnectionEvent::Lost);
+        for handle in self.handles() {
+            handle.post(ConnectionEvent::Lost);
         }
     }
 
@@ -151,7 +155,10 @@ impl Hub {
 /// Adds or removes a filter in steps. `bump` hands the lock to a waiting thread after each, so that
 /// a long filter does not delay live events.
 fn apply_in_steps(shard: &mut MutexGuard<'_, Shard>, mut filter: FanoutUpdate) {
-    while shard.index.go_on(&mut filter, limit::FILTER_VALUES_AT_ONCE) {
+    while shard
+        .index
+        .advance(&mut filter, limit::FILTER_VALUES_AT_ONCE)
+    {
         MutexGuard::bump(shard);
     }
     MutexGuard::bump(shard);
@@ -170,15 +177,15 @@ mod tests {
     #[test]
     fn events_reach_only_open_matching_subscriptions() {
         let hub = Hub::new(3);
-        let peers: Vec<Arc<Peer>> = (0..7)
-            .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
+        let handles: Vec<Arc<ConnectionHandle>> = (0..7)
+            .map(|n| Arc::new(ConnectionHandle::new(ConnectionId(n), Viewer::default(), 0)))
             .collect();
-        for peer in &peers {
-            hub.register(peer);
-            let own = testing::pubkey(u8::try_from(peer.id.0 % 2 + 1).unwrap());
+        for handle in &handles {
+            hub.register(handle);
+            let own = testing::pubkey(u8::try_from(handle.id.0 % 2 + 1).unwrap());
             let filter = format!("{{\"authors\":[\"{own}\"]}}");
             let key = RequestKey {
-                connection: peer.id,
+                connection: handle.id,
                 generation: Generation(1),
             };
             hub.subscribe(key, &[Filter::parse(&filter).unwrap()]);
@@ -186,9 +193,9 @@ mod tests {
         assert_eq!((hub.connections(), hub.subscriptions()), (7, 7));
         let event = testing::note(1, 1, "x");
         assert_eq!(hub.publish(event.clone(), Some(Commit(1))), 4);
-        for peer in &peers {
-            let got = peer.take_live(usize::MAX).len();
-            assert_eq!(got, usize::from(peer.id.0 % 2 == 0), "{:?}", peer.id);
+        for handle in &handles {
+            let got = handle.take_live(usize::MAX).len();
+            assert_eq!(got, usize::from(handle.id.0 % 2 == 0), "{:?}", handle.id);
         }
         hub.unsubscribe(RequestKey {
             connection: ConnectionId(2),
@@ -203,13 +210,14 @@ mod tests {
     #[test]
     fn shutdown_closes_late_connections_too() {
         let hub = Hub::new(2);
-        let peers = [1, 2, 3].map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)));
-        hub.register(&peers[0]);
-        hub.register(&peers[1]);
+        let handles = [1, 2, 3]
+            .map(|n| Arc::new(ConnectionHandle::new(ConnectionId(n), Viewer::default(), 0)));
+        hub.register(&handles[0]);
+        hub.register(&handles[1]);
         hub.close();
-        hub.register(&peers[2]);
-        for peer in &peers {
-            let events = peer.take_events();
+        hub.register(&handles[2]);
+        for handle in &handles {
+            let events = handle.take_events();
             assert!(
                 matches!(events[0], ConnectionEvent::Close(CloseReason::Shutdown)),
                 "{events:?}"
@@ -221,11 +229,11 @@ mod tests {
     #[test]
     fn unauthorized_clients_do_not_count_as_listeners() {
         let hub = Hub::new(1);
-        let peer = Peer::new(ConnectionId(1), Viewer::new(Gate::default()), 0);
-        let peer = Arc::new(peer);
-        hub.register(&peer);
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::new(Gate::default()), 0);
+        let handle = Arc::new(handle);
+        hub.register(&handle);
         let key = RequestKey {
-            connection: peer.id,
+            connection: handle.id,
             generation: Generation(1),
         };
         hub.subscribe(key, &[Filter::parse("{}").unwrap()]);
@@ -234,8 +242,8 @@ mod tests {
         assert_eq!(hub.publish(wrap.clone(), None), 0);
         let mut viewer = Viewer::new(Gate::default());
         viewer.authenticate(testing::pubkey(2));
-        peer.set_viewer(&viewer);
+        handle.set_viewer(&viewer);
         assert_eq!(hub.publish(wrap, None), 1);
-        assert_eq!(peer.take_live(usize::MAX).len(), 1);
+        assert_eq!(handle.take_live(usize::MAX).len(), 1);
     }
 }

@@ -19,6 +19,7 @@ impl Postponed {
         let mut waiting = self.0.lock();
         waiting.bytes += event.json().len();
         waiting.events.push(event);
+        // The dropped events may have matched any subscription, so all are ended (`NOS-40`).
         if waiting.bytes > limit::POSTPONED_BYTES_MAX {
             *waiting = Waiting::default();
             hub.close_subscriptions();
@@ -31,11 +32,14 @@ impl Postponed {
         if waiting
             .events
             .first()
-            .is_some_and(|it| groups.holds_back(it))
+            .is_some_and(|oldest| groups.holds_back(oldest))
         {
             return;
         }
-        for event in waiting.events.extract_if(.., |it| !groups.holds_back(it)) {
+        for event in waiting
+            .events
+            .extract_if(.., |event| !groups.holds_back(event))
+        {
             waiting.bytes -= event.json().len();
             hub.publish(event, None);
         }

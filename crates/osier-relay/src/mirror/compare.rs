@@ -80,7 +80,7 @@ impl Transfer<'_> {
                 Step::Frame(frame) => frame,
                 Step::Ended(Ending::Refused(reason)) => return Ok(Err(reason_text(&reason))),
                 Step::Ended(_) => {
-                    let why = "it does not answer NEG-OPEN; it may not know NIP-77";
+                    let why = "it does not answer NEG-OPEN; it may not support NIP-77";
                     return Ok(Err(why.to_owned()));
                 }
                 Step::None | Step::Event(_) | Step::Counted(_) | Step::Authenticate(_) => continue,
@@ -97,7 +97,8 @@ impl Transfer<'_> {
                 in_other_topics.remove(id);
             }
             let has_room = difference.add(found.have, found.need, self.options.direction);
-            let Some(frame) = found.next.filter(|_| has_room) else {
+            let next = if has_room { found.next } else { None };
+            let Some(frame) = next else {
                 link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                 if !difference.more {
                     difference.need.extend(in_other_topics);

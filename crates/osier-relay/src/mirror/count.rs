@@ -8,7 +8,7 @@ use osier_nostr::{
     },
 };
 
-use super::{Link, Result};
+use super::{RelayLink, Result};
 use crate::{clock::Clock, limit};
 
 const ACTION: &str = "to count";
@@ -51,7 +51,7 @@ async fn ask(
     key: Option<EventKey>,
     clock: Clock,
 ) -> Result<CountAnswer> {
-    let mut link = Link::open(url, key, limit::MIRROR_TIMEOUT, clock).await?;
+    let mut link = RelayLink::open(url, key, limit::MIRROR_TIMEOUT, clock).await?;
     let id = link.next_id();
     let now = link.now();
     let patience = link.request_timeout();

@@ -75,7 +75,9 @@ impl Transfer<'_> {
         for event in imported.deleted.iter().filter_map(event_at) {
             // The importer verifies an event before it checks for deletion.
             let address = (*event).clone().trust_stored().address();
-            self.report.deleted.extend(address.map(|it| it.to_string()));
+            self.report
+                .deleted
+                .extend(address.map(|address| address.to_string()));
         }
         for (at, why) in &imported.reasons {
             if let Some(event) = event_at(at) {

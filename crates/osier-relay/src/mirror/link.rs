@@ -28,7 +28,7 @@ const EXCERPT_CHARS: usize = 80;
 
 const AUTH_ACTION: &str = "to accept our key";
 
-pub(super) struct Link {
+pub(super) struct RelayLink {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
     pub(super) url: String,
     key: Option<EventKey>,
@@ -48,7 +48,7 @@ pub(super) struct Link {
     open_request: Option<SubscriptionId>,
 }
 
-impl Link {
+impl RelayLink {
     pub(super) async fn open(
         url: &str,
         key: Option<EventKey>,
@@ -124,7 +124,10 @@ impl Link {
 
     /// The challenge, if we have a key to answer it with.
     pub(super) fn usable_challenge(&self) -> Option<Box<str>> {
-        self.challenge.clone().filter(|_| self.key.is_some())
+        match self.key {
+            Some(_) => self.challenge.clone(),
+            None => None,
+        }
     }
 
     pub(super) fn next_id(&mut self) -> SubscriptionId {
@@ -252,7 +255,7 @@ impl Link {
         challenge: &str,
     ) -> Result<()> {
         let Some(key) = &self.key else {
-            return Err(self.refused(action, "it wants to know who asks; set OSIER_NOSTR_KEY"));
+            return Err(self.refused(action, "it requires authentication; set OSIER_NOSTR_KEY"));
         };
         if self.authenticated {
             return Ok(());

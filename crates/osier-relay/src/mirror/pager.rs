@@ -11,11 +11,11 @@ use super::request::PageEnd;
 use crate::limit;
 
 /// Reasons for an incomplete result. "It" is the relay.
-const DENSE: &str = "some second may hold more events than it gives at once";
+const DENSE: &str = "more events may share one timestamp than it returns in one page";
 const UNSORTED: &str = "it does not send the newest events first";
 const IGNORES_UNTIL: &str = "it ignores `until`, so it cannot be read by pages";
-const WITHHELD: &str = "it says that it has more, and sends nothing";
-const UNREADABLE: &str = "it sends a page of events of which none can be read here";
+const WITHHELD: &str = "it reports more events but does not send them";
+const UNREADABLE: &str = "it sent a page in which no event could be parsed";
 
 #[derive(Debug)]
 pub(super) struct Pager {
@@ -102,7 +102,7 @@ impl Pager {
     fn page_limit(&self) -> u64 {
         let known = self.edge.as_ref().map_or(0, |edge| edge.ids.len() as u64);
         let wanted = self.wanted.map(|wanted| wanted.saturating_add(known));
-        wanted.map_or(limit::MIRROR_PAGE, |it| it.min(limit::MIRROR_PAGE))
+        wanted.map_or(limit::MIRROR_PAGE, |wanted| wanted.min(limit::MIRROR_PAGE))
     }
 
     /// Whether the event is a repeat from the previous page.
@@ -114,7 +114,9 @@ impl Pager {
     /// Handles a page, which must include the repeated events.
     pub(super) fn read(&mut self, page: &[UnverifiedEvent], end: PageEnd) -> Step {
         let fresh = page.iter().filter(|event| !self.is_repeat(event)).count();
-        self.wanted = self.wanted.map(|it| it.saturating_sub(fresh as u64));
+        self.wanted = self
+            .wanted
+            .map(|wanted| wanted.saturating_sub(fresh as u64));
         self.largest_page = self.largest_page.max(page.len() as u64);
         if end != PageEnd::Drained && !self.is_sorted(page) {
             self.unsorted = self.unsorted.max(page.len() as u64);
@@ -176,7 +178,7 @@ impl Pager {
         }
         let drained = self.drained_from(oldest.after(1));
         if oldest < self.until {
-            let of_edge = page.iter().filter(|it| it.claimed_time() == oldest);
+            let of_edge = page.iter().filter(|event| event.claimed_time() == oldest);
             edge.ids = of_edge.map(UnverifiedEvent::claimed_id).collect();
             self.edge = Some(edge);
             self.until = oldest;
@@ -234,7 +236,11 @@ impl Pager {
     fn skip_second(&mut self, second: Seconds) {
         self.incomplete = Some(DENSE);
         // Second 0 cannot be read past a truncated second 1 without `until: 0`.
-        self.top = self.below(second).filter(|_| !self.ignores_zero);
+        self.top = if self.ignores_zero {
+            None
+        } else {
+            self.below(second)
+        };
     }
 
     fn below(&self, second: Seconds) -> Option<Seconds> {

@@ -3,30 +3,30 @@
 use osier_nostr::Filter;
 
 use super::{
-    Extent, Link, MirrorError, Result, Transfer,
+    Extent, MirrorError, RelayLink, Result, Transfer,
     pager::{Next, Pager},
     request::{Page, PageEnd},
 };
-use crate::mirror::progress::Checkpoint;
+use crate::mirror::progress::Progress;
 
 const ACTION: &str = "to send stored events";
 
 impl Transfer<'_> {
     /// Reads the time ranges not yet covered, saving progress after each page.
-    pub(super) async fn pull_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
-        self.report.resumed = checkpoint.is_resumed();
-        let mut pager = Pager::new(&self.options.filter, checkpoint.settled());
-        for gap in checkpoint.gaps() {
+    pub(super) async fn pull_pages(&mut self, progress: &Progress) -> Result<()> {
+        self.report.resumed = progress.is_resumed();
+        let mut pager = Pager::new(&self.options.filter, progress.settled());
+        for gap in progress.gaps() {
             if !pager.begin(gap) {
                 break;
             }
-            self.pull_range(&mut pager, checkpoint).await?;
+            self.pull_range(&mut pager, progress).await?;
         }
         self.report.extent = pager.incomplete().map_or(Extent::Everything, Extent::Part);
         Ok(())
     }
 
-    async fn pull_range(&mut self, pager: &mut Pager, checkpoint: &Checkpoint) -> Result<()> {
+    async fn pull_range(&mut self, pager: &mut Pager, progress: &Progress) -> Result<()> {
         // A range is saved one page late, in case the next shows that the relay cannot be paged.
         let mut unsaved = None;
         loop {
@@ -35,7 +35,7 @@ impl Transfer<'_> {
             let fresh: Vec<_> = page
                 .events
                 .iter()
-                .filter(|it| !pager.is_repeat(it))
+                .filter(|event| !pager.is_repeat(event))
                 .collect();
             self.store(fresh).await?;
             self.report.refuse(&page.unreadable);
@@ -45,7 +45,7 @@ impl Transfer<'_> {
                 }
                 continue;
             }
-            checkpoint.cover(unsaved)?;
+            progress.cover(unsaved)?;
             let end = end?;
             if page.events.is_empty() && !page.unreadable.is_empty() {
                 // Without a timestamp there is no `until` for the next page.
@@ -57,7 +57,7 @@ impl Transfer<'_> {
                 (next, drained) = pager.probed(probe(&mut self.link, events).await?);
             }
             if next == Next::End {
-                return Ok(checkpoint.cover(drained)?);
+                return Ok(progress.cover(drained)?);
             }
             unsaved = drained;
         }
@@ -65,7 +65,7 @@ impl Transfer<'_> {
 }
 
 /// Probes the relay's page cap by asking for any `events + 1` events. A refusal counts as zero.
-async fn probe(link: &mut Link, events: u64) -> Result<u64> {
+async fn probe(link: &mut RelayLink, events: u64) -> Result<u64> {
     let filter = Filter::default().with_limit(Some(events + 1));
     let mut page = Page::default();
     match link.read(ACTION, &filter, &mut page).await {

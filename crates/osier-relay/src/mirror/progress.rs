@@ -12,7 +12,7 @@ const VERSION: u32 = 2;
 
 /// Coverage for one relay, filter and target. It includes only complete, durable ranges.
 #[derive(Debug)]
-pub(super) struct Checkpoint {
+pub(super) struct Progress {
     index: EventIndex,
     /// One key per kind, so that filters with overlapping kinds share coverage.
     keys: Vec<CoverageKey>,
@@ -24,7 +24,7 @@ pub(super) struct Checkpoint {
     backdating_s: u64,
 }
 
-impl Checkpoint {
+impl Progress {
     pub(super) fn open(
         index: &EventIndex,
         target: &Target,

@@ -14,14 +14,14 @@ use osier_nostr_db::{Budget, Hit};
 use super::{MirrorError, Result, Transfer, TransferReport, reason_text, request};
 use crate::limit;
 
-const ACTION: &str = "to take events";
+const ACTION: &str = "to accept events";
 
 impl Transfer<'_> {
     pub(super) async fn push(&mut self, ids: &[EventId]) -> Result<()> {
         for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
             let mut events = self.events(ids)?;
             if self.skips_groups {
-                for event in events.extract_if(.., |it| groups::is_group_event(it)) {
+                for event in events.extract_if(.., |event| groups::is_group_event(event)) {
                     self.report.reason(
                         event.id(),
                         "left out: relay.groups is off, so its group may be private",
@@ -32,7 +32,8 @@ impl Transfer<'_> {
             events.retain(|event| nip70::check(event, self.viewer.keys()).is_ok());
             self.report.protected += (loaded - events.len()) as u64;
             self.report.sent += events.len() as u64;
-            let is_large = |it: &mut Event| it.json().len() > limit::MIRROR_SHARED_EVENT_BYTES_MAX;
+            let is_large =
+                |event: &mut Event| event.json().len() > limit::MIRROR_SHARED_EVENT_BYTES_MAX;
             let large: Vec<Event> = events.extract_if(.., is_large).collect();
             self.send(events).await?;
             for event in large {
@@ -55,7 +56,9 @@ impl Transfer<'_> {
             self.too_large = size;
         }
         self.report.rejected += 1;
-        let why = format!("it has {size} bytes, and the relay hangs up on an event of that size");
+        let why = format!(
+            "it has {size} bytes, and the relay closes the connection on an event of that size"
+        );
         self.report.reason(event.id(), &why);
         Ok(())
     }
@@ -210,9 +213,9 @@ impl Transfer<'_> {
                 continue;
             };
             until = Instant::now() + self.link.patience;
-            let refused = reason.prefix().filter(|_| !accepted);
+            let refused = if accepted { None } else { reason.prefix() };
             let needs_auth = refused == Some(Prefix::AuthRequired) && asked_again.insert(id);
-            if let Some(challenge) = self.link.usable_challenge().filter(|_| needs_auth) {
+            if needs_auth && let Some(challenge) = self.link.usable_challenge() {
                 self.link.authenticate(ACTION, &challenge).await?;
                 until = Instant::now() + self.link.patience;
                 self.link

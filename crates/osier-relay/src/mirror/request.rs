@@ -4,7 +4,7 @@ use osier_nostr::{
     ClientMessage, Ending, EventId, Filter, OutboundRequest, Step, SubscriptionId, UnverifiedEvent,
 };
 
-use super::{Link, MirrorError, Result, reason_text};
+use super::{MirrorError, RelayLink, Result, reason_text};
 use crate::limit;
 
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ pub(super) enum PageEnd {
     Truncated { more: bool },
 }
 
-impl Link {
+impl RelayLink {
     /// Requests stored events. `page` is valid even after an error.
     pub(super) async fn read(
         &mut self,
@@ -55,7 +55,7 @@ impl Link {
             id: id.clone(),
             filters: vec![filter.clone()],
         };
-        let end = self.page(action, (&mut asking, &request), page).await;
+        let end = self.page(action, &mut asking, &request, page).await;
         let received = page.events.len();
         page.events.retain(|event| event.claims_to_match(filter));
         page.exceeds_until = page.events.len() < received;
@@ -66,7 +66,8 @@ impl Link {
     async fn page(
         &mut self,
         action: &'static str,
-        (asking, request): (&mut OutboundRequest, &ClientMessage),
+        asking: &mut OutboundRequest,
+        request: &ClientMessage,
         page: &mut Page,
     ) -> Result<PageEnd> {
         self.begin(action, asking, request).await?;

@@ -31,7 +31,7 @@ impl Exporter {
         for (index, item) in entry.items().iter().enumerate() {
             let Some(bytes) = item.bytes() else { continue };
             // A peer's entry can hold a forgery that borrows the id of an indexed event.
-            let Some(event) = read_item(bytes).ok().and_then(|it| it.verify().ok()) else {
+            let Some(event) = read_item(bytes).ok().and_then(|event| event.verify().ok()) else {
                 hidden.push((index, None));
                 continue;
             };

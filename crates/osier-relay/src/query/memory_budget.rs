@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use crate::server::connection_handle::Peer;
+use crate::server::connection_handle::ConnectionHandle;
 
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
@@ -18,7 +18,8 @@ pub(crate) struct MemoryBudget {
 #[derive(Debug)]
 pub(crate) struct Reservation {
     budget: Arc<MemoryBudget>,
-    /// The client's total. An `Arc<Peer>` would form a cycle while the session is in its inbox.
+    /// The client's total. Holding the whole handle would form a reference cycle while the session
+    /// is in its inbox.
     client_used: Arc<AtomicU64>,
     count: u64,
 }
@@ -32,10 +33,10 @@ impl MemoryBudget {
         })
     }
 
-    pub(crate) fn reserve(self: &Arc<Self>, peer: &Peer) -> Reservation {
+    pub(crate) fn reserve(self: &Arc<Self>, handle: &ConnectionHandle) -> Reservation {
         Reservation {
             budget: Arc::clone(self),
-            client_used: Arc::clone(&peer.neg_records),
+            client_used: Arc::clone(&handle.neg_records),
             count: 0,
         }
     }
@@ -46,11 +47,11 @@ impl Reservation {
     pub(crate) fn set(&mut self, count: u64) -> bool {
         let client_used = &self.client_used;
         let all = &self.budget.used;
-        if !change(client_used, (self.count, count), self.budget.per_client_max) {
+        if !change(client_used, self.count, count, self.budget.per_client_max) {
             return false;
         }
-        if !change(all, (self.count, count), self.budget.max) {
-            change(client_used, (count, self.count), u64::MAX);
+        if !change(all, self.count, count, self.budget.max) {
+            change(client_used, count, self.count, u64::MAX);
             return false;
         }
         self.count = count;
@@ -59,7 +60,7 @@ impl Reservation {
 }
 
 /// Replaces the term `from` of a sum with `to`, unless that grows the sum beyond `max`.
-fn change(sum: &AtomicU64, (from, to): (u64, u64), max: u64) -> bool {
+fn change(sum: &AtomicU64, from: u64, to: u64, max: u64) -> bool {
     let changed = |sum: u64| {
         let after = sum - from + to;
         (after <= max || to <= from).then_some(after)
@@ -80,31 +81,31 @@ mod tests {
 
     use super::*;
 
-    fn peer(id: u64) -> Peer {
-        Peer::new(ConnectionId(id), Viewer::default(), 0)
+    fn handle(id: u64) -> ConnectionHandle {
+        ConnectionHandle::new(ConnectionId(id), Viewer::default(), 0)
     }
 
     /// NOS-80.
     #[test]
-    fn sessions_share_one_bound_and_give_back_what_they_held() {
+    fn sessions_share_one_budget_and_release_it_on_drop() {
         let budget = MemoryBudget::new(100, 100);
-        let mut all = [1, 2, 3].map(|id| budget.reserve(&peer(id)));
+        let mut all = [1, 2, 3].map(|id| budget.reserve(&handle(id)));
         let [first, second, third] = &mut all;
         assert!(first.set(30) && first.set(60) && !second.set(41));
         assert!(second.set(40) && !second.set(41) && !first.set(61));
-        assert!(third.set(0), "what costs nothing");
+        assert!(third.set(0), "an empty reservation always fits");
         assert!(first.set(50) && third.set(10) && !third.set(11));
         drop(all);
-        assert!(budget.reserve(&peer(1)).set(100));
+        assert!(budget.reserve(&handle(1)).set(100));
         assert_eq!(budget.used.load(Ordering::SeqCst), 0);
     }
 
     /// NOS-80: the per-client limit spans all its sessions.
     #[test]
-    fn a_client_has_its_share() {
+    fn one_client_cannot_use_the_whole_budget() {
         let budget = MemoryBudget::new(100, 60);
-        let one = peer(1);
-        let two = peer(2);
+        let one = handle(1);
+        let two = handle(2);
         let [mut first, mut second] = [(); 2].map(|()| budget.reserve(&one));
         let mut other = budget.reserve(&two);
         assert!(first.set(40) && second.set(20) && !second.set(21) && !first.set(41));

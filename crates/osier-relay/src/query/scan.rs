@@ -34,7 +34,7 @@ use crate::{
         topics::Completion,
     },
     server::{
-        connection_handle::{ConnectionEvent, Peer},
+        connection_handle::{ConnectionEvent, ConnectionHandle},
         workers::Job,
     },
 };
@@ -52,7 +52,7 @@ pub(crate) type RequestGuard = Arc<()>;
 /// Counts against [`limit::READS_MAX`] until dropped.
 #[derive(Debug)]
 struct Requester {
-    peer: Arc<Peer>,
+    handle: Arc<ConnectionHandle>,
     generation: Generation,
     guard: Weak<()>,
 }
@@ -115,14 +115,14 @@ pub(crate) struct Reader {
 
 impl Read {
     pub(crate) fn new(
-        peer: &Arc<Peer>,
+        handle: &Arc<ConnectionHandle>,
         generation: Generation,
         guard: &RequestGuard,
         work: Work,
     ) -> Self {
-        peer.read_started();
+        handle.read_started();
         let requester = Requester {
-            peer: Arc::clone(peer),
+            handle: Arc::clone(handle),
             generation,
             guard: Arc::downgrade(guard),
         };
@@ -132,7 +132,7 @@ impl Read {
 
 impl Job for Read {
     fn owner(&self) -> u64 {
-        self.requester.peer.id.0
+        self.requester.handle.id.0
     }
 
     fn is_quick(&self) -> bool {
@@ -163,7 +163,7 @@ fn is_one_id(filter: &Filter) -> bool {
 
 impl Drop for Requester {
     fn drop(&mut self) {
-        self.peer.read_ended();
+        self.handle.read_ended();
     }
 }
 
@@ -189,20 +189,20 @@ impl Reader {
         if requester.guard.strong_count() == 0 {
             return None;
         }
-        let peer = &requester.peer;
+        let handle = &requester.handle;
         let failure = work.failure();
         // The client gets an answer even after a panic.
-        let reply = match catch_unwind(AssertUnwindSafe(|| self.step(peer, work))) {
+        let reply = match catch_unwind(AssertUnwindSafe(|| self.step(handle, work))) {
             Ok(Ok(Continue(work))) => return Some(Read { requester, work }),
             Ok(Ok(Break(reply))) => reply,
             Ok(Err(error)) => failure(read_failure(&error)),
             Err(_) => failure(Reason::new(Prefix::Error, "internal error; this is a bug")),
         };
-        peer.post(ConnectionEvent::Read(requester.generation, Box::new(reply)));
+        handle.post(ConnectionEvent::Read(requester.generation, Box::new(reply)));
         None
     }
 
-    fn step(&self, peer: &Peer, work: Work) -> Step {
+    fn step(&self, handle: &ConnectionHandle, work: Work) -> Step {
         let now = self.clock.now().wall;
         match work {
             Work::StartScan(mut pages, viewer) => {
@@ -215,16 +215,21 @@ impl Reader {
                     is_importing,
                     // Checked last, so that the groups are at least as new as the snapshot.
                     hides_group_events: self
-                        .may_hide_group_events(pages.iter().map(|it| &it.filter)),
+                        .may_hide_group_events(pages.iter().map(|page| &page.filter)),
                     // The connection sends those events, and adds this.
                     has_lost_ephemeral: false,
                 };
-                let search = self
-                    .search_for(pages.iter().map(|it| &it.filter))
-                    .map(|index| {
-                        let searches = pages.extract_if(.., |page| page.filter.search().is_some());
-                        Box::new(Search::new(index, &view, searches.collect(), &viewer, now))
-                    });
+                let mut search = None;
+                if let Some(index) = self.search_for(pages.iter().map(|page| &page.filter)) {
+                    let searches = pages.extract_if(.., |page| page.filter.search().is_some());
+                    search = Some(Box::new(Search::new(
+                        index,
+                        &view,
+                        searches.collect(),
+                        &viewer,
+                        now,
+                    )));
+                }
                 let scan = view.scan(pages, &viewer, now);
                 let cursor = Cursor {
                     search,
@@ -232,7 +237,7 @@ impl Reader {
                     synced,
                     gaps,
                 };
-                self.first_step(peer, &view, Work::Scan(Box::new(cursor)))
+                self.first_step(handle, &view, Work::Scan(Box::new(cursor)))
             }
             Work::Scan(cursor) => scan_step(cursor),
             Work::StartCount(filters, viewer) => {
@@ -240,7 +245,7 @@ impl Reader {
                 let Some(index) = self.search_for(filters.iter()) else {
                     let has_gap = self.may_hide_group_events(filters.iter());
                     let count = Box::new(view.start_count(filters, &viewer, now));
-                    return self.first_step(peer, &view, Work::Count(count, has_gap));
+                    return self.first_step(handle, &view, Work::Count(count, has_gap));
                 };
                 let count = SearchCount::new(index, &view, filters, &viewer, now);
                 Ok(Continue(Work::SearchCount(Box::new(count))))
@@ -253,7 +258,7 @@ impl Reader {
             Work::NegOpen(filter, viewer, frame) => {
                 let view = self.index.view()?;
                 let collector = view.start_records(filter, &viewer, now, self.neg_items_max);
-                self.collect(Box::new(collector), self.memory.reserve(peer), frame)
+                self.collect(Box::new(collector), self.memory.reserve(handle), frame)
             }
             Work::NegCollect(collector, memory, frame) => self.collect(collector, memory, frame),
             Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
@@ -268,11 +273,11 @@ impl Reader {
     }
 
     /// A quick job starts on the connection's task, which must not wait for a bucket.
-    fn first_step(&self, peer: &Peer, view: &EventView, work: Work) -> Step {
+    fn first_step(&self, handle: &ConnectionHandle, view: &EventView, work: Work) -> Step {
         if view.has_offloaded_events() {
             return Ok(Continue(work));
         }
-        self.step(peer, work)
+        self.step(handle, work)
     }
 
     /// The search index, if a filter needs it. Connections pass no search on while it is off.
@@ -281,7 +286,9 @@ impl Reader {
         mut filters: impl Iterator<Item = &'a Filter>,
     ) -> Option<&SearchIndex> {
         let index = self.search.as_ref()?;
-        filters.any(|it| it.search().is_some()).then_some(index)
+        filters
+            .any(|filter| filter.search().is_some())
+            .then_some(index)
     }
 
     /// Collects records within the session's limit and the shared memory budget (`NOS-80`).
@@ -336,7 +343,8 @@ fn scan_step(mut cursor: Box<Cursor>) -> Step {
     let search = cursor.search.as_deref();
     let events = events
         .iter()
-        .filter(|hit| !search.is_some_and(|it| it.has_returned(&hit.id())))
+        // An event that matches a search and another filter is sent once.
+        .filter(|hit| !search.is_some_and(|search| search.has_returned(&hit.id())))
         .map(|hit| hit.event().clone())
         .collect();
     let next = match end {
@@ -345,6 +353,8 @@ fn scan_step(mut cursor: Box<Cursor>) -> Step {
             drained: outcome.drained && search.is_none_or(Search::is_drained),
             // Never for a search: clients would page by time, and skip lower-ranked matches.
             more: outcome.more,
+            // As of the snapshot. A topic that became complete during the scan may have gained
+            // events that the scan cannot see.
             synced: cursor.synced,
             gaps: cursor.gaps,
             commit: cursor.scan.view().commit(),
@@ -383,7 +393,7 @@ fn read_failure(error: &SearchError) -> Reason {
         SearchError::TooManyMatches => Reason::new(Prefix::Blocked, &error.to_string()),
         SearchError::Index(_) => {
             tracing::error!(%error, "a search failed");
-            Reason::new(Prefix::Error, "the search index cannot be read now")
+            Reason::new(Prefix::Error, "could not read the search index")
         }
     }
 }
@@ -428,8 +438,8 @@ mod tests {
         }
     }
 
-    fn reply(peer: &Peer) -> Reply {
-        match peer.take_events().pop_front() {
+    fn reply(handle: &ConnectionHandle) -> Reply {
+        match handle.take_events().pop_front() {
             Some(ConnectionEvent::Read(_, reply)) => *reply,
             other => panic!("{other:?}"),
         }
@@ -440,16 +450,16 @@ mod tests {
     async fn cancelled_reads_stop() {
         let fixture = Fixture::with_notes(NOTES).await;
         let reader = reader(&fixture, 10_000);
-        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));
         for of in ["COUNT", "NEG-OPEN"] {
             let wanted = RequestGuard::default();
-            let read = |wanted: &RequestGuard| Read::new(&peer, Generation(1), wanted, work(of));
+            let read = |wanted: &RequestGuard| Read::new(&handle, Generation(1), wanted, work(of));
             let mut left = reader.run(read(&wanted));
-            assert!(left.is_some() && peer.take_events().is_empty(), "{of}");
+            assert!(left.is_some() && handle.take_events().is_empty(), "{of}");
             while let Some(read) = left {
                 left = reader.run(read);
             }
-            match reply(&peer) {
+            match reply(&handle) {
                 Reply::Count(outcome) => {
                     assert_eq!(outcome.unwrap().count, NOTES);
                 }
@@ -461,10 +471,10 @@ mod tests {
             }
             let left = reader.run(read(&wanted)).unwrap();
             drop(wanted);
-            assert!(reader.run(left).is_none() && peer.take_events().is_empty());
+            assert!(reader.run(left).is_none() && handle.take_events().is_empty());
             let unwanted = read(&RequestGuard::default());
             assert!(reader.run(unwanted).is_none());
-            assert!(peer.take_events().is_empty(), "{of}");
+            assert!(handle.take_events().is_empty(), "{of}");
         }
         drop(reader);
         fixture.stop().await;
@@ -472,14 +482,14 @@ mod tests {
 
     /// NOS-80: records count against the budget while they are collected.
     #[tokio::test(flavor = "multi_thread")]
-    async fn gathering_ends_where_there_is_no_room() {
+    async fn negentropy_is_refused_when_the_memory_budget_is_full() {
         let fixture = Fixture::with_notes(NOTES).await;
         let reader = reader(&fixture, 100);
-        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));
         let wanted = RequestGuard::default();
-        let read = Read::new(&peer, Generation(1), &wanted, work("NEG-OPEN"));
+        let read = Read::new(&handle, Generation(1), &wanted, work("NEG-OPEN"));
         assert!(reader.run(read).is_none(), "in its first turn");
-        match reply(&peer) {
+        match reply(&handle) {
             Reply::Neg(outcome) => {
                 assert_eq!(
                     outcome.unwrap_err().reason.prefix(),
@@ -488,7 +498,7 @@ mod tests {
             }
             other => panic!("{other:?}"),
         }
-        assert!(reader.memory.reserve(&peer).set(100), "all is given back");
+        assert!(reader.memory.reserve(&handle).set(100), "all is given back");
         drop(reader);
         fixture.stop().await;
     }

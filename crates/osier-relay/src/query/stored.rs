@@ -40,8 +40,8 @@ impl Relay {
         filter: Filter,
     ) -> Result<Option<Event>, EventDbError> {
         let mut newest = None;
-        self.for_each_stored(key, filter.with_limit(Some(1)), |it| {
-            newest = Some(it.clone());
+        self.for_each_stored(key, filter.with_limit(Some(1)), |event| {
+            newest = Some(event.clone());
         })?;
         Ok(newest)
     }

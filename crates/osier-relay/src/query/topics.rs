@@ -36,14 +36,14 @@ pub(crate) struct Completion {
 
 #[derive(Debug)]
 struct ServedTopic {
-    state: State,
+    state: TopicCompletion,
     prunes: bool,
 }
 
 /// From best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
-enum State {
+enum TopicCompletion {
     /// Complete, because no other node could hold more.
     Sole,
     /// A trusted provider confirmed the whole history.
@@ -58,7 +58,7 @@ enum State {
     Diverged,
 }
 
-impl State {
+impl TopicCompletion {
     const fn is_complete(self) -> bool {
         matches!(self, Self::Sole | Self::Complete)
     }
@@ -97,10 +97,15 @@ impl Completion {
     }
 
     pub(crate) fn is_complete(&self) -> bool {
+        // The known states can be outdated in two ways: the node's list of topics has changed and
+        // the watcher has not caught up, or the process was suspended.
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow()
             && !self.suspension.check();
         let topics = self.topics.lock();
-        current && topics.len() >= self.required && topics.values().all(|it| it.state.is_complete())
+        // `all` is true of no topics, so the configured ones must also be present.
+        current
+            && topics.len() >= self.required
+            && topics.values().all(|served| served.state.is_complete())
     }
 
     pub(crate) fn is_topic_complete(&self, topic: TopicId) -> bool {
@@ -108,7 +113,9 @@ impl Completion {
             return false;
         }
         let topics = self.topics.lock();
-        topics.get(&topic).is_some_and(|it| it.state.is_complete())
+        topics
+            .get(&topic)
+            .is_some_and(|served| served.state.is_complete())
     }
 
     pub(crate) fn keeps_everything(&self) -> bool {
@@ -119,9 +126,12 @@ impl Completion {
     pub(crate) fn worst_state(&self) -> &'static str {
         let is_outdated = self.suspension.check();
         let topics = self.topics.lock();
-        let missing = (is_outdated || topics.len() < self.required).then_some(State::Pending);
-        let states = topics.values().map(|served| served.state).chain(missing);
-        states.max().unwrap_or(State::Pending).into()
+        let states = topics.values().map(|served| served.state);
+        let mut worst = states.max().unwrap_or(TopicCompletion::Pending);
+        if is_outdated || topics.len() < self.required {
+            worst = worst.max(TopicCompletion::Pending);
+        }
+        worst.into()
     }
 
     async fn until_suspended(&self) {
@@ -130,7 +140,7 @@ impl Completion {
         }
     }
 
-    fn set(&self, topic: TopicId, state: State) {
+    fn set(&self, topic: TopicId, state: TopicCompletion) {
         if let Some(served) = self.topics.lock().get_mut(&topic) {
             served.state = state;
         }
@@ -215,8 +225,9 @@ impl TopicWatcher {
     async fn start_over(&mut self) {
         self.tasks.shutdown().await;
         for served in self.completion.topics.lock().values_mut() {
-            served.state = State::Pending;
+            served.state = TopicCompletion::Pending;
         }
+        // Last: the old tasks have ended and their reports are reset, so none can count again.
         self.completion.suspension.forget();
     }
 
@@ -240,6 +251,7 @@ impl TopicWatcher {
                 }
             }
         }
+        // Last, so that every topic of this version is listed before anything counts as complete.
         self.completion.version.store(version, Ordering::SeqCst);
         Ok(())
     }
@@ -261,9 +273,10 @@ impl TopicWatcher {
     async fn follow(&mut self, topic: Topic, start: Start) -> osier::Result<()> {
         let id = topic.id();
         let served = ServedTopic {
-            state: State::Pending,
+            state: TopicCompletion::Pending,
             prunes: topic.role() == Role::Replay,
         };
+        // Listed as pending before the first await, so that it withholds `finish` from here on.
         self.completion.topics.lock().insert(id, served);
         let mut events = topic.events().await?;
         let Some((upto, event)) = events.next().await else {
@@ -285,6 +298,7 @@ impl TopicWatcher {
         let groups = self.groups.clone();
         let handle = self.tasks.spawn(async move {
             let feed_up_to = |upto: Lsn| {
+                // `fetch_max` hands each position to the feed once, however often it is reported.
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
                 if upto > after {
                     feed.submit(LogRange {
@@ -339,11 +353,11 @@ fn note_dangling(groups: Option<&Groups>, topic: TopicId, event: &SyncEvent) {
 
 fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent) {
     let state = match event {
-        SyncEvent::State(state) => State::of(state.phase, state.synced.as_ref()),
-        SyncEvent::HistorySynced(synced) => State::synced(synced),
-        SyncEvent::HistorySyncFailed { .. } => State::Failed,
-        SyncEvent::Diverged { .. } => State::Diverged,
-        SyncEvent::Behind { .. } => State::Pending,
+        SyncEvent::State(state) => TopicCompletion::of(state.phase, state.synced.as_ref()),
+        SyncEvent::HistorySynced(synced) => TopicCompletion::synced(synced),
+        SyncEvent::HistorySyncFailed { .. } => TopicCompletion::Failed,
+        SyncEvent::Diverged { .. } => TopicCompletion::Diverged,
+        SyncEvent::Behind { .. } => TopicCompletion::Pending,
         _ => return,
     };
     completion.set(topic, state);

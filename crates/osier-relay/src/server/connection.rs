@@ -25,14 +25,14 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use self::subscribe::Shortfall;
 use crate::{
     access::{
-        plugin::{PluginQueue, Request, Source},
+        plugin::{PluginQueue, Request, RequestSource},
         quota::ClientAddr,
     },
     limit,
     query::scan::{Cursor, Read, Reply, RequestGuard, Session, Work},
     relay::Relay,
     server::{
-        connection_handle::{ConnectionEvent, Peer},
+        connection_handle::{ConnectionEvent, ConnectionHandle},
         socket::{CloseReason, Socket},
     },
 };
@@ -42,7 +42,7 @@ pub(crate) struct Connection {
     ip: IpAddr,
     /// Whether the client uses a `/plain` URL.
     is_plain: bool,
-    peer: Arc<Peer>,
+    handle: Arc<ConnectionHandle>,
     machine: Machine,
     socket: Socket,
     /// Running scans. `None` while a reader thread has the cursor.
@@ -85,14 +85,14 @@ impl Connection {
         let id = relay.next_connection();
         let settings = Arc::clone(relay.settings().protocol(is_plain));
         let machine = Machine::open(id, settings, challenge, &mut out);
-        let peer = Peer::new(id, machine.viewer().clone(), relay.clock.millis());
-        let peer = Arc::new(peer);
-        relay.hub.register(&peer);
+        let handle = ConnectionHandle::new(id, machine.viewer().clone(), relay.clock.millis());
+        let handle = Arc::new(handle);
+        relay.hub.register(&handle);
         Box::new(Self {
             relay,
             ip,
             is_plain,
-            peer,
+            handle,
             machine,
             socket,
             scans: BTreeMap::new(),
@@ -113,9 +113,9 @@ impl Connection {
         let reason = self.serve().await;
         // A client may disconnect without waiting for `OK`. Its events still count.
         let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, self.finish_verifying()).await;
-        self.handle(Input::Gone);
+        self.handle_input(Input::Gone);
         self.execute_outputs();
-        self.relay.hub.unregister(self.peer.id);
+        self.relay.hub.unregister(self.handle.id);
         Box::pin(self.socket.close(reason)).await;
     }
 
@@ -126,7 +126,7 @@ impl Connection {
         loop {
             self.execute_outputs();
             let wakeup = self.wake().await;
-            self.peer.unregister_waker();
+            self.handle.unregister_waker();
             match wakeup {
                 Wakeup::Inbox => {
                     if let Some(reason) = self.drain_inbox() {
@@ -134,7 +134,7 @@ impl Connection {
                     }
                 }
                 Wakeup::Writable => self.resume(),
-                Wakeup::AuthGraceEnded => self.handle(Input::AuthGraceEnded),
+                Wakeup::AuthGraceEnded => self.handle_input(Input::AuthGraceEnded),
                 Wakeup::Frame(Some(Ok(message))) => self.message(&message),
                 Wakeup::Frame(Some(Err(error))) => return CloseReason::of_read_error(&error),
                 Wakeup::Frame(None) | Wakeup::Failed => return None,
@@ -146,15 +146,15 @@ impl Connection {
     async fn finish_verifying(&mut self) {
         while self.verifying > 0 {
             poll_fn(|cx| {
-                self.peer.register_waker(cx.waker());
-                if self.peer.has_events(false) {
+                self.handle.register_waker(cx.waker());
+                if self.handle.has_events(false) {
                     Poll::Ready(())
                 } else {
                     Poll::Pending
                 }
             })
             .await;
-            for event in self.peer.take_events() {
+            for event in self.handle.take_events() {
                 if let ConnectionEvent::Verified(purpose, id, outcome) = event {
                     self.verified(purpose, id, outcome);
                 }
@@ -165,14 +165,14 @@ impl Connection {
 
     async fn wake(&mut self) -> Wakeup {
         poll_fn(|cx| {
-            self.peer.register_waker(cx.waker());
+            self.handle.register_waker(cx.waker());
             let Ok(wrote) = self.socket.write(cx) else {
                 return Poll::Ready(Wakeup::Failed);
             };
-            self.peer
+            self.handle
                 .track_writes(!wrote.all, wrote.some, || self.relay.clock.millis());
             let waiting = self.socket.queued_bytes();
-            if self.peer.has_events(waiting < limit::OUT_BYTES_LOW) {
+            if self.handle.has_events(waiting < limit::OUT_BYTES_LOW) {
                 return Poll::Ready(Wakeup::Inbox);
             }
             // Resume one scan at a time: a single chunk can fill the output buffer.
@@ -180,12 +180,13 @@ impl Connection {
             if paused && waiting < limit::OUT_BYTES_LOW {
                 return Poll::Ready(Wakeup::Writable);
             }
+            // Each of these limits pauses input instead of refusing it, so TCP slows the client.
             let reads = waiting < limit::OUT_BYTES_HIGH
                 && self.machine.wants_input()
-                && self.peer.can_queue_read()
+                && self.handle.can_queue_read()
                 && self.plugin.as_ref().is_none_or(PluginQueue::has_room)
-                && self.relay.ingest.has_room(&self.peer);
-            self.peer.set_reading(reads, || self.relay.clock.millis());
+                && self.relay.ingest.has_room(&self.handle);
+            self.handle.set_reading(reads, || self.relay.clock.millis());
             if !reads {
                 return Poll::Pending;
             }
@@ -195,7 +196,7 @@ impl Connection {
             // Checked last, because the `AUTH` may be queued behind other requests.
             match self
                 .auth_grace
-                .take_if(|it| it.as_mut().poll(cx).is_ready())
+                .take_if(|timer| timer.as_mut().poll(cx).is_ready())
             {
                 Some(_) => Poll::Ready(Wakeup::AuthGraceEnded),
                 None => Poll::Pending,
@@ -205,15 +206,15 @@ impl Connection {
     }
 
     fn message(&mut self, message: &Message) {
-        self.peer.record_input(self.relay.clock.millis());
+        self.handle.record_input(self.relay.clock.millis());
         match message {
             Message::Text(text) => {
                 if !self.machine.settings().is_open() {
                     self.refresh();
                 }
-                self.handle(Input::Text(text));
+                self.handle_input(Input::Text(text));
             }
-            Message::Binary(_) => self.handle(Input::Binary),
+            Message::Binary(_) => self.handle_input(Input::Binary),
             // tungstenite answers pings and close frames.
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) | Message::Close(_) => {}
         }
@@ -224,22 +225,22 @@ impl Connection {
         let settings = Arc::clone(self.relay.settings().protocol(self.is_plain));
         self.machine.override_settings(settings);
         self.machine.set_lists(self.relay.index.lists());
-        self.peer.set_viewer(self.machine.viewer());
+        self.handle.set_viewer(self.machine.viewer());
         let keys = self.machine.viewer().keys().iter();
         let audience = keys.map(|key| self.relay.audience(key)).max();
-        self.handle(Input::Audience(audience.unwrap_or_default()));
+        self.handle_input(Input::Audience(audience.unwrap_or_default()));
     }
 
     /// Drains the inbox, even past a `Close`: verified events may be queued behind it.
     fn drain_inbox(&mut self) -> Option<CloseReason> {
         let mut end = None;
-        for event in self.peer.take_events() {
+        for event in self.handle.take_events() {
             match event {
                 ConnectionEvent::Verified(purpose, id, outcome) => {
                     self.verified(purpose, id, outcome);
                 }
                 ConnectionEvent::Published { id, outcome } => {
-                    self.handle(Input::Published { id, outcome });
+                    self.handle_input(Input::Published { id, outcome });
                 }
                 ConnectionEvent::Read(generation, reply) => self.on_reply(generation, *reply),
                 ConnectionEvent::Lost => self.lost(),
@@ -248,16 +249,17 @@ impl Connection {
                 }
                 ConnectionEvent::Refresh => {
                     self.refresh();
-                    self.handle(Input::GroupsChanged);
+                    self.handle_input(Input::GroupsChanged);
                 }
-                ConnectionEvent::Tick => self.handle(Input::Tick),
+                ConnectionEvent::Tick => self.handle_input(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),
                 ConnectionEvent::Close(reason) => end = end.or(Some(reason)),
             }
         }
+        // For a slow reader, live events stay in the inbox, where their limit applies.
         if end.is_none() && self.socket.queued_bytes() < limit::OUT_BYTES_LOW {
-            for (generation, live) in self.peer.take_live(limit::OUT_BYTES_LOW) {
-                self.handle(Input::Live {
+            for (generation, live) in self.handle.take_live(limit::OUT_BYTES_LOW) {
+                self.handle_input(Input::Live {
                     generation,
                     event: &live.event,
                     commit: live.commit,
@@ -269,7 +271,7 @@ impl Connection {
 
     fn verified(&mut self, purpose: Purpose, id: EventId, outcome: Result<Event, EventForged>) {
         self.verifying = self.verifying.saturating_sub(1);
-        self.handle(Input::Verified {
+        self.handle_input(Input::Verified {
             purpose,
             id,
             outcome,
@@ -281,7 +283,7 @@ impl Connection {
 
     fn lost(&mut self) {
         for generation in self.live.clone() {
-            self.handle(Input::Lagged { generation });
+            self.handle_input(Input::Lagged { generation });
         }
     }
 
@@ -292,13 +294,19 @@ impl Connection {
         }
         match reply {
             Reply::Scan(events, next) => {
-                let end = next.map_continue(|cursor| {
-                    self.scans.insert(generation, Some(cursor));
-                    // The next chunk is read while this one is sent.
-                    if self.scans.len() == 1 && self.socket.queued_bytes() < limit::OUT_BYTES_LOW {
-                        self.resume();
+                let end = match next {
+                    ControlFlow::Break(end) => Some(end),
+                    ControlFlow::Continue(cursor) => {
+                        self.scans.insert(generation, Some(cursor));
+                        // The next chunk is read while this one is sent.
+                        if self.scans.len() == 1
+                            && self.socket.queued_bytes() < limit::OUT_BYTES_LOW
+                        {
+                            self.resume();
+                        }
+                        None
                     }
-                });
+                };
                 let now = self.relay.clock.now();
                 let mut out = Vec::with_capacity(events.len());
                 for event in &events {
@@ -306,17 +314,17 @@ impl Connection {
                         .handle(now, Input::Stored { generation, event }, &mut out);
                 }
                 self.outputs.extend(out);
-                if let ControlFlow::Break(mut end) = end {
+                if let Some(mut end) = end {
                     if let Some(shortfall) = self.shortfalls.get(&generation) {
                         shortfall.add_to(&mut end);
                     }
                     self.finish_request(generation);
-                    self.handle(Input::ScanEnded { generation, end });
+                    self.handle_input(Input::ScanEnded { generation, end });
                 }
             }
             Reply::Count(outcome) => {
                 self.finish_request(generation);
-                self.handle(Input::Counted {
+                self.handle_input(Input::Counted {
                     generation,
                     outcome: outcome.map(|answer| *answer),
                 });
@@ -326,7 +334,7 @@ impl Connection {
                     self.sessions.insert(generation, session);
                     frame
                 });
-                self.handle(Input::NegAnswered {
+                self.handle_input(Input::NegAnswered {
                     generation,
                     outcome,
                 });
@@ -346,7 +354,7 @@ impl Connection {
         }
     }
 
-    fn handle(&mut self, input: Input<'_>) {
+    fn handle_input(&mut self, input: Input<'_>) {
         let mut out = Vec::new();
         self.machine.handle(self.relay.clock.now(), input, &mut out);
         self.outputs.extend(out);
@@ -408,10 +416,12 @@ impl Connection {
             gaps: Gaps::default(),
             commit: self.relay.index.commit(),
         };
-        self.handle(Input::ScanEnded { generation, end });
+        self.handle_input(Input::ScanEnded { generation, end });
     }
 
     fn verify(&mut self, purpose: Purpose, event: UnverifiedEvent) {
+        // The address is charged before the signature is checked, so a flood costs no verification.
+        // The key is charged only afterwards, when the event is known to be its own.
         let now = self.relay.clock.now().instant;
         let address = ClientAddr::of(self.ip);
         let refusal = if self.relay.index.lists().allows_address(self.ip) {
@@ -425,7 +435,7 @@ impl Connection {
             return self.refuse(event.claimed_id(), reason);
         }
         self.verifying += 1;
-        self.relay.ingest.verify(&self.peer, purpose, event);
+        self.relay.ingest.verify(&self.handle, purpose, event);
     }
 
     fn publish(&mut self, event: Event) {
@@ -438,7 +448,7 @@ impl Connection {
     fn submit(&mut self, event: Event) -> Result<(), Reason> {
         self.relay.admit(&event, &self.machine)?;
         if !self.machine.settings().has_plugin {
-            self.relay.accept(&self.peer, event);
+            self.relay.accept(&self.handle, event);
             return Ok(());
         }
         // The plugin's protocol has room for one key.
@@ -446,10 +456,10 @@ impl Connection {
         let request = Request {
             authed: keys.get(&event.pubkey()).or(keys.first()).copied(),
             received_at: self.relay.clock.now().wall,
-            source: Source::Client(self.ip),
+            source: RequestSource::Client(self.ip),
             event,
         };
-        let start = || PluginQueue::start(&self.relay, &self.peer);
+        let start = || PluginQueue::start(&self.relay, &self.handle);
         self.plugin
             .get_or_insert_with(start)
             .push(&self.relay, request)
@@ -457,15 +467,15 @@ impl Connection {
 
     fn refuse(&mut self, id: EventId, reason: Reason) {
         let outcome = Published::Refused(reason);
-        self.handle(Input::Published { id, outcome });
+        self.handle_input(Input::Published { id, outcome });
     }
 
     fn read(&mut self, generation: Generation, work: Work) {
         let guard = self.guards.entry(generation).or_default();
-        let read = Read::new(&self.peer, generation, guard, work);
+        let read = Read::new(&self.handle, generation, guard, work);
         self.relay.readers.submit(read);
         // Requests that hold a snapshot have a deadline (`NOS-47`).
-        self.peer.want_ticks(true);
+        self.handle.want_ticks(true);
     }
 
     fn finish_request(&mut self, generation: Generation) {
@@ -473,7 +483,7 @@ impl Connection {
         self.scans.remove(&generation);
         self.sessions.remove(&generation);
         self.guards.remove(&generation);
-        self.peer.want_ticks(!self.guards.is_empty());
+        self.handle.want_ticks(!self.guards.is_empty());
     }
 
     fn neg_frame(&mut self, generation: Generation, frame: Vec<u8>) {
@@ -484,6 +494,7 @@ impl Connection {
     }
 
     fn stop(&mut self, generation: Generation) {
+        // Counts and negentropy sessions are not in the hub.
         if self.live.remove(&generation) {
             self.relay.hub.unsubscribe(self.machine.key(generation));
         }

@@ -43,8 +43,10 @@ pub(crate) struct Live {
     pub(crate) commit: Option<Commit>,
 }
 
+/// How other threads reach a connection. They post to its inbox and wake its task, which alone
+/// touches the socket.
 #[derive(Debug)]
-pub(crate) struct Peer {
+pub(crate) struct ConnectionHandle {
     pub(crate) id: ConnectionId,
     inbox: Mutex<Inbox>,
     viewer: Mutex<Viewer>,
@@ -76,7 +78,7 @@ struct Inbox {
     overflowed: bool,
 }
 
-impl Peer {
+impl ConnectionHandle {
     pub(crate) fn new(id: ConnectionId, viewer: Viewer, now_ms: u64) -> Self {
         Self {
             id,
@@ -119,6 +121,8 @@ impl Peer {
             return;
         }
         inbox.live_bytes += size(live);
+        // Dropping some events would leave a gap that the client cannot see. So it gets no further
+        // live events and is disconnected, which tells it to ask again.
         if inbox.live_bytes > limit::LIVE_BYTES_WAITING_MAX {
             inbox.overflowed = true;
             inbox.live = VecDeque::new();
@@ -209,7 +213,8 @@ impl Peer {
 
     /// Resuming input restarts the idle timer.
     pub(crate) fn set_reading(&self, reading: bool, now_ms: impl FnOnce() -> u64) {
-        if self.reading.swap(reading, Ordering::Relaxed) != reading && reading {
+        let was_reading = self.reading.swap(reading, Ordering::Relaxed);
+        if reading && !was_reading {
             self.record_input(now_ms());
         }
     }
@@ -283,18 +288,18 @@ mod tests {
     /// NR-30.
     #[test]
     fn a_client_that_does_not_read_is_closed_and_never_has_a_gap() {
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0);
         let event = live(200_000);
         let fits = limit::LIVE_BYTES_WAITING_MAX / size(&event);
         for _ in 0..fits {
-            peer.deliver(Generation(1), &event);
+            handle.deliver(Generation(1), &event);
         }
-        assert!(peer.take_events().is_empty());
-        assert_eq!(peer.take_live(usize::MAX).len(), fits);
+        assert!(handle.take_events().is_empty());
+        assert_eq!(handle.take_live(usize::MAX).len(), fits);
         for _ in 0..fits + 9 {
-            peer.deliver(Generation(1), &event);
+            handle.deliver(Generation(1), &event);
         }
-        let event = peer.take_events();
+        let event = handle.take_events();
         assert!(
             matches!(
                 event.front(),
@@ -303,32 +308,32 @@ mod tests {
             "{event:?}"
         );
         assert_eq!(event.len(), 1);
-        assert!(peer.take_live(usize::MAX).is_empty());
+        assert!(handle.take_live(usize::MAX).is_empty());
     }
 
     #[test]
     fn only_live_events_wait_for_room() {
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        (0..3).for_each(|_| peer.deliver(Generation(1), &live(1_000)));
-        assert!(!peer.has_events(false) && peer.has_events(true));
-        assert_eq!(peer.take_live(2_500).len(), 1);
-        assert_eq!(peer.take_live(1).len(), 1, "at least one");
-        peer.post(ConnectionEvent::Tick);
-        assert!(peer.has_events(false));
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0);
+        (0..3).for_each(|_| handle.deliver(Generation(1), &live(1_000)));
+        assert!(!handle.has_events(false) && handle.has_events(true));
+        assert_eq!(handle.take_live(2_500).len(), 1);
+        assert_eq!(handle.take_live(1).len(), 1, "at least one");
+        handle.post(ConnectionEvent::Tick);
+        assert!(handle.has_events(false));
     }
 
     /// NR-28.
     #[test]
     fn idle_clients_are_pinged_then_closed() {
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0);
         let check_timeouts = |now| {
-            peer.check_timeouts(now, 30, 90);
-            peer.take_events().pop_front()
+            handle.check_timeouts(now, 30, 90);
+            handle.take_events().pop_front()
         };
         assert!(check_timeouts(29).is_none());
         assert!(matches!(check_timeouts(31), Some(ConnectionEvent::Ping)));
         assert!(check_timeouts(40).is_none(), "once in a while");
-        peer.record_input(41);
+        handle.record_input(41);
         assert!(check_timeouts(70).is_none());
         assert!(matches!(check_timeouts(75), Some(ConnectionEvent::Ping)));
         assert!(matches!(check_timeouts(106), Some(ConnectionEvent::Ping)));
@@ -341,17 +346,17 @@ mod tests {
     /// Input from a slow reader is paused, so its pongs go unseen.
     #[test]
     fn paused_clients_do_not_time_out() {
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0);
         let check_timeouts = |now| {
-            peer.check_timeouts(now, 30, 90);
-            peer.take_events().pop_front()
+            handle.check_timeouts(now, 30, 90);
+            handle.take_events().pop_front()
         };
-        peer.set_reading(false, || 10);
+        handle.set_reading(false, || 10);
         assert!(check_timeouts(31).is_none() && check_timeouts(500).is_none());
-        peer.set_reading(true, || 600);
+        handle.set_reading(true, || 600);
         assert!(check_timeouts(629).is_none());
         assert!(matches!(check_timeouts(631), Some(ConnectionEvent::Ping)));
-        peer.set_reading(true, || 650);
+        handle.set_reading(true, || 650);
         assert!(matches!(
             check_timeouts(691),
             Some(ConnectionEvent::Close(CloseReason::Idle))
@@ -360,32 +365,32 @@ mod tests {
 
     /// NOS-47.
     #[test]
-    fn reads_that_wait_have_a_bound() {
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
+    fn queued_reads_are_limited() {
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0);
         for _ in 0..limit::READS_MAX {
-            assert!(peer.can_queue_read());
-            peer.read_started();
+            assert!(handle.can_queue_read());
+            handle.read_started();
         }
-        assert!(!peer.can_queue_read());
-        peer.read_ended();
-        assert!(peer.can_queue_read());
+        assert!(!handle.can_queue_read());
+        handle.read_ended();
+        assert!(handle.can_queue_read());
     }
 
     #[test]
-    fn a_client_that_takes_nothing_is_closed() {
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
+    fn a_stalled_client_is_closed() {
+        let handle = ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0);
         let after = u64::try_from(limit::STALL_TIMEOUT.as_millis()).unwrap();
         let closes = |now| {
-            peer.record_input(now);
-            peer.check_timeouts(now, after * 9, after * 9);
-            !peer.take_events().is_empty()
+            handle.record_input(now);
+            handle.check_timeouts(now, after * 9, after * 9);
+            !handle.take_events().is_empty()
         };
-        peer.track_writes(true, true, || 5);
-        peer.track_writes(true, false, || 500);
+        handle.track_writes(true, true, || 5);
+        handle.track_writes(true, false, || 500);
         assert!(!closes(after + 4) && closes(after + 5));
-        peer.track_writes(true, true, || 700);
+        handle.track_writes(true, true, || 700);
         assert!(!closes(after + 5));
-        peer.track_writes(false, false, || 800);
+        handle.track_writes(false, false, || 800);
         assert!(!closes(after * 3));
     }
 }

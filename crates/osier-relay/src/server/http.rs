@@ -110,13 +110,13 @@ fn describe(frontend: &Frontend, request: &Request<Incoming>) -> HttpResponse {
         Method::GET | Method::HEAD => with_cors(plain(StatusCode::OK, LANDING_TEXT)),
         _ => with_cors(plain(
             StatusCode::METHOD_NOT_ALLOWED,
-            "ask by GET, or open a WebSocket\n",
+            "use GET, or open a WebSocket\n",
         )),
     }
 }
 
 const LANDING_TEXT: &str = "This is a Nostr relay: connect to this URL with a Nostr client.\n\
-    For its description ask with the header Accept: application/nostr+json.\n";
+    For its description, send the header Accept: application/nostr+json.\n";
 
 fn asks_for_document(request: &Request<Incoming>) -> bool {
     let accepts = request.headers().get_all(ACCEPT).into_iter();
@@ -192,17 +192,15 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
     let mut switched = match create_response(&head) {
         Ok(switched) => switched,
         Err(error) => {
-            tracing::debug!(%error, %ip, "a handshake is not one of a WebSocket");
-            return plain(
-                StatusCode::BAD_REQUEST,
-                "this is not the handshake of a WebSocket\n",
-            );
+            tracing::debug!(%error, %ip, "invalid WebSocket handshake");
+            return plain(StatusCode::BAD_REQUEST, "invalid WebSocket handshake\n");
         }
     };
-    let (deflate, accepted) = socket::negotiate(head.headers())
-        .filter(|_| frontend.relay.settings().server.compression)
-        .unzip();
-    if let Some(accepted) = accepted {
+    let mut deflate = None;
+    if let Some((agreed, accepted)) = socket::negotiate(head.headers())
+        && frontend.relay.settings().server.compression
+    {
+        deflate = Some(agreed);
         switched
             .headers_mut()
             .insert(SEC_WEBSOCKET_EXTENSIONS, accepted);
@@ -227,11 +225,11 @@ fn open(
     permit: ConnectionPermit,
 ) {
     let Ok(parts) = upgraded.downcast::<TokioIo<TcpStream>>() else {
-        tracing::error!("an upgraded connection is no TCP stream: this is a bug");
+        tracing::error!("an upgraded connection is not a TCP stream: this is a bug");
         return;
     };
     let Ok(challenge) = random_bytes::<16>() else {
-        tracing::error!("no randomness for a challenge");
+        tracing::error!("could not generate random bytes for an AUTH challenge");
         return;
     };
     let challenge = data_encoding::HEXLOWER.encode(&challenge);
@@ -255,7 +253,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_upgrade_is_no_websocket() {
+    fn only_a_websocket_upgrade_is_recognised() {
         let asks = |value: &'static str| {
             let value = HeaderValue::from_static(value);
             asks_for_websocket(&HeaderMap::from_iter([(UPGRADE, value)]))

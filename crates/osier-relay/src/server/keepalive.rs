@@ -5,25 +5,25 @@ use std::{io, sync::Arc, time::Duration};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{net::TcpStream, time::sleep};
 
-use crate::{limit, relay::Relay, server::connection_handle::Peer, settings::Settings};
+use crate::{limit, relay::Relay, server::connection_handle::ConnectionHandle, settings::Settings};
 
 /// One timer for all connections. Waking up costs more than a check, so they are checked together.
 pub(crate) async fn run(relay: Arc<Relay>) {
     loop {
         let settings = relay.settings();
         let next = sleep(settings.server.timeout_check_interval);
-        sweep(relay.hub.peers(), &settings.server, relay.clock.millis()).await;
+        sweep(relay.hub.handles(), &settings.server, relay.clock.millis()).await;
         next.await;
     }
 }
 
-async fn sweep(peers: Vec<Arc<Peer>>, settings: &Settings, now_ms: u64) {
+async fn sweep(handles: Vec<Arc<ConnectionHandle>>, settings: &Settings, now_ms: u64) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let ping = millis(settings.ping_after);
     let gone = millis(settings.idle_timeout);
     let mut pinged = 0;
-    for peer in peers {
-        pinged += usize::from(peer.check_timeouts(now_ms, ping, gone));
+    for handle in handles {
+        pinged += usize::from(handle.check_timeouts(now_ms, ping, gone));
         if pinged == limit::PINGS_AT_ONCE {
             pinged = 0;
             sleep(limit::PING_PAUSE).await;
@@ -47,42 +47,42 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn pings_go_out_in_groups_before_a_proxy_times_out() {
-        let peers: Vec<_> = (0..1_000)
-            .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
+        let handles: Vec<_> = (0..1_000)
+            .map(|n| Arc::new(ConnectionHandle::new(ConnectionId(n), Viewer::default(), 0)))
             .collect();
-        let events = || peers.iter().flat_map(|peer| peer.take_events());
+        let events = || handles.iter().flat_map(|handle| handle.take_events());
         let pings = || {
             events()
-                .filter(|it| matches!(it, ConnectionEvent::Ping))
+                .filter(|event| matches!(event, ConnectionEvent::Ping))
                 .count()
         };
         let mut settings = Settings::new(([127, 0, 0, 1], 0).into());
         assert!(settings.ping_after + settings.timeout_check_interval < Duration::from_mins(1));
 
         assert!(
-            sweep(peers.clone(), &settings, 49_000)
+            sweep(handles.clone(), &settings, 49_000)
                 .now_or_never()
                 .is_some()
         );
         assert_eq!(events().count(), 0);
         assert!(
-            sweep(peers.clone(), &settings, 50_000)
+            sweep(handles.clone(), &settings, 50_000)
                 .now_or_never()
                 .is_none()
         );
         assert_eq!(pings(), limit::PINGS_AT_ONCE);
-        sweep(peers.clone(), &settings, 50_000).await;
+        sweep(handles.clone(), &settings, 50_000).await;
         assert_eq!(pings(), 1_000 - limit::PINGS_AT_ONCE);
-        sweep(peers.clone(), &settings, 120_000).await;
+        sweep(handles.clone(), &settings, 120_000).await;
         assert_eq!(
             events()
-                .filter(|it| matches!(it, ConnectionEvent::Close(_)))
+                .filter(|event| matches!(event, ConnectionEvent::Close(_)))
                 .count(),
             1_000
         );
 
         settings.ping_every(Duration::ZERO);
-        sweep(peers.clone(), &settings, 1 << 40).await;
+        sweep(handles.clone(), &settings, 1 << 40).await;
         assert_eq!(events().count(), 0);
     }
 }

@@ -68,7 +68,7 @@ pub(crate) enum CloseReason {
     Stalled,
     #[strum(to_string = "your address is banned from this relay")]
     Banned,
-    #[strum(to_string = "too many live events wait for you; connect and subscribe again")]
+    #[strum(to_string = "too many live events are queued for you; reconnect and subscribe again")]
     Overflow,
     #[strum(to_string = "a message is longer than max_message_length of NIP-11")]
     TooLong,
@@ -88,7 +88,9 @@ impl CloseReason {
             Error::Utf8(_) => Some(Self::NotUtf8),
             Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
             Error::Protocol(_) => Some(Self::Protocol),
-            Error::Io(it) if it.kind() == io::ErrorKind::InvalidData => Some(Self::NotDeflate),
+            Error::Io(cause) if cause.kind() == io::ErrorKind::InvalidData => {
+                Some(Self::NotDeflate)
+            }
             _ => None,
         }
     }
@@ -175,8 +177,13 @@ impl Socket {
             && let Some(frame) = self.queue.pop_front()
         {
             self.queued_bytes -= frame.bytes();
-            let pays = frame.bytes() >= limit::COMPRESS_BYTES_MIN;
-            match (burst.as_mut().filter(|_| pays), &frame) {
+            let is_worth_compressing = frame.bytes() >= limit::COMPRESS_BYTES_MIN;
+            let compressor = if is_worth_compressing {
+                burst.as_mut()
+            } else {
+                None
+            };
+            match (compressor, &frame) {
                 (None, _) => encode_text(&parts(&frame), false, out)?,
                 (Some(burst), Frame::Event { head, json }) if is_alone => {
                     encode_text(&[&burst.compress_shared(head, json)?], true, out)?;
@@ -208,7 +215,8 @@ impl Socket {
         let mut input = io::Read::chain(&mut self.early, NonBlocking(&mut self.stream, cx));
         match receiver.read(&mut input, &mut self.output) {
             Err(Error::Io(error)) if error.kind() == io::ErrorKind::WouldBlock => {
-                self.receiver.take_if(|it| it.is_between_messages());
+                self.receiver
+                    .take_if(|receiver| receiver.is_between_messages());
                 self.early = VecDeque::new();
                 Poll::Pending
             }

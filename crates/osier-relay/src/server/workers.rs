@@ -37,7 +37,7 @@ pub(crate) struct Workers<J> {
 }
 
 struct Queue<J> {
-    state: Mutex<State<J>>,
+    state: Mutex<QueueState<J>>,
     changed: Condvar,
     /// Jobs that are queued or running.
     unfinished: AtomicUsize,
@@ -52,7 +52,7 @@ impl<J> fmt::Debug for Queue<J> {
 }
 
 #[derive(Debug)]
-struct State<J> {
+struct QueueState<J> {
     jobs: FairQueue<J>,
     closed: bool,
 }
@@ -76,7 +76,7 @@ impl<J: Job> Workers<J> {
         run: impl Fn(Vec<J>) -> Vec<J> + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let queue = Arc::new(Queue {
-            state: Mutex::new(State {
+            state: Mutex::new(QueueState {
                 jobs: FairQueue::new(),
                 closed: false,
             }),
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_that_panics_costs_itself_only() {
+    fn a_panicking_job_does_not_stop_the_worker() {
         let (done, answers) = mpsc::sync_channel(1_000);
         let workers = Workers::start("test", 1, move |job: usize| {
             assert!(job != 1, "this one is bad");

@@ -1,6 +1,6 @@
 //! The relay over real sockets on loopback.
 
-mod share;
-mod silence;
+mod client_limits;
+mod lifecycle;
 mod support;
 mod vanish;

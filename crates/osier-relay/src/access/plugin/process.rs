@@ -59,9 +59,9 @@ impl Process {
                 return Ok(decision);
             }
             line.truncate(200);
-            tracing::warn!(line = ?String::from_utf8_lossy(&line), "relay.plugin printed no JSON");
+            tracing::warn!(line = ?String::from_utf8_lossy(&line), "relay.plugin printed a line that is not JSON");
         }
-        Err(PluginError::Garbage("too much without an answer"))
+        Err(PluginError::Garbage("too much output without an answer"))
     }
 }
 

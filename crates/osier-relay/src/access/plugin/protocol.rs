@@ -11,12 +11,12 @@ use super::PluginError;
 pub(crate) struct Request<'a> {
     pub(crate) event: Event,
     pub(crate) received_at: Seconds,
-    pub(crate) source: Source<'a>,
+    pub(crate) source: RequestSource<'a>,
     pub(crate) authed: Option<PublicKey>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Source<'a> {
+pub(crate) enum RequestSource<'a> {
     Client(IpAddr),
     /// The stored events of the relay at this URL.
     Sync(&'a str),
@@ -35,14 +35,14 @@ pub(crate) enum Decision {
 impl Request<'_> {
     pub(super) fn line(&self) -> String {
         let (source, info) = match self.source {
-            Source::Client(ip) => match ip.to_canonical() {
+            RequestSource::Client(ip) => match ip.to_canonical() {
                 IpAddr::V4(ip) => ("IP4", json!(ip)),
                 IpAddr::V6(ip) => ("IP6", json!(ip)),
             },
-            Source::Sync(url) => ("Sync", json!(url)),
-            Source::Stream(url) => ("Stream", json!(url)),
+            RequestSource::Sync(url) => ("Sync", json!(url)),
+            RequestSource::Stream(url) => ("Stream", json!(url)),
         };
-        // Sorted keys, as from strfry, for scripts that search the line as text.
+        // Sorted keys, as from strfry, for scripts that match the line as text.
         let mut request = json!({
             "event": serde_json::from_str::<Value>(self.event.json()).ok(),
             "receivedAt": self.received_at.get(),
@@ -76,7 +76,7 @@ impl Request<'_> {
 /// Adds the prefix that NIP-01 requires, unless the message has one.
 fn reason(message: &str) -> Reason {
     match message.split_once(':') {
-        Some((word, _)) if !word.is_empty() && !word.contains(' ') => Reason::from_peer(message),
+        Some((word, _)) if !word.is_empty() && !word.contains(' ') => Reason::verbatim(message),
         _ if message.is_empty() => Reason::new(Prefix::Blocked, "refused by the write policy"),
         _ => Reason::new(Prefix::Blocked, message),
     }

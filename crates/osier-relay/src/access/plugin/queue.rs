@@ -9,40 +9,40 @@ use super::{Decision, PluginError, Request};
 use crate::{
     limit,
     relay::Relay,
-    server::connection_handle::{ConnectionEvent, Peer},
+    server::connection_handle::{ConnectionEvent, ConnectionHandle},
 };
 
 /// Bounded by the permits. Queued events are still decided after it is dropped.
 #[derive(Debug)]
 pub(crate) struct PluginQueue {
     sender: mpsc::Sender<Job>,
-    peer: Arc<Peer>,
+    handle: Arc<ConnectionHandle>,
 }
 
 type Job = (Box<Request<'static>>, OwnedSemaphorePermit);
 
 impl PluginQueue {
-    pub(crate) fn start(relay: &Arc<Relay>, peer: &Arc<Peer>) -> Self {
+    pub(crate) fn start(relay: &Arc<Relay>, handle: &Arc<ConnectionHandle>) -> Self {
         // A connection never has more events than this.
         let (sender, jobs) = mpsc::channel(osier_nostr::limit::UNANSWERED_EVENTS_MAX);
-        let task = run(Arc::clone(relay), Arc::clone(peer), jobs);
+        let task = run(Arc::clone(relay), Arc::clone(handle), jobs);
         tokio::spawn(relay.stop.clone().run_until_cancelled_owned(task));
         Self {
             sender,
-            peer: Arc::clone(peer),
+            handle: Arc::clone(handle),
         }
     }
 
     /// Whether to read from this client. If not, it is woken when that changes.
     pub(crate) fn has_room(&self) -> bool {
-        self.peer.plugin_bytes.load(Ordering::SeqCst) < limit::PLUGIN_BYTES_PER_CLIENT_MAX
+        self.handle.plugin_bytes.load(Ordering::SeqCst) < limit::PLUGIN_BYTES_PER_CLIENT_MAX
     }
 
     pub(crate) fn push(&self, relay: &Relay, request: Request<'static>) -> Result<(), Reason> {
         let bytes = u32::try_from(request.event.json().len()).unwrap_or(u32::MAX);
         let permit = Arc::clone(&relay.plugin.budget).try_acquire_many_owned(bytes);
         let permit = permit.map_err(|_| busy())?;
-        self.peer
+        self.handle
             .plugin_bytes
             .fetch_add(permit.num_permits(), Ordering::SeqCst);
         self.sender
@@ -51,7 +51,7 @@ impl PluginQueue {
     }
 }
 
-async fn run(relay: Arc<Relay>, peer: Arc<Peer>, mut jobs: mpsc::Receiver<Job>) {
+async fn run(relay: Arc<Relay>, handle: Arc<ConnectionHandle>, mut jobs: mpsc::Receiver<Job>) {
     // After a timeout the backlog is refused too, or each event could wait that long in turn.
     let mut overdue = 0;
     while let Some((request, permit)) = jobs.recv().await {
@@ -66,12 +66,13 @@ async fn run(relay: Arc<Relay>, peer: Arc<Peer>, mut jobs: mpsc::Receiver<Job>) 
             decision
         };
         // The event's `OK` wakes the connection.
-        peer.plugin_bytes
+        handle
+            .plugin_bytes
             .fetch_sub(permit.num_permits(), Ordering::SeqCst);
         let id = request.event.id();
-        let answer = |outcome| peer.post(ConnectionEvent::Published { id, outcome });
+        let answer = |outcome| handle.post(ConnectionEvent::Published { id, outcome });
         match decision {
-            Ok(Decision::Accept) => relay.accept(&peer, request.event),
+            Ok(Decision::Accept) => relay.accept(&handle, request.event),
             Ok(Decision::ShadowReject) => answer(Published::Accepted(Reason::none())),
             Ok(Decision::Reject(reason)) => answer(Published::Refused(reason)),
             Err(_) => answer(Published::Refused(failed())),
@@ -82,7 +83,7 @@ async fn run(relay: Arc<Relay>, peer: Arc<Peer>, mut jobs: mpsc::Receiver<Job>) 
 fn busy() -> Reason {
     Reason::new(
         Prefix::RateLimited,
-        "too many events wait for the write policy; try again",
+        "too many events are waiting for the write policy; try again",
     )
 }
 

@@ -147,7 +147,7 @@ mod tests {
                 .iter()
                 .cycle()
                 .take(9_000)
-                .all(|it| kept.insert(it, at(0)))
+                .all(|event| kept.insert(event, at(0)))
         );
         assert_eq!(kept.events(at(299)).len(), limit::EPHEMERAL_KEPT_MAX);
         assert!(kept.events(at(300)).is_empty() && kept.bytes_by_signer.is_empty());

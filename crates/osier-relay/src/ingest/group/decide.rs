@@ -32,13 +32,17 @@ pub(super) enum Standing {
 impl GroupHost {
     /// Decides a request on this node. It has taken effect when this returns.
     pub(super) async fn carry_out(&self, event: &Event) -> Result<Published, Reason> {
+        // A short lag should not fail the request, so wait for it, before taking the lock. If this
+        // node is still incomplete afterwards, `decide` refuses. Removals never wait.
         let until = Instant::now() + limit::DECIDER_SYNC_TIMEOUT;
         while !self.is_complete() && !groups::only_removes(event) && Instant::now() < until {
             sleep(limit::DECIDER_POLL).await;
         }
+        // Held until the records are stored, so that the next decision sees this one.
         let mut backlog = self.backlog.lock().await;
         let cause = match self.standing(event)? {
             Standing::New => Some(event),
+            // The request is stored already. Only its records are missing.
             Standing::Undecided => None,
             Standing::Answered(answer) => return Ok(answer),
         };
@@ -56,11 +60,12 @@ impl GroupHost {
         if admission == Admission::Duplicate && !self.groups.has_acted(event) {
             return Ok(Standing::Undecided);
         }
-        let repeated = self
-            .groups
-            .has_accepted(event)
-            .then_some(Published::Duplicate);
-        Ok(match admission.answer().or(repeated) {
+        let mut answer = admission.answer();
+        // The acceptance record is enough, even if the request itself is not in the index.
+        if answer.is_none() && self.groups.has_accepted(event) {
+            answer = Some(Published::Duplicate);
+        }
+        Ok(match answer {
             Some(Published::Duplicate) if event.kind() == kind::JOIN => {
                 let reason = Reason::new(Prefix::Duplicate, "this request has been used");
                 Standing::Answered(Published::Refused(reason))
@@ -114,16 +119,18 @@ impl GroupHost {
     ) -> Result<(), Reason> {
         let target = self.relay.target.borrow().clone();
         let key = self.relay.signer.key()?;
-        let signed: Vec<_> = block_in_place(|| drafts.iter().map(|it| it.sign(key)).collect());
+        let signed: Vec<_> =
+            block_in_place(|| drafts.iter().map(|draft| draft.sign(key)).collect());
         let mut by_topic: BTreeMap<TopicId, Vec<&Event>> = BTreeMap::new();
+        // All events are routed before any is written, so a missing route stores nothing.
         for event in signed.iter().chain(cause) {
             let topic = target.of(event).ok_or_else(no_topic)?;
             by_topic.entry(topic).or_default().push(event);
         }
         // The records first: without them, subscribers would not be shown the cause.
-        let first = signed.first().and_then(|record| target.of(record));
-        let first = first.and_then(|topic| by_topic.remove_entry(&topic));
-        for (topic, events) in first.into_iter().chain(by_topic) {
+        let records_topic = signed.first().and_then(|record| target.of(record));
+        let records = records_topic.and_then(|topic| by_topic.remove_entry(&topic));
+        for (topic, events) in records.into_iter().chain(by_topic) {
             let written = target.store(&self.relay.index, topic, &events).await;
             written.map_err(|error| refusal(&error))?;
         }

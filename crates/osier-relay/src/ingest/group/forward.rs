@@ -97,7 +97,10 @@ impl GroupHost {
     }
 
     fn shows_change(&self, event: &Event) -> bool {
-        let has_lists = |id| self.list_update(id).is_ok_and(|it| it.drafts.is_empty());
+        let has_lists = |id| {
+            self.list_update(id)
+                .is_ok_and(|update| update.drafts.is_empty())
+        };
         self.groups.has_accepted(event) && groups::group_of(event).is_none_or(has_lists)
     }
 
@@ -105,7 +108,7 @@ impl GroupHost {
         let item = message.encode(self.relay.signer.key()?);
         let sent = gossip::send(&self.records_topic()?, KIND, item.into()).await;
         Ok(sent.unwrap_or_else(|error| {
-            tracing::warn!(%error, "a message about groups is not passed on");
+            tracing::warn!(%error, "could not forward a group message to other nodes");
             PassedOn::Alone
         }))
     }
@@ -130,6 +133,8 @@ impl GroupHost {
                 let is_recent = (now.before(limit::DECIDER_OFFER_S)..=now).contains(&offered_at);
                 let mut deciding = self.forwarding.deciding.lock();
                 let has_room = deciding.len() < limit::FORWARDED_REQUESTS_MAX;
+                // Requests are resent until they are answered, so one that is being decided is
+                // ignored. An old one is dropped: its client has been given an error by now.
                 if is_recent && has_room && deciding.insert(event.id()) {
                     tasks.spawn(Arc::clone(self).answer(event));
                 }
@@ -163,4 +168,4 @@ impl GroupHost {
 
 const OUT_OF_REACH: &str =
     "the node that decides changes to groups is out of reach; try again later";
-const UNANSWERED: &str = "the node that decides changes to groups did not answer, and may have made this one; look before you try again";
+const UNANSWERED: &str = "the node that decides changes to groups did not answer, and may have applied this change; check before you try again";

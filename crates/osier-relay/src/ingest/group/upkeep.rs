@@ -130,13 +130,13 @@ impl GroupHost {
     fn purge(&self, id: &str) -> Result<bool, EventDbError> {
         let view = self.relay.index.view()?;
         let now = self.relay.clock.now().wall;
-        let stays = |it: &Event| self.groups.outlives_group(it);
+        let stays = |event: &Event| self.groups.outlives_group(event);
         let ids = [self.groups.list_filter(id), groups::timeline_filter(id)]
             .into_iter()
             .flat_map(move |filter| view.scan_as_relay(filter, now))
             .filter(|event| !event.as_ref().is_ok_and(stays))
             .take(PURGE_EVENTS)
-            .map(|event| event.map(|it| it.id()))
+            .map(|event| event.map(|event| event.id()))
             .collect::<Result<Vec<_>, _>>()?;
         if !ids.is_empty() {
             let reason = format!("group {id} was deleted");

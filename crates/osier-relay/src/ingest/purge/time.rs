@@ -98,7 +98,7 @@ impl PurgeClock {
         let hours = (ahead.get() - now.get()).div_ceil(3_600);
         self.osier.health("clock", "purge").warn(format_args!(
             "expiring events were purged by a clock {hours} h ahead of the present one. Their text \
-             is asked of the other archives; what none of them has must be published again"
+             is requested from the other archives; events that no archive has must be published again"
         ));
         Ok(())
     }

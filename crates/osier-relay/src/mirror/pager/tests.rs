@@ -24,7 +24,7 @@ struct Read {
 
 impl Relay {
     fn new(mut events: Vec<Event>, page: usize) -> Self {
-        events.sort_by_key(|it| (std::cmp::Reverse(it.created_at()), it.id()));
+        events.sort_by_key(|event| (std::cmp::Reverse(event.created_at()), event.id()));
         Self {
             events,
             page,
@@ -35,9 +35,9 @@ impl Relay {
 
     fn answer(&self, filter: &Filter) -> Vec<UnverifiedEvent> {
         let limit = usize::try_from(filter.limit().unwrap()).unwrap();
-        let left_out = filter.until().filter(|_| self.exclusive);
-        let found = self.events.iter().filter(|it| filter.matches(it));
-        let found = found.filter(|it| Some(it.created_at()) != left_out);
+        let left_out = if self.exclusive { filter.until() } else { None };
+        let found = self.events.iter().filter(|event| filter.matches(event));
+        let found = found.filter(|event| Some(event.created_at()) != left_out);
         let found = found.take(self.page.min(limit));
         found.cloned().map(Into::into).collect()
     }
@@ -58,7 +58,7 @@ impl Relay {
             }
             if let Some(span) = drained {
                 // Coverage never includes an event that was not received.
-                for event in self.events.iter().filter(|it| holds(span, it)) {
+                for event in self.events.iter().filter(|event| holds(span, event)) {
                     assert!(seen.contains(&event.id()), "{span:?}");
                 }
                 covered.add(span);
@@ -90,7 +90,7 @@ fn second(at: u64) -> Seconds {
 }
 
 #[test]
-fn every_event_is_read_whatever_the_page() {
+fn paging_reads_every_event_at_any_page_size() {
     for (count, per_second, page) in [
         (0, 1, 5),
         (1, 1, 5),
@@ -156,7 +156,7 @@ fn a_lone_second_is_probed() {
 
 /// An exclusive `until` hides the truncated part of a second.
 #[test]
-fn a_relay_that_leaves_the_edge_out_is_found() {
+fn an_exclusive_until_is_reported_as_incomplete() {
     let mut relay = Relay::new(events(100, 3), 7);
     relay.exclusive = true;
     let read = relay.read(&Filter::default());
@@ -165,7 +165,7 @@ fn a_relay_that_leaves_the_edge_out_is_found() {
 }
 
 #[test]
-fn a_limit_is_kept_over_pages() {
+fn a_filter_limit_applies_across_pages() {
     let relay = Relay::new(events(400, 3), 50);
     for wanted in [1, 49, 50, 51, 120, 399, 400, 1_000] {
         let read = relay.read(&Filter::default().with_limit(Some(wanted)));

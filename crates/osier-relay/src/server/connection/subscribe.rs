@@ -48,7 +48,7 @@ impl Connection {
             self.send_invite(generation)
         } else if filters.iter().any(asks_for_kept) {
             let kept = self.relay.ephemeral.subscribe(key, filters);
-            let mut asking = filters.iter().filter(|it| asks_for_kept(it));
+            let mut asking = filters.iter().filter(|filter| asks_for_kept(filter));
             if asking.any(|filter| self.relay.ephemeral.has_lost(filter)) {
                 self.shortfalls.insert(generation, Shortfall::Lost);
             }
@@ -59,7 +59,7 @@ impl Connection {
         };
         if let Err(reason) = sent {
             let end = ScanEnd::Failed(reason);
-            self.handle(Input::ScanEnded { generation, end });
+            self.handle_input(Input::ScanEnded { generation, end });
         }
     }
 
@@ -70,7 +70,7 @@ impl Connection {
             .relay
             .new_invite(sponsor)?
             .event(self.relay.signer.key()?);
-        self.handle(Input::Stored { generation, event });
+        self.handle_input(Input::Stored { generation, event });
         Ok(())
     }
 
@@ -82,7 +82,10 @@ impl Connection {
         filters: &[Filter],
         kept: &[Arc<Event>],
     ) -> Result<(), EventDbError> {
-        let mut filters: Vec<_> = filters.iter().filter(|it| asks_for_kept(it)).collect();
+        let mut filters: Vec<_> = filters
+            .iter()
+            .filter(|filter| asks_for_kept(filter))
+            .collect();
         if filters.len() > limit::EPHEMERAL_FILTERS_MAX && !kept.is_empty() {
             filters.truncate(limit::EPHEMERAL_FILTERS_MAX);
             self.shortfalls.insert(generation, Shortfall::Unread);
@@ -96,7 +99,7 @@ impl Connection {
                 .kinds()
                 .unwrap_or_default()
                 .iter()
-                .all(|it| it.is_ephemeral());
+                .all(|kind| kind.is_ephemeral());
             let mut room = filter
                 .limit()
                 .unwrap_or(u64::MAX)
@@ -104,7 +107,7 @@ impl Connection {
             let viewer = self.machine.viewer();
             let mut matches: Vec<_> = kept
                 .iter()
-                .filter(|it| filter.matches(it) && viewer.sees(it))
+                .filter(|event| filter.matches(event) && viewer.sees(event))
                 .collect();
             matches.sort_unstable_by_key(|event| order(event));
             for event in matches {
@@ -126,11 +129,12 @@ impl Connection {
                     break;
                 }
                 room -= 1;
-                chosen.entry(order(event)).or_insert((event, false)).1 |= is_page;
+                let (_, is_in_page) = chosen.entry(order(event)).or_insert((event, false));
+                *is_in_page |= is_page;
             }
         }
         for (event, is_page) in chosen.into_values() {
-            self.handle(if is_page {
+            self.handle_input(if is_page {
                 Input::Stored { generation, event }
             } else {
                 Input::Live {

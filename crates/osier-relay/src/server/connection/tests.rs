@@ -7,66 +7,126 @@ use std::{
 };
 
 use futures_util::{SinkExt, StreamExt, task::AtomicWaker};
+use tokio::{io::AsyncWriteExt, net::TcpStream, sync::watch, time::timeout};
 use tokio_tungstenite::{WebSocketStream, tungstenite::protocol::Role};
 
 use super::*;
-use crate::testing::Fixture;
+use crate::{ingest::Appender, testing::Fixture};
 
-/// NOS-47: closing or replacing a request, or disconnecting, cancels its reads. The connection
-/// gets ticks only while reads are in progress.
-#[tokio::test(flavor = "multi_thread")]
-async fn closing_a_request_cancels_its_reads() {
-    let fixture = Fixture::with_notes(1).await;
-    let (mut connection, _client) = fixture.connect().await;
-    let mut say = |text: &str| {
-        connection.handle(Input::Text(text));
-        connection.execute_outputs();
-        connection.peer.check_timeouts(0, 9, 9);
-        let ticks = connection
-            .peer
-            .take_events()
-            .iter()
-            .any(|it| matches!(it, ConnectionEvent::Tick));
-        assert_eq!(ticks, !connection.guards.is_empty(), "{text}");
-        connection.guards.keys().map(|it| it.0).collect::<Vec<_>>()
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Sends `text`, and runs the connection until the client gets a message that starts with `answer`.
+async fn ask(
+    running: &mut (impl Future<Output = ()> + Unpin),
+    client: &mut WebSocketStream<TcpStream>,
+    text: &str,
+    answer: &str,
+) {
+    let answered = async {
+        client.send(Message::text(text)).await.unwrap();
+        let is_answer = |frame: Message| frame.to_text().unwrap().starts_with(answer);
+        while !is_answer(client.next().await.unwrap().unwrap()) {}
     };
-    assert_eq!(say(r#"["REQ","a",{}]"#), [1]);
-    assert_eq!(say(r#"["REQ","a",{"kinds":[1]}]"#), [2], "it is replaced");
-    assert_eq!(say(r#"["CLOSE","a"]"#), [0; 0]);
-    assert_eq!(say(r#"["COUNT","a",{}]"#), [3]);
-    assert_eq!(say(r#"["NEG-OPEN","a",{},"6100000200"]"#), [3, 4]);
-    assert_eq!(say(r#"["CLOSE","a"]"#), [4]);
-    assert_eq!(say(r#"["NEG-CLOSE","a"]"#), [0; 0]);
-    assert_eq!(say(r#"["COUNT","a",{}]"#), [5]);
-    assert_eq!(say(r#"["REQ","a",{}]"#), [5, 6]);
-    connection.handle(Input::Gone);
-    connection.execute_outputs();
-    assert!(connection.guards.is_empty());
-    drop(connection);
+    tokio::select! {
+        () = running => panic!("the connection ended after {text}"),
+        answered = timeout(PATIENCE, answered) => answered.expect(answer),
+    }
+}
+
+/// Whether the keepalive timer sends the connection a tick, as it does while a read is open.
+fn gets_ticks(handle: &ConnectionHandle) -> bool {
+    handle.check_timeouts(0, u64::MAX, u64::MAX);
+    let events = handle.take_events();
+    events
+        .iter()
+        .any(|event| matches!(event, ConnectionEvent::Tick))
+}
+
+/// NOS-47: a read is released when it is answered or closed, and the subscriptions when the client
+/// leaves. The tests of `query::scan` show that a released read stops.
+#[tokio::test(flavor = "multi_thread")]
+async fn ended_requests_release_their_reads_and_subscriptions() {
+    let fixture = Fixture::with_notes(1).await;
+    let (connection, client) = fixture.connect().await;
+    let hub = Arc::clone(&fixture.relay.hub);
+    let handle = hub.handles().pop().unwrap();
+    let mut client = WebSocketStream::from_raw_socket(client, Role::Client, None).await;
+    let mut running = Box::pin(connection.run());
+
+    ask(&mut running, &mut client, r#"["REQ","a",{}]"#, r#"["EOSE""#).await;
+    assert!(!gets_ticks(&handle), "the scan has ended");
+    ask(
+        &mut running,
+        &mut client,
+        r#"["REQ","a",{"kinds":[1]}]"#,
+        r#"["EOSE""#,
+    )
+    .await;
+    assert_eq!(hub.subscriptions(), 1, "the first one is replaced");
+
+    let open = r#"["NEG-OPEN","n",{},"6100000200"]"#;
+    let count = r#"["COUNT","c",{}]"#;
+    ask(&mut running, &mut client, open, r#"["NEG-MSG""#).await;
+    ask(&mut running, &mut client, count, r#"["COUNT""#).await;
+    assert!(gets_ticks(&handle), "the session is still open");
+
+    // `NEG-CLOSE` has no answer. That of the next request shows that it has been handled.
+    client.send(r#"["NEG-CLOSE","n"]"#.into()).await.unwrap();
+    ask(&mut running, &mut client, count, r#"["COUNT""#).await;
+    assert!(!gets_ticks(&handle), "the session is closed");
+
+    ask(&mut running, &mut client, open, r#"["NEG-MSG""#).await;
+    drop(client);
+    timeout(PATIENCE, running).await.unwrap();
+    assert!(!gets_ticks(&handle), "the client has left");
+    assert_eq!(hub.subscriptions(), 0);
     fixture.stop().await;
 }
 
-/// An event verified during shutdown is still stored.
 #[tokio::test(flavor = "multi_thread")]
-async fn events_queued_after_a_close_are_handled() {
+async fn an_event_verified_during_shutdown_is_stored() {
     let fixture = Fixture::with_notes(0).await;
-    let (mut connection, _client) = fixture.connect().await;
-    connection.execute_outputs();
-    connection.verifying = 1;
+    let (connection, mut client) = fixture.connect().await;
+    let handle = fixture.relay.hub.handles().pop().unwrap();
     let event = osier_nostr::testing::note(1, 1, "x");
-    connection
-        .peer
-        .post(ConnectionEvent::Close(CloseReason::Shutdown));
-    connection.peer.post(ConnectionEvent::Verified(
+
+    // A verifier finishes just after the relay has told its connections to close.
+    fixture.relay.hub.close();
+    handle.post(ConnectionEvent::Verified(
         Purpose::Publish,
         event.id(),
-        Ok(event.clone()),
+        Ok(event),
     ));
-    let end = connection.drain_inbox();
-    assert_eq!(end, Some(CloseReason::Shutdown));
-    assert_eq!(connection.verifying, 0);
-    assert_eq!(connection.outputs, [Output::Append(event)]);
-    drop(connection);
+    client.shutdown().await.unwrap();
+    timeout(PATIENCE, connection.run()).await.unwrap();
+
+    let appender = Appender {
+        waiting: Arc::clone(&fixture.relay.ingest.to_append),
+        index: fixture.index.clone(),
+        target: watch::channel(fixture.target()).1,
+        clock: fixture.clock,
+    };
+    let answered = poll_fn(|cx| {
+        handle.register_waker(cx.waker());
+        match handle.take_events().pop_front() {
+            Some(answer) => Poll::Ready(answer),
+            None => Poll::Pending,
+        }
+    });
+    let answer = tokio::select! {
+        () = Box::pin(appender.run()) => panic!("the appender ended"),
+        answer = timeout(PATIENCE, answered) => answer.expect("an answer to the event"),
+    };
+    assert!(
+        matches!(
+            answer,
+            ConnectionEvent::Published {
+                outcome: Published::Stored,
+                ..
+            }
+        ),
+        "{answer:?}"
+    );
     fixture.stop().await;
 }
 
@@ -88,7 +148,7 @@ impl Wake for SelfWakes {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_quick_job_does_not_wake_its_own_connection() {
     let fixture = Fixture::with_notes(1).await;
-    let (mut connection, client) = fixture.connect().await;
+    let (connection, client) = fixture.connect().await;
     let mut client = WebSocketStream::from_raw_socket(client, Role::Client, None).await;
     let wakes = Arc::new(SelfWakes {
         task: AtomicWaker::new(),
@@ -96,22 +156,20 @@ async fn a_quick_job_does_not_wake_its_own_connection() {
         count: AtomicUsize::new(0),
     });
     let waker = Waker::from(Arc::clone(&wakes));
-    let mut serve = Box::pin(connection.serve());
-    let served = poll_fn(|cx| {
+    let mut running = Box::pin(connection.run());
+    let mut watched = poll_fn(|cx| {
         wakes.task.register(cx.waker());
-        serve.as_mut().poll(&mut Context::from_waker(&waker))
+        running.as_mut().poll(&mut Context::from_waker(&waker))
     });
-    let counted = async {
-        client.send(r#"["COUNT","a",{}]"#.into()).await.unwrap();
-        let is_count = |frame: Message| frame.to_text().unwrap().starts_with(r#"["COUNT""#);
-        while !is_count(client.next().await.unwrap().unwrap()) {}
-    };
-    tokio::select! {
-        end = served => panic!("{end:?}"),
-        () = counted => assert_eq!(wakes.count.load(Ordering::SeqCst), 0),
-    }
-    drop(serve);
-    drop(connection);
+    ask(
+        &mut watched,
+        &mut client,
+        r#"["COUNT","a",{}]"#,
+        r#"["COUNT""#,
+    )
+    .await;
+    assert_eq!(wakes.count.load(Ordering::SeqCst), 0);
+    drop(running);
     fixture.stop().await;
 }
 

@@ -31,9 +31,12 @@ pub(crate) fn negotiate(headers: &HeaderMap) -> Option<(Deflate, HeaderValue)> {
 /// It ignores `client_no_context_takeover`, so its second message could not be inflated. Every
 /// browser on iOS 15 has its engine.
 fn is_safari_15(headers: &HeaderMap) -> bool {
-    let agent = headers.get(USER_AGENT).and_then(|it| it.to_str().ok());
-    agent.is_some_and(|it| {
-        it.contains("AppleWebKit/") && (it.contains(" OS 15_") || it.contains(" Version/15."))
+    let agent = headers
+        .get(USER_AGENT)
+        .and_then(|value| value.to_str().ok());
+    agent.is_some_and(|agent| {
+        agent.contains("AppleWebKit/")
+            && (agent.contains(" OS 15_") || agent.contains(" Version/15."))
     })
 }
 
@@ -61,7 +64,9 @@ fn accept(offer: &str) -> Option<Deflate> {
 }
 
 fn window_bits(value: &str) -> Option<u8> {
-    let unquoted = value.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+    let unquoted = value
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'));
     (8..=15_u8).find(|bits| bits.to_string() == unquoted.unwrap_or(value))
 }
 

@@ -165,12 +165,13 @@ fn inflation_stops_at_the_limit() {
     let size = MAX + 1;
     let max_size = MAX;
     let expected = CapacityError::MessageTooLong { size, max_size };
-    assert!(matches!(error, Error::Capacity(it) if it == expected));
+    assert!(matches!(error, Error::Capacity(found) if found == expected));
 }
 
 #[test]
 fn a_shared_event_gets_each_subscriptions_head() {
-    let (one, two): (Arc<str>, Arc<str>) = ("one one one".into(), "two one one".into());
+    let one: Arc<str> = "one one one".into();
+    let two: Arc<str> = "two one one".into();
     let mut burst = Burst::new(Deflate::default());
     for (head, json) in [("[a,", &one), ("[bb,", &one), ("[a,", &two)] {
         let message = inflate(&burst.compress_shared(head, json).unwrap(), MAX);

@@ -19,7 +19,7 @@ async fn is_closed(stream: &mut TcpStream) -> bool {
 
 /// NOS-47: idle handshakes are limited in number and time.
 #[tokio::test(flavor = "multi_thread")]
-async fn handshakes_have_a_bound() {
+async fn concurrent_handshakes_are_limited() {
     let running = Running::start(|settings| {
         settings.handshakes_max = 2;
         settings.handshake_timeout = Duration::from_mins(10);

@@ -1,4 +1,4 @@
-//! Idle connections and a full server.
+//! How connections end or are refused: idleness, a full server, shutdown.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::support::{PATIENCE, Running, closed};
 /// case NR-28: a client that ignores pings is dropped with its subscriptions. An idle client that
 /// answers them stays.
 #[tokio::test(flavor = "multi_thread")]
-async fn case_nr_28_the_dead_are_told_from_the_quiet() {
+async fn case_nr_28_dead_clients_are_closed_and_quiet_ones_kept() {
     let running = Running::start(|settings| {
         settings.ping_after = Duration::from_millis(200);
         settings.idle_timeout = Duration::from_millis(900);
@@ -68,7 +68,7 @@ async fn case_nr_28_the_dead_are_told_from_the_quiet() {
 
 /// A server that is full says so before the upgrade, and has room again when somebody leaves.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_server_says_so() {
+async fn a_full_server_refuses_new_connections() {
     let running = Running::start(|settings| settings.connections_max = 2).await;
     let first = running.connect().await.unwrap();
     let _second = running.connect().await.unwrap();
@@ -106,7 +106,7 @@ async fn slow_handshakes_time_out() {
 
 /// Clients are told when the relay stops, and the store can be opened again at once.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_that_stops_says_goodbye() {
+async fn shutdown_sends_a_close_frame() {
     let running = Running::start(|_| {}).await;
     let mut client = running.connect().await.unwrap();
     let dir = running.osier.home().dir().to_owned();
