@@ -2,6 +2,10 @@
 //! strictly, or if an authentic entry by the same author links to it through `prev`.
 //!
 //! The link covers the signature bytes too, so a batch costs only one signature check per author.
+//!
+//! The link is part of the rule, and not just a shortcut. An author can sign an entry badly and
+//! then link to it from a well signed one. A node that gets both together never looks at the bad
+//! signature, so a node that gets them one by one must accept the entry too.
 
 use std::collections::BTreeMap;
 
@@ -28,12 +32,13 @@ pub fn authenticate(
     keys: &mut KeyCache,
     linked_by: &dyn Fn(&EntryHash, &NodeId) -> bool,
 ) -> Authenticity {
-    let mut results = check_batch(&batch, keys, linked_by).into_iter();
+    let results = check_batch(&batch, keys, linked_by);
     let mut result = Authenticity::default();
-    for entry in batch {
-        match results.next() {
-            Some(true) => result.verified.push(entry.accept()),
-            _ => result.waiting.push(entry),
+    for (entry, is_authentic) in batch.into_iter().zip(results) {
+        if is_authentic {
+            result.verified.push(entry.accept());
+        } else {
+            result.waiting.push(entry);
         }
     }
     result
@@ -49,6 +54,7 @@ fn check_batch(
     let chains = Chains::of(batch);
     let mut results = vec![None; batch.len()];
     for tip in chains.tips() {
+        // Whether the entry that we came from is authentic, and so authenticates this one.
         let mut linked = false;
         let mut next = Some(tip);
         // Walk back until this branch cannot improve a result. Hash links cannot form a cycle.
@@ -56,10 +62,13 @@ fn check_batch(
             let entry = &batch[at];
             linked = match results[at] {
                 None => {
+                    // Cheapest first. In an honest batch only the tip reaches the signature check.
                     linked
                         || linked_by(&entry.hash(), &entry.claimed_author())
                         || entry.check_signature(keys).is_ok()
                 }
+                // The chain forks, and a branch with a bad tip got here first. This branch is
+                // authentic, so the result must not depend on which came first.
                 Some(false) if linked => true,
                 Some(_) => break,
             };
@@ -67,8 +76,8 @@ fn check_batch(
             next = chains.prev_index[at];
         }
     }
-    let verdict = |&at: &usize| results[at] == Some(true);
-    chains.first_index.iter().map(verdict).collect()
+    let is_authentic = |&at: &usize| results[at] == Some(true);
+    chains.first_index.iter().map(is_authentic).collect()
 }
 
 /// The `prev` links within a batch, by index.
@@ -89,6 +98,8 @@ impl Chains {
             .collect();
         let prev_index = batch.iter().map(|entry| {
             let prev = *index.get(&entry.claimed_prev()?)?;
+            // Without the author check, anybody could authenticate a forged entry in another's name
+            // by linking to it.
             (batch[prev].claimed_author() == entry.claimed_author()).then_some(prev)
         });
         Self {
@@ -120,14 +131,14 @@ mod tests {
     }
 
     #[test]
-    fn a_good_tip_carries_its_chain() {
+    fn a_valid_tip_authenticates_its_chain() {
         let mut chain = Chain::new(1);
         let batch: Vec<_> = (0..10).map(|_| chain.signed(b"x")).collect();
         assert_eq!(results(batch), (10, 0));
     }
 
     #[test]
-    fn a_bad_tip_waits_and_the_rest_stand_on_their_own() {
+    fn a_badly_signed_tip_waits_and_its_predecessors_are_authentic() {
         let mut chain = Chain::new(1);
         let mut batch: Vec<_> = (0..4).map(|_| chain.signed(b"x")).collect();
         batch.push(with_bad_signature(chain.signed(b"x")));

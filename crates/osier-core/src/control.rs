@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_manifest_comes_back_equal_and_joins() {
+    fn a_manifest_round_trips_and_joins() {
         let tickets = [ticket("a"), ticket("b"), ticket("a")];
         let manifest = Manifest::new(3, &tickets).unwrap();
         assert_eq!(manifest.topics().len(), 2, "each topic once");

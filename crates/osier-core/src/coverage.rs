@@ -43,7 +43,7 @@ impl Coverage {
 pub enum Role {
     /// Keeps everything.
     Archive,
-    /// Keeps a ring: the newest entries down to a floor.
+    /// Keeps recent history only: the newest entries, down to a floor.
     Replay,
     /// Keeps what it sees, but promises nothing.
     Peer,

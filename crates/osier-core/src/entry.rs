@@ -126,7 +126,7 @@ fn check_body(header: &EntryHeader, items: &[Item]) -> Result<(), Malformed> {
 }
 
 fn body_hash(items: &[Item]) -> BodyHash {
-    let hashes: Vec<_> = items.iter().map(|it| *it.hash().as_bytes()).collect();
+    let hashes: Vec<_> = items.iter().map(|item| *item.hash().as_bytes()).collect();
     BodyHash::from_bytes(Domain::Body.hash(&[hashes.as_flattened()]))
 }
 

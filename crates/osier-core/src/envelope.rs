@@ -110,6 +110,8 @@ impl KeyCache {
         bytes: &[u8],
         signature: &SignatureBytes,
     ) -> Result<(), SignatureInvalid> {
+        // Peers choose the signers, so the cache needs a bound. Clearing it costs only one more
+        // decompression per key.
         if self.keys.len() >= limit::KEY_CACHE_MAX && !self.keys.contains_key(&signer) {
             self.keys.clear();
         }
@@ -173,6 +175,8 @@ impl<T: Payload> Signed<T> {
                 limit,
             })?;
         }
+        // The signature covers the payload type's domain, so bytes that were signed as one type
+        // cannot be passed off as another. Only signed bytes reach the decoder.
         keys.verify(self.signer, T::DOMAIN, &self.payload, &self.signature)?;
         let value = decode_canonical(T::WHAT, &self.payload, limit::ENVELOPE_PAYLOAD_BYTES_MAX)?;
         Ok(Verified {

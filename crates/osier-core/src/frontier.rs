@@ -67,7 +67,7 @@ pub fn state_hash(authors: &[AuthorTips]) -> StateHash {
     );
     let leaves: Vec<_> = authors
         .iter()
-        .map(|a| (a.author, frontier_leaf(&a.author, &a.tips)))
+        .map(|leaf| (leaf.author, frontier_leaf(&leaf.author, &leaf.tips)))
         .collect();
     frontier_root(leaves.len() as u64, &subtree(&leaves, 0))
 }

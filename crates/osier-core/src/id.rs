@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn short_text_is_refused_with_what_was_expected() {
+    fn a_short_id_is_refused_with_the_expected_length() {
         let error = "abcd".parse::<SessionId>().unwrap_err();
         assert_eq!(error.expected_bytes, 16);
         assert!(error.to_string().contains("SessionId"));

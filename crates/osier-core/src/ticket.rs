@@ -243,8 +243,8 @@ impl Ticket {
     pub fn bootstrap(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.bootstrap
             .iter()
-            .filter(|b| b.is_address())
-            .map(|b| (b.node, b.address.as_str()))
+            .filter(|known| known.is_address())
+            .map(|known| (known.node, known.address.as_str()))
     }
 
     /// Derives the topic's keys.
@@ -269,7 +269,7 @@ impl Ticket {
             || self
                 .bootstrap
                 .iter()
-                .any(|b| b.address.len() > limit::TICKET_ADDRESS_BYTES_MAX)
+                .any(|known| known.address.len() > limit::TICKET_ADDRESS_BYTES_MAX)
         {
             return Err(rule("ENT-22: at most 8 addresses of at most 256 bytes"));
         }

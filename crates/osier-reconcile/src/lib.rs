@@ -14,8 +14,17 @@
 //! ```
 //!
 //! The initiator learns both sides of the difference: `have` (only it has them) and `need` (only
-//! the responder has them). Start reading at `exchange`; `builder` writes the replies of both
-//! sides, and `frame` describes the wire format.
+//! the responder has them). Start reading at `exchange`.
+//!
+//! | modules | contents |
+//! | --- | --- |
+//! | `exchange`, `progress` | the two sides, and the initiator's bookkeeping |
+//! | `builder`, `split` | the replies of both sides, and how a differing range is narrowed down |
+//! | `frame`, `writer`, `varint` | the wire format |
+//! | `item`, `summary` | set elements, bounds and fingerprints |
+//! | `storage`, `vector`, `subrange` | the interface to a set, a set in memory, and a window of one |
+//! | `error`, `limit` | errors and bounds |
+//! | `testing` | a conformance suite and a reference peer (feature `testing`) |
 //!
 //! The crate uses no clock, randomness, I/O or recursion. A peer's frame never causes a panic, and
 //! allocates at most a small multiple of its own size plus the reply.

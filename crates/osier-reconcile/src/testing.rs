@@ -133,7 +133,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn a_window_holds_what_lies_between_its_bounds(from in 0_u64..20, until in 0_u64..20) {
+        fn a_window_holds_the_items_between_its_bounds(from in 0_u64..20, until in 0_u64..20) {
             let vector = VectorStorage::new(items(100));
             let lower = Bound::at_time(from);
             let upper = Bound::at_time(until);

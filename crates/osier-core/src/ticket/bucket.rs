@@ -12,7 +12,7 @@ const LABEL_PREFIX: &str = "bucket=";
 impl Ticket {
     /// The buckets that hold the topic's history: the node that writes each, and its URL.
     pub fn buckets(&self) -> impl Iterator<Item = (NodeId, &str)> {
-        let labels = self.bootstrap.iter().filter(|it| it.is_bucket());
+        let labels = self.bootstrap.iter().filter(|known| known.is_bucket());
         labels.filter_map(|label| {
             let url = label.address.strip_prefix(&self.bucket_prefix())?;
             check_bucket_url(url).is_ok().then_some((label.node, url))
@@ -27,8 +27,9 @@ impl Ticket {
     pub fn with_bucket(mut self, writer: NodeId, url: &str) -> Result<Self, TicketInvalid> {
         check_bucket_url(url)?;
         let prefix = self.bucket_prefix();
-        self.bootstrap
-            .retain(|it| !it.is_bucket() || it.node != writer && it.address.starts_with(&prefix));
+        self.bootstrap.retain(|known| {
+            !known.is_bucket() || known.node != writer && known.address.starts_with(&prefix)
+        });
         if self.buckets().count() >= TICKET_BUCKETS_MAX {
             return Err(Malformed::rule("ticket", "ENT-22: at most 4 buckets").into());
         }
@@ -74,7 +75,9 @@ mod tests {
     fn a_bucket_replaces_the_last_address_of_a_full_ticket() {
         let writer = secret(2).node_id();
         let url = "u".repeat(BUCKET_URL_BYTES_MAX);
-        let full = (0..7).fold(ticket("a"), |it, n| it.with_address(writer, &n.to_string()));
+        let full = (0..7).fold(ticket("a"), |ticket, n| {
+            ticket.with_address(writer, &n.to_string())
+        });
         let full = full.with_kind(TicketKind::Topic);
         let named = full.with_bucket(writer, "s3://old").unwrap();
         let text = named.with_bucket(writer, &url).unwrap().to_string();

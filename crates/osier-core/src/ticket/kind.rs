@@ -24,7 +24,7 @@ impl Ticket {
             .into_iter()
             .find(|kind| {
                 let label = self.label(*kind);
-                self.bootstrap.iter().any(|it| it.address == label)
+                self.bootstrap.iter().any(|known| known.address == label)
             })
     }
 
@@ -38,7 +38,7 @@ impl Ticket {
         if owner == NodeId::NOBODY {
             return self;
         }
-        self.bootstrap.retain(|it| !it.is_kind());
+        self.bootstrap.retain(|known| !known.is_kind());
         self.with_address(owner, &label)
     }
 

@@ -116,7 +116,7 @@ fn order() -> impl Strategy<Value = (Vec<Plan>, Vec<usize>, Vec<usize>)> {
 proptest! {
     /// Any order and batching gives the same set when pending entries carry over.
     #[test]
-    fn what_is_authentic_is_a_function_of_the_set((plans, order, cuts) in order()) {
+    fn authenticity_depends_only_on_the_set_of_entries((plans, order, cuts) in order()) {
         let entries = make(&plans);
         let mut node = Node::default();
         let mut rest = &order[..];
@@ -173,7 +173,7 @@ fn hostile_shapes_cost_one_lookup_per_entry() {
 
 /// Successively better leaves upgrade the chain below them only once.
 #[test]
-fn a_good_leaf_after_many_bad_ones_raises_the_chain_once() {
+fn a_valid_leaf_after_many_bad_ones_authenticates_the_chain_once() {
     let (mut batch, top) = comb(200);
     batch.push(entry(9999, 1, Some(top)));
     let n = batch.len();

@@ -49,7 +49,7 @@ prop_compose! {
 proptest! {
     /// Any valid draft signs, round-trips and verifies.
     #[test]
-    fn a_signed_draft_comes_back_equal(draft in draft(), author in 0..9_u64) {
+    fn a_signed_draft_round_trips(draft in draft(), author in 0..9_u64) {
         let made = draft.sign(&secret(author)).expect("a legal draft");
         let bytes = encode_canonical(&made.to_wire());
         let read = read(&bytes).expect("own entries parse");
@@ -62,7 +62,7 @@ proptest! {
 
     /// Dropping any items changes neither hash nor authenticity (ENT-1).
     #[test]
-    fn dropped_items_leave_the_entry_what_it_is(draft in draft(), drop in any::<u32>()) {
+    fn dropping_items_keeps_the_identity_of_an_entry(draft in draft(), drop in any::<u32>()) {
         let made = draft.sign(&secret(1)).expect("a legal draft");
         let items = made.items().iter().enumerate().map(|(at, item)| match item {
             Item::Held(_) if drop >> at & 3 == 3 => item.gone(DropReason::Replaced),

@@ -97,7 +97,7 @@ proptest! {
 
     /// Partial sums add up to the total for any partition and order.
     #[test]
-    fn sums_are_of_the_set(hashes in prop::collection::vec((any::<[u8; 32]>(), 0..3_u8), 0..60)) {
+    fn set_sums_depend_only_on_the_set(hashes in prop::collection::vec((any::<[u8; 32]>(), 0..3_u8), 0..60)) {
         let mut parts = [SetSum::EMPTY; 3];
         let mut whole = SetSum::EMPTY;
         for (hash, part) in &hashes {

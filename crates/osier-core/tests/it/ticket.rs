@@ -26,7 +26,7 @@ prop_compose! {
 
 proptest! {
     #[test]
-    fn a_ticket_comes_back_whatever_the_case_and_space(ticket in ticket()) {
+    fn a_ticket_parses_in_any_case_and_with_whitespace(ticket in ticket()) {
         let text = ticket.to_string();
         prop_assert_eq!(&text.parse::<Ticket>().expect("own tickets parse"), &ticket);
         let shouted = format!("\t osier1{} \n", text[6..].to_uppercase());

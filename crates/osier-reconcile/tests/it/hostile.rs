@@ -109,7 +109,7 @@ fn a_responder_enforces_its_round_limit() {
 }
 
 #[test]
-fn a_small_question_gets_a_small_answer() {
+fn a_small_frame_gets_a_small_reply() {
     let set = Sets::new(1, 100_000, 0, 0, 1_000).left;
     let mut writer = FrameWriter::new();
     writer.ids(&Bound::INFINITY, &[]);

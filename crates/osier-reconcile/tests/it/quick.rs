@@ -94,7 +94,7 @@ proptest! {
     #![proptest_config(cases(64))]
 
     #[test]
-    fn wherever_the_seams_are_the_difference_is_found(
+    fn the_difference_is_found_for_any_chunk_boundaries(
         seed: u64,
         shared in 0_u64..30_000,
         (left, right) in (0_u64..200, 0_u64..200),

@@ -56,7 +56,7 @@ impl Storage for Counted<'_> {
 }
 
 #[test]
-fn a_responder_walks_only_what_it_sends() {
+fn a_responder_walks_only_the_items_that_it_sends() {
     let set = Sets::new(1, 50_000, 0, 0, 1 << 30).left;
     let counted = Counted::new(&set);
     let mut writer = FrameWriter::new();
