@@ -23,13 +23,15 @@ pub fn confirming_archive<P: Proof>(facts: &Facts<P>) -> Option<NodeId> {
     }
     let mut complete = candidates
         .iter()
-        .filter(|it| it.is_archive() && it.is_complete);
+        .filter(|candidate| candidate.is_archive() && candidate.is_complete);
     complete.next().map(|candidate| candidate.node)
 }
 
 /// How many nodes have announced entries that are not held. This node's earlier stores count.
 pub(crate) fn ahead<P>(facts: &Facts<P>, candidates: &[Candidate<'_, P>]) -> usize {
-    let accounts = candidates.iter().map(|it| it.provider.account);
+    let accounts = candidates
+        .iter()
+        .map(|candidate| candidate.provider.account);
     let accounts = accounts.chain([facts.me.account]);
     accounts
         .filter(|account| *account == Account::Ahead)
@@ -90,7 +92,9 @@ pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
             node: *node,
             standing: provider.trust?,
             provider,
-            is_complete: provider.proof().is_some_and(|it| completes(it, facts)),
+            is_complete: provider
+                .proof()
+                .is_some_and(|proof| completes(proof, facts)),
         })
     });
     let mut candidates: Vec<_> = trusted.collect();
@@ -124,7 +128,8 @@ pub(crate) fn open<'a, P: Proof + 'a>(
 ) -> Vec<NodeId> {
     candidates
         .into_iter()
-        .filter_map(|it| it.is_open().then_some(it.node))
+        .filter(|candidate| candidate.is_open())
+        .map(|candidate| candidate.node)
         .collect()
 }
 
@@ -134,8 +139,8 @@ pub(crate) fn deepest<'a, P: Proof + 'a>(
 ) -> Option<&'a Candidate<'a, P>> {
     candidates
         .into_iter()
-        .filter(|it| it.coverage().is_some())
-        .min_by_key(|it| it.coverage()?.floor())
+        .filter(|candidate| candidate.coverage().is_some())
+        .min_by_key(|candidate| candidate.coverage()?.floor())
 }
 
 /// Groups drained candidates by state hash, keeping the best first (`POL-6`).

@@ -12,7 +12,7 @@ pub const HEDGE_AFTER_PROGRESS: Duration = Duration::from_millis(500);
 /// Delay before a second provider is asked. A working one shows progress within a second.
 pub const HEDGE_AFTER_START: Duration = Duration::from_secs(1);
 
-/// Length of the search for a trusted provider. "None found" must not precede "silent".
+/// How long to wait for a trusted provider. "None found" must not precede "silent".
 pub const NO_PROVIDER_AFTER: Duration = Duration::from_secs(5);
 
 /// How long an untrusted provider's evidence is kept in case its grant arrives (`POL-2`).
@@ -34,7 +34,7 @@ pub fn hedge_at(since: Instant, last_progress: Instant) -> Instant {
         .max(last_progress.after(HEDGE_AFTER_PROGRESS))
 }
 
-/// When the search for providers ends.
+/// When the wait for providers ends.
 pub const fn no_provider_at(wait_start: Instant) -> Instant {
     wait_start.after(NO_PROVIDER_AFTER)
 }

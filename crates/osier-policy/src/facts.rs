@@ -76,7 +76,7 @@ impl Contiguous {
     }
 }
 
-/// The state of the search for providers (`POL-17`).
+/// Whether the node is still waiting for providers to connect (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ProviderWait {
     /// Failure is deferred, since trusted providers may still connect.
@@ -86,7 +86,7 @@ pub enum ProviderWait {
 }
 
 impl ProviderWait {
-    /// The search times out even if some provider has connected: others may be gone for good.
+    /// The wait times out even if some provider has connected: others may be gone for good.
     pub fn at(wait_start: Instant, now: Instant) -> Self {
         if now < no_provider_at(wait_start) {
             Self::Ongoing
@@ -101,9 +101,9 @@ mod tests {
     use super::*;
     use crate::testing::at_ms;
 
-    /// `POL-17`: five seconds, and then no longer.
+    /// `POL-17`.
     #[test]
-    fn search_ends() {
+    fn the_provider_wait_ends_after_five_seconds() {
         let start = at_ms(700);
         assert_eq!(ProviderWait::at(start, at_ms(5_699)), ProviderWait::Ongoing);
         assert_eq!(ProviderWait::at(start, at_ms(5_700)), ProviderWait::Over);

@@ -77,8 +77,8 @@ fn has_agreement<P: Proof>(
 ) -> bool {
     let mut votes: BTreeMap<NodeId, Option<StateHash>> = candidate::candidates(facts)
         .iter()
-        .filter(|it| it.has_vote() && rule.counts(it.standing.role))
-        .map(|it| (it.node, it.proof().map(Proof::state)))
+        .filter(|candidate| candidate.has_vote() && rule.counts(candidate.standing.role))
+        .map(|candidate| (candidate.node, candidate.proof().map(Proof::state)))
         .collect();
     for (writer, (_, state)) in &buckets.verified {
         votes.insert(*writer, Some(*state));

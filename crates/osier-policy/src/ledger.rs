@@ -2,6 +2,12 @@
 //! and whether the store was seen to go away (`POL-5`).
 //!
 //! The caller feeds in only checkpoints of trusted archives, and of this node's earlier stores.
+//!
+//! A checkpoint is *covered* once all of its entries are known to be held here. The ledger exists
+//! so that an announcement outlives the connection that brought it. If an archive announces 1,000
+//! entries and then dies, this node must not report "complete" with 100, even after a restart.
+//!
+//! [`Ledger`] handles what concerns several stores. `record` holds the state of a single one.
 
 mod record;
 #[cfg(test)]
@@ -195,13 +201,14 @@ impl Ledger {
     }
 }
 
-/// What happens to the stores of others.
+/// Updates about the stores of other nodes.
 impl Ledger {
     /// Remembers a checkpoint, whoever delivered it. An older one never replaces a newer.
     pub fn learn(&mut self, heard: &Heard) {
-        let filed = self.file(heard);
-        let is_new_copy = filed.key() != heard.key() && !self.records.contains_key(&filed.key());
-        let heard = &*filed;
+        let assigned = self.assign_store(heard);
+        let is_new_copy =
+            assigned.key() != heard.key() && !self.records.contains_key(&assigned.key());
+        let heard = &*assigned;
         // The checkpoint says the same as the hint, and can be verified.
         self.cover_hint(heard.node, heard.checkpoint.set.count());
         let change = if let Some(record) = self.records.get_mut(&heard.key()) {
@@ -217,7 +224,8 @@ impl Ledger {
             self.make_room();
             let mut record = Record::new(heard.clone());
             if is_new_copy {
-                // It takes a new id as soon as it is shown the original's checkpoint.
+                // The copy takes a new store id as soon as it is shown the original's checkpoint,
+                // so nobody will see it leave under this one.
                 record.mark_left();
             }
             self.records.insert(heard.key(), record);
@@ -231,9 +239,12 @@ impl Ledger {
     /// those, including the ones that this node did not know of then.
     pub fn learn_own(&mut self, heard: &Heard) {
         self.learn(heard);
-        let heard = &*self.file(heard);
-        let is_given_up = Some(heard.checkpoint.time) <= self.declared;
-        if let Some(record) = self.records.get_mut(&heard.key()).filter(|_| is_given_up)
+        let heard = &*self.assign_store(heard);
+        let is_given_up = self
+            .declared
+            .is_some_and(|declared| heard.checkpoint.time <= declared);
+        if is_given_up
+            && let Some(record) = self.records.get_mut(&heard.key())
             && record.account(false) != Account::Settled
         {
             record.declare_lost();
@@ -244,7 +255,7 @@ impl Ledger {
     /// Records that a node has presented its own checkpoint in a session, and so is in reach.
     pub fn meet(&mut self, heard: &Heard) {
         self.learn(heard);
-        let heard = &*self.file(heard);
+        let heard = &*self.assign_store(heard);
         let mut change = Change::None;
         for (key, record) in self.records.range_mut(stores_of(heard.node)) {
             let made = if *key == heard.key() {
@@ -301,7 +312,7 @@ impl Ledger {
         let is_covered = self
             .hints
             .get(&node)
-            .is_some_and(|it| it.entries <= entries);
+            .is_some_and(|hint| hint.entries <= entries);
         if is_covered {
             self.hints.remove(&node);
             self.note(Change::Progress);
@@ -312,7 +323,7 @@ impl Ledger {
     /// Records that this node holds everything in a checkpoint, because a session has proved it.
     pub fn cover(&mut self, heard: &Heard) {
         self.learn(heard);
-        let heard = &*self.file(heard);
+        let heard = &*self.assign_store(heard);
         if let Some(record) = self.records.get_mut(&heard.key()) {
             let change = record.cover(heard);
             self.note(change);
@@ -326,7 +337,8 @@ impl Ledger {
     pub fn cover_state(&mut self, set: SetSum, state: StateHash) -> bool {
         let hints = self.hints.len();
         self.hints.retain(|_, hint| hint.state != Some(state));
-        let is_equal = |it: &&Heard| it.checkpoint.set == set && it.checkpoint.state == state;
+        let is_equal =
+            |heard: &&Heard| heard.checkpoint.set == set && heard.checkpoint.state == state;
         let uncovered = self.records.values().flat_map(Record::uncovered);
         let equal: Vec<Heard> = uncovered.filter(is_equal).cloned().collect();
         for heard in &equal {
@@ -341,6 +353,8 @@ impl Ledger {
         for (store, record) in &self.records {
             for heard in record.uncovered() {
                 let Checkpoint { tips, version, .. } = &heard.checkpoint;
+                // The count is a cheap first test. The tips speak only for entries after
+                // `tips.after`, so everything up to there must be covered already.
                 if heard.checkpoint.set.count() <= entries
                     && tips.after <= record.covered_position()
                 {
@@ -357,10 +371,12 @@ impl Ledger {
 
     /// Covers a checkpoint whose tips are held.
     pub fn cover_tips(&mut self, checked: &TipsToCheck) {
+        // Match the version. A newer checkpoint may have arrived while the store was checking the
+        // tips, and the result says nothing about that one.
         let found = self.records.get(&checked.store).and_then(|record| {
             let mut uncovered = record.uncovered();
             uncovered
-                .find(|it| it.checkpoint.version == checked.version)
+                .find(|heard| heard.checkpoint.version == checked.version)
                 .cloned()
         });
         if let Some(heard) = found {
@@ -396,7 +412,7 @@ impl Ledger {
         self.text_asked.get(&(node, source)).copied().unwrap_or(0)
     }
 
-    /// Has every source asked again, because old entries now lack text.
+    /// Makes the node ask every source again, because old entries lack text.
     pub fn forget_text_asked(&mut self) {
         self.text_asked.clear();
         self.note(Change::Standing);
@@ -411,9 +427,9 @@ impl Ledger {
 
     /// Gives a checkpoint the store id under which it is kept. Two copies of a store that have grown
     /// apart are two stores: neither makes up for what the other has announced.
-    fn file<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
+    fn assign_store<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
         let original = self.records.get(&heard.key()).map(Record::newest);
-        if original.is_some_and(|it| heard.checkpoint.diverges_from(&it.checkpoint)) {
+        if original.is_some_and(|original| heard.checkpoint.diverges_from(&original.checkpoint)) {
             Cow::Owned(heard.as_of_a_copy())
         } else {
             Cow::Borrowed(heard)
@@ -423,6 +439,7 @@ impl Ledger {
     /// Adopts what the covered checkpoints say of other stores, until nothing more follows.
     fn inherit_all(&mut self) {
         loop {
+            // Coverage is transitive: covering A can cover B, whose checkpoint covers C in turn.
             let covered = self.records.values().filter_map(Record::newest_covered);
             let covers = covered.flat_map(|heard| &heard.checkpoint.covers);
             let covers: Vec<Cover> = covers.copied().collect();
@@ -478,14 +495,16 @@ impl Ledger {
             return;
         }
         let records = self.records.iter();
-        let oldest = records.min_by_key(|(_, it)| (it.account(true), it.newest().time()));
+        // Forgetting a store that is ahead forgets that entries are missing, so those go last.
+        let oldest =
+            records.min_by_key(|(_, record)| (record.account(true), record.newest().time()));
         if let Some(key) = oldest.map(|(key, _)| *key) {
             self.records.remove(&key);
         }
     }
 }
 
-/// What follows from it.
+/// Queries.
 impl Ledger {
     /// `is_drained` says that a session with the node is valid evidence. What it has announced
     /// since is on its way by gossip, or the topic falls behind (`GOS-8`).
@@ -493,25 +512,29 @@ impl Ledger {
         if !is_drained && self.hints.contains_key(&node) {
             return Account::Ahead;
         }
-        let accounts = self.records_of(node).map(|it| it.account(is_drained));
+        // The worst store decides, because a node's new store does not answer for its old one.
+        let accounts = self
+            .records_of(node)
+            .map(|record| record.account(is_drained));
         accounts.max().unwrap_or_default()
     }
 
     /// Whether anything announced is not known to be held.
     pub fn has_uncovered(&self) -> bool {
         let mut records = self.records.values();
-        !self.hints.is_empty() || records.any(|it| it.account(false) == Account::Ahead)
+        !self.hints.is_empty() || records.any(|record| record.account(false) == Account::Ahead)
     }
 
     /// Whether a node has signed any checkpoint that is known here.
     pub fn has_signed(&self, node: NodeId) -> bool {
-        self.records_of(node).any(|it| it.newest().signed.is_some())
+        self.records_of(node)
+            .any(|record| record.newest().signed.is_some())
     }
 
     /// The most entries that a node has shown.
     pub fn announced(&self, node: NodeId) -> u64 {
         let hinted = self.hints.get(&node).map_or(0, |hint| hint.entries);
-        let signed = self.records_of(node).filter(|it| !it.is_lost());
+        let signed = self.records_of(node).filter(|record| !record.is_lost());
         signed.map(Record::entries).fold(hinted, u64::max)
     }
 

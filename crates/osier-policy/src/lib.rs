@@ -12,6 +12,7 @@
 //! | `rule`, `self_check`, `candidate`, `fallback` | the completion rules |
 //! | `verdict`, `reason`, `space` | the result, for a topic or a group of topics |
 //! | `plan`, `deadline`, `backoff` | whom to ask, and when |
+//! | `limit` | bounds |
 //!
 //! `deny(missing_docs)` marks the parts that the crate `osier` exposes.
 

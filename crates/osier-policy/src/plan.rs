@@ -8,9 +8,7 @@ use std::cmp::Reverse;
 use osier_core::{Instant, NodeId, Role};
 
 use crate::{
-    candidate::{
-        Candidate, {self},
-    },
+    candidate::{self, Candidate},
     deadline::{hedge_at, silent_at},
     facts::{Facts, ProviderFacts, ProviderWait},
     limit,
@@ -32,9 +30,11 @@ pub fn next_to_ask<P: Proof>(
     let mut next = trusted_to_ask(rule, facts, now, in_flight_max);
     if facts.me.has_everything && facts.provider_wait == ProviderWait::Ongoing {
         // A starting archive waits for its known peers (`POL-5`). Ask them in parallel, or a dead
-        // one would use up the whole search.
+        // one would use up the whole provider wait.
         for (node, provider) in &facts.providers {
-            let is_archive = provider.trust.is_some_and(|it| it.role == Role::Archive);
+            let is_archive = provider
+                .trust
+                .is_some_and(|standing| standing.role == Role::Archive);
             if provider.may_be_ahead
                 && !is_archive
                 && is_ready(provider, now)
@@ -62,7 +62,7 @@ fn trusted_to_ask<P: Proof>(
     let free = in_flight_max.saturating_sub(streams().count());
     let mut ready: Vec<_> = candidates
         .iter()
-        .filter(|s| is_ready(s.provider, now))
+        .filter(|candidate| is_ready(candidate.provider, now))
         .collect();
     // The bulk has arrived, so the rest can be verified in parallel.
     if candidates
@@ -129,8 +129,12 @@ fn untrusted<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
         let all = facts.providers.iter();
         all.filter(|(_, provider)| provider.trust.is_none())
     };
-    let streaming = untrusted().filter(|(_, p)| is_streaming(p)).count();
-    let mut ready: Vec<_> = untrusted().filter(|(_, p)| is_ready(p, now)).collect();
+    let streaming = untrusted()
+        .filter(|(_, provider)| is_streaming(provider))
+        .count();
+    let mut ready: Vec<_> = untrusted()
+        .filter(|(_, provider)| is_ready(provider, now))
+        .collect();
     ready.sort_by_key(|(_, provider)| was_tried(provider));
     ready.truncate(limit::UNTRUSTED_SESSIONS_MAX.saturating_sub(streaming));
     ready.into_iter().map(|(node, _)| *node).collect()

@@ -11,7 +11,7 @@ use crate::{
 /// Why no provider can make the topic complete now (`POL-6`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Failure {
-    /// No trusted provider connected before the search ended.
+    /// No trusted provider connected before the provider wait ended.
     NoProvider,
     /// Trusted providers are connected, but cannot satisfy the rule.
     Exhausted,

@@ -1,13 +1,14 @@
 //! The completion rules and their text form.
+//!
+//! A new rule is a variant of [`Rule`] with an arm in `Rule::evaluate`. It also needs a text form
+//! here, a way to count the votes of buckets in `fallback`, and a failure reason in `reason`.
 
 use std::{fmt, num::NonZeroU32, str::FromStr};
 
 use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
-    candidate::{
-        Candidate, {self},
-    },
+    candidate::{self, Candidate},
     facts::Contiguous,
     outcome::Proof,
 };
@@ -62,7 +63,7 @@ impl Rule {
         }
     }
 
-    /// Whether so many nodes in one state override those that have announced more (`POL-6`).
+    /// Whether `agreeing` nodes in one state outvote `ahead` nodes that announced more (`POL-6`).
     /// Otherwise one liar could block a topic that has a majority against it.
     pub(crate) const fn outvotes(self, agreeing: usize, ahead: usize) -> bool {
         self.requires_agreement() && agreeing > ahead
@@ -89,8 +90,9 @@ fn storage_first<'a, P: Proof + 'a>(
 ) -> RuleResult<'a, P> {
     let complete = candidates
         .iter()
-        .find(|it| it.coverage() == Some(Coverage::Complete));
-    // Once one archive is complete, do not wait for another that needs over an hour.
+        .find(|candidate| candidate.coverage() == Some(Coverage::Complete));
+    // Wait for every open archive, even if one is complete already: another may hold entries that
+    // the first has not seen. The exception is an archive that would need over an hour.
     let is_awaited = |candidate: &&Candidate<'_, P>| {
         candidate.is_archive() && !(complete.is_some() && candidate.provider.outcome.is_crawling())
     };
@@ -101,8 +103,12 @@ fn storage_first<'a, P: Proof + 'a>(
     if let Some(archive) = complete {
         return RuleResult::Synced(archive);
     }
+    // No archive confirms the whole history, so settle for partial coverage. It must connect to the
+    // history that is already held, or "synced" would hide a gap.
     let joins_held = |candidate: &&Candidate<'_, P>| {
-        candidate.coverage().is_some_and(|c| held.is_reached_by(&c))
+        candidate
+            .coverage()
+            .is_some_and(|coverage| held.is_reached_by(&coverage))
     };
     match candidate::deepest(candidates.iter().filter(joins_held)) {
         Some(candidate) => RuleResult::Synced(candidate),
@@ -123,8 +129,10 @@ fn strict_majority<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> Rul
         .iter()
         .filter(|candidate| candidate.has_vote())
         .collect();
-    let of = voters.len();
-    agreement(&voters, |agreed| agreed * 2 > of)
+    // Providers that were cut or refused still count as voters. If they dropped out, a single
+    // provider could become the majority just because the others had failed.
+    let total = voters.len();
+    agreement(&voters, |agreed| agreed * 2 > total)
 }
 
 fn quorum<'a, P: Proof + 'a>(
@@ -151,6 +159,7 @@ fn agreement<'a, P: Proof + 'a>(
         let state = candidate.proof().map(Proof::state);
         winner.is_some_and(|group| state == Some(group.state))
     });
+    // A winning group can still lack a voucher, if all its members are incomplete archives.
     match candidate::deepest(members) {
         Some(candidate) => RuleResult::Synced(candidate),
         None => pending_or_ended(voters.iter().copied()),
@@ -242,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_refused_with_what_was_given() {
+    fn an_invalid_rule_is_refused_and_quoted() {
         let texts = [
             "",
             "StorageFirst",

@@ -1,13 +1,14 @@
 //! Decides whether an archive can vouch for its own completeness (`POL-5`).
+//!
+//! Having had the whole history once is not enough, because other archives accept entries too. The
+//! node must also account for each of them.
 
 use std::collections::BTreeSet;
 
 use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
-    candidate::{
-        Candidate, {self},
-    },
+    candidate::{self, Candidate},
     facts::{Facts, ProviderWait},
     ledger::Account,
     outcome::Proof,
@@ -29,14 +30,19 @@ pub(crate) fn self_check<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_,
         return SelfCheck::Insufficient;
     }
     let archives = || candidates.iter().filter(|candidate| candidate.is_archive());
+    // An archive with an open outcome may be about to show us entries that we lack.
     let open = candidate::open(archives());
     if !open.is_empty() {
         return SelfCheck::Pending(open);
     }
+    // The worst account decides. This node's earlier stores count as well: after a restore from a
+    // backup, it may lack entries that it had announced itself.
     let accounts = archives().map(|archive| archive.provider.account);
     if accounts.chain([facts.me.account]).max() != Some(Account::Settled) {
         return SelfCheck::Insufficient;
     }
+    // Peers keep the entries that were written while this archive was down, and its own bucket may
+    // be newer than a restored store.
     let others = still_to_compare(facts, facts.me.is_behind);
     if others.is_empty() && !facts.me.is_checking_bucket {
         SelfCheck::Complete
@@ -52,8 +58,9 @@ pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
     // A complete archive has accounted for the nodes that this one cannot reach.
     let is_vouched_for = candidates
         .iter()
-        .any(|it| it.coverage() == Some(Coverage::Complete));
+        .any(|candidate| candidate.coverage() == Some(Coverage::Complete));
     let groups = candidate::groups_by_state(&candidates);
+    // The 1 is this node, which is not among the candidates.
     let agreeing = 1 + candidate::members_in(&groups, facts.me.state).len();
     let outvotes = rule.outvotes(agreeing, candidate::ahead(facts, &candidates));
     let archives = candidates
@@ -73,13 +80,16 @@ pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
 /// The connected peers to compare with first: known peers after a start, and trusted ones while
 /// behind. Unlike archives, they are not waited for when unreachable.
 fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> {
-    let starts = facts.provider_wait == ProviderWait::Ongoing;
+    let is_starting = facts.provider_wait == ProviderWait::Ongoing;
     let is_awaited = |provider: &crate::ProviderFacts<P>| {
-        let asked_for = starts && provider.may_be_ahead;
-        let asked_again = is_behind && provider.trust.is_some();
-        provider.connected && provider.outcome.is_open() && (asked_for || asked_again)
+        let after_start = is_starting && provider.may_be_ahead;
+        let while_behind = is_behind && provider.trust.is_some();
+        provider.connected && provider.outcome.is_open() && (after_start || while_behind)
     };
-    let awaited = facts.providers.iter().filter(|(_, it)| is_awaited(it));
+    let awaited = facts
+        .providers
+        .iter()
+        .filter(|(_, provider)| is_awaited(provider));
     awaited.map(|(node, _)| *node).collect()
 }
 

@@ -85,7 +85,7 @@ pub fn space_verdict(facts: &SpaceFacts) -> SpaceVerdict {
     let in_state = |wanted: TopicState| -> Vec<TopicId> {
         let state_of = |topic| facts.topics.get(topic).copied();
         let topics = manifest.topics.iter();
-        let found = topics.filter(|t| state_of(t).unwrap_or(TopicState::Pending) == wanted);
+        let found = topics.filter(|topic| state_of(topic).unwrap_or(TopicState::Pending) == wanted);
         found.copied().collect()
     };
     let version = manifest.version;

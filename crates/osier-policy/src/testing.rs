@@ -133,7 +133,7 @@ pub(crate) fn untrusted(outcome: TestOutcome) -> TestProvider {
     }
 }
 
-/// An empty client whose search is over.
+/// An empty client whose provider wait is over.
 pub(crate) fn facts(providers: impl IntoIterator<Item = (NodeId, TestProvider)>) -> TestFacts {
     Facts {
         providers: providers.into_iter().collect(),

@@ -1,11 +1,18 @@
 //! Computes a topic's verdict from its facts.
+//!
+//! [`verdict()`] asks three questions in order:
+//!
+//! 1. Can this node vouch for itself (`self_check`)?
+//! 2. If not, do the drained providers satisfy the topic's rule (`rule`)?
+//! 3. If they do, has any archive announced entries that are still missing here (`ledger`)?
+//!
+//! A provider is *drained* when its whole snapshot is verified to be stored locally. The node whose
+//! evidence the verdict rests on is the *voucher*.
 
 use osier_core::{Coverage, NodeId, StateHash};
 
 use crate::{
-    candidate::{
-        Candidate, {self},
-    },
+    candidate::{self, Candidate},
     facts::{Facts, ProviderWait},
     ledger::Account,
     outcome::Proof,
@@ -99,7 +106,8 @@ pub struct AgreementGroup {
 pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     let candidates = candidate::candidates(facts);
     let still_pending = candidate::count(&candidate::open(&candidates));
-    // Under a rule that requires agreement, a node vouches for itself only when alone.
+    // Under a rule that requires agreement, a node vouches for itself only when alone. Otherwise
+    // its own word would replace the votes that the rule asks for.
     if candidates.is_empty() || !rule.requires_agreement() {
         match self_check(facts, &candidates) {
             SelfCheck::Complete => return self_vouched(rule, facts, &candidates, still_pending),
@@ -113,6 +121,8 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
         }
     }
     match rule.evaluate(&candidates, facts.me.held) {
+        // The voucher may be honest and still out of date. For example, archive A showed us 1,000
+        // entries and died, and archive B, which never saw them, says "complete" with 100.
         RuleResult::Synced(voucher) if is_outdone(rule, voucher, facts, &candidates) => {
             outdone(rule, facts.provider_wait, &candidates, still_pending)
         }
@@ -121,6 +131,8 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
             waiting,
             still_pending,
         },
+        // Right after a start nobody is connected yet. Without this arm, every topic would report a
+        // failure before its first dial had finished.
         RuleResult::Ended if may_change(&candidates, facts.provider_wait) => Verdict::Pending {
             waiting: Vec::new(),
             still_pending,
@@ -137,6 +149,8 @@ fn is_outdone<P: Proof>(
     candidates: &[Candidate<'_, P>],
 ) -> bool {
     let ahead = candidate::ahead(facts, candidates);
+    // Only "complete" can be contradicted by an announcement. A voucher with a floor claims no more
+    // than its own snapshot.
     if ahead == 0 || voucher.coverage() != Some(Coverage::Complete) {
         return false;
     }
@@ -156,7 +170,9 @@ fn outdone<P: Proof>(
 ) -> Verdict<P> {
     let ahead = candidates
         .iter()
-        .filter(|it| it.provider.account == Account::Ahead);
+        .filter(|candidate| candidate.provider.account == Account::Ahead);
+    // An archive that is ahead may be out of reach. It gets until the end of the provider wait to
+    // connect.
     let waiting = candidate::open(ahead);
     if waiting.is_empty() && provider_wait == ProviderWait::Over {
         return failed(rule, candidates, still_pending);
@@ -167,8 +183,8 @@ fn outdone<P: Proof>(
     }
 }
 
-/// Whether to defer failure: during the search a provider may still connect, gain trust, or finish
-/// its own sync (`POL-17`).
+/// Whether to defer failure: during the provider wait, a provider may still connect, gain trust,
+/// or finish its own sync (`POL-17`).
 fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], provider_wait: ProviderWait) -> bool {
     let connected = candidates
         .iter()
@@ -194,6 +210,8 @@ fn self_vouched<P: Proof>(
     }
     let camps = candidate::groups_by_state(candidates);
     let agree = candidate::count(candidate::members_in(&camps, facts.me.state));
+    // This node is not among the candidates, so a single provider in the same state already makes
+    // two histories that agree.
     let convergence = match (camps.len(), agree) {
         (0 | 1, 0) => Convergence::Unverified,
         (0 | 1, with) => Convergence::Converged { with },
@@ -231,6 +249,7 @@ fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
     }
+    // The voucher is in its own group, and agreeing with itself proves nothing.
     match candidate::count(candidate::members_in(&camps, state)) {
         0 | 1 => Convergence::Unverified,
         with => Convergence::Converged { with },
@@ -244,6 +263,8 @@ fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u
             .iter()
             .filter(|candidate| rule.counts(candidate.standing.role)),
     );
+    // Report a disagreement only if it can be the reason why the rule is not satisfied. Providers
+    // that the rule does not count were left out above for the same reason.
     if rule.requires_agreement() && camps.len() > 1 {
         return Verdict::Diverged {
             camps,
@@ -262,11 +283,11 @@ fn failed<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: 
             Reason::RoleNotCounted
         }
     };
-    let anyone = candidates
+    let is_any_connected = candidates
         .iter()
         .any(|candidate| candidate.provider.connected);
     Verdict::Failed {
-        failure: if anyone {
+        failure: if is_any_connected {
             Failure::Exhausted
         } else {
             Failure::NoProvider

@@ -139,11 +139,15 @@ impl Record {
         if self.is_lost() {
             return Account::Settled;
         }
+        // Being in reach counts only once we hold what the store first presented. Until then it may
+        // have entries from the time when nobody was watching it.
         let present_run = match self.contact {
             Contact::Visiting { run, version } if self.covers_version(version) => Some(run),
             _ => None,
         };
         if self.newest_covered().is_none() {
+            // A busy archive is always slightly ahead. If we have drained this very run, gossip
+            // brings the rest (`GOS-8`). After a restart that promise is void.
             let is_on_its_way = is_drained && present_run == Some(self.newest.checkpoint.run);
             return if is_on_its_way {
                 Account::Settled
@@ -151,6 +155,7 @@ impl Record {
                 Account::Ahead
             };
         }
+        // Everything announced is held. What remains is whether it took more without announcing it.
         if present_run.is_some() || self.has_ended() {
             Account::Settled
         } else {
@@ -163,12 +168,13 @@ impl Record {
             return self.learn_unsigned(heard);
         }
         if heard.version() <= self.newest.version() {
+            // An older checkpoint is worth keeping as a stepping stone: it may be covered sooner.
             let is_useful = heard.version() < self.newest.version()
                 && !self.covers_version(heard.version())
                 && self
                     .earlier
                     .as_ref()
-                    .is_none_or(|it| it.version() < heard.version());
+                    .is_none_or(|earlier| earlier.version() < heard.version());
             if is_useful {
                 self.earlier = Some(heard.clone());
             }
@@ -185,9 +191,13 @@ impl Record {
         } else if was_lost && is_same {
             self.declare_lost();
         }
+        // Prefer the last covered checkpoint as `earlier`. It is what we can still prove, and pass
+        // on, until the newest is covered.
         if was_covered || self.earlier.is_none() {
             self.earlier = Some(previous);
         }
+        // An idle archive keeps signing the same history with later times. No session is needed to
+        // cover those.
         if was_covered && is_same {
             self.cover(heard);
         }
@@ -287,7 +297,10 @@ impl Record {
     }
 
     pub(super) fn cover(&mut self, heard: &Heard) -> Change {
-        if self.covered.is_some_and(|it| it.version > heard.version()) {
+        if self
+            .covered
+            .is_some_and(|covered| covered.version > heard.version())
+        {
             return Change::None;
         }
         let position = self.covered.map(|covered| covered.version.position);
@@ -295,8 +308,10 @@ impl Record {
             version: heard.version(),
             time: heard.time(),
         });
-        let until = heard.checkpoint.complete_until;
-        self.complete_until = until.map(|it| it.min(heard.at)).or(self.complete_until);
+        if let Some(until) = heard.checkpoint.complete_until {
+            // The signer's clock may be ahead. This time may be early, but never late (`CMP-44`).
+            self.complete_until = Some(until.min(heard.at));
+        }
         if self.newest_covered().is_some() {
             self.earlier = None;
         }
@@ -310,15 +325,19 @@ impl Record {
     /// Adopts what a covered checkpoint says of this store. Returns `None` if that is nothing new.
     pub(super) fn inherit(&mut self, cover: &Cover) -> Option<Change> {
         let reaches_newest = cover.version >= self.newest.version();
+        // Another archive's report that this store left or was lost is stale if we know a later
+        // checkpoint, or are in contact with the store ourselves.
         let is_last_word = reaches_newest && !self.is_visiting();
         if cover.sequel == Sequel::Lost {
-            let is_news = is_last_word && !self.is_lost();
-            return is_news.then(|| {
-                self.declare_lost();
-                Change::Standing
-            });
+            if !is_last_word || self.is_lost() {
+                return None;
+            }
+            self.declare_lost();
+            return Some(Change::Standing);
         }
-        let included = self.uncovered().find(|it| it.version() <= cover.version);
+        let included = self
+            .uncovered()
+            .find(|heard| heard.version() <= cover.version);
         let mut change = included.cloned().map(|heard| self.cover(&heard));
         if !reaches_newest && !self.covers_version(cover.version) {
             self.covered = Some(Covered {
@@ -340,10 +359,8 @@ impl Record {
                 heard.at = Timestamp::default();
             }
         }
-        if let Some(covered) = self
-            .covered
-            .as_mut()
-            .filter(|it| it.time.is_far_ahead_of(now))
+        if let Some(covered) = &mut self.covered
+            && covered.time.is_far_ahead_of(now)
         {
             covered.time = Timestamp::default();
         }

@@ -104,7 +104,7 @@ fn passed_on(ledger: &Ledger) -> Vec<Signed<Checkpoint>> {
 }
 
 fn envelopes<const N: usize>(heard: [&Heard; N]) -> [Signed<Checkpoint>; N] {
-    heard.map(|it| it.signed.clone().unwrap())
+    heard.map(|heard| heard.signed.clone().unwrap())
 }
 
 fn reloaded(ledger: &Ledger) -> Ledger {
@@ -112,7 +112,7 @@ fn reloaded(ledger: &Ledger) -> Ledger {
 }
 
 #[test]
-fn nothing_is_expected_of_a_node_that_was_never_heard_of() {
+fn an_unknown_node_is_settled() {
     let ledger = ledger();
     assert_eq!(account(&ledger, A), Account::Settled);
     assert_eq!((ledger.since(id(A)), ledger.complete_until()), (None, None));
@@ -139,9 +139,9 @@ fn an_announcement_outlives_its_download_and_a_restart() {
 }
 
 #[test]
-fn the_newest_goes_by_version_and_not_by_count_or_time() {
+fn checkpoints_are_ordered_by_version_and_not_by_count_or_time() {
     let before = signed(A, 9, 900);
-    let revoked = signed_with(A, 4, 100, |it| it.version.position = 10);
+    let revoked = signed_with(A, 4, 100, |checkpoint| checkpoint.version.position = 10);
     for order in [[&before, &revoked], [&revoked, &before]] {
         let mut ledger = ledger();
         for heard in order {
@@ -180,9 +180,13 @@ fn a_later_checkpoint_of_the_same_history_is_covered_at_once() {
     drain(&mut ledger, &signed(A, 5, 100));
     ledger.learn(&signed(A, 5, 200));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
-    ledger.learn(&signed_with(A, 5, 300, |it| it.state = state(77)));
+    ledger.learn(&signed_with(A, 5, 300, |checkpoint| {
+        checkpoint.state = state(77)
+    }));
     assert_eq!(account(&ledger, A), Account::Ahead);
-    ledger.learn(&signed_with(A, 5, 400, |it| it.state = state(77)));
+    ledger.learn(&signed_with(A, 5, 400, |checkpoint| {
+        checkpoint.state = state(77)
+    }));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
 }
 
@@ -197,14 +201,14 @@ fn news_from_a_drained_archive_is_on_its_way_only_while_that_process_is_in_reach
     assert_eq!(ledger.account(id(A), false), Account::Ahead);
 
     let mut cloned = ledger.clone();
-    cloned.learn(&signed_with(A, 7, 300, |it| it.run = 2));
+    cloned.learn(&signed_with(A, 7, 300, |checkpoint| checkpoint.run = 2));
     assert_eq!(cloned.account(id(A), true), Account::Ahead);
     ledger.leave(id(A));
     assert_eq!(ledger.account(id(A), true), Account::Ahead);
 }
 
 #[test]
-fn an_equal_history_covers_a_checkpoint_whoever_delivered_it() {
+fn an_equal_history_covers_a_checkpoint_from_any_source() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 5, 100));
     ledger.learn(&signed(A, 6, 200));
@@ -224,7 +228,9 @@ fn an_equal_history_covers_a_checkpoint_whoever_delivered_it() {
 fn tips_cover_a_checkpoint_only_if_they_speak_for_all_that_is_uncovered() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 5, 100));
-    ledger.learn(&signed_with(A, 8, 200, |it| it.tips.after = 5));
+    ledger.learn(&signed_with(A, 8, 200, |checkpoint| {
+        checkpoint.tips.after = 5
+    }));
     assert_eq!(ledger.tips_to_check(4), [], "too few entries to hold it");
     for entries in [5, 8] {
         assert_eq!(account(&ledger, A), Account::Ahead);
@@ -262,11 +268,11 @@ fn a_clock_that_is_ahead_makes_no_time_late() {
 #[test]
 fn a_copy_of_an_outdated_archive_is_as_outdated() {
     let mut ledger = ledger();
-    let outdated = |it: &mut Checkpoint| it.complete_until = Some(at(50));
+    let outdated = |checkpoint: &mut Checkpoint| checkpoint.complete_until = Some(at(50));
     drain(&mut ledger, &signed_with(A, 5, 100, outdated));
     drain(
         &mut ledger,
-        &signed_with(B, 5, 200, |it| it.complete_until = None),
+        &signed_with(B, 5, 200, |checkpoint| checkpoint.complete_until = None),
     );
     assert_eq!(ledger.complete_until(), Some(at(50)));
 }
@@ -284,7 +290,7 @@ fn the_present_is_proven_only_up_to_the_stores_that_may_have_gone_on() {
 }
 
 #[test]
-fn a_loss_forgets_what_was_held_but_not_what_was_announced() {
+fn a_loss_forgets_coverage_but_not_announcements() {
     let mut ledger = ledger();
     drain(&mut ledger, &signed(A, 5, 100));
     ledger.set_text_asked(id(A), TextSource::Node, 4);
@@ -327,7 +333,11 @@ fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 5, 1));
     let stores = 1..=u8::try_from(LEDGER_STORES_MAX).unwrap();
-    let of_store = |n: u8| signed_with(B, 5, 100 + u64::from(n), |it| it.store = store(n));
+    let of_store = |n: u8| {
+        signed_with(B, 5, 100 + u64::from(n), |checkpoint| {
+            checkpoint.store = store(n)
+        })
+    };
     let heard: Vec<Heard> = stores.map(of_store).collect();
     for heard in &heard {
         drain(&mut ledger, heard);
@@ -337,24 +347,32 @@ fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
     let [oldest, second] = envelopes([&heard[0], &heard[1]]);
     assert!(!ledger.knows(&oldest) && ledger.knows(&second));
 
-    let listed: Vec<StoreId> = ledger.covers().iter().map(|it| it.store).collect();
+    let listed: Vec<StoreId> = ledger.covers().iter().map(|cover| cover.store).collect();
     let newest = heard.iter().rev().take(CHECKPOINT_COVERS_MAX);
     assert_eq!(
         listed,
-        newest.map(|it| it.checkpoint.store).collect::<Vec<_>>()
+        newest
+            .map(|heard| heard.checkpoint.store)
+            .collect::<Vec<_>>()
     );
 }
 
 #[test]
-fn a_copy_that_has_outgrown_what_it_lost_does_not_answer_for_it() {
+fn a_diverged_copy_does_not_cover_the_original() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 7, 100));
-    let copy = signed_with(A, 9, 200, |it| (it.run, it.run_start) = (2, 5));
+    let copy = signed_with(A, 9, 200, |checkpoint| {
+        checkpoint.run = 2;
+        checkpoint.run_start = 5;
+    });
     ledger.meet(&copy);
     ledger.cover(&copy);
     assert_eq!(ledger.account(id(A), true), Account::Ahead);
 
-    let restarted = signed_with(A, 9, 300, |it| (it.run, it.run_start) = (3, 7));
+    let restarted = signed_with(A, 9, 300, |checkpoint| {
+        checkpoint.run = 3;
+        checkpoint.run_start = 7;
+    });
     ledger.meet(&restarted);
     ledger.cover(&restarted);
     assert_eq!(ledger.account(id(A), true), Account::Settled);
@@ -368,7 +386,7 @@ fn a_declaration_covers_the_last_checkpoints_of_that_run_but_not_a_new_run() {
     ledger.learn(&signed(A, 7, 200));
     assert_eq!(ledger.account(id(A), false), Account::Settled);
 
-    let back = signed_with(A, 8, 2_000, |it| it.run = 2);
+    let back = signed_with(A, 8, 2_000, |checkpoint| checkpoint.run = 2);
     ledger.cover(&back);
     assert_eq!(ledger.account(id(A), false), Account::Open);
 }
@@ -381,18 +399,23 @@ fn an_archive_that_has_gained_text_is_asked_again() {
     ledger.set_text_asked(id(A), TextSource::Node, 4);
     ledger.learn(&signed(A, 8, 200));
     assert_eq!(ledger.text_asked(id(A), TextSource::Node), 4);
-    ledger.learn(&signed_with(A, 8, 300, |it| it.version.position = 9));
+    ledger.learn(&signed_with(A, 8, 300, |checkpoint| {
+        checkpoint.version.position = 9
+    }));
     assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
 }
 
 #[test]
-fn what_a_copy_announces_counts_too() {
+fn announcements_of_a_copy_count_too() {
     let mut ledger = ledger();
-    let original = signed_with(A, 7, 100, |it| it.run_start = 2);
+    let original = signed_with(A, 7, 100, |checkpoint| checkpoint.run_start = 2);
     ledger.meet(&original);
     ledger.cover(&original);
     ledger.leave(id(A));
-    let copy = signed_with(A, 6, 200, |it| (it.run, it.run_start) = (2, 5));
+    let copy = signed_with(A, 6, 200, |checkpoint| {
+        checkpoint.run = 2;
+        checkpoint.run_start = 5;
+    });
     ledger.learn(&copy);
     assert_eq!(ledger.account(id(A), false), Account::Ahead);
     ledger.cover_state(set(6), state(6));

@@ -164,7 +164,7 @@ fn retry_times_are_kept() {
 
 /// `POL-2`: untrusted peers are a last resort, asked one at a time, and never block others.
 #[test]
-fn strangers_come_last() {
+fn untrusted_peers_are_asked_last() {
     let mut facts = facts([
         (node(1), untrusted(UNASKED)),
         (node(2), untrusted(UNASKED)),
@@ -189,7 +189,7 @@ fn strangers_come_last() {
 /// Given enough wake-ups, every eligible provider is asked exactly once. Disconnected providers are
 /// never asked.
 #[test]
-fn everybody_is_asked_in_the_end() {
+fn every_provider_is_asked_in_the_end() {
     let mut facts = facts((0..6).map(|n| {
         let role = if n % 2 == 0 {
             Role::Replay

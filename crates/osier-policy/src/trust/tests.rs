@@ -25,7 +25,7 @@ fn owner_is_an_archive_without_a_grant() {
 
 /// `POL-2`: nobody owns a public topic, and the all-zero id is not trusted there.
 #[test]
-fn public_topic_trusts_nobody() {
+fn a_public_topic_has_no_trusted_nodes() {
     let list = TrustList::new(NodeId::NOBODY);
     assert_eq!(list.trusted(NodeId::NOBODY), None);
     assert!(list.entries().is_empty());
@@ -62,7 +62,7 @@ fn removal_denies() {
 
 /// The listing matches the trust predicate, best first.
 #[test]
-fn entries_are_what_is_trusted() {
+fn entries_lists_the_trusted_nodes() {
     let mut list = TrustList::new(node(1));
     list.set_grants([(node(2), REPLAY), (node(3), standing(20, Role::Archive))]);
     list.trust(node(4), standing(200, Role::Peer)).unwrap();

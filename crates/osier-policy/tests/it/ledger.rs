@@ -79,7 +79,7 @@ fn judge(vector: &mut Value) {
         "since": ledger.since(archive()).map(Timestamp::as_millis),
         "complete until": ledger.complete_until().map(Timestamp::as_millis),
         "passed on": ledger.to_pass_on().count(),
-        "text asked of node and bucket": sources.map(|it| ledger.text_asked(archive(), it)),
+        "text asked of node and bucket": sources.map(|source| ledger.text_asked(archive(), source)),
         "recovery": recovery,
     });
 }

@@ -23,7 +23,7 @@ fn a_store_that_was_seen_to_leave_stays_settled() {
 }
 
 #[test]
-fn a_node_that_was_not_running_saw_nothing() {
+fn a_node_that_was_not_running_sees_no_departure() {
     let mut suspended = in_sync();
     suspended.sleep();
     for mut ledger in [suspended, reloaded(&in_sync())] {
@@ -47,7 +47,10 @@ fn a_store_that_left_with_more_is_not_listed_as_gone() {
 fn a_store_that_came_back_must_be_seen_to_leave_again() {
     let mut ledger = in_sync();
     ledger.leave(id(A));
-    drain(&mut ledger, &signed_with(A, 5, 200, |it| it.run = 2));
+    drain(
+        &mut ledger,
+        &signed_with(A, 5, 200, |checkpoint| checkpoint.run = 2),
+    );
     assert_eq!(account(&reloaded(&ledger), A), Account::Open);
 }
 
@@ -63,7 +66,7 @@ fn a_checkpoint_from_after_its_departure_reopens_a_store() {
         let mut watching = in_sync();
         watching.leave(id(A));
         let mut restarted = reloaded(&watching);
-        let later = signed_with(A, 5, ms, |it| it.run = run);
+        let later = signed_with(A, 5, ms, |checkpoint| checkpoint.run = run);
         restarted.learn(&later);
         assert_eq!(account(&restarted, A), expected, "run {run} at {ms}");
 
@@ -76,7 +79,7 @@ fn a_checkpoint_from_after_its_departure_reopens_a_store() {
 
 #[test]
 fn a_new_store_does_not_answer_for_the_old_one() {
-    let wiped = signed_with(A, 0, 900, |it| it.store = store(7));
+    let wiped = signed_with(A, 0, 900, |checkpoint| checkpoint.store = store(7));
     let mut absent = reloaded(&in_sync());
     drain(&mut absent, &wiped);
     assert_eq!(absent.account(id(A), true), Account::Open);
@@ -90,7 +93,10 @@ fn a_new_store_does_not_answer_for_the_old_one() {
 #[test]
 fn a_rolled_back_copy_does_not_answer_for_its_store() {
     let mut ledger = reloaded(&in_sync());
-    drain(&mut ledger, &signed_with(A, 3, 900, |it| it.run = 2));
+    drain(
+        &mut ledger,
+        &signed_with(A, 3, 900, |checkpoint| checkpoint.run = 2),
+    );
     assert_eq!(ledger.account(id(A), true), Account::Open);
     assert_eq!(ledger.announced(id(A)), 5);
     assert_eq!(ledger.since(id(A)), Some(at(100)));
@@ -109,23 +115,24 @@ fn a_session_that_gossip_has_overtaken_is_no_rollback() {
 #[test]
 fn a_successor_replaces_a_store_but_a_clone_does_not() {
     let first = signed(A, 5, 100);
-    let second = signed_with(A, 5, 200, |it| {
-        it.store = store(7);
-        it.covers = vec![cover_of(&first, Sequel::Left)];
+    let second = signed_with(A, 5, 200, |checkpoint| {
+        checkpoint.store = store(7);
+        checkpoint.covers = vec![cover_of(&first, Sequel::Left)];
     });
     let mut ledger = in_sync();
     drain(&mut ledger, &second);
     assert!(!ledger.has_absent_store(id(A)));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
 
-    let lists_second = |it: &mut Checkpoint| it.covers = vec![cover_of(&second, Sequel::Open)];
+    let lists_second =
+        |checkpoint: &mut Checkpoint| checkpoint.covers = vec![cover_of(&second, Sequel::Open)];
     ledger.learn(&signed_with(A, 5, 150, lists_second));
     assert!(ledger.has_absent_store(id(A)));
     assert_eq!(ledger.since(id(A)), Some(at(150)));
 }
 
 #[test]
-fn a_declaration_gives_up_only_what_was_announced_before_it() {
+fn a_declaration_gives_up_only_earlier_announcements() {
     let mut ledger = in_sync();
     let lost = signed(B, 9, 200);
     ledger.learn(&lost);
@@ -160,7 +167,7 @@ fn a_declaration_gives_up_only_what_was_announced_before_it() {
 fn a_declaration_gives_up_own_stores_that_turn_up_later() {
     for (ms, expected) in [(500, Account::Settled), (501, Account::Ahead)] {
         let mut ledger = ledger();
-        let earlier = signed_with(ME, 9, ms, |it| it.store = store(7));
+        let earlier = signed_with(ME, 9, ms, |checkpoint| checkpoint.store = store(7));
         let mut undeclared = ledger.clone();
         undeclared.learn_own(&earlier);
         assert_eq!(account(&undeclared, ME), Account::Ahead);

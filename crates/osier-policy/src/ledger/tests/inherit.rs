@@ -4,8 +4,8 @@ use super::*;
 
 /// A checkpoint of `node` that lists another.
 fn listing(node: u8, listed: &Heard, sequel: Sequel) -> Heard {
-    signed_with(node, 20, 500, |it| {
-        it.covers = vec![cover_of(listed, sequel)];
+    signed_with(node, 20, 500, |checkpoint| {
+        checkpoint.covers = vec![cover_of(listed, sequel)];
     })
 }
 
@@ -114,7 +114,7 @@ fn a_list_counts_although_its_signer_has_gone_on() {
 fn a_list_names_a_store_and_not_a_node() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 5, 100));
-    let other_store = signed_with(A, 9, 200, |it| it.store = store(7));
+    let other_store = signed_with(A, 9, 200, |checkpoint| checkpoint.store = store(7));
     drain(&mut ledger, &listing(B, &other_store, Sequel::Left));
     assert_eq!(account(&ledger, A), Account::Ahead);
 }

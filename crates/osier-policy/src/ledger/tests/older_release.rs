@@ -54,14 +54,14 @@ fn an_upgraded_store_continues_unless_it_has_lost_entries() {
         let mut ledger = restarted();
         drain(
             &mut ledger,
-            &signed_with(A, entries, 200, |it| it.currency = currency),
+            &signed_with(A, entries, 200, |checkpoint| checkpoint.currency = currency),
         );
         assert_eq!(account(&ledger, A), expected, "{entries}, {currency:?}");
     }
 }
 
 #[test]
-fn a_hint_is_news_only_beyond_what_was_announced() {
+fn a_hint_is_news_only_beyond_the_announced_count() {
     let mut ledger = ledger();
     drain(&mut ledger, &signed(A, 5, 100));
     assert!(!ledger.hint(id(A), 5, None));
@@ -84,9 +84,9 @@ fn a_hint_lasts_until_as_much_is_held_or_signed() {
     assert!(hinted.has_uncovered());
 
     let ends: [fn(&mut Ledger); 3] = [
-        |it| assert!(it.cover_hint(id(A), 7)),
-        |it| assert!(it.cover_state(set(7), state(7))),
-        |it| it.cover(&signed(A, 7, 200)),
+        |ledger| assert!(ledger.cover_hint(id(A), 7)),
+        |ledger| assert!(ledger.cover_state(set(7), state(7))),
+        |ledger| ledger.cover(&signed(A, 7, 200)),
     ];
     for end in ends {
         let mut ledger = hinted.clone();

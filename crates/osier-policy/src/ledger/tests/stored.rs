@@ -50,26 +50,38 @@ fn a_cut_or_extended_ledger_is_refused() {
 fn each_change_says_how_soon_it_must_be_stored() {
     type Step = (fn(&mut Ledger), Change);
     let steps: [Step; 17] = [
-        (|it| it.meet(&signed(A, 5, 100)), Change::Standing),
-        (|it| it.cover(&signed(A, 5, 100)), Change::Progress),
-        (|it| it.learn(&signed(A, 5, 200)), Change::None),
-        (|it| drain(it, &signed(A, 5, 300)), Change::None),
-        (|it| it.learn(&signed(A, 6, 400)), Change::Progress),
-        (|it| it.leave(id(A)), Change::Standing),
-        (|it| it.leave(id(A)), Change::None),
-        (|it| it.meet(&signed(A, 6, 500)), Change::Standing),
-        (|it| assert!(it.hint(id(B), 1, None)), Change::Progress),
+        (|ledger| ledger.meet(&signed(A, 5, 100)), Change::Standing),
+        (|ledger| ledger.cover(&signed(A, 5, 100)), Change::Progress),
+        (|ledger| ledger.learn(&signed(A, 5, 200)), Change::None),
+        (|ledger| drain(ledger, &signed(A, 5, 300)), Change::None),
+        (|ledger| ledger.learn(&signed(A, 6, 400)), Change::Progress),
+        (|ledger| ledger.leave(id(A)), Change::Standing),
+        (|ledger| ledger.leave(id(A)), Change::None),
+        (|ledger| ledger.meet(&signed(A, 6, 500)), Change::Standing),
         (
-            |it| it.set_text_asked(id(A), TextSource::Node, 1),
+            |ledger| assert!(ledger.hint(id(B), 1, None)),
             Change::Progress,
         ),
-        (|it| it.retain(|_| true), Change::None),
-        (|it| it.retain(|node| node == id(A)), Change::Standing),
+        (
+            |ledger| ledger.set_text_asked(id(A), TextSource::Node, 1),
+            Change::Progress,
+        ),
+        (|ledger| ledger.retain(|_| true), Change::None),
+        (
+            |ledger| ledger.retain(|node| node == id(A)),
+            Change::Standing,
+        ),
         (Ledger::forget_coverage, Change::Standing),
         (Ledger::forget_coverage, Change::None),
-        (|it| it.renew(store(7)), Change::Standing),
-        (|it| it.set_recovery(Recovery::default()), Change::Standing),
-        (|it| it.set_recovery(Recovery::default()), Change::None),
+        (|ledger| ledger.renew(store(7)), Change::Standing),
+        (
+            |ledger| ledger.set_recovery(Recovery::default()),
+            Change::Standing,
+        ),
+        (
+            |ledger| ledger.set_recovery(Recovery::default()),
+            Change::None,
+        ),
     ];
     let mut ledger = ledger();
     for (number, (step, expected)) in steps.into_iter().enumerate() {

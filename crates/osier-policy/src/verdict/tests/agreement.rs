@@ -17,11 +17,11 @@ fn two_providers_disagree() {
         (node(1), provider(2, Role::Archive, drained(COMPLETE, 1))),
         (node(2), provider(1, Role::Archive, drained(COMPLETE, 2))),
     ]);
-    let camp = |n: u64, s: u8| AgreementGroup {
+    let group = |n: u64, s: u8| AgreementGroup {
         state: state(s),
         members: vec![node(n)],
     };
-    let both = vec![camp(2, 2), camp(1, 1)];
+    let both = vec![group(2, 2), group(1, 1)];
     let Verdict::Synced {
         by, convergence, ..
     } = storage_first(&facts)
@@ -59,7 +59,7 @@ fn majority_disagrees_with_the_best_rank() {
     let Convergence::Diverged { camps } = convergence else {
         panic!("one does not");
     };
-    let members: Vec<_> = camps.into_iter().map(|camp| camp.members).collect();
+    let members: Vec<_> = camps.into_iter().map(|group| group.members).collect();
     assert_eq!(members, [vec![node(1)], vec![node(3), node(2)]]);
     let fourth = provider(4, Role::Archive, refused(None));
     facts.providers.insert(node(4), fourth);
@@ -85,7 +85,7 @@ fn quorum_counts_a_role() {
     assert_eq!(
         best,
         Some((node(2), COMPLETE)),
-        "the deepest of the camp speaks"
+        "the deepest of the group speaks"
     );
     facts
         .providers
@@ -101,7 +101,7 @@ fn quorum_counts_a_role() {
 
 /// `POL-6`: the number of agreeing providers.
 #[test]
-fn convergence_counts_those_who_drained_alike() {
+fn convergence_counts_providers_drained_in_the_same_state() {
     let archive = |outcome| provider(1, Role::Archive, outcome);
     let mut facts = facts([(node(1), archive(drained(COMPLETE, 1)))]);
     let convergence_of = |facts: &TestFacts| match storage_first(facts) {

@@ -36,7 +36,7 @@ fn is_complete_by_itself(facts: &TestFacts) -> bool {
 }
 
 #[test]
-fn an_archive_that_never_had_everything_completes_nobody() {
+fn an_archive_that_never_had_everything_cannot_confirm_completeness() {
     let mut facts = facts([(node(1), trusted(incomplete(1)))]);
     let reasons = [(node(1), Reason::Incomplete)];
     for rule in [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority] {
@@ -47,7 +47,7 @@ fn an_archive_that_never_had_everything_completes_nobody() {
     assert_eq!(
         waiting(&storage_first(&facts)),
         Some(&[][..]),
-        "it may get the rest while the search lasts"
+        "it may get the rest during the provider wait"
     );
 }
 
@@ -95,8 +95,8 @@ fn an_archive_that_still_sends_is_waited_for_beside_a_complete_one() {
 
 #[test]
 fn an_owner_that_lost_its_store_is_complete_only_by_an_archive() {
-    let ring = provider(1, Role::Replay, drained(from(50), 1));
-    let mut facts = facts([(node(1), ring)]);
+    let replay = provider(1, Role::Replay, drained(from(50), 1));
+    let mut facts = facts([(node(1), replay)]);
     assert_eq!(said(&storage_first(&facts)), Some((node(1), from(50))));
     facts
         .providers
@@ -157,7 +157,7 @@ fn an_archive_that_may_have_missed_something_is_not_complete() {
 }
 
 #[test]
-fn an_archive_that_is_behind_asks_writers_before_it_speaks() {
+fn an_archive_that_is_behind_asks_writers_before_it_vouches() {
     let writer = |outcome| provider(1, Role::Peer, outcome);
     let mut facts = archive([(1, writer(Outcome::Unasked))]);
     assert!(is_complete_by_itself(&facts));
@@ -190,7 +190,7 @@ fn ahead(outcome: TestOutcome) -> TestProvider {
 }
 
 #[test]
-fn an_older_archive_does_not_complete_what_another_has_announced() {
+fn an_older_archive_cannot_confirm_after_another_announced_more() {
     let older = (node(1), trusted(drained(COMPLETE, 1)));
     let mut facts = facts([older, (node(2), away(Account::Ahead))]);
     let reasons = [(node(1), Reason::Outdone), (node(2), Reason::Lost)];
@@ -222,7 +222,7 @@ fn a_majority_outvotes_an_announcement_but_a_tie_does_not() {
 }
 
 #[test]
-fn a_node_that_lost_its_store_does_not_answer_for_the_one_that_was_not_seen() {
+fn a_new_store_does_not_stand_in_for_an_unseen_one() {
     for wiped in [trusted(incomplete(1)), ahead(outdated(1))] {
         let facts = facts([(node(1), trusted(outdated(2))), (node(2), wiped)]);
         assert_eq!(said(&storage_first(&facts)), None);
@@ -244,7 +244,7 @@ fn an_archive_answers_neither_for_its_earlier_store_nor_before_its_bucket() {
 
 /// `CMP-3`.
 #[test]
-fn a_marker_lists_the_archives_that_nobody_answers_for() {
+fn a_marker_lists_the_archives_that_are_not_accounted_for() {
     let mut facts = archive([
         (1, away(Account::Settled)),
         (2, away(Account::Open)),

@@ -216,7 +216,7 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
                 starts
                     || planned
                         .iter()
-                        .all(|it| facts.providers[*it].trust.is_some())
+                        .all(|node| facts.providers[*node].trust.is_some())
             );
         }
         Verdict::Failed { reasons, .. } => {
@@ -318,7 +318,7 @@ fn another_finished_session_never_retracts_synced() {
                 let mut later = facts.clone();
                 later.providers.get_mut(node).unwrap().outcome = end;
                 let Verdict::Synced { coverage: then, .. } = verdict(rule, &later) else {
-                    let is_ahead = |it: &TestProvider| it.account == Account::Ahead;
+                    let is_ahead = |provider: &TestProvider| provider.account == Account::Ahead;
                     assert!(
                         coverage != Coverage::Complete && facts.providers.values().any(is_ahead),
                         "{rule} withdrew: {facts:#?} to {later:#?}"

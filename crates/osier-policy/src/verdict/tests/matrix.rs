@@ -24,9 +24,9 @@ fn replay_only_is_never_complete() {
     }
 }
 
-/// `POL-6`: a ring whose floor is above the local history leaves a reported gap.
+/// `POL-6`: a replay node whose floor is above the local history leaves a reported gap.
 #[test]
-fn ring_above_what_was_held_is_too_shallow() {
+fn a_floor_above_the_held_history_is_too_shallow() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(150), 1)))]);
     facts.me.held = Contiguous::UpTo(place(149));
     let floor = place(150);
@@ -183,7 +183,7 @@ fn no_network_then_network() {
 
 /// `POL-17`: one refusal is not final while another provider may connect.
 #[test]
-fn nothing_fails_while_another_may_connect() {
+fn failure_is_deferred_while_another_provider_may_connect() {
     let mut late = provider(2, Role::Archive, Outcome::Unasked);
     late.connected = false;
     let mut facts = facts([

@@ -41,7 +41,7 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
     if voucher.is_some_and(|row| is_contradicted(rule, &all, row, facts.me.account)) {
         let may_send = |row: &&Row<'_>| row.provider.account == Account::Ahead && row.open();
         let ranked = best_first(&all);
-        let waiting: Vec<_> = ranked.iter().filter(may_send).map(|it| it.node).collect();
+        let waiting: Vec<_> = ranked.iter().filter(may_send).map(|row| row.node).collect();
         if waiting.is_empty() && facts.provider_wait == ProviderWait::Over {
             return failed(rule, &all, still_pending);
         }
@@ -68,7 +68,7 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
         return pending(waiting);
     }
     let counted = all.iter().filter(|row| row.counts(rule)).copied().collect();
-    let camps = camps(&counted);
+    let camps = agreement_groups(&counted);
     let agreeing = matches!(rule, Rule::StrictMajority | Rule::Quorum { .. });
     if agreeing && camps.len() >= 2 {
         return Verdict::Diverged {
@@ -336,7 +336,7 @@ fn waits_for(rule: Rule, all: &[Row<'_>]) -> Vec<NodeId> {
     best_first(&waiting).iter().map(|row| row.node).collect()
 }
 
-fn camps(rows: &Vec<Row<'_>>) -> Vec<AgreementGroup> {
+fn agreement_groups(rows: &Vec<Row<'_>>) -> Vec<AgreementGroup> {
     let drained: Vec<_> = rows
         .iter()
         .filter(|r| r.drained().is_some())
@@ -365,7 +365,7 @@ fn convergence(all: &[Row<'_>], voucher: Row<'_>) -> Convergence {
         .collect();
     if drained.iter().any(|row| row.state() != voucher.state()) {
         return Convergence::Diverged {
-            camps: camps(&drained),
+            camps: agreement_groups(&drained),
         };
     }
     match u32::try_from(drained.len()).unwrap() {
@@ -390,7 +390,7 @@ fn my_convergence(all: &[Row<'_>], mine: StateHash) -> Convergence {
         },
         [] | [_] => Convergence::Unverified,
         _ => Convergence::Diverged {
-            camps: camps(&drained),
+            camps: agreement_groups(&drained),
         },
     }
 }
