@@ -63,7 +63,9 @@ impl Channel {
         version: u16,
         now: Instant,
     ) {
-        if let Some(checkpoints) = sent.filter(|_| version > WIRE_VERSION_2) {
+        if version > WIRE_VERSION_2
+            && let Some(checkpoints) = sent
+        {
             self.send(Message::Checkpoints(checkpoints), now);
         }
     }

@@ -5,6 +5,13 @@
 //! ```
 //!
 //! `ClientEnded` is emitted as soon as the marker is checked. Uploads may continue after that.
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | `receive` | handling the provider's messages, and finding the difference |
+//! | `upload` | sending the entries that the provider lacks |
+//! | `text` | asking for the text of entries that are stored without it |
+//! | `verify` | checking the marker, which yields [`Evidence`] |
 
 mod receive;
 mod text;
@@ -91,7 +98,10 @@ impl ClientConfig {
             self.request,
             &ack.proof,
         );
-        proven.then_some(()).ok_or(Rule::Proof.into())
+        if !proven {
+            return Err(Rule::Proof.into());
+        }
+        Ok(())
     }
 }
 
@@ -110,12 +120,12 @@ pub struct ClientSession {
     config: ClientConfig,
     /// The snapshot described in `Hello`, against which the difference is computed.
     view: Box<dyn View>,
-    state: State,
+    state: ClientState,
     channel: Channel,
 }
 
 #[derive(Debug)]
-enum State {
+enum ClientState {
     /// `Hello` was sent.
     Asked,
     Granted(Box<Granted>),
@@ -160,12 +170,12 @@ impl Granted {
 
     fn state_name(&self) -> &'static str {
         match (&self.parked, &self.finding) {
-            (Some(_), _) => "a marker is judged",
-            (None, Finding::HeadsAwaited) => "heads are awaited",
-            (None, Finding::HeadsCompared(_)) => "heads are compared",
-            (None, Finding::HeadsAnswered) => "an answer to heads is awaited",
-            (None, Finding::Ranges(_)) => "ranges are compared",
-            (None, Finding::Done) => "entries are received",
+            (Some(_), _) => "verifying the marker",
+            (None, Finding::HeadsAwaited) => "waiting for heads",
+            (None, Finding::HeadsCompared(_)) => "comparing heads",
+            (None, Finding::HeadsAnswered) => "waiting for the answer to our heads",
+            (None, Finding::Ranges(_)) => "comparing ranges",
+            (None, Finding::Done) => "receiving entries",
         }
     }
 }
@@ -184,7 +194,7 @@ impl ClientSession {
         let mut session = Self {
             config,
             view,
-            state: State::Asked,
+            state: ClientState::Asked,
             channel: Channel::new(now),
         };
         session.channel.send(hello, now);
@@ -193,17 +203,17 @@ impl ClientSession {
 
     fn granted(&self) -> Option<&Granted> {
         match &self.state {
-            State::Granted(granted) => Some(granted),
-            State::Asked | State::Tail(_) | State::Over => None,
+            ClientState::Granted(granted) => Some(granted),
+            ClientState::Asked | ClientState::Tail(_) | ClientState::Over => None,
         }
     }
 
     fn state_name(&self) -> &'static str {
         match &self.state {
-            State::Asked => "a grant is awaited",
-            State::Granted(granted) => granted.state_name(),
-            State::Tail(_) => "the last uploads are sent",
-            State::Over => "over",
+            ClientState::Asked => "waiting for the session to be accepted",
+            ClientState::Granted(granted) => granted.state_name(),
+            ClientState::Tail(_) => "sending the last uploads",
+            ClientState::Over => "over",
         }
     }
 
@@ -224,19 +234,19 @@ impl ClientSession {
     }
 
     fn has_ended(&self) -> bool {
-        matches!(self.state, State::Tail(_) | State::Over)
+        matches!(self.state, ClientState::Tail(_) | ClientState::Over)
     }
 
     fn end(&mut self, end: ClientEnd) {
         assert!(!self.has_ended(), "a session ends once");
-        self.state = State::Over;
+        self.state = ClientState::Over;
         self.channel.push(SessionOutput::ClientEnded(end));
     }
 
     /// Stops the session. If only uploads were left, its earlier result stands.
     fn abort(&mut self, end: ClientEnd) {
         if self.has_ended() {
-            self.state = State::Over;
+            self.state = ClientState::Over;
         } else {
             self.end(end);
         }
@@ -245,10 +255,10 @@ impl ClientSession {
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
         let name = message.name();
         match (&mut self.state, message) {
-            (State::Over, _) | (State::Tail(_), Message::Alive(_)) => Ok(()),
-            (State::Asked, Message::HelloAck(ack)) => self.on_ack(ack, now),
-            (State::Asked, Message::Refuse(refuse)) => self.on_refuse(&refuse),
-            (State::Granted(granted), Message::Alive(alive)) => {
+            (ClientState::Over, _) | (ClientState::Tail(_), Message::Alive(_)) => Ok(()),
+            (ClientState::Asked, Message::HelloAck(ack)) => self.on_ack(ack, now),
+            (ClientState::Asked, Message::Refuse(refuse)) => self.on_refuse(&refuse),
+            (ClientState::Granted(granted), Message::Alive(alive)) => {
                 // A keep-alive is progress only while the provider has something to compare.
                 let is_comparing =
                     granted.finding.awaits_provider() && alive.phase == Phase::Finding;
@@ -257,15 +267,15 @@ impl ClientSession {
                 }
                 Ok(())
             }
-            (State::Granted(granted), Message::Failed(marker)) => {
+            (ClientState::Granted(granted), Message::Failed(marker)) => {
                 let reason = granted.open_failure(marker, &self.config)?;
                 self.end(ClientEnd::Failed(reason));
                 Ok(())
             }
-            (State::Granted(granted), message) => {
+            (ClientState::Granted(granted), message) => {
                 granted.on_message(message, &self.config, &*self.view, &mut self.channel, now)
             }
-            (State::Asked | State::Tail(_), _) => Err(self.unexpected(name)),
+            (ClientState::Asked | ClientState::Tail(_), _) => Err(self.unexpected(name)),
         }
     }
 
@@ -293,7 +303,7 @@ impl ClientSession {
         // A comparison keeps its snapshot, so each further commit would only add to the file.
         let is_paced = matches!(ack.mode, Mode::Empty | Mode::Resume)
             && self.config.source.offloads(self.config.topic);
-        self.state = State::Granted(Box::new(Granted {
+        self.state = ClientState::Granted(Box::new(Granted {
             mode: ack.mode,
             finding: Finding::begin(ack.mode),
             intake: Intake::new(self.config.topic, floor).paced(is_paced),
@@ -317,7 +327,7 @@ impl ClientSession {
 
     /// Authenticates the buffered entries if the buffer is due or no more are expected.
     fn flush(&mut self, now: Instant) -> Result<(), Fault> {
-        let State::Granted(granted) = &mut self.state else {
+        let ClientState::Granted(granted) = &mut self.state else {
             return Ok(());
         };
         let all = granted.expected == Some(granted.intake.arrived().count());
@@ -331,7 +341,7 @@ impl ClientSession {
 
     /// Checks the parked marker, if any, and acts on the result.
     fn advance(&mut self, now: Instant) {
-        let State::Granted(granted) = &mut self.state else {
+        let ClientState::Granted(granted) = &mut self.state else {
             return;
         };
         match granted.verify_marker(&self.config, &*self.view, now) {
@@ -354,13 +364,14 @@ impl ClientSession {
             Ok(view) => view.summary().state,
             Err(error) => return self.end(ClientEnd::Fault(error.into())),
         };
-        let State::Granted(granted) = std::mem::replace(&mut self.state, State::Asked) else {
+        let ClientState::Granted(granted) = std::mem::replace(&mut self.state, ClientState::Asked)
+        else {
             unreachable!("only a granted session is concluded");
         };
         self.end(end);
         self.channel.send(granted.reply(verdict, state), now);
         if !granted.upload.is_done() {
-            self.state = State::Tail(granted.upload);
+            self.state = ClientState::Tail(granted.upload);
         }
     }
 
@@ -378,23 +389,23 @@ impl ClientSession {
 
     fn phase(&self) -> Phase {
         match &self.state {
-            State::Granted(granted) if matches!(granted.finding, Finding::Done) => {
+            ClientState::Granted(granted) if matches!(granted.finding, Finding::Done) => {
                 if granted.intake.is_settled() {
                     Phase::Sending
                 } else {
                     Phase::Storing
                 }
             }
-            State::Asked | State::Granted(_) => Phase::Finding,
-            State::Tail(_) | State::Over => Phase::Sending,
+            ClientState::Asked | ClientState::Granted(_) => Phase::Finding,
+            ClientState::Tail(_) | ClientState::Over => Phase::Sending,
         }
     }
 
     fn sent(&self) -> u64 {
         match &self.state {
-            State::Granted(granted) => granted.upload.sent(),
-            State::Tail(upload) => upload.sent(),
-            State::Asked | State::Over => 0,
+            ClientState::Granted(granted) => granted.upload.sent(),
+            ClientState::Tail(upload) => upload.sent(),
+            ClientState::Asked | ClientState::Over => 0,
         }
     }
 }
@@ -411,8 +422,12 @@ fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), R
     if !possible || (ack.token_unserviceable && !token_shown) {
         return Err(Rule::Mode);
     }
-    let compares = matches!(ack.mode, Mode::Heads | Mode::Ranges);
-    let floor = window::common_floor(&ours.coverage, &theirs.coverage).filter(|_| compares);
+    // The window follows from the two floors. A provider that could choose it freely could leave
+    // any part of the history out of the comparison.
+    let floor = match ack.mode {
+        Mode::Heads | Mode::Ranges => window::common_floor(&ours.coverage, &theirs.coverage),
+        Mode::Equal | Mode::Empty | Mode::Resume => None,
+    };
     if ack.window.map(|window| window.floor) == floor {
         Ok(())
     } else {
@@ -444,7 +459,7 @@ impl Session for ClientSession {
     }
 
     fn work(&mut self, now: Instant) -> bool {
-        let State::Granted(granted) = &mut self.state else {
+        let ClientState::Granted(granted) = &mut self.state else {
             return false;
         };
         match granted.compare(&*self.view, &mut self.channel, now) {
@@ -461,7 +476,7 @@ impl Session for ClientSession {
     }
 
     fn withheld(&mut self, entries: Vec<EntryHash>) {
-        if let State::Granted(granted) = &mut self.state {
+        if let ClientState::Granted(granted) = &mut self.state {
             granted.withheld.note(entries);
         }
     }
@@ -469,7 +484,7 @@ impl Session for ClientSession {
     fn durable(&mut self, batch: u64, ok: bool, now: Instant) {
         let was_blocked = !self.wants_input();
         self.channel.liveness.on_progress(now);
-        let State::Granted(granted) = &mut self.state else {
+        let ClientState::Granted(granted) = &mut self.state else {
             return;
         };
         if !ok {
@@ -496,8 +511,10 @@ impl Session for ClientSession {
 
     fn stream_closed(&mut self, now: Instant) {
         match &mut self.state {
-            State::Asked | State::Tail(_) | State::Over => self.abort(ClientEnd::Lost),
-            State::Granted(granted) => {
+            ClientState::Asked | ClientState::Tail(_) | ClientState::Over => {
+                self.abort(ClientEnd::Lost)
+            }
+            ClientState::Granted(granted) => {
                 granted.remote.closed = true;
                 let is_parked = granted.parked.is_some();
                 if let Err(fault) = self.flush(now) {
@@ -566,9 +583,9 @@ impl Session for ClientSession {
             return None;
         }
         let upload = match &mut self.state {
-            State::Granted(granted) => &mut granted.upload,
-            State::Tail(upload) => upload,
-            State::Asked | State::Over => return None,
+            ClientState::Granted(granted) => &mut granted.upload,
+            ClientState::Tail(upload) => upload,
+            ClientState::Asked | ClientState::Over => return None,
         };
         let message = match upload.next_bulk(&*self.view) {
             Ok(message) => message,
@@ -581,21 +598,21 @@ impl Session for ClientSession {
             self.channel.liveness.on_sent(now);
             self.channel.liveness.on_progress(now);
         }
-        if matches!(&self.state, State::Tail(upload) if upload.is_done()) {
-            self.state = State::Over;
+        if matches!(&self.state, ClientState::Tail(upload) if upload.is_done()) {
+            self.state = ClientState::Over;
         }
         message
     }
 
     fn wants_input(&self) -> bool {
         match &self.state {
-            State::Asked | State::Tail(_) => true,
-            State::Granted(granted) => granted.intake.has_room() && !granted.remote.closed,
-            State::Over => false,
+            ClientState::Asked | ClientState::Tail(_) => true,
+            ClientState::Granted(granted) => granted.intake.has_room() && !granted.remote.closed,
+            ClientState::Over => false,
         }
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.state, State::Over)
+        matches!(self.state, ClientState::Over)
     }
 }

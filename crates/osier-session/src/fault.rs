@@ -9,7 +9,7 @@ use crate::{frame::FrameError, view::ViewError};
 pub enum Fault {
     #[error("the peer's bytes are malformed: {0}")]
     Malformed(#[from] MalformedBytes),
-    #[error("the peer broke {id}: {0}", id = .0.id())]
+    #[error("the peer violated {id}: {0}", id = .0.id())]
     PeerMisbehaved(#[from] Rule),
     #[error("the peer is incompatible: {0}")]
     Incompatible(#[from] Incompatible),
@@ -33,82 +33,84 @@ pub enum MalformedBytes {
 pub enum Incompatible {
     #[error("wire version {0} was not offered")]
     WireVersion(u16),
-    #[error("range frames of version {0:#04x}")]
+    #[error("range frames of version {0:#04x} are not supported")]
     RangeVersion(u8),
 }
 
 /// A protocol violation by the peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Rule {
-    #[error("{message} has no place while {at}")]
+    #[error("unexpected {message} while {at}")]
     Unexpected {
         message: &'static str,
-        /// What the session was doing.
+        /// What the session was doing, such as "comparing heads".
         at: &'static str,
     },
     /// The provider does not hold the topic's secret.
-    #[error("the provider's proof does not hold")]
+    #[error("the provider's proof of membership is invalid")]
     Proof,
     #[error("the mode contradicts the summaries")]
     Mode,
-    #[error("heads are not sorted, unique and at most 4096")]
+    #[error("the heads are unsorted, repeated or more than 4096")]
     HeadsForm,
     #[error("the heads do not hash to the state")]
     HeadsState,
     #[error("ranges: {0}")]
     Ranges(osier_reconcile::Misbehaved),
-    #[error("a range frame of more than 512 KiB")]
+    #[error("a range frame is larger than 512 KiB")]
     RangeLong,
     /// A client that lists more ids than it said it holds.
-    #[error("more ids than entries")]
+    #[error("the peer listed more ids than it has entries")]
     RangeIds,
-    #[error("the window does not follow from the floors")]
+    #[error("the compared window does not match the floors of the two sides")]
     Window,
-    #[error("a batch has 1 to 4096 entries")]
+    #[error("a batch is empty or has more than 4096 entries")]
     BatchForm,
-    #[error("an entry of another topic")]
+    #[error("an entry belongs to another topic")]
     ForeignTopic,
-    #[error("more entries than announced")]
+    #[error("more entries arrived than were announced")]
     TooManyEntries,
-    #[error("the number of entries contradicts what was said before")]
+    #[error("the announced number of entries contradicts an earlier message")]
     Expect,
-    #[error("an entry that was not asked for")]
+    #[error("an entry was not requested")]
     NotAsked,
     /// An entry that its author did not sign, and no authentic successor.
-    #[error("an entry that is not authentic")]
+    #[error("an entry has an invalid signature and no authentic successor")]
     Unauthentic,
-    #[error("wants what is not held, or too much")]
+    #[error("a request for entries is malformed, too large, or names an unknown entry")]
     Want,
-    #[error("uploads that are not what was announced or asked for")]
+    #[error("the uploads differ from those announced or requested")]
     Uploads,
-    #[error("holes are not sorted, unique and bounded")]
+    #[error("the list of holes is unsorted, too long or unexpected")]
     HolesForm,
-    #[error("at most 32 peers with 8 addresses each, told of once")]
+    #[error(
+        "the list of peers was sent twice or is too large (at most 32 peers with 8 addresses each)"
+    )]
     PeersForm,
-    #[error("checkpoints are few and small, and sent once")]
+    #[error("the checkpoints were sent twice, or are too many or too large")]
     CheckpointsForm,
-    #[error("a token of at most 256 bytes")]
+    #[error("a resume token is longer than 256 bytes")]
     TokenForm,
-    #[error("the marker's signature does not hold")]
+    #[error("the marker's signature is invalid")]
     MarkerSignature,
     #[error("the marker's signer is not the session's provider")]
     MarkerSigner,
-    #[error("a marker for another topic")]
+    #[error("the marker is for another topic")]
     MarkerTopic,
-    #[error("a marker of another session")]
+    #[error("the marker is for another session")]
     MarkerSession,
-    #[error("a marker for another requester")]
+    #[error("the marker is for another requester")]
     MarkerRequester,
-    #[error("a marker for another request")]
+    #[error("the marker is for another request")]
     MarkerRequest,
-    #[error("the marker speaks for another snapshot than was announced")]
+    #[error("the marker does not describe the announced snapshot")]
     MarkerSnapshot,
     /// A marker whose heads or holes contradict its own digests.
     #[error("the marker contradicts itself")]
     MarkerContent,
-    #[error("two markers in one session")]
+    #[error("two different markers arrived in one session")]
     MarkerTwice,
-    #[error("a verdict on another session")]
+    #[error("the client's verdict is for another session")]
     ReceivedSession,
 }
 
@@ -207,7 +209,7 @@ impl From<osier_reconcile::ReconcileError<ViewError>> for Fault {
             E::Incompatible { version } => Incompatible::RangeVersion(version).into(),
             E::Misbehaved(rule) => Rule::Ranges(rule).into(),
             E::Storage(error) => Self::Local(error),
-            E::Ended => Self::unexpected("Range", "the ranges are settled"),
+            E::Ended => Self::unexpected("Range", "no range exchange is open"),
         }
     }
 }

@@ -1,6 +1,9 @@
 //! Validates and authenticates received entries before they are stored (`SES-10`).
 //!
 //! Entries are parsed, buffered, authenticated in bulk, and tracked until they are durable.
+//!
+//! An entry with a bad signature is not rejected at once. It *waits*, because a later entry by the
+//! same author can still authenticate it by linking to it (`ENT-10`).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -100,8 +103,12 @@ impl Intake {
 
     /// When to flush the buffer. `None` while the disk is busy, since larger batches are cheaper.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        let is_disk_free = self.in_flight.batches.is_empty();
-        let since = self.buffered.since.filter(|_| is_disk_free)?;
+        if !self.in_flight.batches.is_empty() {
+            return None;
+        }
+        let since = self.buffered.since?;
+        // The wait grows with the transfer. A few entries are stored promptly, whereas a long
+        // download needs large batches, or signature checks would dominate its cost.
         let wait = Duration::from_millis(self.arrived.count() / FLUSH_ENTRIES_PER_MS);
         Some(since.after(wait.clamp(FLUSH_AFTER, FLUSH_AFTER_MAX)))
     }
@@ -148,9 +155,12 @@ impl Intake {
         token: Option<Token>,
         now: Instant,
     ) -> Result<(), Fault> {
-        if token.as_ref().is_some_and(|t| t.0.len() > TOKEN_BYTES_MAX) {
+        if let Some(token) = &token
+            && token.0.len() > TOKEN_BYTES_MAX
+        {
             return Err(Rule::TokenForm.into());
         }
+        // The marker counts what the provider sent, so tally before authenticating.
         for entry in &batch {
             self.arrived.note(&entry.hash());
             self.buffered.bytes += entry.size();
@@ -158,7 +168,9 @@ impl Intake {
         self.buffered.since.get_or_insert(now);
         self.buffered.entries.extend(batch);
         // A later token subsumes an earlier one.
-        self.buffered.token = token.or(self.buffered.token.take());
+        if token.is_some() {
+            self.buffered.token = token;
+        }
         Ok(())
     }
 
@@ -183,7 +195,7 @@ impl Intake {
             verified.extend(self.waiting.release(&links, &mut self.keys));
         }
         // A token asserts that everything before it is stored, which waiting entries are not.
-        let token = token.filter(|_| !self.has_waiting());
+        let token = if self.has_waiting() { None } else { token };
         Ok(self.start_commit(verified, token))
     }
 
@@ -211,11 +223,12 @@ impl Intake {
         if entries.is_empty() {
             return None;
         }
-        let floor = self.floor;
-        entries
-            .iter()
-            .filter(|entry| window::contains(floor.as_ref(), &entry.order_key()))
-            .for_each(|entry| self.counted.insert(&entry.hash()));
+        for entry in &entries {
+            // Tips below the floor are transferred too, but they are not in the window's sum.
+            if window::contains(self.floor.as_ref(), &entry.order_key()) {
+                self.counted.insert(&entry.hash());
+            }
+        }
         let batch = self.next_batch;
         self.next_batch += 1;
         self.in_flight.insert(batch, &entries);
@@ -266,8 +279,9 @@ struct Waiting {
     entries: VecDeque<SignedEntry>,
     bytes: usize,
     evicted: bool,
-    /// How many of the oldest entries had no link in the log as of this position.
-    looked_up: (usize, Lsn),
+    /// How many of the oldest entries had no link in the log when it ended at `looked_up_at`.
+    looked_up: usize,
+    looked_up_at: Lsn,
 }
 
 impl Waiting {
@@ -280,7 +294,7 @@ impl Waiting {
         while self.entries.len() > UNAUTHENTIC_MAX || self.bytes > UNAUTHENTIC_BYTES_MAX {
             let oldest = self.entries.pop_front().expect("over a bound above zero");
             self.bytes -= oldest.size();
-            self.looked_up.0 = self.looked_up.0.saturating_sub(1);
+            self.looked_up = self.looked_up.saturating_sub(1);
             self.evicted = true;
         }
     }
@@ -293,13 +307,16 @@ impl Waiting {
         view: &dyn View,
         compared: &dyn View,
     ) -> Result<BTreeSet<EntryHash>, ViewError> {
+        // The fresh entries are authentic but not stored yet, so the store cannot report their
+        // links. Each link is paired with its author: nobody can authenticate another's entry.
         let named: BTreeSet<(EntryHash, NodeId)> = fresh
             .iter()
             .filter_map(|entry| Some((entry.header().prev()?, entry.header().author())))
             .collect();
         let last = view.point().last;
-        let (looked_up, upto) = std::mem::take(&mut self.looked_up);
-        let looked_up = if upto == last { looked_up } else { 0 };
+        // A log that has grown may link to any waiting entry, so all are looked up again.
+        let cached = std::mem::take(&mut self.looked_up);
+        let looked_up = if self.looked_up_at == last { cached } else { 0 };
         let mut todo = Vec::new();
         for (at, entry) in self.entries.iter().enumerate() {
             let hash = entry.hash();
@@ -318,6 +335,7 @@ impl Waiting {
             .collect();
         let mut linked = BTreeSet::new();
         let all = self.entries.len();
+        // An entry that has become authentic authenticates its own predecessor in turn.
         while let Some(hash) = todo.pop() {
             let Some(entry) = by_hash.get(&hash) else {
                 continue;
@@ -333,7 +351,8 @@ impl Waiting {
             }
         }
         // The caller releases the linked entries next.
-        self.looked_up = (all - linked.len(), last);
+        self.looked_up = all - linked.len();
+        self.looked_up_at = last;
         Ok(linked)
     }
 
@@ -353,7 +372,7 @@ impl Waiting {
         self.bytes = self.entries.iter().map(SignedEntry::size).sum();
         // `linked` has already matched the authors.
         let checked = authenticate(linked, keys, &|hash, _| links.contains(hash));
-        assert!(checked.waiting.is_empty(), "what is linked is authentic");
+        assert!(checked.waiting.is_empty(), "linked entries are authentic");
         checked.verified
     }
 }
@@ -365,8 +384,8 @@ mod tests {
     use super::*;
     use crate::testing::{MemorySource, PairConfig};
 
-    /// A peer that sends what nobody vouches for, one by one, costs the disk no more than as many
-    /// entries do: once it was asked for all of them with each.
+    /// A peer that sends badly signed entries one by one causes a linear number of store lookups,
+    /// not a quadratic one.
     #[test]
     fn waiting_entries_are_looked_up_once() {
         let topic = PairConfig::topic();

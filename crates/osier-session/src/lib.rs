@@ -31,6 +31,7 @@
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `slice` | a client that fetches only part of the history |
 //! | `bucket` | the marker in a bucket, and its verification |
+//! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
 //! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |

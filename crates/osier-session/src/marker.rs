@@ -34,7 +34,7 @@ pub struct Vouched {
     pub holes: Vec<EntryHash>,
     /// Digest over all holes in hash order; zeros when there are more than 65,536.
     pub holes_digest: [u8; 32],
-    /// The part that was compared when either side is a ring; none for all of it.
+    /// The part that was compared if either side has pruned; `None` for the whole history.
     pub window: Option<Window>,
 }
 

@@ -134,11 +134,11 @@ pub struct HelloAck {
     pub mode: Mode,
     /// Whether the client's token was unusable, forcing another mode.
     pub token_unserviceable: bool,
-    /// The part of the order that is compared when either side is a ring; none for all of it.
+    /// The part of the order that is compared if either side has pruned; `None` for all of it.
     pub window: Option<Window>,
 }
 
-/// The range compared when either side is a ring, so pruned entries are not resent (`SES-9`).
+/// The range compared if either side has pruned, so pruned entries are not resent (`SES-9`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     /// The higher of both floors.

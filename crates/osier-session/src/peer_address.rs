@@ -24,7 +24,7 @@ pub(crate) fn check(peers: &[PeerAddress]) -> Result<(), Rule> {
             && peer
                 .addresses
                 .iter()
-                .all(|it| it.len() <= ADDRESS_BYTES_MAX)
+                .all(|address| address.len() <= ADDRESS_BYTES_MAX)
     };
     if peers.len() <= PEERS_SHARED_MAX && peers.iter().all(is_bounded) {
         Ok(())

@@ -6,6 +6,13 @@
 //! ```
 //!
 //! The marker describes only the snapshot taken in `accept`, never the client's uploads.
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | `plan` | choosing the mode of the session |
+//! | `finding` | finding the difference by heads or by ranges |
+//! | `stream` | sending the entries, the holes, the marker and at most one repair |
+//! | `upload` | receiving the entries that the provider lacks |
 
 mod finding;
 mod plan;
@@ -215,9 +222,10 @@ impl ProviderSession {
     }
 
     /// Whether either side has pruned, or may prune during the session.
-    fn involves_ring(&self) -> bool {
-        let ring = Role::Replay;
-        self.window.is_some() || self.config.role == ring || self.client_role == ring
+    fn involves_replay_node(&self) -> bool {
+        self.window.is_some()
+            || self.config.role == Role::Replay
+            || self.client_role == Role::Replay
     }
 
     fn end(&mut self, end: ProviderEnd) {
@@ -264,11 +272,11 @@ impl ProviderSession {
     fn state_name(&self) -> &'static str {
         match (&self.finding, self.marker_sent) {
             _ if self.over => "over",
-            (Finding::Heads(_), _) => "heads are awaited",
-            (Finding::Comparing(..), _) => "heads are compared",
-            (Finding::Ranges(_), _) => "ranges are compared",
-            (Finding::Done, false) => "entries are sent",
-            (Finding::Done, true) => "the verdict is awaited",
+            (Finding::Heads(_), _) => "waiting for heads",
+            (Finding::Comparing(..), _) => "comparing heads",
+            (Finding::Ranges(_), _) => "comparing ranges",
+            (Finding::Done, false) => "sending entries",
+            (Finding::Done, true) => "waiting for the client's verdict",
         }
     }
 
@@ -346,7 +354,7 @@ impl ProviderSession {
             return;
         }
         self.release_range(now);
-        if let Err(fault) = self.uploads.check(self.involves_ring()) {
+        if let Err(fault) = self.uploads.check(self.involves_replay_node()) {
             return self.fail(fault, now);
         }
         let Some(received) = self.received else {

@@ -32,7 +32,7 @@ pub struct Span {
 /// Ends with [`ClientEnd::Sliced`] once the entries are durable.
 pub struct SliceSession {
     config: ClientConfig,
-    state: State,
+    state: SliceState,
     /// Disjoint and ascending.
     wanted: Vec<Span>,
     missing: Vec<Span>,
@@ -42,7 +42,7 @@ pub struct SliceSession {
 }
 
 #[derive(Debug, Clone)]
-enum State {
+enum SliceState {
     Asked,
     /// Waiting for the provider's range frame.
     Granted(HelloAck),
@@ -68,7 +68,7 @@ impl SliceSession {
         Ok(Self {
             intake: Intake::new(config.topic, None),
             config,
-            state: State::Asked,
+            state: SliceState::Asked,
             wanted,
             missing: Vec::new(),
             in_flight: 0,
@@ -78,30 +78,33 @@ impl SliceSession {
 
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
         match (self.state.clone(), message) {
-            (State::Storing | State::Over, _)
+            (SliceState::Storing | SliceState::Over, _)
             | (_, Message::Alive(_) | Message::Peers(_) | Message::Checkpoints(_))
-            | (State::Receiving(_), Message::Want(_) | Message::Expect(_) | Message::Holes(_)) => {}
-            (State::Asked, Message::HelloAck(ack)) => {
+            | (
+                SliceState::Receiving(_),
+                Message::Want(_) | Message::Expect(_) | Message::Holes(_),
+            ) => {}
+            (SliceState::Asked, Message::HelloAck(ack)) => {
                 self.config.check_ack(&ack)?;
                 self.channel.push(SessionOutput::Started((&ack).into()));
-                self.state = State::Granted(ack);
+                self.state = SliceState::Granted(ack);
             }
-            (State::Asked, Message::Refuse(refuse)) => self.end(ClientEnd::Refused {
+            (SliceState::Asked, Message::Refuse(refuse)) => self.end(ClientEnd::Refused {
                 reason: refuse.reason,
                 retry_after_ms: refuse.retry_after_ms,
             }),
-            (State::Granted(ack), Message::Range(frame)) => {
+            (SliceState::Granted(ack), Message::Range(frame)) => {
                 if self.wanted.is_empty() {
                     self.missing = self.missing_spans(&frame.0, ack.summary.set.count())?;
                 }
                 self.channel.send(request(&self.wanted), now);
-                self.state = State::Receiving(ack);
+                self.state = SliceState::Receiving(ack);
             }
-            (State::Receiving(ack), Message::Entries(batch)) => {
+            (SliceState::Receiving(ack), Message::Entries(batch)) => {
                 self.on_entries(batch, ack.summary.set.count(), now)?;
             }
             (
-                State::Granted(ack) | State::Receiving(ack),
+                SliceState::Granted(ack) | SliceState::Receiving(ack),
                 Message::Complete(_) | Message::CompleteV1(_),
             ) => {
                 let received = Received {
@@ -110,10 +113,10 @@ impl SliceSession {
                     state: self.config.source.view(self.config.topic)?.summary().state,
                 };
                 self.channel.send(Message::Received(received), now);
-                self.state = State::Storing;
+                self.state = SliceState::Storing;
             }
             (_, Message::Failed(_)) => self.end(ClientEnd::Lost),
-            (_, message) => return Err(Fault::unexpected(message.name(), "a slice is fetched")),
+            (_, message) => return Err(Fault::unexpected(message.name(), "fetching a slice")),
         }
         self.flush(now)
     }
@@ -125,7 +128,12 @@ impl SliceSession {
         let mut ranges = Frame::decode(frame).map_err(malformed)?.ranges();
         let mut bounds = Vec::new();
         for _ in 0..RANGE_BUCKETS {
-            bounds.extend(ranges.next_range().map_err(malformed)?.map(|it| it.upper));
+            bounds.extend(
+                ranges
+                    .next_range()
+                    .map_err(malformed)?
+                    .map(|range| range.upper),
+            );
         }
         let view = self.config.source.view(self.config.topic)?;
         let entries = total.div_ceil(bounds.len().max(1) as u64);
@@ -158,7 +166,7 @@ impl SliceSession {
 
     /// Entries that only a successor in another span can authenticate are left to a full session.
     fn flush(&mut self, now: Instant) -> Result<(), Fault> {
-        let is_last = matches!(self.state, State::Storing);
+        let is_last = matches!(self.state, SliceState::Storing);
         if is_last || !self.is_over() && self.intake.is_due(now) {
             let source = &*self.config.source;
             let ingest = self
@@ -190,7 +198,7 @@ impl SliceSession {
 
     fn end(&mut self, end: ClientEnd) {
         if !self.is_over() {
-            self.state = State::Over;
+            self.state = SliceState::Over;
             self.channel.push(SessionOutput::ClientEnded(end));
         }
     }
@@ -242,7 +250,7 @@ impl Session for SliceSession {
     }
 
     fn stream_closed(&mut self, _now: Instant) {
-        if !matches!(self.state, State::Storing) {
+        if !matches!(self.state, SliceState::Storing) {
             self.end(ClientEnd::Lost);
         }
     }
@@ -287,12 +295,12 @@ impl Session for SliceSession {
     }
 
     fn wants_input(&self) -> bool {
-        !matches!(self.state, State::Storing | State::Over)
+        !matches!(self.state, SliceState::Storing | SliceState::Over)
             && self.in_flight < SLICE_BATCHES_IN_FLIGHT_MAX
     }
 
     fn is_over(&self) -> bool {
-        matches!(self.state, State::Over)
+        matches!(self.state, SliceState::Over)
     }
 }
 

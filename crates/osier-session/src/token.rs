@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_maker_opens_a_token() {
+    fn only_the_issuer_can_unseal_a_token() {
         let point = ResumePoint {
             store: StoreId::from_bytes([1; 16]),
             topic: topic(),

@@ -23,5 +23,8 @@ pub(crate) const STORE_RETRY_AFTER_MS: u64 = 10_000;
 
 /// Picks the client's most preferred version that we support.
 pub(crate) fn choose(offered: &[u16]) -> Option<u16> {
-    offered.iter().copied().find(|it| SUPPORTED.contains(it))
+    offered
+        .iter()
+        .copied()
+        .find(|version| SUPPORTED.contains(version))
 }

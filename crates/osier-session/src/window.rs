@@ -1,4 +1,4 @@
-//! The part of the order that two sides compare when either is a ring (`SES-9`).
+//! The part of the order that two sides compare if either has pruned old entries (`SES-9`).
 
 use osier_core::{Coverage, OrderKey, SetSum};
 use osier_reconcile::{Bound, Storage, SubRange};

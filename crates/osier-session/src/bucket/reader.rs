@@ -25,7 +25,7 @@ pub struct BucketReader {
     writer: NodeId,
     goal: ReadGoal,
     source: Arc<dyn Source>,
-    state: State,
+    state: ReaderState,
     parts: Vec<SetSum>,
     /// The entries of the parts to fetch.
     expected: SetSum,
@@ -35,7 +35,7 @@ pub struct BucketReader {
 }
 
 #[derive(Debug)]
-enum State {
+enum ReaderState {
     Opening,
     Fetching(BucketMarker),
     /// Nothing more will arrive, and the last batches are being committed.
@@ -115,7 +115,7 @@ impl BucketReader {
             writer,
             goal,
             source,
-            state: State::Opening,
+            state: ReaderState::Opening,
             parts: Vec::new(),
             expected: SetSum::EMPTY,
             intake,
@@ -131,7 +131,10 @@ impl BucketReader {
         checkpoint: Option<Signed<Checkpoint>>,
         parts: &[Part],
     ) -> Vec<usize> {
-        assert!(matches!(self.state, State::Opening), "a read opens once");
+        assert!(
+            matches!(self.state, ReaderState::Opening),
+            "a read opens once"
+        );
         self.plan(marker, checkpoint, parts)
             .unwrap_or_else(|fault| {
                 self.fail(fault);
@@ -141,18 +144,18 @@ impl BucketReader {
 
     /// Takes the next batch, or `None` after the last. An empty batch only shows progress.
     pub fn handle(&mut self, batch: Option<Result<Vec<WireEntry>, BucketFault>>, now: Instant) {
-        let State::Fetching(marker) = &self.state else {
+        let ReaderState::Fetching(marker) = &self.state else {
             return;
         };
         let handled = match batch {
             Some(Ok(entries)) => self.on_entries(entries, now),
             // What came before the fault is worth keeping.
             Some(Err(fault)) => {
-                self.state = State::Storing(Err(fault));
+                self.state = ReaderState::Storing(Err(fault));
                 self.flush()
             }
             None => {
-                self.state = State::Storing(Ok(marker.clone()));
+                self.state = ReaderState::Storing(Ok(marker.clone()));
                 self.flush()
             }
         };
@@ -180,11 +183,11 @@ impl BucketReader {
 
     /// Whether to fetch another batch; `false` while the disk is behind.
     pub fn wants_input(&self) -> bool {
-        matches!(self.state, State::Fetching(_)) && self.intake.has_room()
+        matches!(self.state, ReaderState::Fetching(_)) && self.intake.has_room()
     }
 
     pub fn is_over(&self) -> bool {
-        matches!(self.state, State::Over)
+        matches!(self.state, ReaderState::Over)
     }
 
     fn plan(
@@ -215,7 +218,7 @@ impl BucketReader {
         let view = self.source.view(self.topic)?;
         let oldest_textless = oldest_textless(&*view, text_after)?;
         let verified = last.and_then(|last| last.verified);
-        if oldest_textless.is_none() && verified.as_ref().is_some_and(|it| it.time == time) {
+        if oldest_textless.is_none() && verified.as_ref().is_some_and(|last| last.time == time) {
             self.end(ReadEnd::Unchanged);
             return Ok(Vec::new());
         }
@@ -231,7 +234,7 @@ impl BucketReader {
         }
         self.parts = parts.iter().map(|part| part.set).collect();
         self.expected = sum(missing.iter().map(|at| &parts[*at]));
-        self.state = State::Fetching(marker.into_inner());
+        self.state = ReaderState::Fetching(marker.into_inner());
         let expected = self.expected.count();
         self.events.push_back(ReadEvent::Opened { time, expected });
         Ok(missing)
@@ -271,7 +274,7 @@ impl BucketReader {
     fn advance(&mut self, handled: Result<(), BucketFault>) {
         match (handled, &self.state) {
             (Err(fault), _) => self.fail(fault),
-            (Ok(()), State::Storing(fetched)) if self.intake.is_settled() => {
+            (Ok(()), ReaderState::Storing(fetched)) if self.intake.is_settled() => {
                 let verified = fetched.clone().and_then(|marker| self.verify(&marker));
                 let verified = verified.map(Box::new);
                 self.end(verified.map_or_else(ReadEnd::Failed, ReadEnd::Verified));
@@ -303,7 +306,7 @@ impl BucketReader {
 
     fn end(&mut self, end: ReadEnd) {
         if !self.is_over() {
-            self.state = State::Over;
+            self.state = ReaderState::Over;
             self.events.push_back(ReadEvent::Ended(end));
         }
     }
@@ -345,7 +348,8 @@ fn missing_parts(
         return Ok(Vec::new());
     }
     let holes = view.holes(None, marker.holes.len() + 1)?;
-    let is_closed = ours.coverage.is_complete() && holes.iter().all(|it| marker.holes.contains(it));
+    let is_closed =
+        ours.coverage.is_complete() && holes.iter().all(|hole| marker.holes.contains(hole));
     let mut missing = Vec::new();
     for (at, part) in parts.iter().enumerate() {
         let mut is_held = is_closed && !part.tips.is_empty();

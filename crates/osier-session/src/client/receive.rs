@@ -260,8 +260,8 @@ impl Granted {
             return Err(Rule::HolesForm.into());
         }
         if self.parked.is_some() {
-            let is_ring = !self.ack.summary.coverage.is_complete();
-            return Ok(self.repair.answered(holes, is_ring)?);
+            let provider_has_pruned = !self.ack.summary.coverage.is_complete();
+            return Ok(self.repair.answered(holes, provider_has_pruned)?);
         }
         if !matches!(self.finding, Finding::Done) {
             return Err(self.unexpected("Holes"));

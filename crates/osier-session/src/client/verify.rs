@@ -1,8 +1,21 @@
 //! Verifies a marker against the entries received and stored (`CMP-6`, `CMP-8`).
 //!
-//! The marker must belong to this session (`binding`). It is then *parked* until its entries are
-//! durable. Finally the counts must match, its heads must be stored, and the provider must share
-//! our holes. Only then is [`Evidence`] created.
+//! A marker is only the provider's claim that it has sent everything. The client checks that
+//! claim against its own store:
+//!
+//! 1. The marker must belong to this session. It is then *parked* until its entries are durable.
+//! 2. *Counted*: the received entries match the marker, and the two sets add up.
+//! 3. *Covered*: every head of the provider is stored.
+//! 4. *Closed*: the provider shares each of our *holes*. A hole is an entry that we lack although
+//!    a stored entry links to it.
+//!
+//! Only then is [`Evidence`] created. If entries are missing, the client asks for them once.
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | `binding` | step 1: signature, session and internal consistency |
+//! | `evidence` | the result, and the witnesses of steps 2 to 4 |
+//! | `withheld` | entries that arrived but were refused by the write access rules |
 
 mod binding;
 mod evidence;
@@ -47,7 +60,7 @@ impl ParkedMarker {
     ) -> Self {
         let last_seen = match marker.streamed {
             Streamed::Nothing => last.is_none(),
-            Streamed::Entries { last: said, .. } => last == Some(said),
+            Streamed::Entries { last: stated, .. } => last == Some(stated),
         };
         Self {
             signed,
@@ -63,6 +76,7 @@ impl ParkedMarker {
 
     /// Records entries that arrive after the marker.
     pub(super) fn on_entries(&mut self, entries: &[SignedEntry], now: Instant) {
+        // Each batch extends the deadline, so a slow link is not mistaken for missing entries.
         self.since = self.since.max(now);
         if let Streamed::Entries { last, .. } = self.marker.streamed {
             self.last_seen |= entries.iter().any(|entry| entry.hash() == last);
@@ -88,9 +102,9 @@ pub(super) enum Repair {
     Asked {
         outstanding: BTreeSet<EntryHash>,
         /// The links of the entries received in reply.
-        named: BTreeSet<EntryHash>,
+        links: BTreeSet<EntryHash>,
         /// Whether the counts already matched when we asked.
-        whole: bool,
+        was_counted: bool,
     },
     /// The provider has answered.
     Answered {
@@ -106,12 +120,14 @@ impl Repair {
     /// Accepts each requested entry once, and no others.
     pub(super) fn check(&mut self, entries: &[SignedEntry]) -> Result<(), Rule> {
         let Self::Asked {
-            outstanding, named, ..
+            outstanding, links, ..
         } = self
         else {
             return Err(Rule::NotAsked);
         };
-        named.extend(entries.iter().flat_map(SignedEntry::claimed_links));
+        // These entries can open new holes. Remember their links, to tell those holes from the ones
+        // that gossip opens meanwhile.
+        links.extend(entries.iter().flat_map(SignedEntry::claimed_links));
         let asked = entries
             .iter()
             .all(|entry| outstanding.remove(&entry.hash()));
@@ -119,11 +135,15 @@ impl Repair {
     }
 
     /// Handles the end of the reply, which lists the requested entries that the provider lacks.
-    pub(super) fn answered(&mut self, holes: Vec<EntryHash>, is_ring: bool) -> Result<(), Rule> {
+    pub(super) fn answered(
+        &mut self,
+        holes: Vec<EntryHash>,
+        provider_has_pruned: bool,
+    ) -> Result<(), Rule> {
         let Self::Asked {
             outstanding,
-            named,
-            whole,
+            links,
+            was_counted,
         } = self
         else {
             return Err(Rule::HolesForm);
@@ -132,10 +152,18 @@ impl Repair {
         if !lacking.is_subset(outstanding) {
             return Err(Rule::HolesForm);
         }
-        // A ring may have pruned the entries that its reply links to.
-        let named = named.iter().filter(|_| !is_ring);
-        let owed = outstanding.difference(&lacking).chain(named).copied();
-        let owed = whole.then(|| owed.collect());
+        let owed = if *was_counted {
+            let mut owed: BTreeSet<EntryHash> = outstanding.difference(&lacking).copied().collect();
+            // A replay node may have pruned the entries that its reply links to.
+            if !provider_has_pruned {
+                owed.extend(links.iter().copied());
+            }
+            Some(owed)
+        } else {
+            // Entries of the stream itself were still missing, so a later hole may be the
+            // provider's doing too. None is excused.
+            None
+        };
         *self = Self::Answered { lacking, owed };
         Ok(())
     }
@@ -175,10 +203,16 @@ impl Granted {
         view: &dyn View,
         now: Instant,
     ) -> Result<Verification, Fault> {
-        let Some(parked) = self.parked.as_deref().filter(|_| self.intake.is_settled()) else {
+        let Some(parked) = self.parked.as_deref() else {
             return Ok(Verification::Wait);
         };
+        // Evidence must survive a crash, so entries that are only buffered or queued do not count.
+        if !self.intake.is_settled() {
+            return Ok(Verification::Wait);
+        }
         let closed = self.remote.closed;
+        // Until the answer has ended, a missing entry may still arrive or be disclaimed. A stream
+        // that breaks first is a lost connection, and says nothing against the provider.
         if matches!(self.repair, Repair::Asked { .. }) {
             return Ok(if closed {
                 Verification::Lost
@@ -186,6 +220,8 @@ impl Granted {
                 Verification::Wait
             });
         }
+        // Keep a successful count. A repair adds entries that the marker did not count, so counting
+        // again after it would fail.
         let counted = match self.counted {
             Some(counted) => counted,
             None => match self.count(parked, config, view)? {
@@ -216,6 +252,8 @@ impl Granted {
             return Ok(Count::Short);
         }
         if self.intake.has_evicted() {
+            // An evicted entry was counted but never stored. The limit that evicted it is our
+            // own, so this is a cut and not the provider's fault.
             return Ok(Count::Mismatch(CutReason::Unauthentic));
         }
         if self.intake.has_waiting() && self.withheld.is_any() {
@@ -223,8 +261,9 @@ impl Granted {
             return Ok(Count::Mismatch(CutReason::Withheld));
         }
         if self.intake.has_waiting() {
-            // No successor can arrive now. That is a violation, unless a ring is involved: the
-            // successor may be pruned or outside the window.
+            // All counted entries are here, so no successor will come to authenticate the waiting
+            // ones. That is a violation, unless a replay node is involved: the successor may be
+            // pruned or outside the window.
             let sides = [
                 (config.role, self.ours.coverage),
                 (self.ack.role, self.ack.summary.coverage),
@@ -240,6 +279,8 @@ impl Granted {
         if !parked.last_seen {
             return Ok(Count::Mismatch(CutReason::Last));
         }
+        // The count and the last entry do not show which entries came in between: a provider could
+        // send one entry twice in place of another. The set sum does.
         Ok(if self.adds_up(view)? {
             Count::Match(Counted::new())
         } else {
@@ -249,19 +290,19 @@ impl Granted {
 
     /// Whether `ours + received - uploads` equals the provider's set, within the compared window.
     fn adds_up(&self, view: &dyn View) -> Result<bool, ViewError> {
-        let whole = (
-            self.ours.set,
-            self.intake.arrived().set(),
-            self.ack.summary.set,
-        );
-        let (mut total, received, theirs) = match self.compared() {
-            None => whole,
-            Some(window) => {
-                let before = window::set_above(view, &window.floor)?;
-                (before, self.intake.counted(), window.set)
-            }
-        };
-        total.add(&received);
+        // Start from the snapshot that `Hello` described. The live store would also have the
+        // entries that gossip and other sessions have added since.
+        let mut total;
+        let theirs;
+        if let Some(window) = self.compared() {
+            total = window::set_above(view, &window.floor)?;
+            total.add(&self.intake.counted());
+            theirs = window.set;
+        } else {
+            total = self.ours.set;
+            total.add(&self.intake.arrived().set());
+            theirs = self.ack.summary.set;
+        }
         total.subtract(&self.upload.planned());
         Ok(total == theirs)
     }
@@ -272,6 +313,8 @@ impl Granted {
             return Ok(cut_short(self));
         }
         let view = config.source.view(config.topic)?;
+        // A count does not name the missing entries. We know only the hashes of heads, and of the
+        // holes that the received entries point to.
         let mut missing = uncovered(&*view, self.vouched_heads())?;
         missing.extend(holes(&*view, self)?.open);
         if missing.is_empty() || missing.len() > WANT_HASHES_MAX {
@@ -288,6 +331,7 @@ impl Granted {
         config: &ClientConfig,
     ) -> Result<Verification, Fault> {
         let view = config.source.view(config.topic)?;
+        // Withheld entries were counted on arrival, so the sums match although they are not stored.
         if self.withheld.is_open(&*view)? {
             return Ok(Verification::Cut(CutReason::Withheld));
         }
@@ -295,6 +339,8 @@ impl Granted {
         let heads = uncovered(&*view, self.vouched_heads())?;
         let Holes { open, dangling } = holes(&*view, self)?;
         let mut missing: BTreeSet<EntryHash> = heads.union(&open).copied().collect();
+        // There is only one request. Heads and holes come first, and missing text gets the room
+        // that they leave.
         let may_ask = !asked && !self.remote.closed;
         let room = if may_ask {
             WANT_HASHES_MAX.saturating_sub(missing.len())
@@ -304,23 +350,23 @@ impl Granted {
         missing.extend(self.text.take_wanted(&*view, room)?);
         let parked = self.parked.as_deref().expect("a marker is being verified");
         if missing.is_empty() {
-            let now = view.summary();
+            let local = view.summary();
             let covers = &parked.marker.covers;
-            // Set sums can be forged by mining, but the state hash cannot. Rings are exempt: they
-            // remember pruned links, so equal sets can have different tips.
-            let whole = covers.coverage.is_complete() && now.coverage.is_complete();
-            if whole && now.set == covers.set && now.state != covers.state {
+            // Set sums can be forged by mining, but the state hash cannot. Replay nodes are
+            // exempt: they remember pruned links, so equal sets can have different tips.
+            let whole = covers.coverage.is_complete() && local.coverage.is_complete();
+            if whole && local.set == covers.set && local.state != covers.state {
                 return Ok(Verification::Cut(CutReason::Set));
             }
             let proofs = (counted, Covered::new(), Closed::new(dangling));
-            let evidence = Evidence::new(proofs, self, &parked.marker, now.state);
+            let evidence = Evidence::new(proofs, self, &parked.marker, local.state);
             return Ok(Verification::Drained(Box::new(evidence)));
         }
-        let closed = self.remote.closed;
-        if !asked && !closed && missing.len() <= WANT_HASHES_MAX {
+        if may_ask && missing.len() <= WANT_HASHES_MAX {
             return Ok(Verification::Ask(missing.into_iter().collect()));
         }
-        if !asked && closed {
+        if !asked && self.remote.closed {
+            // The provider never had the chance to send them or to disclaim them.
             return Ok(Verification::Lost);
         }
         let open = open.len() as u64;
@@ -334,30 +380,39 @@ impl Granted {
     pub(super) fn request_repair(&mut self, hashes: Vec<EntryHash>) -> Message {
         self.repair = Repair::Asked {
             outstanding: hashes.iter().copied().collect(),
-            named: BTreeSet::new(),
-            whole: self.counted.is_some(),
+            links: BTreeSet::new(),
+            was_counted: self.counted.is_some(),
         };
         Message::Want(Want { hashes, last: true })
     }
 
     /// The window that ranges compared; `None` if the whole set was compared.
     pub(super) fn compared(&self) -> Option<Window> {
-        self.ack.window.filter(|_| self.mode == Mode::Ranges)
+        if self.mode == Mode::Ranges {
+            self.ack.window
+        } else {
+            None
+        }
     }
 
     /// The provider's heads, from the exchange and from the marker.
     fn vouched_heads(&self) -> impl Iterator<Item = Head> + '_ {
-        let carried = self.parked.iter().flat_map(|p| &p.marker.covers.heads);
+        let carried = self
+            .parked
+            .iter()
+            .flat_map(|parked| &parked.marker.covers.heads);
         self.remote.heads.iter().chain(carried).copied()
     }
 
     /// Whether the provider says that it lacks the entry, too.
     fn is_shared(&self, hole: &EntryHash) -> bool {
+        // The provider can say so in three places: in the marker, in its answer to our request, or
+        // in the `Holes` messages before the marker (`CMP-5`).
         let listed = |holes: &[EntryHash]| holes.binary_search(hole).is_ok();
         let carried = self
             .parked
             .as_ref()
-            .is_some_and(|p| listed(&p.marker.covers.holes));
+            .is_some_and(|parked| listed(&parked.marker.covers.holes));
         let answered =
             matches!(&self.repair, Repair::Answered { lacking, .. } if lacking.contains(hole));
         carried || answered || listed(&self.remote.holes)
@@ -375,6 +430,7 @@ impl Granted {
     fn shared_unlisted(&self) -> Option<u64> {
         let parked = self.parked.as_deref()?;
         let covers = &parked.marker.covers;
+        // If the sums add up and we had nothing to upload, we hold exactly the provider's set.
         let is_same = self.counted.is_some()
             && self.upload.wanted() == 0
             && self.compared().is_none()
@@ -390,6 +446,8 @@ fn cut_short(granted: &Granted) -> Verification {
         .as_ref()
         .map_or(0, |parked| parked.stated_count());
     let received = granted.intake.arrived().count();
+    // `Count::Short` has two causes. If the entries are all here, it was the other one: the
+    // provider has not finished requesting our uploads.
     Verification::Cut(if received == said {
         CutReason::Wants
     } else {
@@ -397,19 +455,20 @@ fn cut_short(granted: &Granted) -> Verification {
     })
 }
 
-/// The heads that we lack. A ring may have pruned one, so a later entry by its author suffices.
+/// The heads that we lack. A replay node may have pruned one, so for such a node an equally late
+/// entry by the same author suffices.
 fn uncovered(
     view: &dyn View,
     heads: impl Iterator<Item = Head>,
 ) -> Result<BTreeSet<EntryHash>, ViewError> {
-    let is_ring = !view.summary().coverage.is_complete();
+    let has_pruned = !view.summary().coverage.is_complete();
     let mut missing = BTreeSet::new();
     for head in heads {
         if view.holds(&head.hash)? {
             continue;
         }
         let before = Seq::new(head.seq.get().saturating_sub(1));
-        if !is_ring || view.chain(&head.author, before, 1)?.is_empty() {
+        if !has_pruned || view.chain(&head.author, before, 1)?.is_empty() {
             missing.insert(head.hash);
         }
     }
@@ -424,7 +483,7 @@ struct Holes {
     dangling: u64,
 }
 
-/// Classifies the local holes. A ring's lie below its floor and are ignored.
+/// Classifies the local holes. Those of a replay node lie below its floor and are ignored.
 fn holes(view: &dyn View, granted: &Granted) -> Result<Holes, ViewError> {
     let mut holes = Holes::default();
     if view.hole_count() == 0 || !view.summary().coverage.is_complete() {

@@ -74,7 +74,7 @@ pub(super) fn choose(
         let set = window::set_above(view, &floor)?;
         chosen.window = Some(Window { floor, set });
     }
-    // Ranges cannot see a ring's tips below its floor, so exchange heads first.
+    // Ranges cannot see a replay node's tips below its floor, so exchange heads first.
     if (floor.is_some() && ours.authors.max(theirs.authors) <= HEADS_MAX as u64)
         || heads_are_worth_it(&ours, &theirs)
     {

@@ -158,9 +158,9 @@ impl Uploads {
 
     /// Blames the client for entries that remain unauthenticated at the end, unless their successor
     /// may have been pruned, withheld or evicted.
-    pub(super) fn check(&self, with_ring: bool) -> Result<(), Fault> {
+    pub(super) fn check(&self, with_replay_node: bool) -> Result<(), Fault> {
         let unsigned = self.ended && self.intake.is_settled() && self.intake.has_waiting();
-        let excused = with_ring || self.withheld || self.intake.has_evicted();
+        let excused = with_replay_node || self.withheld || self.intake.has_evicted();
         if unsigned && !excused {
             return Err(Rule::Unauthentic.into());
         }

@@ -59,7 +59,7 @@ pub fn without_text(entry: &Entry) -> Verified<Entry> {
     let items = entry.items().iter();
     with_items(
         entry,
-        items.map(|it| it.gone(DropReason::Deleted)).collect(),
+        items.map(|item| item.gone(DropReason::Deleted)).collect(),
     )
 }
 
@@ -123,7 +123,7 @@ impl MemorySource {
         *lock(&self.store) = StoreId::from_bytes([id; 16]);
     }
 
-    /// Drops what lies below the floor, tips excepted, and becomes a ring.
+    /// Drops what lies below the floor, tips excepted, as a replay node does.
     pub fn prune(&self, topic: TopicId, floor: OrderKey) {
         let mut topics = lock(&self.topics);
         let log = Arc::make_mut(topics.entry(topic).or_default());

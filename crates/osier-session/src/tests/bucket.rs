@@ -101,7 +101,7 @@ fn entries_after(earlier: Option<&Read>, text_after: u64) -> ReadGoal {
 }
 
 #[test]
-fn a_look_at_the_manifest_announces_but_fetches_and_proves_nothing() {
+fn reading_only_the_manifest_announces_but_fetches_and_proves_nothing() {
     let read = read(&MemorySource::new(1), &entries(3, 6), 2, ReadGoal::Manifest);
     assert_eq!(read.announced, Some((6, Some(checkpoint()))));
     assert!(read.fetched.is_empty() && matches!(read.end, ReadEnd::Unchanged));
@@ -141,7 +141,7 @@ fn an_older_marker_is_a_rollback() {
 }
 
 #[test]
-fn missing_text_is_fetched_from_an_unchanged_bucket_unless_it_was_searched() {
+fn missing_text_is_fetched_from_an_unchanged_bucket_unless_already_looked_for() {
     let all = entries(3, 6);
     let store = MemorySource::with(1, &stripped(&all, &[3]));
     let searched = read(&store, &all, 2, entries_after(None, 4));

@@ -179,7 +179,7 @@ proptest! {
 
     /// 04: drained means that nothing is missing, whatever the network did.
     #[test]
-    fn whatever_the_network_does_drained_means_all(
+    fn a_drained_client_has_every_entry_despite_network_faults(
         number in 0..5_usize,
         fates in prop::collection::vec(fate(), 1..25),
     ) {
@@ -189,7 +189,7 @@ proptest! {
 
 /// 07: no sequence of messages, whoever sends it, makes a machine panic or end twice.
 #[test]
-fn no_sequence_of_messages_breaks_a_machine() {
+fn no_sequence_of_messages_breaks_a_state_machine() {
     let corpus = corpus();
     let mut runner = proptest::test_runner::TestRunner::new(ProptestConfig::with_cases(300));
     let inputs = (0..5_usize, prop::collection::vec(act(), 0..30));

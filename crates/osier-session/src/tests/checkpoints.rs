@@ -139,10 +139,10 @@ fn too_many_too_large_or_repeated_checkpoints_are_a_fault() {
             pair.run();
             let is_fault = match victim {
                 Direction::ToClient => {
-                    matches!(pair.client_end(), ClientEnd::Fault(it) if *it == FAULT)
+                    matches!(pair.client_end(), ClientEnd::Fault(fault) if *fault == FAULT)
                 }
                 Direction::ToProvider => {
-                    matches!(&pair.provider_ends[..], [ProviderEnd::Fault(it)] if *it == FAULT)
+                    matches!(&pair.provider_ends[..], [ProviderEnd::Fault(fault)] if *fault == FAULT)
                 }
             };
             assert!(is_fault, "{:?}, {:?}", pair.client_ends, pair.provider_ends);

@@ -272,7 +272,7 @@ fn dropped_batch_in_the_middle_is_asked_for_and_then_cut() {
 }
 
 #[test]
-fn one_dropped_entry_is_asked_for_and_comes() {
+fn a_single_dropped_entry_is_repaired() {
     let theirs = entries(3, 12);
     let lost = theirs[6].hash();
     let (config, client) = empty_client(&theirs);
@@ -409,7 +409,7 @@ fn an_answer_that_says_nothing_of_a_hole_is_cut() {
 
 /// A disconnect while awaiting the answer is not a violation.
 #[test]
-fn a_break_while_the_marker_is_judged_is_a_loss() {
+fn a_break_during_marker_verification_is_a_lost_connection() {
     let mut author = chain(3);
     let first = author.next(b"x");
     let second = author.next_with(b"y", vec![EntryHash::from_bytes([0xee; 32])]);
@@ -444,13 +444,14 @@ fn many_holes_travel_before_the_marker() {
 
 /// 04: the marker does not cover uploads, so the client finishes without waiting for them.
 #[test]
-fn the_end_comes_before_the_last_upload() {
+fn the_client_reports_its_result_before_the_last_upload() {
     let mine = large_entries(3, 12);
     let (client, provider) = stores(&mine, &mine[..1]);
     let pair = run(&client, &provider);
     assert_eq!(pair.evidence().surplus(), 11);
-    assert!(
-        !pair.evidence().is_converged(),
+    assert_ne!(
+        pair.evidence().state(),
+        pair.evidence().own_state(),
         "its snapshot did not hold them"
     );
     assert_equal(&client, &provider);

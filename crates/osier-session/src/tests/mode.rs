@@ -29,7 +29,7 @@ fn an_empty_topic_ends_in_one_round_trip() {
     let evidence = pair.evidence();
     assert_eq!((evidence.mode(), evidence.entries()), (Mode::Equal, 0));
     assert_eq!(pair.round_trips, 1);
-    assert!(evidence.is_converged());
+    assert_eq!(evidence.state(), evidence.own_state());
     assert_eq!(served(&pair), (0, 0));
 }
 
@@ -62,7 +62,7 @@ fn an_empty_client_is_streamed_to_in_one_round_trip() {
 }
 
 #[test]
-fn a_token_brings_only_what_is_new() {
+fn a_token_fetches_only_new_entries() {
     let all = entries(3, 100);
     let (client, provider) = stores(&[], &all[..90]);
     let first = run(&client, &provider);
@@ -81,7 +81,7 @@ fn a_token_brings_only_what_is_new() {
 
 /// A client followed gossip after its token, was cut off, and comes back: still one round trip.
 #[test]
-fn a_token_older_than_what_gossip_brought_still_resumes() {
+fn a_token_still_resumes_after_gossip_added_entries() {
     let all = entries(3, 60);
     let (client, provider) = stores(&[], &all[..20]);
     let token = run(&client, &provider)
@@ -149,7 +149,7 @@ fn a_fork_falls_through_from_heads_to_ranges() {
     assert_equal(&client, &provider);
 }
 
-/// CMP-20: the search for a client's progress since its token is limited to a few megabytes of log,
+/// CMP-20: the scan for a client's progress since its token is limited to a few megabytes of log,
 /// regardless of entry count.
 #[test]
 fn a_token_is_not_followed_through_much_of_the_log() {
@@ -174,7 +174,7 @@ fn a_token_is_not_followed_through_much_of_the_log() {
 /// CMP-5: an author can create any number of dangling links. Equal peers need not exchange them,
 /// and they never prevent draining.
 #[test]
-fn any_number_of_made_up_names_costs_no_bytes_between_equals_and_blocks_nobody() {
+fn made_up_links_cost_no_bytes_between_equal_nodes_and_block_no_session() {
     let mut author = chain(3);
     let made_up = |entry: u16, at: u16| {
         let mut name = [0xee; 32];

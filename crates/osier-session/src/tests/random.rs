@@ -48,7 +48,10 @@ fn write(history: &[Made]) -> Histories {
         let from = author.len() - 1 - made.branch.min(author.len() - 1);
         let mut chain = author[from].clone();
         chain.at(made.clock * 1000);
-        let deps = last.filter(|_| made.names_others).into_iter().collect();
+        let deps = match last {
+            Some(hash) if made.names_others => vec![hash],
+            _ => Vec::new(),
+        };
         let entry = chain.next_with(format!("entry {at}").as_bytes(), deps);
         if made.branch == 0 {
             *author.last_mut().unwrap() = chain;
@@ -126,7 +129,7 @@ proptest! {
 
     /// A disconnect at any point loses no stored entries, and the next session converges.
     #[test]
-    fn a_broken_session_is_made_good_by_the_next(
+    fn the_next_session_completes_a_broken_one(
         history in prop::collection::vec(made(), 1..60),
         breaks_at in 0..12_usize,
     ) {
@@ -151,10 +154,10 @@ proptest! {
         assert_equal(&client, &provider);
     }
 
-    /// Rings prune after every session. The client gets everything above the higher floor, and
+    /// Replay nodes prune after every session. The client gets everything above the higher floor, and
     /// transfers soon stop.
     #[test]
-    fn rings_agree_above_the_higher_floor_and_trade_nothing_twice(
+    fn replay_nodes_agree_above_the_higher_floor_and_send_nothing_twice(
         history in prop::collection::vec(made(), 1..80),
         floors in (prop::option::of(0..40_u64), prop::option::of(0..40_u64)),
     ) {

@@ -221,9 +221,9 @@ impl Rig {
     }
 }
 
-type State = (&'static str, fn() -> Box<dyn Session>);
+type NamedSession = (&'static str, fn() -> Box<dyn Session>);
 
-fn client_states() -> Vec<State> {
+fn client_states() -> Vec<NamedSession> {
     vec![
         ("asked", || Box::new(rig(Mode::Heads).client)),
         ("heads awaited", || {
@@ -248,7 +248,7 @@ fn client_states() -> Vec<State> {
     ]
 }
 
-fn provider_states() -> Vec<State> {
+fn provider_states() -> Vec<NamedSession> {
     vec![
         ("heads awaited", || Box::new(rig(Mode::Heads).provider)),
         ("heads compared", || {

@@ -67,7 +67,7 @@ fn a_provider_that_was_not_asked_does_not_count_as_asked() {
 }
 
 #[test]
-fn what_a_provider_was_asked_for_before_is_not_asked_again() {
+fn missing_text_is_requested_from_a_provider_only_once() {
     let all = entries(3, 6);
     let (client, provider) = stores(&stripped(&all, &[1, 3]), &all);
     assert_eq!(ask(&client, &provider, 2), 4);
@@ -85,7 +85,7 @@ fn an_archive_that_lacks_the_text_or_the_entry_still_drains() {
 }
 
 #[test]
-fn what_the_provider_just_sent_without_text_costs_no_round_trip() {
+fn entries_just_sent_without_text_cost_no_round_trip() {
     let (client, provider) = stores(&[], &stripped(&entries(3, 4), &[1, 2]));
     let mut pair = Pair::new(asking(&client, &provider, Lsn::START));
     assert_eq!(pair.run().evidence().text_asked(), Lsn::new(3));
@@ -105,7 +105,7 @@ fn a_request_that_is_not_answered_gives_no_evidence() {
 }
 
 #[test]
-fn more_than_one_request_holds_takes_another_session() {
+fn missing_text_beyond_one_request_takes_another_session() {
     let all = entries(3, WANT_HASHES_MAX + 2);
     let textless: Vec<_> = all.iter().map(|entry| without_text(entry)).collect();
     let (client, provider) = stores(&textless, &all);

@@ -79,7 +79,7 @@ fn peer(node: u64) -> PeerAddress {
 
 /// `SES-21`: each side sends its peer list once. An oversized list is a fault.
 #[test]
-fn both_sides_tell_of_other_nodes() {
+fn both_sides_send_their_peers() {
     let peers = vec![peer(8), peer(9)];
     let told = PairConfig {
         peers: peers.clone(),

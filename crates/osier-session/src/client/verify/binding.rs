@@ -13,6 +13,15 @@ use crate::{
     },
 };
 
+/// The fields that tie a marker of either kind to one session.
+struct Binding {
+    signer: NodeId,
+    topic: TopicId,
+    session: SessionId,
+    requester: NodeId,
+    request: RequestId,
+}
+
 impl Granted {
     /// Returns the marker's content if it is validly signed and matches the handshake.
     pub(in crate::client) fn open_marker(
@@ -22,13 +31,16 @@ impl Granted {
     ) -> Result<HistorySyncComplete, Fault> {
         let verified = signed.verify(&mut KeyCache::new());
         let (signer, marker) = verified.map_err(|_| Rule::MarkerSignature)?;
-        let ids = (
-            marker.topic,
-            marker.session,
-            marker.requester,
-            marker.request,
-        );
-        self.check_binding(signer, ids, config)?;
+        let binding = Binding {
+            signer,
+            topic: marker.topic,
+            session: marker.session,
+            requester: marker.requester,
+            request: marker.request,
+        };
+        self.check_binding(&binding, config)?;
+        // The difference was computed against the snapshot that `HelloAck` announced. A marker for
+        // any other snapshot would vouch for entries that were never compared.
         let covers = &marker.covers;
         let announced = &self.ack.summary;
         let same = covers.set == announced.set
@@ -59,31 +71,29 @@ impl Granted {
         let verified = signed
             .verify(&mut KeyCache::new())
             .map_err(|_| Rule::MarkerSignature)?;
-        let ids = (
-            verified.topic,
-            verified.session,
-            verified.requester,
-            verified.request,
-        );
-        self.check_binding(verified.signer(), ids, config)?;
+        let binding = Binding {
+            signer: verified.signer(),
+            topic: verified.topic,
+            session: verified.session,
+            requester: verified.requester,
+            request: verified.request,
+        };
+        self.check_binding(&binding, config)?;
         Ok(verified.reason)
     }
 
-    fn check_binding(
-        &self,
-        signer: NodeId,
-        (topic, session, requester, request): (TopicId, SessionId, NodeId, RequestId),
-        config: &ClientConfig,
-    ) -> Result<(), Rule> {
-        if signer != config.provider {
+    fn check_binding(&self, binding: &Binding, config: &ClientConfig) -> Result<(), Rule> {
+        // A valid signature shows only that somebody signed the marker at some time. The request
+        // id is our own choice, so a marker from an earlier session cannot be replayed here.
+        if binding.signer != config.provider {
             Err(Rule::MarkerSigner)
-        } else if topic != config.topic {
+        } else if binding.topic != config.topic {
             Err(Rule::MarkerTopic)
-        } else if session != self.ack.session {
+        } else if binding.session != self.ack.session {
             Err(Rule::MarkerSession)
-        } else if requester != config.me {
+        } else if binding.requester != config.me {
             Err(Rule::MarkerRequester)
-        } else if request != config.request {
+        } else if binding.request != config.request {
             Err(Rule::MarkerRequest)
         } else {
             Ok(())
@@ -98,12 +108,15 @@ fn is_consistent(covers: &Vouched, holes_before: &[EntryHash], holes_listed: boo
         return false;
     }
     let stated = (covers.state, covers.authors);
+    // A marker omits its heads if there are too many, so an empty list contradicts nothing.
     if !covers.heads.is_empty() && heads::state_of(&covers.heads) != stated {
         return false;
     }
     if !holes_listed {
         return covers.holes.is_empty() && holes_before.is_empty();
     }
+    // A long list came ahead of the marker in unsigned `Holes` messages. The signed count and
+    // digest tie it to the marker. The order matters too: `is_shared` uses a binary search.
     let holes = if covers.hole_count > MARKER_HEADS_MAX as u64 {
         holes_before
     } else {

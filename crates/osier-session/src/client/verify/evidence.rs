@@ -131,14 +131,9 @@ impl Evidence {
         self.state
     }
 
-    /// The local state at verification.
+    /// The local state at verification. It differs from the provider's while there is a surplus.
     pub fn own_state(&self) -> StateHash {
         self.own_state
-    }
-
-    /// Whether both states are equal, which they are not while there is a surplus.
-    pub fn is_converged(&self) -> bool {
-        self.state == self.own_state
     }
 
     /// Entries received in the session.

@@ -35,6 +35,8 @@ impl Withheld {
 
     /// Whether any withheld entry is still not stored.
     pub(crate) fn is_open(&self, view: &dyn View) -> Result<bool, ViewError> {
+        // After an overflow we cannot tell which entries to look for, so assume that one is
+        // missing.
         if self.more {
             return Ok(true);
         }

@@ -140,7 +140,7 @@ fn never_ending_stream() {
 
 /// Without a token, the session falls back to heads.
 #[test]
-fn a_lost_token_costs_a_round_trip_and_nothing_twice() {
+fn a_lost_token_costs_a_round_trip_and_no_repeated_entries() {
     let theirs = thousand();
     let (client, provider) = stores(&theirs[..400], &theirs);
     let pair = run(&client, &provider);
@@ -148,7 +148,7 @@ fn a_lost_token_costs_a_round_trip_and_nothing_twice() {
 }
 
 #[test]
-fn token_of_a_wiped_provider_is_said_to_be_unserviceable() {
+fn token_of_a_wiped_provider_is_unserviceable() {
     let theirs = entries(3, 20);
     let (client, provider) = stores(&[], &theirs[..10]);
     let first = run(&client, &provider);
@@ -177,7 +177,7 @@ fn a_wiped_provider_is_filled_by_its_client() {
 }
 
 #[test]
-fn token_older_than_the_floor_is_said_to_be_unserviceable() {
+fn token_older_than_the_floor_is_unserviceable() {
     let theirs = entries(3, 20);
     let (client, provider) = stores(&[], &theirs[..10]);
     let first = run(&client, &provider);
@@ -195,7 +195,7 @@ fn token_older_than_the_floor_is_said_to_be_unserviceable() {
     assert_eq!(pair.evidence().coverage(), Coverage::From { floor });
     assert_eq!(
         pair.stored, 5,
-        "what the ring still holds and the client lacks"
+        "what the replay node still holds and the client lacks"
     );
 }
 
@@ -217,7 +217,7 @@ fn a_token_whose_holder_has_more_is_no_error() {
 
 /// SES-13: a silent provider times out, but a slow one does not.
 #[test]
-fn silence_ends_a_session_and_signs_of_life_keep_it() {
+fn silence_ends_a_session_and_keep_alives_extend_it() {
     let (client, provider) = stores(&[], &entries(3, 5));
     let mut pair = Pair::with_tamper(
         PairConfig::new(&client, &provider),
@@ -236,7 +236,7 @@ fn silence_ends_a_session_and_signs_of_life_keep_it() {
 }
 
 #[test]
-fn signs_of_life_alone_do_not_hold_a_session_for_ever() {
+fn keep_alives_alone_do_not_hold_a_session_for_ever() {
     let (client, provider) = stores(&[], &entries(3, 5));
     let alive = Message::Alive(Alive {
         phase: Phase::Finding,
@@ -343,7 +343,7 @@ fn a_cancelled_provider_says_why() {
 
 /// Any floor is valid, even one above all entries.
 #[test]
-fn a_ring_without_entries_is_drained_at_once() {
+fn a_replay_node_without_entries_is_drained_at_once() {
     let (client, provider) = stores(&[], &[]);
     let floor = OrderKey {
         time: osier_core::Timestamp::from_millis(5),
@@ -385,7 +385,7 @@ fn bytes_that_move_are_progress() {
 
 /// SES-13: heads are compared in slices, with keep-alives between them.
 #[test]
-fn a_long_comparison_is_done_in_slices_with_signs_of_life() {
+fn a_long_comparison_runs_in_slices_with_keep_alives() {
     let mut author = chain(3);
     let all: Vec<_> = (0..9_000).map(|_| author.next(b"x")).collect();
     for provider_has_more in [true, false] {
