@@ -37,14 +37,18 @@ fn joined(args: &[&str], settings: &[(&str, &str)]) -> Node {
 fn fails_because(node: &Node, words: &str) {
     node.until_status(TOPIC, |status| {
         assert!(!is_complete(status), "{status}");
-        status["why"].as_str().is_some_and(|it| it.contains(words))
+        status["why"]
+            .as_str()
+            .is_some_and(|why| why.contains(words))
     });
 }
 
 /// The directory of the bucket's only writer.
 fn archive_in(bucket: &Path) -> PathBuf {
-    let mut dirs = fs::read_dir(bucket).unwrap().map(|it| it.unwrap().path());
-    dirs.find(|it| it.join("head").exists()).unwrap()
+    let mut dirs = fs::read_dir(bucket)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    dirs.find(|dir| dir.join("head").exists()).unwrap()
 }
 
 /// BKT-6.
@@ -58,7 +62,7 @@ fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
     ];
     let owner = Node::start_with(Folder::new(), &settings);
     owner.publish_lines(TOPIC, &lines("early", 100));
-    owner.until_status(TOPIC, |it| it["buckets"][0].is_object());
+    owner.until_status(TOPIC, |status| status["buckets"][0].is_object());
     owner.publish_lines(TOPIC, &lines("just before the end", 1));
     let id = owner.id();
     let ticket = owner.ticket(TOPIC);
@@ -80,8 +84,8 @@ fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
 
     let owner = Node::start_in(owner);
     owner.publish_lines(TOPIC, &lines("late", 5));
-    member.until_status(TOPIC, |it| {
-        is_complete(it) && it["entries"] == 107 && it["synced"]["as_of"].is_null()
+    member.until_status(TOPIC, |status| {
+        is_complete(status) && status["entries"] == 107 && status["synced"]["as_of"].is_null()
     });
 }
 
@@ -95,10 +99,10 @@ fn a_failing_upload_shows_in_the_status_until_it_works() {
         ("OSIER_BUCKET_INTERVAL_S", "1"),
     ];
     let owner = Node::start_with(Folder::new(), &settings);
-    owner.until_status(TOPIC, |it| it["buckets"][0]["problem"].is_string());
+    owner.until_status(TOPIC, |status| status["buckets"][0]["problem"].is_string());
     assert!(owner.ok(&["status"]).contains("cannot upload"));
     fs::remove_file(&url).unwrap();
-    owner.until_status(TOPIC, |it| it["buckets"][0]["problem"].is_null());
+    owner.until_status(TOPIC, |status| status["buckets"][0]["problem"].is_null());
     owner.ok(&["archive", "--check"]);
 }
 
@@ -154,14 +158,16 @@ fn a_grant_names_another_archives_bucket() {
     let url = arg(bucket.path());
     let archive = joined(&[&owner.ticket(TOPIC), "--role", "archive"], &[]);
     owner.ok(&["grant", TOPIC, &archive.id(), "--bucket", &url]);
-    archive.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 2);
+    archive.until_status(TOPIC, |status| {
+        is_complete(status) && status["entries"] == 2
+    });
     archive.ok(&["archive", TOPIC, &url]);
     let id = archive.id();
     let ticket = owner.ticket(TOPIC);
     drop((archive, owner));
     let member = joined(&[&ticket, "--bucket", &url], &[]);
-    member.until_status(TOPIC, |it| {
-        is_complete(it) && it["synced"]["provider"] == id
+    member.until_status(TOPIC, |status| {
+        is_complete(status) && status["synced"]["provider"] == id
     });
 }
 
@@ -218,7 +224,7 @@ fn one_command_restores_a_lost_node() {
 
 /// BKT-7: a rehearsal leaves a store that calls itself complete.
 #[test]
-fn a_second_restore_takes_what_the_bucket_has_gained() {
+fn a_second_restore_fetches_the_new_entries_of_the_bucket() {
     let bucket = tempfile::tempdir().unwrap();
     let lost = Node::start();
     let new = Folder::new();
@@ -236,10 +242,10 @@ fn a_second_restore_takes_what_the_bucket_has_gained() {
 /// POL-5, BKT-7.
 #[test]
 fn an_owner_that_offloads_to_its_own_bucket_stays_the_archive() {
-    let ring = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+    let small_limit = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
     let bucket = tempfile::tempdir().unwrap();
     let new = Folder::new();
-    let owner = Node::start_with(Folder::new(), &ring);
+    let owner = Node::start_with(Folder::new(), &small_limit);
     let url = arg(bucket.path());
     let key = arg(&owner.data().join("key"));
     owner.publish_lines(TOPIC, &lines("early", 20));
@@ -253,13 +259,17 @@ fn an_owner_that_offloads_to_its_own_bucket_stays_the_archive() {
         "replay",
         "--delete-history",
     ]);
-    owner.until_status(TOPIC, |it| it["role"] == "replay" && is_complete(it));
+    owner.until_status(TOPIC, |status| {
+        status["role"] == "replay" && is_complete(status)
+    });
     owner.ok(&["archive", TOPIC]);
     let _lost = owner.kill();
 
     assert!(ok(&new.path(), &["restore", &url, "--key", &key]).contains("declared complete"));
-    let restored = Node::start_with(new, &ring);
-    restored.until_status(TOPIC, |it| it["role"] == "replay" && is_complete(it));
+    let restored = Node::start_with(new, &small_limit);
+    restored.until_status(TOPIC, |status| {
+        status["role"] == "replay" && is_complete(status)
+    });
     restored.publish_lines(TOPIC, &lines("late", 1));
     restored.ok(&["archive", TOPIC]);
     restored.ok(&["archive", "--check", "--full"]);

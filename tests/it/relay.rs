@@ -21,7 +21,7 @@ pub(crate) mod swarm;
 pub(crate) mod tester;
 pub(crate) mod transfer;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use osier_nostr::{Event, limit, testing};
 use osier_reconcile::FrameLimit;
@@ -32,6 +32,7 @@ use crate::support::{
     client::{Client, ids, now},
     compare,
     node::{Folder, Node},
+    wait_until,
 };
 
 /// A node without peers sends `finish` from the start.
@@ -80,7 +81,7 @@ fn pages_say_whether_there_is_more() {
         .map(|n| testing::note(1, n / 2 * 100, &format!("{n}")))
         .collect();
     client.publish_all(&events);
-    events.sort_by_key(|it| (std::cmp::Reverse(it.created_at()), it.id()));
+    events.sort_by_key(|event| (std::cmp::Reverse(event.created_at()), event.id()));
     let all = ids(&events);
     for (filter, count, hints) in [
         (json!({}), 9, json!(["finish", "auth"])),
@@ -129,8 +130,12 @@ fn case_nr_15_a_subscription_is_replaced_and_asked_for_again() {
     client.ask("REQ", "s", &[json!({ "kinds": [7] })]);
     let mut own = Vec::new();
     // Frames of the first request may still be in flight, but none follow those of the second.
-    let second = |own: &[Value]| own.iter().position(|it| it[2]["kind"] == 7);
-    while own.last().is_none_or(|it: &Value| it[0] != "EOSE") || second(&own).is_none() {
+    let second = |own: &[Value]| own.iter().position(|message| message[2]["kind"] == 7);
+    while own
+        .last()
+        .is_none_or(|message: &Value| message[0] != "EOSE")
+        || second(&own).is_none()
+    {
         own.push(client.expect_any("s"));
     }
     let at = second(&own).expect("it is served");
@@ -140,15 +145,16 @@ fn case_nr_15_a_subscription_is_replaced_and_asked_for_again() {
         "nothing of the first after it, and one EOSE"
     );
     let late = client.drain();
-    assert!(late.iter().all(|it| it[1] != "s"), "{late:?}");
+    assert!(late.iter().all(|message| message[1] != "s"), "{late:?}");
     client.publish_all([
         &testing::note(1, 900, "no more"),
         &testing::event(2, 6, 7, &[], "+"),
     ]);
     let live: Vec<Value> = client.drain();
-    let of_s = live.iter().filter(|it| it[1] == "s");
+    let of_s = live.iter().filter(|message| message[1] == "s");
     assert_eq!(
-        of_s.map(|it| it[2]["kind"].clone()).collect::<Vec<_>>(),
+        of_s.map(|message| message[2]["kind"].clone())
+            .collect::<Vec<_>>(),
         [7]
     );
 }
@@ -217,7 +223,7 @@ fn case_nr_26_messages_are_for_those_involved() {
 /// Protected events need their author (NIP-70), ephemeral ones need a subscriber (case NR-13), and
 /// expired ones are refused (case NR-12).
 #[test]
-fn what_may_be_published() {
+fn each_unacceptable_event_is_refused_with_its_prefix() {
     let node = Node::start_with(Folder::new(), &[("OSIER_RELAY_EPHEMERAL_S", "0")]);
     let mut writer = Client::connect(&node);
     let mut reader = Client::connect(&node);
@@ -272,9 +278,7 @@ fn case_nr_12_an_expired_event_is_gone_everywhere() {
     client.publish_all([&short, &long]);
     let all = [json!({ "kinds": [1] })];
     assert_eq!(client.req("s", &all).ids, ids([&long, &short]));
-    while now() < at {
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    wait_until("the event expires", || now() >= at);
     assert_eq!(client.req("s", &all).ids, ids([&long]));
     assert_eq!(client.count(&all)["count"], 1);
     assert_eq!(

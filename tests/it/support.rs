@@ -20,7 +20,7 @@ pub(crate) use program::binary;
 use program::{Program, texts};
 use serde_json::Value;
 
-/// Timeout of any single wait.
+/// The usual timeout of a single wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A command of `osier` on a data folder, without colours or an environment of its own.
@@ -51,11 +51,33 @@ pub(crate) fn fails(data: &Path, args: &[&str]) -> (i32, String) {
     (output.status.code().unwrap_or(-1), err)
 }
 
-/// Polls until `holds` does.
-pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
+/// Waits until a condition holds. `what` completes the sentence "timed out waiting until ...".
+#[track_caller]
+pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let limit = Instant::now() + 2 * PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < limit, "it never happens that {what}");
-        thread::sleep(Duration::from_millis(100));
+    poll(limit, Duration::from_millis(100), || {
+        if holds() {
+            Ok(())
+        } else {
+            Err(format!("timed out waiting until {what}"))
+        }
+    });
+}
+
+/// The loop behind [`wait_until`], for waits that return a value or need their own timing.
+///
+/// Repeats `attempt` until it succeeds. After `limit`, the test fails with its last error.
+#[track_caller]
+pub(crate) fn poll<T>(
+    limit: Instant,
+    pause: Duration,
+    mut attempt: impl FnMut() -> Result<T, String>,
+) -> T {
+    loop {
+        match attempt() {
+            Ok(value) => return value,
+            Err(problem) => assert!(Instant::now() < limit, "{problem}"),
+        }
+        thread::sleep(pause);
     }
 }

@@ -22,7 +22,11 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
         negotiation::negotiate(&[(SEC_WEBSOCKET_EXTENSIONS, offer)].into_iter().collect());
     }
     let messages = read(bytes, 4096);
-    assert!(messages.iter().all(|it| it.len() <= MESSAGE_BYTES_MAX));
+    assert!(
+        messages
+            .iter()
+            .all(|message| message.len() <= MESSAGE_BYTES_MAX)
+    );
     assert_eq!(
         messages,
         read(bytes, 15),

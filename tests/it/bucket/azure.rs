@@ -11,9 +11,8 @@ use ring::hmac;
 
 use super::{TOPIC, proxy::exchange};
 use crate::support::{
-    eventually,
     node::{Folder, Node, arg, lines},
-    osier,
+    osier, wait_until,
 };
 
 const ACCOUNT: &str = "tester";
@@ -51,7 +50,7 @@ impl Azurite {
             child,
             endpoint: format!("http://{address}/{ACCOUNT}"),
         };
-        eventually("Azurite listens", || TcpStream::connect(address).is_ok());
+        wait_until("Azurite listens", || TcpStream::connect(address).is_ok());
         // Azure's "Authorize with Shared Key" defines the string to sign. Azurite ignores the date.
         let date = "Thu, 01 Jan 2026 00:00:00 GMT";
         let version = "2023-11-03";

@@ -4,9 +4,9 @@ use std::{fs, net::TcpListener, path::Path};
 
 use super::{TOPIC, archive_in};
 use crate::support::{
-    eventually, fails, json,
+    fails, json,
     node::{Folder, Node, arg, is_complete, lines},
-    ok, run,
+    ok, run, wait_until,
 };
 
 const SETTINGS: [(&str, &str); 2] = [
@@ -59,7 +59,7 @@ fn a_lost_segment_blocks_no_upload_and_ends_the_vouching() {
     let segments = fs::read_dir(archive_in(bucket.path()).join("seg")).unwrap();
     let largest = segments
         .flatten()
-        .max_by_key(|it| it.metadata().unwrap().len());
+        .max_by_key(|segment| segment.metadata().unwrap().len());
     let path = largest.unwrap().path();
     let bytes = fs::read(&path).unwrap();
     fs::remove_file(&path).unwrap();
@@ -68,13 +68,13 @@ fn a_lost_segment_blocks_no_upload_and_ends_the_vouching() {
     owner.publish_lines(TOPIC, &lines("late", 50));
     let (_, said) = fails(&owner.data(), &["archive", TOPIC]);
     assert!(said.contains("Repair"), "{said}");
-    owner.until_status(TOPIC, |it| it["status"]["complete"] == false);
-    eventually("it is not ready", || owner.ask("/readyz").0 == 503);
+    owner.until_status(TOPIC, |status| status["status"]["complete"] == false);
+    wait_until("it is not ready", || owner.ask("/readyz").0 == 503);
     let copy = Folder::copy_of(&owner.data());
     assert!(restored_entries(bucket.path(), &copy) >= 51);
 
     fs::write(&path, bytes).unwrap();
-    eventually("it is ready again", || owner.ask("/readyz").0 == 200);
+    wait_until("it is ready again", || owner.ask("/readyz").0 == 200);
     assert_eq!(owner.ok(&["log", TOPIC]).lines().count(), 111);
     owner.until_status(TOPIC, is_complete);
 }
@@ -98,9 +98,9 @@ fn a_past_revocation_does_not_let_a_restored_node_shrink_its_bucket() {
     }
     owner.ok(&["archive", "minutes", &arg(&url)]);
     owner.ok(&["backup", &backup]);
-    writer.until_status("minutes", |it| it["entries"] == 4);
+    writer.until_status("minutes", |status| status["entries"] == 4);
     writer.publish_lines("minutes", &lines("late", 100));
-    owner.until_status("minutes", |it| it["entries"] == 104);
+    owner.until_status("minutes", |status| status["entries"] == 104);
     owner.ok(&["archive", "minutes"]);
     drop(writer);
 
@@ -129,7 +129,7 @@ fn a_vanished_drive_is_a_problem_and_gets_its_uploads_when_it_is_back() {
     fs::create_dir(&mount).unwrap();
     owner.publish_lines(TOPIC, &lines("late", 1));
 
-    eventually("it is not ready", || owner.ask("/readyz").0 == 503);
+    wait_until("it is not ready", || owner.ask("/readyz").0 == 503);
     assert!(owner.ok(&["status"]).contains("cannot upload"));
     let gauge = r#"osier_problems{part="upload",serious="true"} 1"#;
     assert!(owner.get("/metrics").contains(gauge));
@@ -143,7 +143,7 @@ fn a_vanished_drive_is_a_problem_and_gets_its_uploads_when_it_is_back() {
 
     fs::remove_dir(&mount).unwrap();
     fs::rename(&drive, &mount).unwrap();
-    eventually("it is ready again", || owner.ask("/readyz").0 == 200);
+    wait_until("it is ready again", || owner.ask("/readyz").0 == 200);
     let owner = owner.stop();
     assert_eq!(
         json(&owner.path(), &["archive", TOPIC, "--check"])["entries"],
@@ -207,7 +207,7 @@ fn an_archive_that_has_read_its_newer_bucket_names_its_next_step() {
     let owner = owner.stop();
     ok(&owner.path(), &["restore", &backup, "--replace"]);
     let owner = Node::start_in(owner);
-    eventually("it names the step", || {
+    wait_until("it names the step", || {
         owner.ok(&["status"]).contains("declare-complete")
     });
     owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);

@@ -14,7 +14,7 @@ use crate::support::{
 };
 
 const TOPIC: &str = "lobby";
-const RING: [(&str, &str); 1] = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+const KEEP_FIVE_ENTRIES: [(&str, &str); 1] = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
 
 /// A complete replay node whose old entries have left its disk.
 fn offloading(replay: Node, ticket: &str, url: &str) -> Node {
@@ -28,7 +28,7 @@ fn offloading(replay: Node, ticket: &str, url: &str) -> Node {
 fn member(ticket: &str) -> Node {
     let folder = Folder::new();
     ok(&folder.path(), &["topic", "join", ticket]);
-    Node::start_with(folder, &RING)
+    Node::start_with(folder, &KEEP_FIVE_ENTRIES)
 }
 
 /// TIE-1, TIE-2, TIE-4.
@@ -76,8 +76,8 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
     replay.ok(&["check"]);
 
     let _stopped = owner.stop();
-    replay.until_status(TOPIC, |it| {
-        is_complete(it) && it["synced"]["as_of"].is_number()
+    replay.until_status(TOPIC, |status| {
+        is_complete(status) && status["synced"]["as_of"].is_number()
     });
     // The owner may have taken an event with an old date after its last upload.
     let stale = client.req("stale", &[json!({"kinds": [1], "until": 9})]);
@@ -86,7 +86,7 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
     let entries = &replay.status(TOPIC)["entries"];
     for program in [Program::present(), Program::released()] {
         let joiner = Node::joined(&program, &replay.ticket(TOPIC), "peer");
-        joiner.until_status(TOPIC, |it| it["entries"] == *entries);
+        joiner.until_status(TOPIC, |status| status["entries"] == *entries);
     }
 }
 
@@ -96,9 +96,9 @@ fn joining_again_fills_the_gap_below_a_floor() {
     let bucket = tempfile::tempdir().unwrap();
     let owner = Node::start();
     owner.publish_lines(TOPIC, &lines("early", 50));
-    let replay = Node::start_with(Folder::new(), &RING);
+    let replay = Node::start_with(Folder::new(), &KEEP_FIVE_ENTRIES);
     replay.join_as(&owner.ticket(TOPIC), "replay");
-    replay.until_status(TOPIC, |it| it["coverage"]["from"].is_object());
+    replay.until_status(TOPIC, |status| status["coverage"]["from"].is_object());
     owner.ok(&["archive", TOPIC, &arg(bucket.path())]);
     let replay = offloading(replay, &owner.ticket(TOPIC), &arg(bucket.path()));
     assert_eq!(

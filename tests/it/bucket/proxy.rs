@@ -111,8 +111,9 @@ fn read_message(stream: &TcpStream, has_body: bool) -> io::Result<(String, Vec<u
     let length = head
         .to_lowercase()
         .lines()
-        .find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
-    let mut body = vec![0; length.filter(|_| has_body).unwrap_or(0)];
+        .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let length = if has_body { length.unwrap_or(0) } else { 0 };
+    let mut body = vec![0; length];
     reader.read_exact(&mut body)?;
     Ok((head.to_owned(), body))
 }

@@ -154,7 +154,7 @@ impl Rig {
                 .proxy
                 .heal()
                 .iter()
-                .any(|it| it.starts_with("PUT") && it.contains("/seg/"));
+                .any(|line| line.starts_with("PUT") && line.contains("/seg/"));
             assert_eq!(
                 sent,
                 object == "/seg/",
@@ -202,7 +202,9 @@ impl Rig {
         let web = format!("{}/public", self.proxy.url);
         let ways = [&[&*ticket][..], &[&ticket, "--bucket", &web]];
         for member in ways.map(|args| joined(args, &self.environment())) {
-            member.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 53);
+            member.until_status(TOPIC, |status| {
+                is_complete(status) && status["entries"] == 53
+            });
         }
         for request in self.proxy.heal() {
             assert!(
@@ -215,12 +217,15 @@ impl Rig {
     fn a_web_server_may_answer_in_chunks(&self) {
         self.proxy.handle(|request| {
             let whole = request.forward();
-            let at = whole.windows(4).position(|it| it == b"\r\n\r\n").unwrap();
+            let at = whole
+                .windows(4)
+                .position(|bytes| bytes == b"\r\n\r\n")
+                .unwrap();
             let head = String::from_utf8_lossy(&whole[..at]);
             let body = &whole[at + 4..];
             let kept = head
                 .lines()
-                .filter(|it| !it.to_lowercase().starts_with("content-length"));
+                .filter(|line| !line.to_lowercase().starts_with("content-length"));
             let head = kept.collect::<Vec<_>>().join("\r\n");
             let start = format!(
                 "{head}\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n",
@@ -257,7 +262,7 @@ impl Rig {
         let requests = self.proxy.heal();
         let head = requests
             .iter()
-            .find(|it| it.starts_with("PUT") && it.contains("/head"));
+            .find(|line| line.starts_with("PUT") && line.contains("/head"));
         assert!(head.unwrap().contains("no-cache"));
     }
 

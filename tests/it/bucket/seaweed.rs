@@ -4,7 +4,6 @@ use std::{
     env, fs,
     net::{SocketAddr, TcpListener},
     process::{Child, Command},
-    thread,
     time::{Duration, Instant},
 };
 
@@ -12,7 +11,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::proxy::exchange;
-use crate::support::PATIENCE;
+use crate::support::{PATIENCE, poll};
 
 pub(super) const ACCESS_KEY: &str = "tester";
 pub(super) const SECRET_KEY: &str = "not-a-real-secret";
@@ -80,11 +79,14 @@ impl Seaweed {
             body.len()
         );
         let limit = Instant::now() + 2 * PATIENCE;
-        while !exchange(at, &head, body.as_bytes()).is_ok_and(|it| it.starts_with(b"HTTP/1.1 20")) {
-            let log = || fs::read_to_string(self.dir.path().join("log")).unwrap();
-            assert!(Instant::now() < limit, "{line} keeps failing:\n{}", log());
-            thread::sleep(Duration::from_millis(100));
-        }
+        poll(limit, Duration::from_millis(100), || {
+            let response = exchange(at, &head, body.as_bytes());
+            if response.is_ok_and(|response| response.starts_with(b"HTTP/1.1 20")) {
+                return Ok(());
+            }
+            let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+            Err(format!("{line} keeps failing:\n{log}"))
+        });
     }
 }
 

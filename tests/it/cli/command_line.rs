@@ -18,7 +18,7 @@ fn run_writes_where_it_listens() {
 }
 
 #[test]
-fn without_a_node_the_store_is_worked_on_directly() {
+fn commands_use_the_store_directly_without_a_node() {
     let folder = Folder::new();
     let data = folder.path();
     ok(&data, &["topic", "new", "alone"]);
@@ -29,7 +29,7 @@ fn without_a_node_the_store_is_worked_on_directly() {
 }
 
 #[test]
-fn what_needs_a_node_says_how_to_start_one() {
+fn commands_that_need_a_node_say_how_to_start_one() {
     let folder = Folder::new();
     ok(&folder.path(), &["topic", "new", "alone"]);
     let (code, error) = fails(&folder.path(), &["watch", "alone"]);
@@ -38,7 +38,7 @@ fn what_needs_a_node_says_how_to_start_one() {
 }
 
 #[test]
-fn what_needs_no_settings_works_beside_wrong_ones() {
+fn commands_that_need_no_settings_ignore_invalid_ones() {
     let folder = Folder::new();
     for command in [&["completions", "bash"][..], &["man"]] {
         let command = [&["--config", "missing.toml"], command].concat();
@@ -55,7 +55,7 @@ fn a_rule_that_was_set_is_shown_without_a_node() {
 }
 
 #[test]
-fn an_export_has_lines_of_people_only() {
+fn an_export_has_only_user_content() {
     let folder = Folder::new();
     ok(&folder.path(), &["topic", "new", "news"]);
     ok(&folder.path(), &["grant", "news", &"ab".repeat(32)]);
@@ -75,10 +75,10 @@ fn a_topic_that_is_joined_again_keeps_its_role() {
     let folder = Folder::new();
     let data = folder.path();
     let ticket = ok(&data, &["topic", "new", "diary"]);
-    let ring = data.with_extension("toml");
-    std::fs::write(&ring, "role = \"replay\"\n").expect("a file is written");
-    let ring = arg(&ring);
-    let join = ["--config", &ring, "topic", "join", ticket.trim()];
+    let config = data.with_extension("toml");
+    std::fs::write(&config, "role = \"replay\"\n").expect("a file is written");
+    let config = arg(&config);
+    let join = ["--config", &config, "topic", "join", ticket.trim()];
     assert_eq!(json(&data, &join)["role"], "archive");
     assert_eq!(json(&Folder::new().path(), &join)["role"], "replay");
 }
@@ -93,7 +93,7 @@ fn an_unknown_topic_names_the_nearest() {
 }
 
 #[test]
-fn a_backup_is_restored_and_the_store_that_was_there_is_kept() {
+fn a_backup_is_restored_and_the_previous_store_is_kept() {
     let folder = Folder::new();
     let data = folder.path();
     let copy = arg(&data.join("copy"));

@@ -93,7 +93,9 @@ fn a_joiner_through_a_replay_node_is_told_how_to_trust_it() {
         assert!(error.contains("`osier trust add"), "{error}");
     }
     joiner.ok(&suggested(&joiner.ok(&["status"])));
-    joiner.until_status("photos", |it| it["synced"]["coverage"]["from"].is_object());
+    joiner.until_status("photos", |status| {
+        status["synced"]["coverage"]["from"].is_object()
+    });
 }
 
 /// A second archive that nobody trusts, as in the first guide, only waits for its owner.

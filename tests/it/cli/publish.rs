@@ -25,7 +25,7 @@ fn an_argument_is_text_unless_it_names_a_file() {
         assert!(report.contains(source), "{report}");
     }
     let expected = ["hello world", "from a file\n", "notes"];
-    assert_eq!(chat.items(), expected.map(|it| json!({ "text": it })));
+    assert_eq!(chat.items(), expected.map(|text| json!({ "text": text })));
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn piped_text_loses_one_final_newline() {
     chat.publish(&[], b"\xff\n");
     let items = chat.items();
     let texts = ["hello", "two\r\n", "exact\n", "\0\n"];
-    assert_eq!(items[..4], texts.map(|it| json!({ "text": it })));
+    assert_eq!(items[..4], texts.map(|text| json!({ "text": text })));
     assert_eq!(items[4..], [json!({ "base64": "/wo=" })]);
 }
 

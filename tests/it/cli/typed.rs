@@ -24,14 +24,14 @@ fn a_tilde_is_the_home_directory() {
         command
             .args(["topic", "new", TOPIC])
             .output()
-            .is_ok_and(|it| it.status.success())
+            .is_ok_and(|output| output.status.success())
     );
     assert!(home.path().join("osier/key").exists());
     assert!(!home.path().join("~").exists());
 }
 
 #[test]
-fn a_ticket_is_taken_as_chats_and_mails_pass_it_on() {
+fn a_ticket_mangled_by_chat_or_mail_is_accepted() {
     let owner = Folder::new();
     let made = json(&owner.path(), &["topic", "new", "Caf\u{e9}"]);
     let ticket = made["ticket"].as_str().expect("a ticket");
@@ -58,7 +58,7 @@ fn a_ticket_is_taken_as_chats_and_mails_pass_it_on() {
 }
 
 #[test]
-fn a_name_must_be_visible_and_cannot_turn_the_line_around() {
+fn a_name_must_be_visible_and_cannot_change_the_text_direction() {
     let folder = Folder::new();
     ok(&folder.path(), &["topic", "new", "gro\u{202e}up"]);
     assert!(!ok(&folder.path(), &["status"]).contains('\u{202e}'));

@@ -17,12 +17,12 @@ use crate::support::{
 const EVENTS: usize = 200;
 
 #[test]
-fn what_the_first_release_stored_is_there() {
+fn data_of_the_first_release_is_readable() {
     opens_intact(&Program::released());
 }
 
 #[test]
-fn what_the_second_release_stored_is_there() {
+fn data_of_the_second_release_is_readable() {
     opens_intact(&Program::released_with_buckets());
 }
 
@@ -37,7 +37,7 @@ fn opens_intact(released: &Program) {
     let hidden = [r#""note 0""#, r#"\"old\""#];
     let before = folders
         .each_ref()
-        .map(|it| account(released, &it.path(), &hidden));
+        .map(|entry| account(released, &entry.path(), &hidden));
 
     for (folder, before) in folders.iter().zip(&before) {
         let now = account(&Program::present(), &folder.path(), &[]);

@@ -32,7 +32,7 @@ fn compare(before: &Value, now: &Value, at: &str, found: &mut Vec<String>) {
             }
         }
         (Value::Array(before), Value::Array(now)) => {
-            let is_kept = |item: &Value| now.iter().any(|it| lost(item, it).is_empty());
+            let is_kept = |item: &Value| now.iter().any(|other| lost(item, other).is_empty());
             let gone = before.iter().filter(|item| !is_kept(item));
             found.extend(gone.map(|item| format!("{at} has no {item} any more")));
         }
@@ -42,7 +42,7 @@ fn compare(before: &Value, now: &Value, at: &str, found: &mut Vec<String>) {
 }
 
 #[test]
-fn what_is_added_is_no_loss_and_what_goes_is_told() {
+fn additions_are_ignored_and_removals_are_reported() {
     let before = serde_json::json!({ "a": 1, "b": ["x", "y"], "why": "a text" });
     let more = serde_json::json!({ "a": 1, "b": ["z", "y", "x"], "c": {}, "why": "another" });
     assert_eq!(lost(&before, &more), [] as [String; 0]);

@@ -28,7 +28,7 @@ fn has_the_flags_of(release: &Program) {
         let help = ok(&folder.path(), &words);
         let is_flags = |c: char| c.is_ascii_alphanumeric() || c == '-';
         let told: BTreeSet<&str> = help.split(|c| !is_flags(c)).collect();
-        let gone: Vec<_> = flags.iter().filter(|it| !told.contains(*it)).collect();
+        let gone: Vec<_> = flags.iter().filter(|flag| !told.contains(*flag)).collect();
         assert!(gone.is_empty(), "osier {command:?} has no {gone:?}: {help}");
     }
 }
@@ -46,14 +46,17 @@ fn commands(script: &str) -> Vec<(Vec<&str>, Vec<&str>)> {
             && !command.contains(&"help")
         {
             let words = words.trim_matches('"').split(' ');
-            found.push((command, words.filter(|it| it.starts_with("--")).collect()));
+            found.push((
+                command,
+                words.filter(|word| word.starts_with("--")).collect(),
+            ));
         }
     }
     found
 }
 
 #[test]
-fn every_setting_is_taken_as_it_was() {
+fn every_released_setting_is_still_accepted() {
     Program::releases().iter().for_each(takes_the_settings_of);
 }
 
@@ -76,7 +79,7 @@ fn without_source(line: &str) -> &str {
 }
 
 #[test]
-fn the_local_api_has_what_it_had() {
+fn the_local_api_keeps_the_released_operations() {
     Program::releases().iter().for_each(has_the_api_of);
 }
 
@@ -119,13 +122,18 @@ fn has_the_api_of(release: &Program) {
 fn demanded(description: &Value, operation: &Value) -> BTreeSet<String> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let parameters = list(&operation["parameters"]).into_iter();
-    let parameters = parameters.filter(|it| it["required"] == true);
+    let parameters = parameters.filter(|parameter| parameter["required"] == true);
     let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
     let named = schema["$ref"].as_str().unwrap_or_default();
     let named = named.trim_start_matches('#');
-    let schema = description.pointer(named).filter(|_| !named.is_empty());
-    let fields = schema.map(|it| list(&it["required"])).unwrap_or_default();
-    let names = parameters.map(|it| it["name"].clone()).chain(fields);
+    // The empty pointer would select the whole description.
+    let fields = match description.pointer(named) {
+        Some(schema) if !named.is_empty() => list(&schema["required"]),
+        _ => Vec::new(),
+    };
+    let names = parameters
+        .map(|parameter| parameter["name"].clone())
+        .chain(fields);
     names.map(|name| name.to_string()).collect()
 }
 
@@ -152,7 +160,9 @@ fn flatten(schema: &mut Value) {
 
 /// Undoes two changes of notation: schemas that got a name, and tuples that state their length.
 fn respell(schema: &mut Value, before: &Value, now: &Value) {
-    if let Some(pointer) = schema["$ref"].as_str().and_then(|it| it.strip_prefix('#'))
+    if let Some(pointer) = schema["$ref"]
+        .as_str()
+        .and_then(|reference| reference.strip_prefix('#'))
         && before.pointer(pointer).is_none()
     {
         *schema = now.pointer(pointer).expect("a valid reference").clone();
@@ -164,8 +174,10 @@ fn respell(schema: &mut Value, before: &Value, now: &Value) {
         schema["items"] = false.into();
     }
     match schema {
-        Value::Object(fields) => fields.values_mut().for_each(|it| respell(it, before, now)),
-        Value::Array(items) => items.iter_mut().for_each(|it| respell(it, before, now)),
+        Value::Object(fields) => fields
+            .values_mut()
+            .for_each(|field| respell(field, before, now)),
+        Value::Array(items) => items.iter_mut().for_each(|item| respell(item, before, now)),
         _ => {}
     }
 }

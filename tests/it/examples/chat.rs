@@ -84,7 +84,7 @@ impl Drop for Chat {
 }
 
 #[test]
-fn two_chat_and_are_told_that_all_messages_are_here() {
+fn the_chat_example_exchanges_messages_and_reports_completeness() {
     let mut one = Chat::start(None);
     let ticket = one.lines.recv_timeout(PATIENCE).expect("a first line");
     let ticket = ticket

@@ -6,17 +6,11 @@ mod plugin;
 mod policy;
 mod settings;
 
-use std::{
-    fs,
-    path::PathBuf,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{fs, path::PathBuf};
 
 use osier_nostr::Event;
 
 use crate::support::{
-    PATIENCE,
     client::Client,
     node::{Folder, Node, arg},
 };
@@ -52,13 +46,4 @@ fn user(node: &Node, n: u8) -> Client {
 fn assert_refused(client: &mut Client, event: &Event, why: &str) {
     let (accepted, reason) = client.publish(event);
     assert!(!accepted && reason.contains(why), "{accepted} {reason}");
-}
-
-#[track_caller]
-fn until(condition: impl Fn() -> bool) {
-    let limit = Instant::now() + PATIENCE;
-    while !condition() {
-        assert!(Instant::now() < limit, "the condition never held");
-        thread::sleep(Duration::from_millis(20));
-    }
 }

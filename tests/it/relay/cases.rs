@@ -120,7 +120,7 @@ fn case_ng_10_a_large_set_against_a_small_one_ends() {
     let few: Vec<&Event> = theirs.iter().step_by(300).collect();
     let more: Vec<&Event> = events.iter().collect();
     let filter = json!({ "kinds": [1] });
-    let rest = theirs.iter().filter(|it| !few.contains(it));
+    let rest = theirs.iter().filter(|event| !few.contains(event));
     let sorted = |mut ids: Vec<String>| {
         ids.sort_unstable();
         ids

@@ -123,9 +123,14 @@ fn a_pull_goes_on_and_asks_for_nothing_twice() {
     );
     let after = relay.asked();
     // Only recent history is requested twice.
-    let lowest = |filters: &[Value]| filters.iter().filter_map(|it| it["until"].as_u64()).min();
-    let went_on = after.iter().filter(|it| it["since"].is_null());
-    let highest = went_on.filter_map(|it| it["until"].as_u64()).max();
+    let lowest = |filters: &[Value]| {
+        filters
+            .iter()
+            .filter_map(|filter| filter["until"].as_u64())
+            .min()
+    };
+    let went_on = after.iter().filter(|filter| filter["since"].is_null());
+    let highest = went_on.filter_map(|filter| filter["until"].as_u64()).max();
     assert!(highest <= lowest(&before), "{before:?} {after:?}");
     let mut client = Client::connect(&here);
     assert_eq!(client.count(&[json!({ "kinds": [1, 7] })])["count"], 400);
@@ -137,7 +142,7 @@ fn a_pull_goes_on_and_asks_for_nothing_twice() {
             (&json!(0), &json!(true))
         );
         let asked = relay.asked();
-        let recent = |it: &Value| it["since"].as_u64() > Some(start + 400);
+        let recent = |filter: &Value| filter["since"].as_u64() > Some(start + 400);
         assert!(asked.iter().all(recent), "{asked:?}");
     }
     let whole = pull(&["--again"]);
@@ -161,7 +166,10 @@ fn a_truncated_second_stays_uncovered() {
         let (_, said) = fails(&here.data(), &["nostr", "pull", &relay.url()]);
         assert!(said.contains("not everything"), "{said}");
         let asked = relay.asked();
-        assert!(asked.iter().any(|it| it["until"] == start), "{asked:?}");
+        assert!(
+            asked.iter().any(|filter| filter["until"] == start),
+            "{asked:?}"
+        );
     }
     let mut client = Client::connect(&here);
     assert_eq!(client.count(&[json!({ "kinds": [1] })])["count"], 70);
@@ -197,7 +205,7 @@ fn kinds_are_covered_apart() {
 /// NOS-72: rate-limited events are retried, and a deletion by address reaches a relay that still
 /// has its target.
 #[test]
-fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
+fn a_push_waits_and_a_sync_reports_deletions_by_address() {
     let times = Arc::new(AtomicUsize::new(0));
     let seen = Arc::clone(&times);
     let slow = fake(move |socket, message| match message[0].as_str() {

@@ -1,18 +1,12 @@
 //! Ephemeral events: live at every node of a topic, and stored at none.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
-
 use osier_nostr::testing;
 use serde_json::{Value, json};
 
 use crate::support::{
-    PATIENCE,
     client::Client,
     node::{Folder, Node},
-    ok,
+    ok, wait_until,
 };
 
 fn joined(ticket: &str) -> Node {
@@ -23,17 +17,12 @@ fn joined(ticket: &str) -> Node {
 
 /// Waits until a node has a gossip neighbour. Until then it refuses events without a subscriber.
 fn until_neighbours(client: &mut Client) {
-    let limit = Instant::now() + PATIENCE;
-    for n in 0.. {
-        if client
-            .publish(&testing::event(9, n, 20_009, &[], "is anybody there?"))
-            .0
-        {
-            return;
-        }
-        assert!(Instant::now() < limit, "the nodes do not find each other");
-        thread::sleep(Duration::from_millis(20));
-    }
+    let mut attempts = 0;
+    wait_until("the nodes find each other", || {
+        let probe = testing::event(9, attempts, 20_009, &[], "is anybody there?");
+        attempts += 1;
+        client.publish(&probe).0
+    });
 }
 
 /// NOS-32, GOS-10: an ephemeral event reaches another node's subscriber once, is not stored, and

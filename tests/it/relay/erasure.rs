@@ -1,9 +1,6 @@
 //! What is deleted leaves the disk.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
@@ -12,7 +9,7 @@ use crate::support::{
     PATIENCE,
     client::{Client, ids},
     node::{Folder, Node},
-    ok,
+    ok, poll,
 };
 
 /// The drop reason of each item in a topic, or null if it is present.
@@ -26,10 +23,13 @@ fn gone(node: &Node, topic: &str) -> Vec<Value> {
 
 fn until_gone(node: &Node, topic: &str, reasons: &[Value]) {
     let limit = Instant::now() + PATIENCE;
-    while gone(node, topic) != reasons {
-        assert!(Instant::now() < limit, "{:?}", gone(node, topic));
-        thread::sleep(Duration::from_millis(100));
-    }
+    poll(limit, Duration::from_millis(100), || {
+        let found = gone(node, topic);
+        if found == reasons {
+            return Ok(());
+        }
+        Err(format!("the drop reasons stay {found:?}"))
+    });
 }
 
 /// Restarts a node, because the first purge runs at startup.
@@ -80,7 +80,7 @@ fn deleted_events_leave_every_disk() {
     let folder = Folder::new();
     ok(&folder.path(), &["topic", "join", &first.ticket("lobby")]);
     let second = Node::start_in(folder);
-    second.until_status("lobby", |it| it["synced"]["coverage"] == "complete");
+    second.until_status("lobby", |status| status["synced"]["coverage"] == "complete");
     assert_eq!(gone(&second, "lobby"), reasons, "it comes as it is");
     let hash = |node: &Node| node.status("lobby")["state_hash"].clone();
     assert_eq!(hash(&first), hash(&second));
@@ -116,7 +116,7 @@ fn removals_reach_routed_topics() {
     client.publish_all(&articles);
     client.publish_all([&deletion(1, 2, &articles[0]), &vanish(2, 2)]);
     assert_eq!(both.status("tagged")["entries"], 5, "before the OK");
-    one.until_status("tagged", |it| it["entries"] == 5);
+    one.until_status("tagged", |status| status["entries"] == 5);
     let served = |node: &Node| Client::connect(node).req("s", &[json!({ "kinds": [30_023] })]);
     assert_eq!(served(&one).ids, ids([&articles[2]]));
 

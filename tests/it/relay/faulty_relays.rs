@@ -71,7 +71,7 @@ fn members_only(note: &Event, verdict: &'static str) -> SocketAddr {
 
 /// NOS-72: a request is resent only after `AUTH` is accepted. A rejection is reported.
 #[test]
-fn a_relay_has_time_to_look_at_our_key() {
+fn a_pull_waits_for_the_relay_to_accept_our_key() {
     let here = Node::start();
     let note = testing::note(1, 5, "for members");
     let pull = |relay| {
@@ -135,10 +135,10 @@ fn a_mirror_outlives_its_node() {
         .expect("osier starts");
     let mut client = Client::connect(&there);
     client.publish_all([&testing::note(1, 1, "before")]);
-    here.until_status("lobby", |it| it["entries"] == 1);
+    here.until_status("lobby", |status| status["entries"] == 1);
     let here = Node::start_in(here.kill());
     client.publish_all([&testing::note(1, 2, "after")]);
-    here.until_status("lobby", |it| it["entries"] == 2);
+    here.until_status("lobby", |status| status["entries"] == 2);
     mirror.kill().expect("our own child can be killed");
     mirror.wait().expect("a killed child ends");
 }

@@ -17,7 +17,7 @@ use crate::support::{
     PATIENCE,
     client::{Client, Stored, ids, now},
     node::{Folder, Node, arg, is_complete},
-    ok, osier,
+    ok, osier, poll,
     program::Program,
 };
 
@@ -63,16 +63,15 @@ fn is_finished(answer: &Stored) -> bool {
 }
 
 /// Returns the first answer that is wanted.
-fn until(mut ask: impl FnMut() -> Stored, is_wanted: impl Fn(&Stored) -> bool) -> Stored {
+fn until_answer(mut ask: impl FnMut() -> Stored, is_wanted: impl Fn(&Stored) -> bool) -> Stored {
     let limit = Instant::now() + PATIENCE;
-    loop {
+    poll(limit, Duration::from_millis(50), || {
         let answer = ask();
         if is_wanted(&answer) {
-            return answer;
+            return Ok(answer);
         }
-        assert!(Instant::now() < limit, "the answer stays {answer:?}");
-        thread::sleep(Duration::from_millis(50));
-    }
+        Err(format!("the answer stays {answer:?}"))
+    })
 }
 
 fn notes() -> Value {
@@ -80,11 +79,11 @@ fn notes() -> Value {
 }
 
 fn until_finish(node: &Node) -> Stored {
-    until(|| ask_at(node, &notes()), is_finished)
+    until_answer(|| ask_at(node, &notes()), is_finished)
 }
 
 fn until_no_finish(node: &Node) {
-    until(|| ask_at(node, &notes()), |answer| !is_finished(answer));
+    until_answer(|| ask_at(node, &notes()), |answer| !is_finished(answer));
 }
 
 /// NOS-61, situation 9: an import withholds `finish` from before its first event to its end, even
@@ -150,7 +149,7 @@ fn a_mirror_that_has_caught_up_does_not_withhold_finish() {
     let node = Node::start();
     let url = format!("ws://{}", source.relay());
     let _mirror = Background::start(&node, &["nostr", "mirror", &url]);
-    until(
+    until_answer(
         || ask_at(&node, &notes()),
         |answer| is_finished(answer) && answer.ids == ids([&note]),
     );
@@ -181,7 +180,7 @@ fn with_wrong_key() -> (Node, Node, Event) {
 
 /// A filter that cannot reach the hidden group shows when the topic is complete.
 fn until_synced(node: &Node) {
-    until(
+    until_answer(
         || ask_as_admin(node, &json!({ "#h": ["other"] })),
         is_finished,
     );
@@ -190,13 +189,12 @@ fn until_synced(node: &Node) {
 /// Returns the other relay key, from the node's warning.
 fn until_warned(node: &Node) -> String {
     let limit = Instant::now() + PATIENCE;
-    loop {
-        if let Some((_, rest)) = node.log().split_once("groups of the relay key ") {
-            return rest[..64].to_owned();
+    poll(limit, Duration::from_millis(50), || {
+        match node.log().split_once("groups of the relay key ") {
+            Some((_, rest)) => Ok(rest[..64].to_owned()),
+            None => Err("the log has no warning".to_owned()),
         }
-        assert!(Instant::now() < limit, "the log has no warning");
-        thread::sleep(Duration::from_millis(50));
-    }
+    })
 }
 
 /// NOS-61, situation 9: a node with the wrong `relay.key` hides the groups, says why, and gives no
@@ -253,7 +251,7 @@ fn finish_is_withheld_while_the_relay_key_is_wrong() {
     )
     .unwrap();
     let second = Node::start_with(folder, &[GROUPS]);
-    let answer = until(|| ask_as_admin(&second, &chat), is_finished);
+    let answer = until_answer(|| ask_as_admin(&second, &chat), is_finished);
     assert_eq!(answer.ids, ids([&message]));
 }
 
@@ -280,6 +278,7 @@ fn queries_that_waited_through_a_suspension_get_no_early_finish() {
     for client in &mut clients {
         client.ask("REQ", "s", &[notes()]);
     }
+    // The suspension must outlast the gap of 5 s that counts as a stop (`POL-5`).
     thread::sleep(Duration::from_secs(6));
     sleeper.resume();
     for client in &mut clients {
@@ -342,7 +341,7 @@ fn finish_waits_for_text_that_a_member_left_out() {
     let stopped = owner.stop();
 
     let newcomer = Node::joined(&program, &member.ticket("lobby"), "archive");
-    let answer = until(
+    let answer = until_answer(
         || ask_at(&newcomer, &notes()),
         |answer| !answer.ids.is_empty(),
     );

@@ -4,23 +4,17 @@ mod clients;
 mod nodes;
 mod privacy;
 
-use std::{
-    collections::BTreeSet,
-    thread,
-    time::{Duration, Instant},
-};
+use std::collections::BTreeSet;
 
 use osier_nostr::{Event, testing};
 use osier_reconcile::FrameLimit;
 use serde_json::{Value, json};
 
 use crate::support::{
-    PATIENCE,
     client::{Client, ids, now},
     compare::compare,
-    eventually,
     node::{Folder, Node, is_complete},
-    run,
+    run, wait_until,
 };
 
 const ADMIN: u8 = 1;
@@ -89,11 +83,9 @@ fn list(client: &mut Client, kind: u16) -> Vec<Value> {
 }
 
 fn until_count(client: &mut Client, filter: &Value, count: usize) {
-    let limit = Instant::now() + PATIENCE;
-    while client.count(std::slice::from_ref(filter))["count"] != count {
-        assert!(Instant::now() < limit, "{filter} never has {count} matches");
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_until(&format!("{filter} has {count} matches"), || {
+        client.count(std::slice::from_ref(filter))["count"] == count
+    });
 }
 
 /// GRP-4: one filter for each access path of the index.
@@ -210,7 +202,7 @@ fn the_state_does_not_come_from_users_events() {
     assert_eq!(found(&mut login(&node, STRANGER), &filter), BTreeSet::new());
     node.ok(&["check"]);
     let plain = Node::start_in(node.stop());
-    eventually("it warns", || {
+    wait_until("it warns", || {
         plain.ok(&["status"]).contains("relay.groups is off")
     });
 }

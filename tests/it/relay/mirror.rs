@@ -38,7 +38,7 @@ fn count(client: &mut Client) -> Value {
 
 /// Negentropy transfers only the difference, in both directions.
 #[test]
-fn two_relays_are_brought_together() {
+fn two_relays_are_synced() {
     let here = Node::start();
     let there = Node::start();
     let mut at_here = Client::connect(&here);

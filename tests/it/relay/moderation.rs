@@ -1,11 +1,6 @@
 //! Removing and banning across nodes, by command and by NIP-86.
 
-use std::{
-    fs,
-    path::Path,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path};
 
 use data_encoding::{BASE64, HEXLOWER};
 use osier_nostr::{Event, testing};
@@ -16,32 +11,23 @@ use sha2::{Digest, Sha256};
 use crate::{
     relay::frames::http,
     support::{
-        PATIENCE,
         client::{Client, ids, now},
         compare::compare,
         fails, json as json_of,
         node::{Folder, Node, arg, is_complete},
         ok,
         program::Program,
-        run,
+        run, wait_until,
     },
 };
 
 const ILLEGAL: &str = "zqxcontraband";
 const SEARCH: (&str, &str) = ("OSIER_RELAY_SEARCH", "true");
 
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let limit = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < limit, "never happened: {what}");
-        thread::sleep(Duration::from_millis(100));
-    }
-}
-
 /// Searches the raw bytes of every file.
 fn is_on_disk(path: &Path) -> bool {
     match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().any(|it| is_on_disk(&it.path())),
+        Ok(entries) => entries.flatten().any(|entry| is_on_disk(&entry.path())),
         Err(_) => String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(ILLEGAL),
     }
 }
@@ -58,7 +44,7 @@ fn found(node: &Node, filter: Value) -> Vec<String> {
 }
 
 fn assert_has_only(node: &Node, kept: &Event) {
-    until("the text leaves the disk", || !is_on_disk(&node.data()));
+    wait_until("the text leaves the disk", || !is_on_disk(&node.data()));
     let mut client = Client::connect(node);
     let frames = FrameLimit::new(4_096).expect("a limit");
     assert_eq!(found(node, json!({})), ids([kept]));
@@ -88,14 +74,14 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
     let id = post.id().to_string();
     Client::connect(&second).publish_all([&post, &kept]);
     for node in [&first, &second, &third] {
-        node.until_status("lobby", |it| it["entries"] == 2);
-        until("it is found", || {
+        node.until_status("lobby", |status| status["entries"] == 2);
+        wait_until("it is found", || {
             found(node, json!({ "search": ILLEGAL })) == ids([&post])
         });
         assert!(is_on_disk(&node.data()));
     }
     let [before, after, lines] =
-        ["before", "after", "jsonl"].map(|it| third.data().with_extension(it));
+        ["before", "after", "jsonl"].map(|extension| third.data().with_extension(extension));
     third.ok(&["backup", &arg(&before)]);
 
     first.ok(&[
@@ -130,7 +116,7 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
         String::from_utf8_lossy(&[import.stdout, import.stderr].concat()).contains("moderator")
     );
     for node in [&first, &second, &third] {
-        node.until_status("lobby", |it| it["entries"] == 4);
+        node.until_status("lobby", |status| status["entries"] == 4);
         assert_has_only(node, &kept);
     }
 
@@ -141,7 +127,7 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
         let folder = Folder::new();
         ok(&folder.path(), &["restore", &arg(&backup)]);
         let restored = Node::start_with(folder, &[SEARCH]);
-        restored.until_status("lobby", |it| it["entries"] == 4);
+        restored.until_status("lobby", |status| status["entries"] == 4);
         assert_has_only(&restored, &kept);
         assert!(is_blocked(&restored, &post));
         restored.ok(&["check"]);
@@ -157,12 +143,12 @@ fn deleted_text_leaves_the_files() {
     for event in [&post, &deletion] {
         Client::connect(&node).publish_all([event]);
     }
-    until("the text leaves the disk", || !is_on_disk(&node.data()));
+    wait_until("the text leaves the disk", || !is_on_disk(&node.data()));
 }
 
 /// MOD-1, MOD-4.
 #[test]
-fn bans_reach_only_followers_and_addresses_nobody() {
+fn bans_reach_only_followers_and_address_bans_stay_local() {
     let first = Node::start();
     let second = Node::joined(&Program::present(), &first.ticket("lobby"), "peer");
     let key = testing::pubkey(1).to_string();
@@ -182,7 +168,7 @@ fn bans_reach_only_followers_and_addresses_nobody() {
     assert!(is_blocked(&first, &testing::event(2, 1, 7, &[], "")));
 
     first.ok(&["moderate", "ban", "key", &key]);
-    second.until_status("lobby", |it| it["entries"] == 1);
+    second.until_status("lobby", |status| status["entries"] == 1);
     let unfollowed = &json_of(&second.data(), &["moderate", "ls"])["unfollowed"];
     assert_eq!(*unfollowed, json!([{ "node": first.id(), "records": 1 }]));
     assert!(!is_blocked(&second, &testing::note(1, 1, ILLEGAL)));
@@ -249,7 +235,7 @@ fn an_admin_moderates_by_nip_86() {
         valid,
     ];
     assert_eq!(
-        requests.map(|it| http(&node, &it).0),
+        requests.map(|request| http(&node, &request).0),
         [401, 401, 401, 200, 401]
     );
     assert_eq!(found(&node, json!({})), ids([&report]));
@@ -322,15 +308,15 @@ fn a_deletion_reaches_a_granted_topic_and_stays_there() {
     let copier = Node::start_with(folder, &route);
     let deletion = testing::event(1, 1, 5, &[&["e", &"ab".repeat(32)]], "");
     Client::connect(&copier).publish_all([&deletion]);
-    owner.until_status("lobby", |it| it["entries"] == 1);
+    owner.until_status("lobby", |status| status["entries"] == 1);
     let has_copy = |node: &Node| node.ok(&["export", "articles"]).contains(deletion.json());
 
     owner.ok(&["grant", "articles", &copier.id(), "--role", "peer"]);
-    copier.until_status("articles", |it| it["may_write"] == true);
+    copier.until_status("articles", |status| status["may_write"] == true);
     // The outbox is drained at startup, which saves waiting for the next purge.
     let copier = Node::start_with(copier.stop(), &route);
-    until("the copy is retried", || has_copy(&owner));
+    wait_until("the copy is retried", || has_copy(&owner));
     owner.ok(&["revoke", "articles", &copier.id(), "--after", "none"]);
     let owner = Node::start_in(owner.stop());
-    until("the owner copies it", || has_copy(&owner));
+    wait_until("the owner copies it", || has_copy(&owner));
 }

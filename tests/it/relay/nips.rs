@@ -1,17 +1,14 @@
 //! Details of the NIPs that deployed clients depend on.
 
-use std::time::Instant;
-
 use osier_nostr::testing;
 use serde_json::{Value, json};
 
 use crate::{
     relay::frames::http,
     support::{
-        PATIENCE,
         client::{Client, ids},
         node::{Folder, Node},
-        ok,
+        ok, wait_until,
     },
 };
 
@@ -134,13 +131,9 @@ fn a_missing_topic_rules_out_finish() {
     assert_eq!(hints(&node), Value::Null);
     let node = Node::start_in(node.kill());
     node.ok(&["topic", "leave", "lobby"]);
-    let deadline = Instant::now() + PATIENCE;
-    while document(&node)["topics"][0]["state"] != "pending" {
-        assert!(
-            Instant::now() < deadline,
-            "the relay still serves the topic"
-        );
-    }
+    wait_until("the relay stops serving the topic", || {
+        document(&node)["topics"][0]["state"] == "pending"
+    });
     assert_eq!(hints(&node), Value::Null);
 }
 

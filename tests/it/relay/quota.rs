@@ -71,6 +71,9 @@ fn clients_over_quota_are_rate_limited() {
         "osier_relay_refused_total{what=\"event\",reason=\"invalid\"} 9",
         "osier_relay_refused_total{what=\"request\",reason=\"rate-limited\"} 2",
     ] {
-        assert!(metrics.lines().any(|it| it == line), "{line}: {metrics}");
+        assert!(
+            metrics.lines().any(|metric| metric == line),
+            "{line}: {metrics}"
+        );
     }
 }

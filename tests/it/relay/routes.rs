@@ -51,11 +51,13 @@ fn routes_spread_events_over_topics() {
     assert!(!["sole", "complete"].contains(&state(&node).as_str().unwrap()));
 
     let other = Node::start_in(offline);
-    node.until_status("articles", |it| it["synced"]["coverage"] == "complete");
+    node.until_status("articles", |status| {
+        status["synced"]["coverage"] == "complete"
+    });
     assert_eq!(client.req("all", &all).hints, json!(["finish"]));
     assert_eq!(state(&node), "complete");
     // The other node has the topic's events and no others; what it takes comes back live.
-    other.until_status("articles", |it| it["entries"] == 1);
+    other.until_status("articles", |status| status["entries"] == 1);
     let mut there = Client::connect(&other);
     assert_eq!(there.count(&all)["count"], 1);
     ok(&other.data(), &["topic", "ls"]);
@@ -94,14 +96,14 @@ fn routes_hold_for_mirrored_events() {
     };
     let mirroring = with(&[("OSIER_RELAY_MIRRORS", &url)]);
     for topic in ["lobby", "articles"] {
-        mirroring.until_status(topic, |it| it["entries"] == 1);
+        mirroring.until_status(topic, |status| status["entries"] == 1);
     }
 
     for (more, entries_of_both) in [(&[][..], [1, 1]), (&["--topic", "lobby"], [1, 0])] {
         let node = with(&[]);
         ok(&node.data(), &[&["nostr", "pull", &url], more].concat());
         let both = [entries(&node, "lobby"), entries(&node, "articles")];
-        assert_eq!(both, entries_of_both.map(|it| json!(it)), "{more:?}");
+        assert_eq!(both, entries_of_both.map(|count| json!(count)), "{more:?}");
     }
 }
 
@@ -146,7 +148,7 @@ fn events_from_elsewhere_go_where_published_ones_go() {
     own.join(&other.ticket("lobby"));
     let topics = json_of(&own.data(), &["topic", "ls"]);
     let topics = topics["topics"].as_array().expect("a list");
-    let lobby = topics.iter().find(|it| it["owned"] == true);
+    let lobby = topics.iter().find(|topic| topic["owned"] == true);
     let lobby = lobby.expect("it has made one")["id"]
         .as_str()
         .expect("an id");

@@ -1,17 +1,14 @@
 //! End-to-end tests of search.
 
-use std::{
-    fs, thread,
-    time::{Duration, Instant},
-};
+use std::fs;
 
 use osier_nostr::testing::{event, note};
 use serde_json::{Value, json};
 
 use crate::support::{
-    PATIENCE,
     client::{Client, ids},
     node::{Folder, Node},
+    wait_until,
 };
 
 fn start(folder: Folder) -> Node {
@@ -22,18 +19,10 @@ fn search(text: &str) -> [Value; 1] {
     [json!({ "search": text })]
 }
 
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let limit = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < limit, "{what}");
-        thread::sleep(Duration::from_millis(50));
-    }
-}
-
 /// The first answer that claims to be complete.
 fn finished(node: &Node, text: &str) -> Vec<String> {
     let mut found = Vec::new();
-    until("the index catches up", || {
+    wait_until("the index catches up", || {
         let stored = Client::connect(node).req("s", &search(text));
         found = stored.ids;
         stored.hints == json!(["finish"])
@@ -106,13 +95,13 @@ fn the_index_follows_the_store_and_the_setting() {
     assert_eq!(finished(&node, "willow"), ids([&kept, &regret]));
     let mut dictionaries: Vec<_> = fs::read_dir(&dir)
         .unwrap()
-        .map(|it| it.unwrap().path())
+        .map(|entry| entry.unwrap().path())
         .collect();
     dictionaries.retain(|file| file.extension() == Some("term".as_ref()));
     let deletion = event(1, 3, 5, &[&["e", &regret.id().to_string()]], "");
     Client::connect(&node).publish_all([&deletion]);
     assert_eq!(finished(&node, "willow"), ids([&kept]));
-    until("its segment is erased", || {
+    wait_until("its segment is erased", || {
         dictionaries.iter().any(|file| !file.exists())
     });
 

@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 use crate::support::{
     PATIENCE,
     client::Client,
-    eventually, fails, json as json_of,
+    fails, json as json_of,
     node::{Folder, Node, arg},
     strfry::Strfry,
+    wait_until,
 };
 
 fn notes(author: u8, times: impl Iterator<Item = u64>) -> Vec<Event> {
@@ -96,11 +97,11 @@ fn a_withheld_message_is_named_and_holds_nothing_up() {
     assert_eq!((count(&node), relay.state().events.len()), (json!(60), 61));
 
     let mirror = Node::start_with(Folder::new(), &[("OSIER_RELAY_MIRRORS", &relay.url)]);
-    eventually("the mirror has caught up", || {
+    wait_until("the mirror has caught up", || {
         mirror.log().contains("mirrored")
     });
     relay.stream(&testing::note(5, 99, "live"));
-    eventually("it follows", || count(&mirror) == 61);
+    wait_until("it follows", || count(&mirror) == 61);
 }
 
 #[test]

@@ -1,19 +1,13 @@
 //! Two nodes act as one relay.
 
-use std::{
-    thread,
-    time::{Duration, Instant},
-};
-
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
 use crate::support::{
-    PATIENCE,
     client::{Client, ids},
     json as json_of,
     node::{Folder, Node},
-    ok,
+    ok, wait_until,
 };
 
 /// A node that has joined a topic and publishes into it, named as in its own folder.
@@ -81,11 +75,9 @@ fn two_nodes_are_one_relay() {
     // A deletion at one hides at the other.
     let delete = testing::event(1, 2_000, 5, &[&["e", &there.id().to_string()]], "");
     at_second.publish_all([&delete]);
-    let limit = Instant::now() + PATIENCE;
-    while at_first.count(&kinds)["count"] != 301 {
-        assert!(Instant::now() < limit, "the deletion does not arrive");
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("the deletion arrives", || {
+        at_first.count(&kinds)["count"] == 301
+    });
     assert!(at_first.publish(&there).1.starts_with("blocked: "));
 }
 
@@ -163,7 +155,7 @@ fn events_are_imported_exported_and_checked() {
     let node = Node::start();
     let data = node.data();
     let events = notes(1, 0..300);
-    let mut lines: Vec<String> = events.iter().map(|it| it.json().to_owned()).collect();
+    let mut lines: Vec<String> = events.iter().map(|event| event.json().to_owned()).collect();
     lines.push(String::new());
     lines.push(events[0].json().replace("note 0", "note X"));
     lines.push("{\"not\": \"an event\"}".to_owned());

@@ -3,7 +3,6 @@
 use std::{
     fs,
     path::Path,
-    thread,
     time::{Duration, Instant},
 };
 
@@ -19,6 +18,7 @@ use crate::{
         client::{Client, ids, now},
         fails,
         node::{Folder, Node, arg},
+        poll,
         program::Program,
         {self},
     },
@@ -119,10 +119,13 @@ fn case_n2_25_a_mirror_gets_gift_wraps_sent_while_disconnected() {
     client.authenticate(9);
     let mut wait_for = |count: u64| {
         let deadline = Instant::now() + PATIENCE;
-        while client.count(&[json!({ "kinds": [1, 1059] })])["count"] != count {
-            assert!(Instant::now() < deadline, "never got {count} events");
-            thread::sleep(Duration::from_millis(500));
-        }
+        poll(deadline, Duration::from_millis(500), || {
+            let answer = client.count(&[json!({ "kinds": [1, 1059] })]);
+            if answer["count"] == count {
+                return Ok(());
+            }
+            Err(format!("expected {count} events, got {answer}"))
+        });
     };
     wait_for(706);
     relay.state().events.extend(gift_wraps(2));

@@ -15,11 +15,11 @@ const PAGE_MAX: u64 = 300;
 
 pub(crate) struct BasicRelay {
     pub(crate) url: String,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<BasicRelayState>>,
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct BasicRelayState {
     pub(crate) events: Vec<Event>,
     pub(crate) quirk: Option<Quirk>,
     connections: Vec<TcpStream>,
@@ -57,7 +57,7 @@ impl BasicRelay {
         self
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, BasicRelayState> {
         self.state.lock().expect("no thread has panicked")
     }
 
@@ -68,7 +68,7 @@ impl BasicRelay {
     }
 }
 
-fn serve(stream: TcpStream, state: &Mutex<State>) -> Option<()> {
+fn serve(stream: TcpStream, state: &Mutex<BasicRelayState>) -> Option<()> {
     state
         .lock()
         .ok()?
@@ -96,7 +96,7 @@ fn serve(stream: TcpStream, state: &Mutex<State>) -> Option<()> {
     }
 }
 
-impl State {
+impl BasicRelayState {
     fn answer(&mut self, message: &Value) -> Vec<Value> {
         match message[0].as_str() {
             Some("REQ") if self.quirk == Some(Quirk::WriteOnly) => {
@@ -126,7 +126,7 @@ impl State {
         };
         let limit = filter.limit().unwrap_or(PAGE_MAX).min(PAGE_MAX);
         self.events
-            .sort_by_key(|it| (Reverse(it.created_at()), it.id()));
+            .sort_by_key(|event| (Reverse(event.created_at()), event.id()));
         self.events
             .iter()
             .filter(|event| filter.matches(event))

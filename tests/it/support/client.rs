@@ -279,5 +279,8 @@ pub(crate) fn now() -> u64 {
 
 /// The ids of events, as clients see them.
 pub(crate) fn ids<'a>(events: impl IntoIterator<Item = &'a Event>) -> Vec<String> {
-    events.into_iter().map(|it| it.id().to_string()).collect()
+    events
+        .into_iter()
+        .map(|event| event.id().to_string())
+        .collect()
 }

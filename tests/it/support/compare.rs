@@ -27,7 +27,7 @@ pub(crate) fn compare(
 ) -> Compared {
     let items = own
         .iter()
-        .map(|it| Item::new(it.created_at().get(), *it.id().as_bytes()));
+        .map(|event| Item::new(event.created_at().get(), *event.id().as_bytes()));
     let items: Vec<Item> = items.collect();
     let (mut initiator, frame) = MemoryInitiator::start(&items, frames).expect("a set");
     client.send(&json!(["NEG-OPEN", "neg", filter, hex(&frame)]));

@@ -126,6 +126,9 @@ fn address(host: u8) -> Ipv4Addr {
 
 /// Hosts as nftables reads them.
 fn set(hosts: &[u8]) -> String {
-    let addresses: Vec<String> = hosts.iter().map(|it| address(*it).to_string()).collect();
+    let addresses: Vec<String> = hosts
+        .iter()
+        .map(|host| address(*host).to_string())
+        .collect();
     format!("{{ {} }}", addresses.join(", "))
 }

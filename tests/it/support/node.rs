@@ -13,7 +13,7 @@ use std::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::{PATIENCE, program::Program, watcher::Watcher};
+use super::{PATIENCE, poll, program::Program, wait_until, watcher::Watcher};
 
 /// The log filter. The log is shown only if the test fails.
 const LOG: &str = "warn,osier=debug,iroh_gossip=debug";
@@ -169,22 +169,18 @@ impl Node {
     /// Polls the readiness that an operator would poll: there is no event to wait for yet.
     fn wait_ready(&mut self, before: &[u8]) {
         let limit = Instant::now() + PATIENCE;
-        loop {
+        poll(limit, Duration::from_millis(20), || {
             let now = fs::read(self.data().join("run.json")).unwrap_or_default();
             if now != before && serde_json::from_slice::<Value>(&now).is_ok() {
-                return;
+                return Ok(());
             }
             let ended = self.child.try_wait().expect("the child can be asked");
             assert!(
                 ended.is_none(),
                 "osier run ended with {ended:?} before it was ready"
             );
-            assert!(
-                Instant::now() < limit,
-                "osier run was not ready in {PATIENCE:?}"
-            );
-            thread::sleep(Duration::from_millis(20));
-        }
+            Err(format!("osier run was not ready in {PATIENCE:?}"))
+        });
     }
 
     pub(crate) fn data(&self) -> PathBuf {
@@ -235,27 +231,26 @@ impl Node {
 
     /// Like `until_status`, with an explicit deadline.
     pub(crate) fn status_by(&self, limit: Instant, topic: &str, wanted: impl Fn(&Value) -> bool) {
-        loop {
+        poll(limit, Duration::from_millis(50), || {
             let status = self.status(topic);
             if wanted(&status) {
-                return;
+                return Ok(());
             }
-            assert!(Instant::now() < limit, "the status stays {status}");
-            thread::sleep(Duration::from_millis(50));
-        }
+            Err(format!("the status stays {status}"))
+        });
     }
 
     /// The node's id, from what it wrote when it was ready.
     pub(crate) fn id(&self) -> String {
-        self.said("node")
+        self.run_file_field("node")
     }
 
     pub(crate) fn relay(&self) -> SocketAddr {
-        self.said("relay").parse().expect("an address")
+        self.run_file_field("relay").parse().expect("an address")
     }
 
     pub(crate) fn api(&self) -> SocketAddr {
-        self.said("api").parse().expect("an address")
+        self.run_file_field("api").parse().expect("an address")
     }
 
     /// Returns the body of a GET request to the local API.
@@ -292,24 +287,23 @@ impl Node {
     /// Polls the state until `wanted` holds, and returns it.
     pub(crate) fn until_state(&self, topic: &str, wanted: impl Fn(&Value) -> bool) -> Value {
         let limit = Instant::now() + PATIENCE;
-        loop {
+        poll(limit, Duration::from_millis(50), || {
             let state = self.state(topic);
             if wanted(&state) {
-                return state;
+                return Ok(state);
             }
-            assert!(Instant::now() < limit, "the state stays {state}");
-            thread::sleep(Duration::from_millis(50));
-        }
+            Err(format!("the state stays {state}"))
+        })
     }
 
     /// Waits until a replay node has moved what it can to its bucket.
     pub(crate) fn until_offloaded(&self) {
         let is_last_step =
             |line: &str| line.contains("offloading is done") && line.contains("has_more=false");
-        super::eventually("it offloads", || self.log().lines().any(is_last_step));
+        wait_until("it offloads", || self.log().lines().any(is_last_step));
     }
 
-    fn said(&self, key: &str) -> String {
+    fn run_file_field(&self, key: &str) -> String {
         let run = fs::read(self.data().join("run.json")).expect("a running node has written it");
         let run: Value = serde_json::from_slice(&run).expect("it is JSON");
         run[key]
@@ -337,13 +331,10 @@ impl Node {
     /// Waits until the node ends by itself; its exit code, the end of its log, and its folder.
     pub(crate) fn until_it_ends(mut self) -> (Option<i32>, String, Folder) {
         let limit = Instant::now() + PATIENCE;
-        let ended = loop {
-            if let Some(ended) = self.child.try_wait().expect("the child can be asked") {
-                break ended;
-            }
-            assert!(Instant::now() < limit, "the node goes on");
-            thread::sleep(Duration::from_millis(20));
-        };
+        let ended = poll(limit, Duration::from_millis(20), || {
+            let ended = self.child.try_wait().expect("the child can be asked");
+            ended.ok_or_else(|| "the node is still running".to_owned())
+        });
         let log = self.log();
         let folder = std::mem::replace(&mut self.folder, Folder::new());
         (ended.code(), log, folder)

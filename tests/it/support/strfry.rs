@@ -24,10 +24,10 @@ const PRIVATE_KINDS: [u16; 2] = [4, 1_059];
 
 pub(crate) struct Strfry {
     pub(crate) url: String,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<StrfryState>>,
 }
 
-pub(crate) struct State {
+pub(crate) struct StrfryState {
     pub(crate) events: BTreeMap<EventId, Event>,
     pub(crate) message_bytes_max: usize,
     /// The subscriptions of mirrors, which ask for one stored event, each with its socket.
@@ -37,8 +37,11 @@ pub(crate) struct State {
 impl Strfry {
     pub(crate) fn start(events: impl IntoIterator<Item = Event>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let state = State {
-            events: events.into_iter().map(|it| (it.id(), it)).collect(),
+        let state = StrfryState {
+            events: events
+                .into_iter()
+                .map(|event| (event.id(), event))
+                .collect(),
             message_bytes_max: 131_072,
             live: Vec::new(),
         };
@@ -57,7 +60,7 @@ impl Strfry {
         relay
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, StrfryState> {
         self.state.lock().expect("no thread has panicked")
     }
 
@@ -69,7 +72,7 @@ impl Strfry {
     }
 }
 
-fn serve(stream: TcpStream, state: &Mutex<State>) -> Option<()> {
+fn serve(stream: TcpStream, state: &Mutex<StrfryState>) -> Option<()> {
     let mut socket = accept(stream).ok()?;
     let mut session = None;
     loop {
@@ -93,7 +96,7 @@ fn serve(stream: TcpStream, state: &Mutex<State>) -> Option<()> {
     }
 }
 
-impl State {
+impl StrfryState {
     fn answer(&mut self, message: &Value, session: &mut Option<MemoryResponder>) -> Vec<Value> {
         let id = &message[1];
         match message[0].as_str() {
@@ -101,7 +104,7 @@ impl State {
             Some("EVENT") => vec![self.take(id)],
             Some("NEG-OPEN") => {
                 let filter = Filter::parse(&message[2].to_string()).expect("a filter");
-                let matching = self.events.values().filter(|it| filter.matches(it));
+                let matching = self.events.values().filter(|event| filter.matches(event));
                 let items: Vec<_> = matching.map(nip77::item).collect();
                 let frames = FrameLimit::new(NEGENTROPY_FRAME_BYTES).expect("a limit");
                 *session = Some(MemoryResponder::new(&items, frames).expect("a set"));
@@ -127,9 +130,9 @@ impl State {
     fn page(&self, id: &Value, filter: &Value) -> Vec<Value> {
         let filter = Filter::parse(&filter.to_string()).expect("a filter");
         let is_served =
-            |it: &&Event| filter.matches(it) && !PRIVATE_KINDS.contains(&it.kind().get());
+            |event: &&Event| filter.matches(event) && !PRIVATE_KINDS.contains(&event.kind().get());
         let mut events: Vec<_> = self.events.values().filter(is_served).collect();
-        events.sort_by_key(|it| Reverse(it.created_at()));
+        events.sort_by_key(|event| Reverse(event.created_at()));
         let limit = filter.limit().unwrap_or(PAGE_MAX).min(PAGE_MAX);
         events.truncate(usize::try_from(limit).expect("small"));
         let events = events.into_iter().map(|event| event_message(id, event));

@@ -7,10 +7,11 @@ use serde_json::json;
 
 use crate::support::{
     client::{Client, now},
-    eventually, json,
+    json,
     node::{Folder, Node, arg, is_complete, lines},
     ok,
     program::Program,
+    wait_until,
 };
 
 const TOPIC: &str = "lobby";
@@ -56,20 +57,20 @@ fn a_year_ahead_destroys_no_event() {
 }
 
 #[test]
-fn what_a_believed_clock_has_purged_comes_back_from_another_archive() {
+fn events_purged_by_a_wrong_clock_return_from_another_archive() {
     let owner = Node::start();
     let archive = Node::joined(&Program::present(), &owner.ticket(TOPIC), "archive");
     owner.ok(&["grant", TOPIC, &archive.id()]);
     Client::connect(&owner).publish_all([&expiring(1, DAY_S / 4)]);
-    eventually("the archive has it", || served(&archive) == 1);
+    wait_until("the archive has it", || served(&archive) == 1);
     let archive = archive.stop();
 
     let owner = after_a_moment_ahead(owner, "+12h", |ahead| {
-        eventually("it is purged", || {
+        wait_until("it is purged", || {
             ahead.ok(&["log", TOPIC]).contains("(expired)")
         });
     });
-    eventually("it says so", || {
+    wait_until("it says so", || {
         owner.ok(&["status"]).contains("purged by a clock")
     });
     Client::connect(&owner).publish_all([&expiring(2, DAY_S / 4)]);
@@ -78,7 +79,7 @@ fn what_a_believed_clock_has_purged_comes_back_from_another_archive() {
     assert_ne!(answer.hints, json!(["finish"]));
 
     let _archive = Node::start_in(archive);
-    eventually("both are served", || served(&owner) == 2);
+    wait_until("both are served", || served(&owner) == 2);
     owner.until_status(TOPIC, is_complete);
 }
 

@@ -42,7 +42,7 @@ fn for_nostr(node: &Node) -> (Value, bool) {
         .hints;
     let finishes = hints
         .as_array()
-        .is_some_and(|it| it.contains(&json!("finish")));
+        .is_some_and(|hints| hints.contains(&json!("finish")));
     (routes::state(node), finishes)
 }
 
@@ -50,13 +50,16 @@ fn for_nostr(node: &Node) -> (Value, bool) {
 fn fails_because(node: &Node, words: &str) {
     node.until_status(TOPIC, |status| {
         assert!(!is_complete(status), "{status}");
-        status["phase"] == "failed" && status["why"].as_str().is_some_and(|it| it.contains(words))
+        status["phase"] == "failed"
+            && status["why"]
+                .as_str()
+                .is_some_and(|why| why.contains(words))
     });
     assert_eq!(for_nostr(node), (json!("failed"), false));
 }
 
 #[test]
-fn an_archive_that_never_synced_completes_nobody() {
+fn an_archive_that_never_synced_cannot_confirm_completeness() {
     let owner = Node::start();
     owner.publish_lines(TOPIC, &lines("early", 1_000));
     let ticket = owner.ticket(TOPIC);
@@ -75,7 +78,7 @@ fn an_archive_that_never_synced_completes_nobody() {
 }
 
 #[test]
-fn an_archive_that_was_off_completes_nobody() {
+fn an_archive_that_was_off_cannot_confirm_completeness() {
     let (owner, archive) = owner_and_archive();
     let folder = archive.stop();
     owner.publish_lines(TOPIC, &lines("late", 900));
@@ -96,8 +99,8 @@ fn the_archive_at_home_is_complete_while_the_owner_is_away() {
     let away = owner.id();
     owner.stop();
     let is_complete_without_owner = |node: &Node| {
-        node.until_status(TOPIC, |it| {
-            is_complete(it) && it["synced"]["away"][0]["node"] == away
+        node.until_status(TOPIC, |status| {
+            is_complete(status) && status["synced"]["away"][0]["node"] == away
         });
         assert_eq!(for_nostr(node), (json!("complete"), true));
         let status = node.ok(&["status"]);
@@ -128,8 +131,8 @@ fn restored(node: Node, meanwhile: impl FnOnce(&Node)) -> Folder {
 
 #[test]
 fn a_restored_owner_is_not_complete_until_a_person_declares_it() {
-    let folder = restored(Node::start(), |it| {
-        it.publish_lines(TOPIC, &lines("lost", 5));
+    let folder = restored(Node::start(), |node| {
+        node.publish_lines(TOPIC, &lines("lost", 5));
     });
     let owner = Node::start_in(folder);
     let (_, said) = fails(&owner.data(), &["topic", "declare-complete", TOPIC]);

@@ -1,10 +1,9 @@
 //! The members of a topic know each other, so the topic outlives its owner's presence (`SES-21`,
-//! `GOS-8`). Every ticket here names the owner alone, unless the story is about tickets.
+//! `GOS-8`). Every ticket here names the owner alone, unless the test is about tickets.
 
 use std::{
     fs,
     net::UdpSocket,
-    thread,
     time::{Duration, Instant},
 };
 
@@ -41,8 +40,8 @@ fn entries(node: &Node) -> u64 {
 fn all_complete<'a>(nodes: impl IntoIterator<Item = &'a Node>, entries: u64, within_secs: u64) {
     let limit = Instant::now() + Duration::from_secs(within_secs);
     for node in nodes {
-        node.status_by(limit, TOPIC, |it| {
-            it["entries"] == entries && is_complete(it)
+        node.status_by(limit, TOPIC, |status| {
+            status["entries"] == entries && is_complete(status)
         });
     }
 }
@@ -50,7 +49,10 @@ fn all_complete<'a>(nodes: impl IntoIterator<Item = &'a Node>, entries: u64, wit
 #[test]
 fn an_entry_reaches_the_archives_after_the_owner_has_left() {
     let (owner, [b, c, d]) = topic_of(["archive", "archive", "peer"], |_| Program::present());
-    thread::sleep(Duration::from_secs(5));
+    // The members have heard of each other from the owner, and must connect before it goes.
+    for (member, archive) in [(&b, &c), (&c, &b), (&d, &b), (&d, &c)] {
+        member.until_status(TOPIC, |status| reaches(status, &archive.id()));
+    }
     let gone = owner.id();
     let all = entries(&owner) + 1;
     let watchers = [&b, &c, &d].map(|node| {
@@ -66,7 +68,7 @@ fn an_entry_reaches_the_archives_after_the_owner_has_left() {
     }
     // The first "complete" that does without the owner has the entry.
     for mut watcher in watchers {
-        let synced = watcher.until("history_synced", |it| it["away"][0]["node"] == gone);
+        let synced = watcher.until("history_synced", |event| event["away"][0]["node"] == gone);
         assert_eq!(synced["coverage"], "complete", "{synced}");
         assert_eq!(synced["entries"], all, "{synced}");
     }
@@ -94,8 +96,8 @@ fn a_partition_heals_while_the_owner_is_away() {
     owner.stop();
     network.cut(&[2, 3], &[4, 5]);
     for (here, there) in [(b, [c, e]), (d, [c, e]), (c, [b, d]), (e, [b, d])] {
-        here.until_status(TOPIC, |it| {
-            !there.iter().any(|node| reaches(it, &node.id()))
+        here.until_status(TOPIC, |status| {
+            !there.iter().any(|node| reaches(status, &node.id()))
         });
     }
     d.publish_lines(TOPIC, &lines("left", 1));
@@ -112,7 +114,7 @@ fn a_ticket_lists_every_archive_and_works_without_its_creator() {
     let ticket = owner.ticket(TOPIC);
     let all = entries(&owner);
     let parsed: osier_core::Ticket = ticket.parse().unwrap();
-    let listed: Vec<String> = parsed.bootstrap().map(|it| it.0.to_string()).collect();
+    let listed: Vec<String> = parsed.bootstrap().map(|peer| peer.0.to_string()).collect();
     for node in archives.iter().chain([&owner]) {
         assert!(listed.contains(&node.id()), "{listed:?}");
     }

@@ -6,12 +6,11 @@ use std::{
 };
 
 use crate::support::{
-    eventually,
     network::Network,
     node::{Folder, Node, is_complete, lines, reaches},
     ok,
     program::Program,
-    run,
+    run, wait_until,
 };
 
 const TOPIC: &str = "lobby";
@@ -26,7 +25,7 @@ fn a_node_that_loses_its_address_does_not_stay_deaf() {
     member.until_status(TOPIC, is_complete);
 
     network.ip("address del 192.0.2.1/24 dev lan");
-    eventually("the owner ends", || owner.has_ended());
+    wait_until("the owner ends", || owner.has_ended());
     let (code, log, folder) = owner.until_it_ends();
     assert_eq!(code, Some(1), "{log}");
     assert!(log.contains("socket"), "{log}");
@@ -34,7 +33,7 @@ fn a_node_that_loses_its_address_does_not_stay_deaf() {
     network.ip("address add 192.0.2.1/24 dev lan");
     let owner = Node::start_of(&program, folder);
     owner.publish_lines(TOPIC, &lines("late", 1));
-    member.until_status(TOPIC, |it| it["entries"] == 1);
+    member.until_status(TOPIC, |status| status["entries"] == 1);
 }
 
 #[test]
@@ -48,13 +47,13 @@ fn a_dead_peer_is_noticed_after_leaving_one_of_two_shared_topics() {
     member.ok(&["topic", "leave", "second"]);
     let id = owner.id();
     drop(owner);
-    member.until_status(TOPIC, |it| {
-        !reaches(it, &id) && it["status"]["complete"] == false
+    member.until_status(TOPIC, |status| {
+        !reaches(status, &id) && status["status"]["complete"] == false
     });
 }
 
 #[test]
-fn a_command_on_a_stopped_node_dials_nobody() {
+fn a_command_on_a_stopped_node_dials_no_peer() {
     let owner = Node::start();
     let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
     member.until_status(TOPIC, is_complete);
@@ -82,7 +81,8 @@ fn a_volume_that_the_platform_opens_to_the_group_starts_again() {
 #[test]
 fn what_root_writes_belongs_to_the_owner_of_the_directory() {
     const NOBODY: u32 = 65_534;
-    let (folder, bucket) = (Folder::new(), tempfile::tempdir().expect("a folder"));
+    let folder = Folder::new();
+    let bucket = tempfile::tempdir().expect("a folder");
     ok(&folder.path(), &["topic", "new", TOPIC]);
     chown(folder.path(), Some(NOBODY), Some(NOBODY)).expect("this test needs root");
     ok(
@@ -92,11 +92,11 @@ fn what_root_writes_belongs_to_the_owner_of_the_directory() {
     let written = fs::read_dir(folder.path().join("buckets")).expect("it has a bucket");
     let owners: Vec<u32> = written
         .flatten()
-        .flat_map(|it| it.metadata())
-        .map(|it| it.uid())
+        .flat_map(|entry| entry.metadata())
+        .map(|metadata| metadata.uid())
         .collect();
     assert!(
-        !owners.is_empty() && owners.iter().all(|it| *it == NOBODY),
+        !owners.is_empty() && owners.iter().all(|owner| *owner == NOBODY),
         "{owners:?}"
     );
 }

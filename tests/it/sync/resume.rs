@@ -51,7 +51,7 @@ fn a_cursor_survives_a_restart_but_not_a_restore() {
     let owner = Node::start_in(owner);
     let member = Node::start_in(member);
     owner.publish_lines(TOPIC, &lines("late", 8));
-    member.until_status(TOPIC, |it| it["entries"] == 13);
+    member.until_status(TOPIC, |status| status["entries"] == 13);
     assert_must_start_over(&member, &seen);
     // A bare position names no log, and is taken on trust.
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Ordinary mishaps after which a node could wrongly say "complete" (`CMP-42` to `CMP-44`, `STO-22`).
-//! The simulator has a scenario for each. These tests take seconds, because a node looks for the
-//! others for five before it reports a failure.
+//! The simulator has a scenario for each. These tests take seconds, because a node waits five
+//! seconds for providers before it reports a failure.
 
 use std::{
     path::Path,
@@ -18,7 +18,7 @@ use crate::support::{
     client::Client,
     fails, json,
     node::{Folder, Node, arg, is_complete, lines, now_ms, reaches},
-    ok,
+    ok, poll,
     program::Program,
 };
 
@@ -442,14 +442,14 @@ fn fetches_the_text(joiner: &Node, owner: Folder, events: &[Event]) {
 fn receive_some(joiner: &Node, provider: &Node) {
     let before = joiner.state(TOPIC)["entries"].clone();
     let limit = Instant::now() + PATIENCE;
-    loop {
+    poll(limit, Duration::ZERO, || {
         provider.run_briefly();
         let state = joiner.state(TOPIC);
         if state["entries"] != before {
-            return;
+            return Ok(());
         }
-        assert!(Instant::now() < limit, "nothing arrives: {state}");
-    }
+        Err(format!("nothing arrives: {state}"))
+    });
 }
 
 /// Waits until the node has failed and `wanted` holds. It must not be complete meanwhile.

@@ -65,7 +65,7 @@ fn a_space_names_the_topics_that_are_not_complete() {
     joiner.ok(&["space", "join", &through_replay]);
     joiner.until_status("guild", is_complete);
     until_space(&joiner, |space| space["topics"][0]["name"] == "general");
-    // The ring may have dropped its own grant.
+    // The replay node may have dropped its own grant.
     joiner.trust("general", &replay.id(), "replay");
     let space = until_space(&joiner, |space| space["incomplete"][0]["reason"] == "floor");
     assert_eq!(space["verdict"], "synced");

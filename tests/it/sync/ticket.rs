@@ -61,7 +61,7 @@ fn space_tickets_work_across_versions() {
     let old = Program::released();
     let new = Program::present();
     for programs in [[&old, &new], [&new, &old]] {
-        let [owner, member] = programs.map(|it| Node::start_of(it, Folder::new()));
+        let [owner, member] = programs.map(|program| Node::start_of(program, Folder::new()));
         let ticket = owner.ok(&["space", "new", "team"]);
         owner.new_topic("general");
         owner.ok(&["space", "add", "team", "general"]);

@@ -13,9 +13,9 @@ use crate::{
     relay::nips::{document, supports},
     support::{
         client::{Client, now},
-        eventually, fails,
+        fails,
         node::Folder,
-        ok,
+        ok, wait_until,
     },
 };
 
@@ -165,7 +165,7 @@ fn the_member_list_has_allowed_keys_and_lacks_banned_ones() {
     node.ok(&["member", "add", &hex(1)]);
     node.ok(&["moderate", "allow", "key", &hex(2)]);
     node.ok(&["moderate", "ban", "key", &hex(1)]);
-    eventually("the list follows", || {
+    wait_until("the list follows", || {
         let mut client = Client::connect(&node);
         client.ask("REQ", "list", &[json!({ "kinds": [13_534] })]);
         client.expect("EVENT", "list")[2]["tags"] == json!([["-"], ["member", hex(2)]])

@@ -5,11 +5,12 @@ use std::{fs, path::PathBuf, process::Command};
 use osier_nostr::testing::{note, pubkey};
 use serde_json::{Value, json};
 
-use super::{assert_refused, reload, start, until, user};
+use super::{assert_refused, reload, start, user};
 use crate::support::{
     client::{Client, ids},
     fails,
     node::Node,
+    wait_until,
 };
 
 fn script(node: &Node) -> PathBuf {
@@ -78,7 +79,7 @@ fn a_hanging_plugin_holds_up_only_its_client() {
     let mut stuck = Client::connect(&node);
     let mut other = Client::connect(&node);
     stuck.text(&format!("[\"EVENT\",{}]", note(1, 1, "hang").json()));
-    until(|| !requests(&node).is_empty());
+    wait_until("the plugin gets a request", || !requests(&node).is_empty());
     other.publish_all([&note(2, 1, "")]);
     assert_eq!(stuck.req("s", &[json!({})]).ids.len(), 1);
 
@@ -114,8 +115,11 @@ fn mirrored_events_pass_the_plugin() {
     assert!(
         requests
             .iter()
-            .all(|it| it["sourceInfo"] == url && it.get("authed").is_none())
+            .all(|request| request["sourceInfo"] == url && request.get("authed").is_none())
     );
-    let types: Vec<_> = requests.iter().map(|it| &it["sourceType"]).collect();
+    let types: Vec<_> = requests
+        .iter()
+        .map(|request| &request["sourceType"])
+        .collect();
     assert_eq!(types, ["Sync", "Sync", "Sync", "Stream", "Stream"]);
 }

@@ -5,12 +5,12 @@ use std::{fs, process::Command};
 use osier_nostr::testing::{event, note, pubkey};
 use serde_json::{Value, json};
 
-use super::{assert_refused, configure, reload, start, until, user};
+use super::{assert_refused, configure, reload, start, user};
 use crate::{
     relay::nips::document,
     support::{
         client::{Client, ids, now},
-        fails,
+        fails, wait_until,
     },
 };
 
@@ -52,7 +52,9 @@ fn a_reload_reports_changes_and_is_all_or_nothing() {
             .unwrap()
             .success()
     );
-    until(|| node.log().contains("relay.min_pow: 30 -> 0"));
+    wait_until("the reload is logged", || {
+        node.log().contains("relay.min_pow: 30 -> 0")
+    });
     client.publish_all([&note(1, 1, "")]);
     assert_eq!(node.status("other")["entries"], 1);
     assert!(

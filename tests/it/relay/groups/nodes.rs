@@ -11,10 +11,11 @@ use super::{
 };
 use crate::support::{
     client::Client,
-    eventually, json as json_of,
+    json as json_of,
     node::{Folder, Node, is_complete},
     ok,
     program::Program,
+    wait_until,
 };
 
 const GROUPS: [(&str, &str); 1] = [("OSIER_RELAY_GROUPS", "true")];
@@ -43,7 +44,7 @@ fn joined(first: &Node) -> Node {
 /// Publishes a request again until the nodes have found each other.
 fn insist(node: &Node, request: &Event) {
     let mut client = Client::connect(node);
-    eventually("the request is accepted", || {
+    wait_until("the request is accepted", || {
         let (is_accepted, reason) = client.publish(request);
         assert!(is_accepted || reason.starts_with("error:"), "{reason}");
         is_accepted
@@ -166,7 +167,7 @@ fn after_a_takeover_the_more_private_reading_wins() {
     let second = start(second);
     second.join_as(&first.ticket("lobby"), "archive");
     for node in [&first, &second] {
-        eventually("the nodes agree", || decider(node) == second.id());
+        wait_until("the nodes agree", || decider(node) == second.id());
         let mut admin = login(node, ADMIN);
         until_count(&mut admin, &json!({ "kinds": [9002] }), 2);
         until_count(&mut admin, &json!({ "kinds": [9] }), 1);
@@ -232,7 +233,7 @@ fn requests_that_came_through_a_node_without_groups_are_not_served() {
 
     // Being stored already does not keep a request from acting.
     admin.publish_all([&genuine, &event(4, 9, &[])]);
-    eventually("it warns", || {
+    wait_until("it warns", || {
         plain.ok(&["status"]).contains("relay.groups is off")
     });
 }

@@ -8,9 +8,8 @@ use crate::{
     relay::nips::document,
     support::{
         client::{Client, now},
-        eventually,
         node::{Folder, Node, is_complete},
-        osier,
+        osier, wait_until,
     },
 };
 
@@ -66,7 +65,7 @@ fn secrets(target: &str) -> Vec<Event> {
 }
 
 fn filters(target: &str, secrets: &[Event]) -> Vec<Value> {
-    let ids: Vec<String> = secrets.iter().map(|it| it.id().to_string()).collect();
+    let ids: Vec<String> = secrets.iter().map(|event| event.id().to_string()).collect();
     let mut filters = vec![
         json!({}),
         json!({ "ids": ids }),
@@ -103,7 +102,7 @@ fn transcript(client: &mut Client, filters: &[Value]) -> Vec<Value> {
             client.send(&request);
             said.push(request);
             said.push(client.next());
-            while said.last().is_some_and(|it| it[0] == "EVENT") {
+            while said.last().is_some_and(|message| message[0] == "EVENT") {
                 said.push(client.next());
             }
             client.send(&json!([close, "q"]));
@@ -135,13 +134,13 @@ fn adding_private_events_changes_no_answer_to_an_outsider() {
     let prefix = secrets[3].id().to_string()[..8].to_owned();
     let observe = || {
         let marker = [json!({ "search": "probe" })];
-        eventually("search has caught up", || {
+        wait_until("search has caught up", || {
             login(&node, ADMIN).req("s", &marker).hints == json!(["finish"])
         });
         let mut outsiders = [Client::connect(&node), login(&node, STRANGER)];
         let mut said: Vec<Value> = outsiders
             .iter_mut()
-            .flat_map(|it| transcript(it, &filters))
+            .flat_map(|outsider| transcript(outsider, &filters))
             .collect();
         let reply = in_public_group(STRANGER, 9, &[&["previous", &prefix]]);
         said.push(json!(refusal(&mut outsiders[1], &reply)));

@@ -65,7 +65,7 @@ fn finds(filter: &Value, right: &[usize]) {
 #[test]
 fn events_are_ordered_from_newest_to_oldest() {
     let (_node, mut client, mut shown) = published();
-    shown.sort_by_key(|it| (std::cmp::Reverse(it.created_at()), it.id()));
+    shown.sort_by_key(|event| (std::cmp::Reverse(event.created_at()), event.id()));
     let right = ids(&shown);
     assert_eq!(find(&mut client, json!({ "ids": right })), right);
 }
@@ -75,7 +75,7 @@ fn events_are_ordered_from_newest_to_oldest() {
 fn ties_are_ordered_by_id() {
     let (_node, mut client) = relay();
     let mut notes: Vec<Event> = (1..=9).map(|n| testing::note(n, 1_000, "tie")).collect();
-    notes.sort_by_key(|it| std::cmp::Reverse(it.id()));
+    notes.sort_by_key(|event| std::cmp::Reverse(event.id()));
     client.publish_all(&notes);
     notes.reverse();
     for filter in [

@@ -294,7 +294,9 @@ impl Oracle {
             let listed = providers.iter().find(|provider| provider["node"] == *id);
             *archive == Who::Owner
                 || *archive == who && self.vouchers.contains(archive)
-                || listed.is_some_and(|it| it["trusted"] == true && it["role"] == "archive")
+                || listed.is_some_and(|provider| {
+                    provider["trusted"] == true && provider["role"] == "archive"
+                })
         };
         Who::ARCHIVES.into_iter().filter(is_trusted).collect()
     }

@@ -7,8 +7,8 @@ use self::Who::{Member, Owner, Second, Stranger, Third};
 /// The steps that are drawn one by one.
 const FREE_STEPS: usize = 10;
 
-/// A node that starts looks for the others for five seconds before it decides without them.
-const SEARCH: Duration = Duration::from_secs(6);
+/// A node that starts waits five seconds for providers before it decides without them.
+const PROVIDER_WAIT: Duration = Duration::from_secs(6);
 
 /// The nodes. The first three are archives, and nobody ever trusts the last two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,7 +82,7 @@ pub(super) struct Plan {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum State {
+enum ProcessState {
     Running,
     Suspended,
     Stopped,
@@ -160,7 +160,7 @@ impl Plan {
         self.add(absent, Oversleep, 0);
         self.add(absent, Start, 0);
         if let Some(last) = self.steps.last_mut() {
-            last.pause = SEARCH;
+            last.pause = PROVIDER_WAIT;
         }
     }
 
@@ -168,7 +168,10 @@ impl Plan {
     fn add(&mut self, who: Who, action: Action, pause_ms: u64) {
         let earlier = self.steps.iter().filter(|step| step.who == who);
         let mut actions = earlier.map(|step| step.action).chain([action]);
-        if actions.try_fold(State::Running, state_after).is_some() {
+        if actions
+            .try_fold(ProcessState::Running, state_after)
+            .is_some()
+        {
             let pause = Duration::from_millis(pause_ms);
             self.steps.push(Step { who, action, pause });
         }
@@ -211,8 +214,8 @@ fn draw(random: &mut Random) -> (Who, Action) {
 }
 
 /// `None` if the action is not possible in this state.
-fn state_after(state: State, action: Action) -> Option<State> {
-    use State::{Running, Stopped, Suspended};
+fn state_after(state: ProcessState, action: Action) -> Option<ProcessState> {
+    use ProcessState::{Running, Stopped, Suspended};
     match (action, state) {
         (Action::Start, Stopped | Suspended)
         | (Action::Oversleep, Suspended)

@@ -37,7 +37,7 @@ async fn until<T>(
     notifications: &mut tokio::sync::broadcast::Receiver<RelayPoolNotification>,
     wanted: impl Fn(RelayMessage<'static>) -> Option<T>,
 ) -> T {
-    let search = async {
+    let waiting = async {
         loop {
             let told = notifications.recv().await.expect("the client runs");
             if let RelayPoolNotification::Message { message, .. } = told
@@ -47,7 +47,7 @@ async fn until<T>(
             }
         }
     };
-    timeout(PATIENCE, search).await.expect("it comes")
+    timeout(PATIENCE, waiting).await.expect("it comes")
 }
 
 #[tokio::test]
@@ -61,7 +61,7 @@ async fn events_are_published_fetched_and_counted() {
         send(&client, note).await;
     }
     let mine = Filter::new().author(keys.public_key()).kind(Kind::TextNote);
-    let newest: Vec<EventId> = notes.iter().rev().map(|it| it.id).collect();
+    let newest: Vec<EventId> = notes.iter().rev().map(|event| event.id).collect();
     assert_eq!(ids(&client, mine.clone()).await, newest);
     assert_eq!(ids(&client, mine.clone().limit(3)).await, newest[..3]);
 
@@ -126,7 +126,7 @@ async fn a_signer_authenticates_by_itself() {
 }
 
 #[tokio::test]
-async fn sets_are_brought_together_both_ways() {
+async fn sets_are_reconciled_both_ways() {
     let osier = Osier::start();
     let keys = Keys::generate();
     let all: Vec<Event> = (0..200)
@@ -148,7 +148,7 @@ async fn sets_are_brought_together_both_ways() {
     let filter = Filter::new().author(keys.public_key()).kind(Kind::TextNote);
     let options = SyncOptions::default().direction(SyncDirection::Both);
     let done = client.sync(filter.clone(), &options).await.expect("a sync");
-    let set = |events: &[Event]| events.iter().map(|it| it.id).collect::<HashSet<_>>();
+    let set = |events: &[Event]| events.iter().map(|event| event.id).collect::<HashSet<_>>();
     assert_eq!(done.val.received, set(&all[180..]));
     assert_eq!(done.val.sent, set(&all[..20]));
     assert_eq!(ids(&writer, filter.clone()).await.len(), 200);
