@@ -1,9 +1,16 @@
 //! How a node decides completeness in common situations (`POL-5`).
 
-use osier_core::{Away, Completeness, CompletenessRecord, KnownPeer};
-use osier_status::Synced;
+use osier_core::{
+    Away, Completeness, CompletenessRecord, KnownPeer, NodeId, Role, Timestamp, TopicNotes,
+};
+use osier_session::{
+    Mode,
+    testing::{MemorySource, Pair, PairConfig},
+};
+use osier_status::{Synced, TopicPhase};
+use osier_sync::{CommandId, Input, Output, Reply, SessionEvent, SessionKey, TopicSetup};
 
-use super::*;
+use crate::harness::{Harness, node, setup};
 
 const HOUR: u64 = 3_600_000;
 
@@ -15,61 +22,61 @@ fn complete() -> Completeness {
     Completeness::Complete { away: Vec::new() }
 }
 
-impl Desk {
+impl Harness {
     /// Drains each requested session from an empty provider that reports `completeness`. Returns
     /// the providers.
-    fn drains_all(&mut self, completeness: &Completeness) -> Vec<NodeId> {
-        let opened = self.opened();
+    fn drain_all(&mut self, completeness: &Completeness) -> Vec<NodeId> {
+        let opened = self.take_opened();
         for (_, key) in &opened {
-            self.drains_with(*key, completeness);
+            self.drain_with(*key, completeness);
         }
         opened.into_iter().map(|(provider, _)| provider).collect()
     }
 
-    fn drains_with(&mut self, key: SessionKey, completeness: &Completeness) {
+    fn drain_with(&mut self, key: SessionKey, completeness: &Completeness) {
         let nothing = || MemorySource::with(1, &[]);
         let mut pair = Pair::new(PairConfig {
             completeness: completeness.clone(),
             ..PairConfig::new(&nothing(), &nothing())
         });
         pair.run();
-        self.starts(key, Mode::Equal);
+        self.start_session(key, Mode::Equal);
         let end = pair.client_ends.pop().expect("it has an end");
         let event = SessionEvent::ClientEnded(end);
-        self.give(Input::Session { key, event });
+        self.input(Input::Session { key, event });
     }
 
     /// Advances `ms` with no peer answering.
-    fn is_alone_for(&mut self, ms: u64) {
-        self.has_only(0, &complete(), ms);
+    fn advance_alone(&mut self, ms: u64) {
+        self.advance_with_only(0, &complete(), ms);
     }
 
     /// Advances time with only `provider` answering, reporting `completeness`. Returns its session
     /// count.
-    fn has_only(&mut self, provider: u64, completeness: &Completeness, ms: u64) -> usize {
+    fn advance_with_only(&mut self, provider: u64, completeness: &Completeness, ms: u64) -> usize {
         let mut asked = 0;
         for _ in 0..ms / 500 {
-            for (with, key) in self.opened() {
+            for (with, key) in self.take_opened() {
                 if with == node(provider) {
-                    self.drains_with(key, completeness);
+                    self.drain_with(key, completeness);
                     asked += 1;
                 } else {
-                    self.unreachable(key);
+                    self.fail_dial(key);
                 }
             }
-            self.pass(500);
+            self.advance(500);
         }
         asked
     }
 
     fn neighbor(&mut self, of: u64, up: bool) {
-        self.give(Input::Neighbor {
+        self.input(Input::Neighbor {
             topic: self.topic,
             peer: node(of),
             up,
         });
         if !up {
-            self.give(Input::PeerLost { peer: node(of) });
+            self.input(Input::PeerLost { peer: node(of) });
         }
     }
 
@@ -82,50 +89,57 @@ impl Desk {
     fn detail(&self, of: u64) -> String {
         let state = self.engine.state(self.topic, self.clock());
         let providers = state.expect("the topic is open").providers;
-        let provider = providers.into_iter().find(|it| it.node == node(of));
-        provider.and_then(|it| it.caveat).expect("it has one")
+        let provider = providers
+            .into_iter()
+            .find(|provider| provider.node == node(of));
+        provider
+            .and_then(|provider| provider.caveat)
+            .expect("it has one")
     }
 }
 
 /// Node `me` starts with these notes.
-fn starts_with(me: u64, owner: u64, role: Role, notes: TopicNotes) -> Desk {
+fn open_with_notes(me: u64, owner: u64, role: Role, notes: TopicNotes) -> Harness {
     let setup = TopicSetup {
         notes,
         ..setup(owner, role)
     };
-    Desk::begin(me, owner, setup)
+    Harness::open_with_setup(me, owner, setup)
 }
 
 #[test]
-fn an_archive_that_is_still_syncing_completes_nobody_until_it_is_done() {
-    let mut desk = Desk::open(3, 1, Role::Peer);
-    desk.trusts(2);
-    desk.has_only(2, &Completeness::Partial, 1_000);
+fn a_partial_archive_confirms_history_only_once_it_is_complete() {
+    let mut harness = Harness::open(3, 1, Role::Peer);
+    harness.trust_archive(2);
+    harness.advance_with_only(2, &Completeness::Partial, 1_000);
     assert_eq!(
-        desk.phase(),
+        harness.phase(),
         TopicPhase::Syncing,
         "it may get the rest soon"
     );
-    let asked = desk.has_only(2, &Completeness::Partial, 30_000);
+    let asked = harness.advance_with_only(2, &Completeness::Partial, 30_000);
     assert!((3..12).contains(&asked), "asked {asked} times in 30 s");
-    assert_eq!(desk.phase(), TopicPhase::Failed);
-    let detail = desk.detail(2);
+    assert_eq!(harness.phase(), TopicPhase::Failed);
+    let detail = harness.detail(2);
     assert!(detail.contains("still syncing itself"), "{detail}");
-    desk.has_only(2, &complete(), 60_000);
-    assert_eq!(desk.synced().map(|synced| synced.provider), Some(node(2)));
+    harness.advance_with_only(2, &complete(), 60_000);
+    assert_eq!(
+        harness.synced().map(|synced| synced.provider),
+        Some(node(2))
+    );
 }
 
 #[test]
-fn an_archive_that_was_off_says_since_when_and_who_is_away() {
-    let mut desk = Desk::open(3, 1, Role::Peer);
-    desk.trusts(2);
+fn an_outdated_archive_reports_its_time_and_the_unseen_archives() {
+    let mut harness = Harness::open(3, 1, Role::Peer);
+    harness.trust_archive(2);
     let said = Completeness::Outdated {
         complete_until: at(HOUR),
         unseen: vec![node(1)],
     };
-    desk.has_only(2, &said, 10_000);
-    assert_eq!(desk.phase(), TopicPhase::Failed);
-    let detail = desk.detail(2);
+    harness.advance_with_only(2, &said, 10_000);
+    assert_eq!(harness.phase(), TopicPhase::Failed);
+    let detail = harness.detail(2);
     assert!(detail.contains("1970-01-01T01:00:00Z"), "{detail}");
     assert!(detail.contains(&node(1).short()), "{detail}");
 }
@@ -133,15 +147,15 @@ fn an_archive_that_was_off_says_since_when_and_who_is_away() {
 /// The archive at home, and the owner's laptop.
 #[test]
 fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
-    let mut home = Desk::open(2, 1, Role::Archive);
+    let mut home = Harness::open(2, 1, Role::Archive);
     home.neighbor(1, true);
     let asked_at = at(home.wall_ms);
-    let asked = home.drains_all(&complete());
+    let asked = home.drain_all(&complete());
     assert_eq!(asked, [node(1)]);
     assert_eq!(home.synced().map(|synced| synced.provider), Some(node(1)));
     home.wall_ms = HOUR;
     home.neighbor(1, false);
-    home.is_alone_for(10_000);
+    home.advance_alone(10_000);
     // The time is that of the evidence, not of noticing the loss.
     let away = vec![Away {
         node: node(1),
@@ -151,8 +165,8 @@ fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
     assert_eq!((synced.provider, &synced.away), (node(2), &away));
 
     let notes = home.notes.clone();
-    let mut restarted = starts_with(2, 1, Role::Archive, notes);
-    restarted.is_alone_for(10_000);
+    let mut restarted = open_with_notes(2, 1, Role::Archive, notes);
+    restarted.advance_alone(10_000);
     let synced = restarted.synced().expect("nothing is missing");
     assert_eq!((synced.provider, &synced.away), (node(2), &away));
 }
@@ -160,14 +174,18 @@ fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
 /// The owner went on writing while the archive was off.
 #[test]
 fn an_archive_that_stopped_while_the_owner_was_there_may_lack_something() {
-    let mut home = Desk::open(2, 1, Role::Archive);
+    let mut home = Harness::open(2, 1, Role::Archive);
     home.neighbor(1, true);
-    home.drains_all(&complete());
-    home.give(Input::Stop);
+    home.drain_all(&complete());
+    home.input(Input::Stop);
     let notes = home.notes.clone();
-    assert!(notes.completeness.is_some_and(|it| it.has_everything));
-    let mut restarted = starts_with(2, 1, Role::Archive, notes);
-    restarted.is_alone_for(10_000);
+    assert!(
+        notes
+            .completeness
+            .is_some_and(|record| record.has_everything)
+    );
+    let mut restarted = open_with_notes(2, 1, Role::Archive, notes);
+    restarted.advance_alone(10_000);
     assert_eq!(restarted.phase(), TopicPhase::Failed);
     let detail = restarted.detail(1);
     assert!(detail.contains("may hold entries"), "{detail}");
@@ -187,16 +205,16 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
         peers: vec![known],
         ..TopicNotes::default()
     };
-    let mut owner = starts_with(1, 1, Role::Archive, notes.clone());
-    owner.pass(2_000);
+    let mut owner = open_with_notes(1, 1, Role::Archive, notes.clone());
+    owner.advance(2_000);
     assert_eq!(owner.phase(), TopicPhase::Syncing);
-    assert_eq!(owner.drains_all(&Completeness::Partial), [node(7)]);
+    assert_eq!(owner.drain_all(&Completeness::Partial), [node(7)]);
     assert_eq!(owner.synced().map(|synced| synced.provider), Some(node(1)));
 
-    let mut alone = starts_with(1, 1, Role::Archive, notes);
-    alone.pass(4_900);
+    let mut alone = open_with_notes(1, 1, Role::Archive, notes);
+    alone.advance(4_900);
     assert_eq!(alone.phase(), TopicPhase::Syncing);
-    alone.pass(200);
+    alone.advance(200);
     assert_eq!(
         alone.phase(),
         TopicPhase::Synced,
@@ -210,76 +228,84 @@ fn an_owner_that_lost_its_store_is_complete_by_an_archive_or_by_declaration() {
         completeness: Some(CompletenessRecord::new(false, at(0))),
         ..TopicNotes::default()
     };
-    let mut owner = starts_with(1, 1, Role::Archive, notes.clone());
-    owner.trusts_as(3, Role::Peer);
+    let mut owner = open_with_notes(1, 1, Role::Archive, notes.clone());
+    owner.trust_as(3, Role::Peer);
     for _ in 0..20 {
-        owner.drains_all(&complete());
-        owner.pass(500);
+        owner.drain_all(&complete());
+        owner.advance(500);
     }
     let synced = owner.synced().expect("it has all that the writer has");
     assert!(!synced.coverage.is_complete(), "{synced:?}");
-    owner.trusts(2);
+    owner.trust_archive(2);
     for _ in 0..20 {
-        owner.drains_all(&complete());
-        owner.pass(500);
+        owner.drain_all(&complete());
+        owner.advance(500);
     }
     let synced = owner.synced().expect("an archive has everything");
     assert!(synced.coverage.is_complete(), "{synced:?}");
 
-    let mut declared = starts_with(1, 1, Role::Archive, notes);
-    declared.is_alone_for(10_000);
+    let mut declared = open_with_notes(1, 1, Role::Archive, notes);
+    declared.advance_alone(10_000);
     assert_eq!(declared.phase(), TopicPhase::Failed);
     let command = CommandId(9);
     let topic = declared.topic;
-    declared.give(Input::DeclareComplete { command, topic });
+    declared.input(Input::DeclareComplete { command, topic });
     assert_eq!(declared.phase(), TopicPhase::Failed, "not durable yet");
-    declared.store();
+    declared.finish_commits();
     assert_eq!(declared.phase(), TopicPhase::Synced);
     let notes = declared.notes.clone();
     let answered = declared.outputs.iter().any(
         |output| matches!(output, Output::Reply { command, result: Ok(Reply::Done) } if command.0 == 9),
     );
     assert!(answered);
-    let restarted = starts_with(1, 1, Role::Archive, notes);
+    let restarted = open_with_notes(1, 1, Role::Archive, notes);
     let state = restarted.engine.state(topic, restarted.clock());
     assert!(state.is_some_and(|state| state.declared.is_some()));
 }
 
 #[test]
-fn a_node_that_stops_opens_nothing_and_blames_nobody() {
-    let mut desk = Desk::open(3, 1, Role::Peer);
-    desk.trusts(2);
-    let (_, key) = desk.opened().remove(0);
-    desk.give(Input::Stop);
-    desk.unreachable(key);
-    desk.pass(10_000);
+fn a_stopping_node_opens_no_session_and_emits_no_event() {
+    let mut harness = Harness::open(3, 1, Role::Peer);
+    harness.trust_archive(2);
+    let (_, key) = harness.take_opened().remove(0);
+    harness.input(Input::Stop);
+    harness.fail_dial(key);
+    harness.advance(10_000);
     let acts = |output: &&Output| matches!(output, Output::OpenSession(_) | Output::Emit { .. });
-    let acts: Vec<_> = desk.outputs.iter().filter(acts).collect();
+    let acts: Vec<_> = harness.outputs.iter().filter(acts).collect();
     assert!(acts.is_empty(), "{acts:?}");
 }
 
 #[test]
-fn a_loss_ends_complete_until_an_archive_has_drained_again() {
-    let mut home = Desk::open(2, 1, Role::Archive);
-    home.drains_all(&complete());
-    home.give(Input::LossFound { topic: home.topic });
+fn a_loss_withdraws_completeness_until_an_archive_has_drained() {
+    let mut home = Harness::open(2, 1, Role::Archive);
+    home.drain_all(&complete());
+    home.input(Input::LossFound { topic: home.topic });
     assert_eq!(home.synced(), None);
-    assert!(home.notes.completeness.is_some_and(|it| !it.has_everything));
-    home.has_only(1, &complete(), 2_000);
+    assert!(
+        home.notes
+            .completeness
+            .is_some_and(|record| !record.has_everything)
+    );
+    home.advance_with_only(1, &complete(), 2_000);
     assert!(home.synced().is_some());
-    assert!(home.notes.completeness.is_some_and(|it| it.has_everything));
+    assert!(
+        home.notes
+            .completeness
+            .is_some_and(|record| record.has_everything)
+    );
 }
 
 #[test]
-fn a_return_without_a_session_does_not_make_since_later() {
-    let mut home = Desk::open(2, 1, Role::Archive);
+fn an_away_time_does_not_advance_without_a_session() {
+    let mut home = Harness::open(2, 1, Role::Archive);
     let since = at(home.wall_ms);
-    home.drains_all(&complete());
+    home.drain_all(&complete());
     home.wall_ms = HOUR;
     for up in [false, true, false] {
         home.neighbor(1, up);
     }
-    home.is_alone_for(10_000);
+    home.advance_alone(10_000);
     let away = home.synced().map(|synced| synced.away);
     assert_eq!(
         away,

@@ -1,0 +1,108 @@
+//! Local writes on a replay node.
+
+use osier_core::{Coverage, Role, testing::Chain};
+use osier_session::{Gossip, Lsn, Summary};
+use osier_status::CommandError;
+use osier_sync::{Commit, Input, Output, PruneReport, TopicReport};
+
+use crate::harness::Harness;
+
+impl Harness {
+    fn take_commits(&mut self) -> Vec<Commit> {
+        let outputs = self.outputs.drain(..);
+        let commits = outputs.filter_map(|output| match output {
+            Output::Commit(commit) => Some(commit),
+            _ => None,
+        });
+        commits.collect()
+    }
+}
+
+/// `STO-12`: a replay node rejects entries below its floor, and tells the writer if the entry is
+/// local.
+#[test]
+fn a_write_below_the_floor_is_refused() {
+    let mut harness = Harness::open(2, 1, Role::Replay);
+    harness.add_neighbor();
+    harness.publish(b"too old".to_vec());
+    let commit = harness.take_commits().pop().expect("it is to be written");
+    let report = TopicReport {
+        topic: harness.topic,
+        appended: Vec::new(),
+        holes_opened: 0,
+        forked: Vec::new(),
+        summary: Summary::empty(),
+        last: Lsn::START,
+        holes: 0,
+        withheld: Vec::new(),
+        removed: Vec::new(),
+        missed: false,
+        missing_text: None,
+    };
+    harness.input(Input::Durable {
+        batch: commit.batch,
+        result: Ok(vec![report]),
+    });
+    let answers: Vec<_> = harness
+        .outputs
+        .drain(..)
+        .filter(|output| matches!(output, Output::Reply { .. } | Output::Broadcast { .. }))
+        .collect();
+    let refused = |output: &Output| {
+        matches!(
+            output,
+            Output::Reply {
+                result: Err(CommandError::Invalid(_)),
+                ..
+            }
+        )
+    };
+    assert!(answers.len() == 1 && refused(&answers[0]), "{answers:?}");
+}
+
+/// `STO-12`: pending commits may raise the floor, so new entries get later timestamps.
+#[test]
+fn a_local_entry_is_stamped_after_the_entries_in_flight() {
+    let mut harness = Harness::open(2, 1, Role::Replay);
+    let ahead = harness.wall_ms + 5_000;
+    let entry = Chain::in_topic(9, harness.topic)
+        .at(ahead)
+        .next(b"of a clock that is ahead");
+    harness.receive_gossip(9, Gossip::Live(entry.to_wire()));
+    harness.publish(b"own".to_vec());
+    let commits = harness.take_commits();
+    let times: Vec<u64> = commits
+        .iter()
+        .flat_map(|commit| &commit.entries)
+        .map(|entry| entry.header().time().as_millis())
+        .collect();
+    assert_eq!(times, [ahead, ahead + 1]);
+}
+
+/// A replay node's reported state tracks pruning after a commit (`CMP-30`). Reports about a
+/// previous log are ignored.
+#[test]
+fn coverage_follows_pruning_after_a_commit() {
+    let mut harness = Harness::open(2, 1, Role::Replay);
+    harness.publish(b"own".to_vec());
+    harness.finish_commits();
+    let floor = Chain::new(1).next(b"x").order_key();
+    let coverage = Coverage::From { floor };
+    let mut report = PruneReport {
+        topic: harness.topic,
+        summary: Summary {
+            coverage,
+            ..Summary::empty()
+        },
+        last: Lsn::new(harness.lsn + 1),
+        holes: 0,
+    };
+    let told = |harness: &mut Harness, report| {
+        harness.input(Input::Pruned(report));
+        let state = harness.engine.state(harness.topic, harness.clock());
+        state.map(|state| state.coverage)
+    };
+    assert_eq!(told(&mut harness, report), Some(Coverage::Complete));
+    report.last = Lsn::new(harness.lsn);
+    assert_eq!(told(&mut harness, report), Some(coverage));
+}
