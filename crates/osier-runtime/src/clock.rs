@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn an_endless_deadline_is_a_wake_far_away() {
+    fn an_endless_deadline_becomes_a_distant_wakeup() {
         let clock = Clock::start();
         let wake = clock.wake_at(Instant::from_nanos(u64::MAX));
         assert!(wake > tokio::time::Instant::now() + std::time::Duration::from_hours(1));

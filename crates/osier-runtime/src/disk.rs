@@ -13,7 +13,7 @@ use std::{
 };
 
 use osier_core::{Forks, TopicId};
-use osier_sync::{Commit, DiskError, Input, RingReport, TopicReport};
+use osier_sync::{Commit, DiskError, Input, PruneReport, TopicReport};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::mpsc;
 
@@ -27,10 +27,10 @@ use crate::{
     metric::SharedCounters,
 };
 
-type Outcome = Result<Vec<TopicReport>, DiskError>;
+type CommitOutcome = Result<Vec<TopicReport>, DiskError>;
 
 /// The disk thread's view of the store, which tests replace.
-pub(crate) trait Writer: Send + 'static {
+pub(crate) trait CommitWriter: Send + 'static {
     /// Writes all commits atomically, in order, and returns the reports of each.
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError>;
 
@@ -39,7 +39,8 @@ pub(crate) trait Writer: Send + 'static {
         None
     }
 
-    /// Whether deferred commits (`STO-24`) or a checkpoint (`STO-26`) are due at the next lull.
+    /// Whether deferred commits (`STO-24`) or a flush of the write-ahead log (`STO-26`) are due at
+    /// the next lull.
     fn has_upkeep(&self) -> bool {
         false
     }
@@ -50,8 +51,8 @@ pub(crate) trait Writer: Send + 'static {
         false
     }
 
-    /// Runs one maintenance step. Returns a report if it pruned a ring.
-    fn maintain(&mut self) -> Option<RingReport> {
+    /// Runs one maintenance step. Returns a report if it pruned a topic.
+    fn maintain(&mut self) -> Option<PruneReport> {
         None
     }
 
@@ -75,12 +76,12 @@ pub(crate) struct Disk {
 
 #[derive(Debug, Default)]
 struct Queue {
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct QueueState {
     commits: VecDeque<Commit>,
     bytes: usize,
     closed: bool,
@@ -89,7 +90,7 @@ struct State {
 impl Disk {
     /// Starts the thread. The `events` channel closes when it exits.
     pub(crate) fn start(
-        writer: impl Writer,
+        writer: impl CommitWriter,
         events: mpsc::Sender<Input>,
         counters: SharedCounters,
     ) -> Result<Self, NodeError> {
@@ -160,7 +161,7 @@ impl Queue {
     /// Takes one transaction's worth of commits, which is empty after a timeout. Returns `None`
     /// once the queue is closed and drained.
     fn take(&self, timeout: Duration) -> Option<Vec<Commit>> {
-        let idle = |state: &mut State| state.commits.is_empty() && !state.closed;
+        let idle = |state: &mut QueueState| state.commits.is_empty() && !state.closed;
         let mut state = self.state.lock();
         self.changed.wait_while_for(&mut state, idle, timeout);
         if state.commits.is_empty() && state.closed {
@@ -170,7 +171,7 @@ impl Queue {
     }
 }
 
-impl State {
+impl QueueState {
     fn take_merge(&mut self) -> Vec<Commit> {
         let mut merge = Vec::new();
         let mut entries = 0;
@@ -179,6 +180,7 @@ impl State {
             entries += next.entries.len();
             size += bytes(next);
             let full = entries > MERGE_ENTRIES_MAX || size > MERGE_BYTES_MAX;
+            // A commit is atomic, so one that exceeds the limits by itself is still taken whole.
             if full && !merge.is_empty() {
                 break;
             }
@@ -197,7 +199,7 @@ fn bytes(commit: &Commit) -> usize {
 
 /// Runs until the queue closes or the disk fails, and returns the cause of a failure.
 fn run(
-    mut writer: impl Writer,
+    mut writer: impl CommitWriter,
     queue: &Queue,
     events: &mpsc::Sender<Input>,
     counters: &SharedCounters,
@@ -207,6 +209,9 @@ fn run(
     let send = |input| drop(events.blocking_send(input));
     loop {
         let has_upkeep = writer.has_upkeep();
+        // How long to wait for commits. Maintenance never waits, but yields to whatever is queued.
+        // Upkeep waits for a lull, so that it does not delay a burst of writes. An idle thread
+        // still wakes up, to notice a failure that a reader has met.
         let idle = if writer.needs_maintenance() {
             Duration::ZERO
         } else if has_upkeep {
@@ -229,6 +234,8 @@ fn run(
         while let Some((topic, forks)) = writer.changed_forks() {
             send(Input::Forks { topic, forks });
         }
+        // Every commit gets exactly one answer, in order, even if it failed. The driver counts the
+        // answers to know which commits have finished.
         for (commit, result) in commits.iter().zip(outcomes) {
             if let Err(error) = &result {
                 counters.disk_failures.one();
@@ -239,9 +246,12 @@ fn run(
             let batch = commit.batch;
             send(Input::Durable { batch, result });
         }
+        // One step only, and after the answers, so that no acknowledgement waits for it.
         if let Some(report) = writer.maintain() {
             send(Input::Pruned(report));
         }
+        // A failed commit alone does not end the thread, since a full disk can recover. After a
+        // permanent failure, returning closes `events`, which stops the driver.
         if !healthy && let Some(cause) = writer.failure() {
             return Some(cause);
         }
@@ -249,7 +259,11 @@ fn run(
 }
 
 /// If the merged transaction fails, retries each commit alone to isolate the bad one.
-fn write(writer: &mut impl Writer, commits: &[Commit], counters: &SharedCounters) -> Vec<Outcome> {
+fn write(
+    writer: &mut impl CommitWriter,
+    commits: &[Commit],
+    counters: &SharedCounters,
+) -> Vec<CommitOutcome> {
     if commits.is_empty() {
         return Vec::new();
     }
@@ -259,6 +273,7 @@ fn write(writer: &mut impl Writer, commits: &[Commit], counters: &SharedCounters
     match writer.write(commits) {
         Ok(reports) => reports.into_iter().map(Ok).collect(),
         Err(error) if commits.len() == 1 => vec![Err(error)],
+        // The transaction was atomic, so none of the commits is applied twice.
         Err(_) => commits
             .chunks(1)
             .flat_map(|commit| write(writer, commit, counters))
@@ -296,7 +311,7 @@ mod tests {
         seen: sync::SyncSender<Vec<u64>>,
     }
 
-    impl Writer for Slow {
+    impl CommitWriter for Slow {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             self.go.recv().unwrap();
             let batches: Vec<u64> = commits.iter().map(|commit| commit.batch.0).collect();
@@ -315,7 +330,7 @@ mod tests {
         go: sync::Receiver<()>,
     }
 
-    impl Writer for Maintaining {
+    impl CommitWriter for Maintaining {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Ok(vec![Vec::new(); commits.len()])
         }
@@ -324,13 +339,13 @@ mod tests {
             self.steps > 0
         }
 
-        fn maintain(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<PruneReport> {
             if self.steps == 3 {
                 self.begun.send(()).unwrap();
                 self.go.recv().unwrap();
             }
             self.steps = self.steps.checked_sub(1)?;
-            Some(RingReport {
+            Some(PruneReport {
                 topic: osier_core::testing::topic(),
                 summary: Summary::empty(),
                 last: Lsn::START,
@@ -346,7 +361,7 @@ mod tests {
         seen: sync::SyncSender<Option<u64>>,
     }
 
-    impl Writer for Deferring {
+    impl CommitWriter for Deferring {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             self.seen.send(Some(commits[0].batch.0)).unwrap();
             self.go.recv().unwrap();
@@ -385,7 +400,7 @@ mod tests {
     /// A read has failed on a node that never writes.
     struct Unreadable;
 
-    impl Writer for Unreadable {
+    impl CommitWriter for Unreadable {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             unreachable!("nothing is written")
         }
@@ -402,7 +417,7 @@ mod tests {
     /// Fails permanently at the first write.
     struct Broken;
 
-    impl Writer for Broken {
+    impl CommitWriter for Broken {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Err(DiskError::Other("broken".to_owned()))
         }
@@ -497,13 +512,18 @@ mod tests {
 
     #[test]
     fn a_merge_has_a_bound_and_a_lone_large_commit_is_taken_whole() {
-        let mut state = State::default();
-        for batch in 1..=3 {
-            let commit = commit(batch, 1);
+        let mut state = QueueState::default();
+        for (batch, entries) in (1..).zip([MERGE_ENTRIES_MAX + 1, MERGE_ENTRIES_MAX - 1, 1, 1]) {
+            let mut commit = commit(batch, 1);
+            commit.entries = vec![commit.entries[0].clone(); entries];
             state.bytes += bytes(&commit);
             state.commits.push_back(commit);
         }
-        assert_eq!(state.take_merge().len(), 3);
+        for expected in [vec![1], vec![2, 3], vec![4]] {
+            let merge = state.take_merge();
+            let batches: Vec<u64> = merge.iter().map(|commit| commit.batch.0).collect();
+            assert_eq!(batches, expected);
+        }
         assert_eq!(state.bytes, 0);
         assert!(state.commits.is_empty());
     }

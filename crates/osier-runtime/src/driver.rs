@@ -77,10 +77,17 @@ impl Driver {
     /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
     pub(crate) async fn run(&mut self, queues: &mut DriverQueues) {
         loop {
+            // Even an idle node reads the clock regularly, so that a long gap between two readings
+            // can only mean a suspension.
             let check = self.awake_at.at.after(AWAKE_CHECK_EVERY);
             let deadline = self.engine.deadline().map_or(check, |at| at.min(check));
             let wake = self.clock.wake_at(deadline);
+            // While the disk lags, the queues from peers are left unread. Their senders then wait,
+            // which slows the peers down instead of filling memory.
             let has_room = !self.disk.is_behind();
+            // The order is the priority. Disk results come first, because they complete work that
+            // has been accepted and make room for more. Peers come last, so that no amount of
+            // traffic can starve timers or local commands.
             tokio::select! {
                 biased;
                 input = queues.disk.recv() => match input {
@@ -127,6 +134,8 @@ impl Driver {
                 let _ = reply.send(Ok(()));
             }
             Command::Request(id, input, reply) => {
+                // The engine may answer while it handles the input, so the responder is stored
+                // first.
                 self.replies.insert(id, reply);
                 if let Input::Publish { entries, .. } = &input {
                     let items = entries.iter().flatten();
@@ -141,6 +150,7 @@ impl Driver {
                 self.input(Input::Close { topic });
                 self.watchers.remove(topic);
                 self.listeners.remove(topic);
+                // Closing makes the engine save its notes, so the commits are counted afterwards.
                 self.closing.push_back((self.disk.pushed(), reply));
                 self.acknowledge_closes();
             }
@@ -157,6 +167,8 @@ impl Driver {
                 let _ = reply.send(Ok(self.engine.topics().collect()));
             }
             Command::Watch(topic, reply) => {
+                // No input is handled between reading the state and subscribing, so the watcher
+                // misses no event and sees none twice (`CMP-30`).
                 let state = self.state(topic);
                 let _ = reply.send(
                     state.and_then(|(state, detail)| self.watchers.add(topic, state, detail)),
@@ -183,7 +195,7 @@ impl Driver {
     fn now(&mut self) -> Now {
         let now = self.clock.now();
         if has_slept(std::mem::replace(&mut self.awake_at, now), now) {
-            tracing::info!("the node was not running for a while, and compares its topics again");
+            tracing::info!("the node was suspended or its clock jumped; resyncing all topics");
             self.handle(now, Input::Slept);
         }
         now
@@ -208,6 +220,8 @@ impl Driver {
 
     fn handle(&mut self, now: Now, input: Input) {
         self.engine.handle(now, input);
+        // All outputs are executed, in order, before the next input is read. `execute` may itself
+        // report to the engine; the outputs of that join this loop.
         while let Some(output) = self.engine.poll() {
             self.execute(output);
         }
@@ -218,6 +232,8 @@ impl Driver {
     fn signing_input(&mut self, input: Input) {
         if self.bulk_publish {
             blocking(|| self.input(input));
+            // Queued writes are signed when an earlier commit returns, so the flag stays set until
+            // every command has its answer.
             self.bulk_publish = !self.replies.is_empty();
         } else {
             self.input(input);
@@ -240,6 +256,8 @@ impl Driver {
 
     fn session(&mut self, key: SessionKey, mut event: SessionEvent) {
         if let SessionEvent::Peers(peers) = &mut event {
+            // These addresses are second-hand. They are filtered here, before the engine can store,
+            // share or dial them.
             retain_dialable(peers, is_local(&self.connections.endpoint().addr()));
         }
         if event.is_end() {
@@ -251,6 +269,7 @@ impl Driver {
     fn execute(&mut self, output: Output) {
         match output {
             Output::Commit(commit) => self.disk.push(commit),
+            // The engine expects every session to end, so one that is never dialled fails at once.
             Output::OpenSession(OpenSession { key, .. }) if self.is_isolated => {
                 let cause = "this node is not running".to_owned();
                 let event = SessionEvent::Unreachable { cause };

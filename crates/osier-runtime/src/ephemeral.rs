@@ -1,4 +1,6 @@
 //! Best-effort delivery of ephemeral items to local listeners (`GOS-10`).
+//!
+//! The items arrive by gossip and are never stored. `osier-sync` sends them and limits their rate.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -5,6 +5,13 @@
 //!
 //! One lock guards all state and is never held across an await. Each connection has its own task. A
 //! peer that stops reading loses messages, then its connection.
+//!
+//! | module | what it holds |
+//! | --- | --- |
+//! | `overlay` | the state of all swarms, without I/O |
+//! | `membership`, `rejoin` | each swarm's neighbours, and when to join again |
+//! | `links`, `wire` | connections with their send queues, and the framing |
+//! | `location` | the addresses that members advertise |
 
 mod links;
 mod location;
@@ -32,7 +39,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use self::{
-    links::{Link, Links, Sent},
+    links::{GossipLink, Links, Sent},
     overlay::{Output, Overlay},
     wire::{Frame, Incoming, MESSAGE_BYTES_MAX, SwarmId},
 };
@@ -61,7 +68,7 @@ struct Inner {
     book: AddressBook,
     inputs: mpsc::Sender<Input>,
     counters: SharedCounters,
-    state: Mutex<State>,
+    state: Mutex<SwarmsState>,
     inputs_ready: Notify,
     deadline_changed: Notify,
     /// Idle time after which an unneeded connection is closed.
@@ -77,7 +84,7 @@ struct Inner {
 }
 
 #[derive(Debug)]
-struct State {
+struct SwarmsState {
     overlay: Overlay,
     links: Links,
     dropped: LogThrottle,
@@ -96,7 +103,7 @@ impl Swarms {
             endpoint: endpoint.clone(),
             book,
             inputs,
-            state: Mutex::new(State {
+            state: Mutex::new(SwarmsState {
                 overlay: Overlay::new(endpoint.id(), seed, Arc::clone(&counters)),
                 links: Links::default(),
                 dropped: LogThrottle::default(),
@@ -207,7 +214,7 @@ impl Swarms {
 
 impl Inner {
     /// Applies a change and executes the overlay's resulting outputs.
-    fn update<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
+    fn update<T>(self: &Arc<Self>, change: impl FnOnce(&mut SwarmsState, Instant) -> T) -> T {
         let mut state = self.state.lock();
         let deadline = state.overlay.deadline();
         let result = change(&mut state, Instant::now());
@@ -233,7 +240,7 @@ impl Inner {
         result
     }
 
-    fn dropped(&self, state: &mut State) {
+    fn dropped(&self, state: &mut SwarmsState) {
         self.counters.gossip_dropped.one();
         if let Some(dropped) = state.dropped.hit(std::time::Instant::now()) {
             tracing::warn!(
@@ -314,7 +321,7 @@ impl Inner {
             return connection.close(0_u32.into(), b"closing");
         }
         self.update(|state, now| {
-            state.links.opened(peer, Link { id, queue });
+            state.links.opened(peer, GossipLink { id, queue });
             if incoming {
                 state.overlay.connected(peer, now);
             } else {

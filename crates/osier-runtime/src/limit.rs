@@ -39,7 +39,7 @@ pub(crate) const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// as long as the signature.
 pub(crate) const INLINE_PUBLISH_BYTES_MAX: usize = 16 * 1024;
 
-/// New entries between prunes of a ring. Trades overshoot against the cost of pruning.
+/// New entries between prunes of a topic. Trades overshoot against the cost of pruning.
 pub(crate) const PRUNE_EVERY_ENTRIES: usize = 1024;
 
 /// How long a download waits per batch for its topic's offloading. Well below the time after which
@@ -91,8 +91,8 @@ pub(crate) const DOWNLOAD_QUEUED_EVERY: Duration = Duration::from_secs(5);
 /// Concurrent sessions per connection. At the limit, the peer waits.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 64;
 
-/// Gossip streams that a peer may keep open. At the limit it blocks, and closes the connection after
-/// [`GOSSIP_WRITE_TIMEOUT`].
+/// Gossip streams that a peer may keep open. At the limit it blocks, and closes the connection
+/// after [`GOSSIP_WRITE_TIMEOUT`].
 pub(crate) const GOSSIP_STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 
 /// Gossip streams that this node keeps open, one per topic. The least recently used one is closed,
@@ -215,8 +215,8 @@ pub(crate) const REJOINS_MAX: u32 = 4;
 /// Timeout for each stage of shutdown: sessions, gossip, ports.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The same for connections. QUIC drains one whose handshake is unanswered for three seconds, and iroh
-/// logs an error if it is not waited for.
+/// The same for connections. QUIC drains one whose handshake is unanswered for three seconds, and
+/// iroh logs an error if it is not waited for.
 pub(crate) const ENDPOINT_CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How often a shutdown looks whether its ports are free. Closing one takes microseconds.

@@ -1,4 +1,14 @@
 //! Connections and streams: how sessions reach other nodes.
+//!
+//! | module | what it holds |
+//! | --- | --- |
+//! | `endpoint`, `transport` | binding iroh's endpoint; dialling and QUIC limits |
+//! | `address`, `local_network`, `own` | the addresses of peers, and those that this node advertises |
+//! | `accept`, `connection`, `heartbeat` | inbound admission, the connection pool, keep-alives |
+//! | `dial`, `session`, `stream` | starting a session, running it, and framing its messages |
+//! | `bucket` | a read of a bucket, which is reported like a session |
+//! | `backlog` | slowing downloads while offloading lags |
+//! | `reporter`, `context` | the way back to the driver, and the state that tasks share |
 
 mod accept;
 mod address;
@@ -41,7 +51,7 @@ fn binding(connection: &iroh::endpoint::Connection) -> Result<[u8; 32], String> 
     let mut binding = [0; 32];
     connection
         .export_keying_material(&mut binding, BINDING_LABEL, b"")
-        .map_err(|error| format!("the connection exports no keys: {error:?}"))?;
+        .map_err(|error| format!("cannot export keying material from the connection: {error:?}"))?;
     Ok(binding)
 }
 

@@ -1,6 +1,7 @@
 //! Shutdown: notify peers, finish pending writes, then release the socket and store (`IR-10`).
 //!
-//! A failure of the disk, the driver or the network also shuts the node down, so that callers get an error and don't hang.
+//! A failure of the disk, the driver or the network also shuts the node down, so that callers get
+//! an error and do not hang.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -43,7 +44,7 @@ pub(crate) async fn stop_after(
         },
         () = swarms.failed() => NodeError::Failed,
     };
-    tracing::error!(%error, "the node stops");
+    tracing::error!(%error, "stopping the node after a failure");
     let _ = stop_reason.set(error);
     if let Some(commands) = commands.upgrade() {
         // If the driver is gone, the node is stopping already.

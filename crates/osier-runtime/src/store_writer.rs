@@ -8,10 +8,10 @@ use osier_core::{Forks, TopicId};
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
-use osier_sync::{Commit, DiskError, RingReport, TopicReport};
+use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
 
 use self::merge::{Merge, new_entries};
-use crate::{clock::Clock, disk::Writer, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
+use crate::{clock::Clock, disk::CommitWriter, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
 #[derive(Debug)]
 pub(crate) struct StoreWriter {
@@ -19,7 +19,7 @@ pub(crate) struct StoreWriter {
     clock: Clock,
     /// New entries of each topic since it was last pruned.
     unpruned: BTreeMap<TopicId, usize>,
-    /// Rings that need more prune steps, each with the unreplicated entries to spare.
+    /// Topics that need more prune steps, each with the unreplicated entries to spare.
     pruning: BTreeMap<TopicId, Option<Unreplicated>>,
     /// The previous run may have exited in the middle of removing a topic.
     has_leftovers: bool,
@@ -29,7 +29,7 @@ pub(crate) struct StoreWriter {
     forked: BTreeSet<TopicId>,
 }
 
-impl Writer for StoreWriter {
+impl CommitWriter for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
         let batch = batch_of(commits);
         let committed = if batch.is_empty() {
@@ -74,7 +74,7 @@ impl Writer for StoreWriter {
         let done = if self.store.has_long_backlog() {
             self.store.apply_deferred()
         } else {
-            self.checkpoint()
+            self.flush_wal()
         };
         if let Err(error) = done {
             tracing::warn!(%error, "cannot write to the store");
@@ -86,7 +86,7 @@ impl Writer for StoreWriter {
         to_do || !self.pruning.is_empty() || !self.forked.is_empty()
     }
 
-    fn maintain(&mut self) -> Option<RingReport> {
+    fn maintain(&mut self) -> Option<PruneReport> {
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
             return self.continue_prune(topic, unreplicated);
         }
@@ -112,14 +112,16 @@ impl Writer for StoreWriter {
 }
 
 impl StoreWriter {
-    fn checkpoint(&self) -> Result<(), StoreError> {
+    /// Flushes the write-ahead log. A large flush continues on a thread of its own, so that commits
+    /// do not wait for it.
+    fn flush_wal(&self) -> Result<(), StoreError> {
         let Some(writes) = self.store.flush_wal()? else {
             return Ok(());
         };
         // The store writes what is left when it closes, so nobody has to join the thread.
-        let thread = std::thread::Builder::new().name("osier-checkpoint".to_owned());
+        let thread = std::thread::Builder::new().name("osier-flush".to_owned());
         if let Err(error) = thread.spawn(move || writes.write_out()) {
-            tracing::debug!(%error, "the next checkpoint has to wait for this one");
+            tracing::debug!(%error, "cannot start a thread to flush the write-ahead log");
         }
         Ok(())
     }
@@ -144,6 +146,8 @@ impl StoreWriter {
         let topic = merge.topic(commit.topic);
         let mut removed = Vec::new();
         let mut missed = false;
+        // The store reports one result for each topic of a transaction. What cannot be traced to
+        // one commit goes with the topic's last, so that it is reported once.
         if part.last {
             // A prune that fails is tried again with later entries.
             if let Err(error) = self.prune(commit, topic) {
@@ -167,7 +171,8 @@ impl StoreWriter {
         }]
     }
 
-    /// Periodically runs one prune step on a ring, and leaves the rest to maintenance.
+    /// Periodically runs one prune step on a topic with limited retention, and leaves the rest to
+    /// maintenance.
     fn prune(&mut self, commit: &Commit, committed: &mut CommittedTopic) -> Result<(), StoreError> {
         let topic = commit.topic;
         let unreplicated = commit
@@ -177,6 +182,7 @@ impl StoreWriter {
             *known = unreplicated;
             return Ok(());
         }
+        // The count starts at the threshold, so the first commit after a start prunes.
         let unpruned = self.unpruned.entry(topic).or_insert(PRUNE_EVERY_ENTRIES);
         *unpruned += new_entries(&committed.entries).count();
         if *unpruned < PRUNE_EVERY_ENTRIES {
@@ -200,13 +206,15 @@ impl StoreWriter {
         &mut self,
         topic: TopicId,
         unreplicated: Option<Unreplicated>,
-    ) -> Option<RingReport> {
+    ) -> Option<PruneReport> {
         let step = self.store.prune_step(topic, self.now_ms(), unreplicated);
-        if !step.as_ref().is_ok_and(|step| !step.done) {
+        // A failed prune is given up too, or maintenance would retry it without a pause.
+        let has_more = step.as_ref().is_ok_and(|step| !step.done);
+        if !has_more {
             self.pruning.remove(&topic);
         }
         match step {
-            Ok(step) => Some(RingReport {
+            Ok(step) => Some(PruneReport {
                 topic,
                 summary: step.summary,
                 last: step.last,
@@ -373,7 +381,7 @@ mod tests {
         assert_eq!(reported, 1);
     }
 
-    /// A topic rejoined as a ring may have a long history to drop.
+    /// A topic rejoined as a replay node may have a long history to drop.
     #[test]
     fn a_long_prune_goes_on_after_the_commit() {
         let (mut writer, store) = writer();

@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_starts_from_what_was_kept_of_it() {
+    fn a_topic_starts_from_its_stored_state() {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
         let me = secret(1).node_id();
         let other = secret(2).node_id();

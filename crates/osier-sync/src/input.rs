@@ -102,8 +102,8 @@ pub enum Input {
         batch: BatchId,
         result: Result<Vec<TopicReport>, DiskError>,
     },
-    /// A ring pruned more entries after its last reported commit.
-    Pruned(RingReport),
+    /// A replay node pruned more entries after its last reported commit.
+    Pruned(PruneReport),
     /// The set of forked authors changed.
     Forks { topic: TopicId, forks: Forks },
     /// An integrity check found possible data loss, so the node is no longer complete.
@@ -240,9 +240,9 @@ pub struct TopicReport {
     pub missing_text: Option<MissingText>,
 }
 
-/// A ring's state after pruning.
+/// A replay node's state after pruning.
 #[derive(Debug, Clone, Copy)]
-pub struct RingReport {
+pub struct PruneReport {
     pub topic: TopicId,
     pub summary: Summary,
     /// The end of the log as of the preceding commit.

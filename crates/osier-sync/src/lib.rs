@@ -7,23 +7,20 @@
 //! | module | what it decides |
 //! | --- | --- |
 //! | `engine` | which topic an input is for |
-//! | `input`, `output`, `event` | the contract with the driver and with applications |
+//! | `input`, `output` | the contract with the driver; the events for applications are in `osier-status` |
 //! | `session_driver` | how a session machine connects to the engine |
 //! | `topic` | everything about one topic; `Topic::handle` is its only entry |
 //! | `topic::local`, `own_chain` | the node's own writes |
 //! | `topic::ingest`, `topic::replicated` | entries on their way to disk, and which are elsewhere |
 //! | `topic::access` | whom this node trusts, who may write |
 //! | `topic::gossip`, `sequence`, `trickle`, `unauthentic` | hints out and in |
-//! | `topic::outbound`, `topic::inbound`, `topic::session_result`, `pace` | sessions |
-//! | `topic::split` | a long download from several members |
-//! | `topic::peer`, `topic::link`, `topic::known_peer` | each peer, its link and its addresses |
-//! | `topic::compare`, `topic::claim`, `topic::behind` | when to compare again, and why |
-//! | `topic::completion`, `topic::completeness`, `proof` | facts, verdict, what watchers are told |
-//! | `topic::checkpoint`, `tips` | checkpoints out and in |
-//! | `topic::covering`, `inspection`, `topic::text` | which checkpoints are held, with their text |
-//! | `topic::recovery`, `topic::own_bucket`, `sleep` | what this node has lost or missed |
-//! | `topic::bucket`, `topic::as_of` | when to read a bucket, and what it proves |
-//! | `topic::status`, `topic::next_step`, `detail`, `word` | a topic at one moment; reasons for people |
+//! | `topic::sessions`, `pace` | sessions out and in, and long downloads from several members |
+//! | `topic::peers` | each peer's link and addresses, and when to compare with it again |
+//! | `topic::completion` | the verdict, checkpoints, recovery, and what watchers are told |
+//! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove, for `topic::completion` |
+//! | `topic::bucket` | when to read a bucket, and what it proves |
+//! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
+//! | `reason` | the texts that explain an outcome to people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
 //!
@@ -52,8 +49,8 @@ mod unauthentic;
 
 pub use engine::{Engine, EngineConfig, Now};
 pub use input::{
-    AskId, BatchId, CommandId, DiskError, Input, RingReport, SessionEvent, SessionKey, TopicReport,
-    TopicSetup,
+    AskId, BatchId, CommandId, DiskError, Input, PruneReport, SessionEvent, SessionKey,
+    TopicReport, TopicSetup,
 };
 pub use inspection::{Inspected, Inspection};
 // The driver and the application's library name these without depending on the policy.

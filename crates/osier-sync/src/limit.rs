@@ -94,7 +94,8 @@ pub const AWAKE_CHECK_EVERY: Duration = Duration::from_secs(2);
 pub const SLEEP_MIN: Duration = Duration::from_secs(5);
 const _: () = assert!(2 * AWAKE_CHECK_EVERY.as_millis() < SLEEP_MIN.as_millis());
 
-/// How long a write waits for a recovery before it is refused: a search and a short session.
+/// How long a write waits for a recovery before it is refused: enough to wait for a provider
+/// and run a short session.
 pub const WRITE_HELD_MAX: Duration = Duration::from_secs(10);
 
 /// How long a duplicate of this node's key is reported after its last sign.
@@ -107,7 +108,8 @@ pub const REPLACED_RETRY: Duration = Duration::from_secs(2);
 /// Initial delay before re-checking an incomplete archive. Doubles up to [`PERIODIC_MIN`].
 pub const INCOMPLETE_RETRY: Duration = Duration::from_millis(500);
 
-/// How far ahead a timestamp may be and still count as a ring's newest. Must match the store.
+/// How far ahead a timestamp may be and still count as a replay node's newest. Must match the
+/// store.
 pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
 
 /// Delay before a resync, plus up to 100% jitter, so that reordered gossip can arrive first.

@@ -115,7 +115,8 @@ pub struct Commit {
     pub control: Vec<ControlRecord>,
     /// A trust list edit. The inner `None` distrusts the node.
     pub trust: Option<(NodeId, Option<(Rank, Role)>)>,
-    /// The first local entry that a ring must keep because it has no known replica (`STO-12`).
+    /// The first local entry that a replay node must keep because it has no known replica
+    /// (`STO-12`).
     pub unreplicated: Option<(NodeId, Seq)>,
     pub notes: Vec<Note>,
 }

@@ -186,7 +186,9 @@ impl OwnChain {
 
     /// Drops the commit in flight without advancing the tip, and returns its commands.
     pub(crate) fn abandon(&mut self) -> Writes {
-        self.in_flight.take().map_or(Vec::new(), |it| it.commands)
+        self.in_flight
+            .take()
+            .map_or(Vec::new(), |commit| commit.commands)
     }
 
     /// Continues after an own entry that the store had lost (say, in a restore), to avoid a fork.
@@ -244,7 +246,7 @@ mod tests {
 
     /// A node that was restored writes, and hears of its own later entries before that is on disk.
     #[test]
-    fn a_commit_does_not_take_back_what_a_peer_has_shown() {
+    fn a_commit_does_not_rewind_a_tip_learned_from_a_peer() {
         let mut chain = OwnChain::new(topic(), None);
         chain.queue(write(1)).unwrap();
         assert_eq!(commit(&mut chain), [1]);

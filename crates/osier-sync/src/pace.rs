@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_that_would_take_more_than_an_hour_is_hopeless() {
+    fn a_stream_that_would_take_more_than_an_hour_is_too_slow() {
         let minute = Duration::from_secs(60);
         let hopeless = |received, expected| is_too_slow(minute, received, Some(expected));
         assert!(!hopeless(100, 6_000), "59 minutes more");

@@ -37,8 +37,8 @@ impl Drained {
             return;
         };
         let mut covers = providers.covers.iter();
-        let misses_earlier_store =
-            covers.any(|it| it.node == me && it.store != store && it.sequel == Sequel::Open);
+        let misses_earlier_store = covers
+            .any(|cover| cover.node == me && cover.store != store && cover.sequel == Sequel::Open);
         if misses_earlier_store || !unseen.contains(&me) {
             return;
         }
@@ -55,8 +55,8 @@ impl Drained {
             // The times move on with every checkpoint.
             (Completeness::Complete { away: new }, Completeness::Complete { away: old }) => new
                 .iter()
-                .map(|it| it.node)
-                .eq(old.iter().map(|it| it.node)),
+                .map(|away| away.node)
+                .eq(old.iter().map(|away| away.node)),
             (new, old) => new == old,
         };
         self.evidence.mode() == Mode::Equal && says_the_same && !has_settled

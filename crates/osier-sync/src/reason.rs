@@ -1,4 +1,6 @@
 //! The texts of the reasons that events carry.
+//!
+//! Each is shown after the name of a provider, which is what "it" refers to.
 
 use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
@@ -11,14 +13,16 @@ pub(crate) fn cut(reason: CutReason) -> String {
     match reason {
         CutReason::Truncated { floor: Some(floor) } => {
             let time = time(floor.time);
-            format!("it no longer holds the entries before {time}")
+            format!("it has pruned the entries before {time}")
         }
         CutReason::Truncated { floor: None } => {
-            "it no longer holds a part that is needed".to_owned()
+            "it has pruned entries that this node needs".to_owned()
         }
-        CutReason::Missing { entries: 1 } => "1 entry that it vouched for has not come".to_owned(),
+        CutReason::Missing { entries: 1 } => {
+            "1 entry that it vouched for did not arrive".to_owned()
+        }
         CutReason::Missing { entries } => {
-            format!("{entries} entries that it vouched for have not come")
+            format!("{entries} entries that it vouched for did not arrive")
         }
         CutReason::Rejected => "its marker does not match what it sent".to_owned(),
         CutReason::Closed => "it closed the stream before its marker".to_owned(),
@@ -34,15 +38,17 @@ pub(crate) fn cut(reason: CutReason) -> String {
 pub(crate) fn unproven(cut: Cut) -> String {
     match cut {
         Cut::Count { said, received } => {
-            format!("the marker counts {said} entries and {received} came")
+            format!("the marker counts {said} entries, but {received} arrived")
         }
-        Cut::Holes { open } => format!("{open} entries that others build on did not come"),
+        Cut::Holes { open } => {
+            format!("{open} entries that other entries depend on did not arrive")
+        }
         Cut::Last => "the last entry does not match the marker".to_owned(),
         Cut::Set => "the received entries do not match the marker".to_owned(),
-        Cut::Wants => "it did not finish asking".to_owned(),
-        Cut::Head => "the last entry of an author that it vouches for did not come".to_owned(),
-        Cut::Withheld => "it sent entries whose authors may not write here, as far as this node \
-                          knows; one of the two does not know all grants and revocations yet"
+        Cut::Wants => "it did not send its final request for entries".to_owned(),
+        Cut::Head => "an author's latest entry, which it vouched for, did not arrive".to_owned(),
+        Cut::Withheld => "it sent entries by authors without write access; either it or this \
+                          node is still missing a grant or a revocation"
             .to_owned(),
         Cut::Unauthentic => "it sent entries that their authors did not sign".to_owned(),
     }
@@ -55,9 +61,9 @@ pub(crate) fn away(since: Timestamp) -> String {
     )
 }
 
-pub(crate) fn ahead(showed: u64) -> String {
-    let showed = entries(showed);
-    format!("it showed {showed}, and this node lacks some of them")
+pub(crate) fn ahead(announced: u64) -> String {
+    let announced = entries(announced);
+    format!("it announced {announced}, and this node lacks some of them")
 }
 
 pub(crate) fn entries(count: u64) -> String {
@@ -69,11 +75,12 @@ pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
     Some(match &proof.completeness {
         Completeness::Complete { .. } => return None,
         _ if proof.evidence.version() == WIRE_VERSION_1 => {
-            "it runs a release that cannot say whether it has everything: upgrade it".to_owned()
+            "its release is too old to report whether it has the whole history; upgrade it"
+                .to_owned()
         }
         Completeness::Partial => "it is still syncing itself".to_owned(),
         Completeness::Outdated { unseen, .. } if unseen.is_empty() => {
-            "it is making sure that it has not lost entries".to_owned()
+            "it is checking whether it has lost entries".to_owned()
         }
         Completeness::Outdated {
             complete_until,
@@ -104,7 +111,7 @@ pub(crate) fn time(at: Timestamp) -> String {
 
 pub(crate) const fn refused(reason: RefuseReason) -> &'static str {
     match reason {
-        RefuseReason::UnknownTopic => "it does not know the topic, or will not say",
+        RefuseReason::UnknownTopic => "it does not know the topic, or does not disclose it",
         RefuseReason::Version => "it has no protocol version in common with this node",
         RefuseReason::Overloaded => "it is overloaded",
         RefuseReason::NotProvider => "it does not serve this topic",
@@ -119,9 +126,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_is_counted() {
+    fn missing_entries_are_counted() {
         let cut_short = |entries| cut(CutReason::Missing { entries });
-        assert_eq!(cut_short(1), "1 entry that it vouched for has not come");
-        assert_eq!(cut_short(5), "5 entries that it vouched for have not come");
+        assert_eq!(cut_short(1), "1 entry that it vouched for did not arrive");
+        assert_eq!(cut_short(5), "5 entries that it vouched for did not arrive");
     }
 }

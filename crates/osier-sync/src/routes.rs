@@ -52,7 +52,9 @@ impl Routes {
     pub(crate) fn served(&self, client: Option<NodeId>) -> usize {
         self.sessions
             .values()
-            .filter(|it| it.side == Side::Provider && client.is_none_or(|client| it.peer == client))
+            .filter(|route| {
+                route.side == Side::Provider && client.is_none_or(|client| route.peer == client)
+            })
             .count()
     }
 
@@ -70,7 +72,9 @@ impl Routes {
 
     /// Removes a topic's sessions and returns them for cancellation.
     pub(crate) fn close(&mut self, topic: TopicId) -> Vec<SessionKey> {
-        let closed = self.sessions.extract_if(.., |_, it| it.topic == topic);
+        let closed = self
+            .sessions
+            .extract_if(.., |_, route| route.topic == topic);
         closed.map(|(key, _)| key).collect()
     }
 }

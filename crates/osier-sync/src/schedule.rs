@@ -10,7 +10,7 @@ use crate::limit::{TIMER_SLACK, TIMERS_COALESCED_MIN};
 pub(crate) enum TopicTimer {
     /// The topic's watermark may be due.
     Watermark,
-    /// Time alone may have changed the facts: a search, deadline or backoff has expired.
+    /// Time alone may have changed the facts: a provider wait, deadline or backoff has expired.
     Evaluate,
     /// A comparison with this peer may be due.
     Compare(NodeId),

@@ -75,8 +75,8 @@ impl OwnTips {
         };
         let is_whole_batch = batch
             .iter()
-            .map(|it| it.hash)
-            .eq(appended.iter().map(|it| it.1));
+            .map(|link| link.hash)
+            .eq(appended.iter().map(|(_, hash)| *hash));
         if is_whole_batch {
             for (link, (position, _)) in batch.iter().zip(appended) {
                 self.extend_chain(link, *position);
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn an_entry_that_fills_a_gap_is_a_tip_only_until_the_chain_is_known_to_be_whole() {
         let mut chain = Chain::new(1);
-        let [first, second, third] = [b"1", b"2", b"3"].map(|it| link(&chain.next(it)));
+        let [first, second, third] = [b"1", b"2", b"3"].map(|body| link(&chain.next(body)));
         let mut tips = OwnTips::new(&[], Lsn::START);
         append(&mut tips, first, 1, true);
         append(&mut tips, third, 2, false);
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_limit_the_tips_speak_only_for_the_newest_entries() {
+    fn tips_beyond_the_limit_cover_only_the_newest_entries() {
         let mut tips = OwnTips::new(&[], Lsn::START);
         let authors = CHECKPOINT_TIPS_MAX as u64 + 2;
         for author in 1..=authors {
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn tips_that_lag_behind_the_log_speak_for_nothing() {
+    fn tips_that_lag_behind_the_log_cover_nothing() {
         let mut tips = OwnTips::new(&[], Lsn::START);
         append(&mut tips, link(&Chain::new(1).next(b"x")), 1, true);
         assert_eq!(tips.list(Lsn::new(2)).after, 2);

@@ -246,6 +246,8 @@ impl Topic {
     /// Applies an event, then evaluates completion if any fact changed.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
         self.follow_wall_clock(cx);
+        // A topic that is complete has been so up to this moment. That does not hold after a
+        // suspension, during which the node heard nothing.
         let was_awake = !matches!(event, TopicEvent::Input(Input::Slept));
         if was_awake && self.completion.is_complete() {
             self.completeness.complete_until = self.ledger.proven_until(cx.wall);
@@ -259,6 +261,7 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
             TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
             TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
+            // `inspect` runs after every event, so this timer only has to cause one.
             TopicEvent::Timer(TopicTimer::Inspect) => {}
             TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
             TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
@@ -314,7 +317,10 @@ impl Topic {
             Input::Inspected { found, .. } => self.on_inspected(found),
             Input::Slept => self.on_wake(cx),
             Input::Replaced { peer } => self.connection_replaced(peer, cx),
-            Input::SetRule { rule, .. } => (self.rule, self.facts_changed) = (rule, true),
+            Input::SetRule { rule, .. } => {
+                self.rule = rule;
+                self.facts_changed = true;
+            }
             Input::Neighbor { peer, up: true, .. } => self.neighbor_up(peer, cx),
             Input::Neighbor { peer, .. } => self.neighbor_down(peer, cx),
             Input::Reached { peer, address, .. } => self.reached_at(peer, address, cx),
@@ -410,8 +416,8 @@ impl Topic {
             .or_insert_with(|| Box::new(Peer::new(now)))
     }
 
-    /// The timestamp for local entries, normally `wall` (`STO-12`). A ring with a slow clock would
-    /// prune its own writes at once, so it stamps them above its floor and its newest entry.
+    /// The timestamp for local entries, normally `wall` (`STO-12`). A replay node with a slow clock
+    /// would prune its own writes at once, so it stamps them above its floor and its newest entry.
     fn stamp(&self, wall: Timestamp) -> Timestamp {
         let floor = match self.held.summary.coverage {
             Coverage::From { floor } => floor.time,
@@ -425,7 +431,7 @@ impl Topic {
     }
 }
 
-/// The latest timestamp that a ring does not treat as being in the future.
+/// The latest timestamp that a replay node does not treat as being in the future.
 const fn near_future(wall: Timestamp) -> Timestamp {
     Timestamp::from_millis(
         wall.as_millis()

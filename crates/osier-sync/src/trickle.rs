@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_told_within_a_second() {
+    fn a_change_is_announced_within_a_second() {
         let mut timer = Trickle::new(Instant::START, true, 0);
         let mut now = Instant::START;
         for _ in 0..20 {

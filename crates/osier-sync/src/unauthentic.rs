@@ -69,9 +69,9 @@ mod tests {
         SignedEntry::parse(entry.to_wire()).unwrap()
     }
 
-    /// Who floods the room has its share of it, and what came last is there.
+    /// An author that floods the buffer gets only its share, and the newest entry is kept.
     #[test]
-    fn one_author_has_a_share_and_the_oldest_gives_way() {
+    fn the_buffer_limits_each_author_and_evicts_the_oldest() {
         let mut room = Unauthentic::default();
         let first = entry(1, 0);
         room.wait(first.clone());

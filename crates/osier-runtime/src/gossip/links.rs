@@ -16,7 +16,7 @@ use crate::limit::{GOSSIP_BYTES_RESERVED, GOSSIP_BYTES_WAITING_MAX, GOSSIP_DIALS
 
 /// A connection's send queue. Dropping it flushes and closes the connection.
 #[derive(Debug)]
-pub(super) struct Link {
+pub(super) struct GossipLink {
     pub(super) id: usize,
     pub(super) queue: mpsc::Sender<Queued>,
 }
@@ -37,7 +37,7 @@ pub(super) struct Links {
 #[derive(Debug, Default)]
 struct Peer {
     /// Oldest first; the newest is written to (`IR-03`).
-    links: Vec<Link>,
+    links: Vec<GossipLink>,
     /// Frames queued until a connection opens.
     waiting: Vec<Queued>,
     /// The cost of those, and of the frames in the links' queues.
@@ -99,7 +99,7 @@ impl Links {
         Sent::Dial
     }
 
-    pub(super) fn opened(&mut self, with: EndpointId, link: Link) {
+    pub(super) fn opened(&mut self, with: EndpointId, link: GossipLink) {
         let peer = self.peers.entry(with).or_default();
         for frame in peer.waiting.drain(..) {
             // The channel has room for all that the limit in bytes admits.
@@ -157,12 +157,12 @@ mod tests {
     use crate::limit::GOSSIP_FRAMES_WAITING_MAX;
 
     #[test]
-    fn a_peer_is_dialed_once_and_gets_what_waited() {
+    fn a_peer_is_dialed_once_and_gets_the_queued_messages() {
         let mut links = Links::default();
         assert_eq!(links.send(peer(1), join()), Sent::Dial);
         assert_eq!(links.send(peer(1), hello()), Sent::Queued);
         let (queue, mut taken) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
-        links.opened(peer(1), Link { id: 7, queue });
+        links.opened(peer(1), GossipLink { id: 7, queue });
         assert!(!links.dialed(peer(1)), "it is there");
         assert_eq!(taken.len(), 2);
         assert!(!taken.try_recv().unwrap().frame.is_data);
@@ -178,7 +178,7 @@ mod tests {
     fn a_peer_that_does_not_read_loses_broadcasts_first() {
         let mut links = Links::default();
         let (queue, mut taken) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
-        links.opened(peer(1), Link { id: 7, queue });
+        links.opened(peer(1), GossipLink { id: 7, queue });
         while links.send(peer(1), hello()) == Sent::Queued {}
         let room = GOSSIP_BYTES_WAITING_MAX - GOSSIP_BYTES_RESERVED;
         assert_eq!(taken.len(), room / hello().cost());
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_cannot_start_dials_without_end() {
+    fn dials_caused_by_a_member_are_bounded() {
         let node = |n: usize| {
             let mut key = [1; 32];
             key[..8].copy_from_slice(&(n as u64).to_be_bytes());

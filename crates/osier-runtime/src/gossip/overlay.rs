@@ -203,7 +203,9 @@ impl Overlay {
                 Timer::Protocol(timer) => self.handle(InEvent::TimerExpired(timer), now),
                 Timer::Membership(swarm) => {
                     let membership = self.swarms.get_mut(&swarm);
-                    if let Some(membership) = membership.filter(|it| it.timer == Some(at)) {
+                    if let Some(membership) =
+                        membership.filter(|membership| membership.timer == Some(at))
+                    {
                         membership.timer = None;
                         self.rejoin_due(swarm, now);
                     }
@@ -220,7 +222,7 @@ impl Overlay {
     pub(super) fn poll_input(&mut self) -> Option<Input> {
         while let Some(swarm) = self.changed.first().copied() {
             let membership = self.swarms.get_mut(&swarm);
-            match membership.and_then(|it| Some((it.topic, it.change()?))) {
+            match membership.and_then(|membership| Some((membership.topic, membership.change()?))) {
                 Some((topic, Change::Neighbor { peer, up })) => {
                     let peer = node_id(peer);
                     return Some(Input::Neighbor { topic, peer, up });

@@ -122,7 +122,7 @@ impl Node {
     }
 
     async fn until(&mut self, what: &str, is_it: impl Fn(&Input) -> bool) {
-        let search = async {
+        let waiting = async {
             while let Some(input) = self.inputs.recv().await {
                 if is_it(&input) {
                     return;
@@ -130,7 +130,7 @@ impl Node {
             }
             panic!("the news have ended");
         };
-        let found = timeout(LIMIT, search).await;
+        let found = timeout(LIMIT, waiting).await;
         found.unwrap_or_else(|_| panic!("not within {LIMIT:?}: {what}"));
     }
 
@@ -174,7 +174,7 @@ async fn other_layer(
 
 /// A maximum-size message is forwarded, and later messages still arrive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_message_of_the_largest_size_silences_nobody() {
+async fn a_message_of_the_largest_size_does_not_stop_gossip() {
     let mut one = Node::start(1).await;
     let mut two = Node::start(2).await;
     one.join(&[]);
@@ -205,7 +205,7 @@ async fn the_wire_is_that_of_iroh_gossip() {
     topic.broadcast(b"from there"[..].into()).await.unwrap();
     node.hear(b"from there").await;
     node.say(b"from here");
-    let search = async {
+    let waiting = async {
         while let Some(event) = topic.next().await {
             if let iroh_gossip::api::Event::Received(message) = event.unwrap() {
                 return message.content;
@@ -213,12 +213,12 @@ async fn the_wire_is_that_of_iroh_gossip() {
         }
         panic!("the topic has ended");
     };
-    assert_eq!(timeout(LIMIT, search).await.unwrap(), b"from here"[..]);
+    assert_eq!(timeout(LIMIT, waiting).await.unwrap(), b"from here"[..]);
     node.swarms.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_neighbor_that_does_not_read_holds_up_nobody() {
+async fn a_stalled_neighbor_does_not_block_other_peers() {
     let mut one = Node::start(1).await;
     let mut two = Node::start(2).await;
     one.join(&[]);
@@ -237,7 +237,7 @@ async fn a_neighbor_that_does_not_read_holds_up_nobody() {
     let (queue, frames) = mpsc::channel(1);
     let mut links = Links::default();
     let peer = one.bound.endpoint.id();
-    links.opened(peer, Link { id: 0, queue });
+    links.opened(peer, GossipLink { id: 0, queue });
     links.send(peer, join());
     let writing = connection.clone();
     tokio::spawn(async move { wire::write(&writing, frames).await });
@@ -258,7 +258,7 @@ async fn a_neighbor_that_does_not_read_holds_up_nobody() {
 
 /// Unused connections would otherwise accumulate until the admission limit is reached.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_connection_that_nobody_needs_is_closed() {
+async fn an_unused_connection_is_closed() {
     let spare_after = Duration::from_millis(100);
     let mut one = Node::start_with(1, spare_after).await;
     let mut two = Node::start(2).await;
@@ -327,7 +327,7 @@ async fn a_node_that_writes_all_the_time_joins_again() {
     one.swarms
         .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);
     let is_up = |input: &Input| matches!(input, Input::Neighbor { up: true, .. });
-    let search = async {
+    let waiting = async {
         for n in 0_u32.. {
             one.say(&n.to_be_bytes());
             if n == 5 {
@@ -340,5 +340,5 @@ async fn a_node_that_writes_all_the_time_joins_again() {
             }
         }
     };
-    timeout(LIMIT, search).await.expect("a neighbour");
+    timeout(LIMIT, waiting).await.expect("a neighbour");
 }

@@ -71,13 +71,13 @@ impl Acceptor {
             let origin = Origin::of(&incoming);
             let is_verified = incoming.remote_addr_validated();
             let permit = match this.admission.admit(origin, is_verified) {
-                Verdict::Admit(permit) => permit,
-                Verdict::Verify => {
+                AdmissionDecision::Admit(permit) => permit,
+                AdmissionDecision::Verify => {
                     // Fails only if the address is already validated.
                     let _ = incoming.retry();
                     continue;
                 }
-                Verdict::Refuse => {
+                AdmissionDecision::Refuse => {
                     this.connections.net().counters.connections_refused.one();
                     incoming.refuse();
                     continue;
@@ -160,7 +160,7 @@ struct Counts {
 }
 
 #[derive(Debug)]
-enum Verdict {
+enum AdmissionDecision {
     Admit(ConnectionPermit),
     /// The address may be spoofed: send a QUIC retry.
     Verify,
@@ -176,21 +176,21 @@ pub(crate) struct ConnectionPermit {
 
 impl Admission {
     /// A first packet's address can be spoofed, so unvalidated ones get only part of each limit.
-    fn admit(&self, origin: Origin, is_verified: bool) -> Verdict {
+    fn admit(&self, origin: Origin, is_verified: bool) -> AdmissionDecision {
         let mut counts = self.counts.lock();
         let of_origin = counts.by_origin.get(&origin).copied().unwrap_or_default();
         let is_over = |share: usize| {
             counts.all >= CONNECTIONS_ACCEPTED_MAX / share || of_origin >= origin.max() / share
         };
         if !is_verified && is_over(UNVERIFIED_SHARE) {
-            return Verdict::Verify;
+            return AdmissionDecision::Verify;
         }
         if is_over(1) {
-            return Verdict::Refuse;
+            return AdmissionDecision::Refuse;
         }
         counts.all += 1;
         counts.by_origin.insert(origin, of_origin + 1);
-        Verdict::Admit(ConnectionPermit {
+        AdmissionDecision::Admit(ConnectionPermit {
             admission: self.clone(),
             origin,
         })
@@ -225,7 +225,7 @@ mod tests {
 
     fn admit(admission: &Admission, origin: Origin) -> Option<ConnectionPermit> {
         match admission.admit(origin, true) {
-            Verdict::Admit(permit) => Some(permit),
+            AdmissionDecision::Admit(permit) => Some(permit),
             _ => None,
         }
     }
@@ -260,13 +260,16 @@ mod tests {
         let forged = (0..).map(|n: u32| Origin::Network(IpAddr::V4(n.into())));
         let mut permits = Vec::new();
         for origin in forged.take(CONNECTIONS_ACCEPTED_MAX) {
-            if let Verdict::Admit(permit) = admission.admit(origin, false) {
+            if let AdmissionDecision::Admit(permit) = admission.admit(origin, false) {
                 permits.push(permit);
             }
         }
         assert_eq!(permits.len(), CONNECTIONS_ACCEPTED_MAX / UNVERIFIED_SHARE);
         let peer = from("192.0.2.1");
-        assert!(matches!(admission.admit(peer, false), Verdict::Verify));
+        assert!(matches!(
+            admission.admit(peer, false),
+            AdmissionDecision::Verify
+        ));
         assert!(admit(&admission, peer).is_some());
     }
 
@@ -276,7 +279,7 @@ mod tests {
         let admission = Admission::default();
         let peer = from("192.0.2.1");
         let mut permits = Vec::new();
-        while let Verdict::Admit(permit) = admission.admit(peer, false) {
+        while let AdmissionDecision::Admit(permit) = admission.admit(peer, false) {
             permits.push(permit);
         }
         assert!(permits.len() < CONNECTIONS_PER_ADDRESS_MAX);

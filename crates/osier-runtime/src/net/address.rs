@@ -1,6 +1,15 @@
 //! The address book behind iroh's address lookup, for both sessions and gossip.
 //!
 //! iroh's `MemoryLookup` is not used because it panics if the clock is before 1970.
+//!
+//! An address is either `ip:port` or the URL of an iroh relay. Two nodes behind NAT can meet only
+//! if one knows the other's relay, so tickets name relays. A node advertises its announced
+//! addresses, then all its configured relays, then its direct addresses (see `own`). Naming only
+//! the home relay would delay tickets and let them go stale, because iroh picks it after starting
+//! and may change it. Public DNS would add a third party that both sides must enable.
+//!
+//! A dialler tries all addresses at once, and each wrong relay costs a connection for a minute. A
+//! node without configured relays contacts none, whatever a ticket says.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -65,7 +74,7 @@ struct Known {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Source {
+enum AddressSource {
     /// From a ticket or a setting.
     Named,
     /// The source of an inbound connection.
@@ -85,7 +94,10 @@ impl AddressBook {
         if matches!(address, TransportAddr::Ip(at) if !can_be_a_peer(at)) {
             return Err(AddressInvalid);
         }
-        self.entries.lock().known.add(peer, address, Source::Named);
+        self.entries
+            .lock()
+            .known
+            .add(peer, address, AddressSource::Named);
         Ok(())
     }
 
@@ -93,14 +105,14 @@ impl AddressBook {
     pub(crate) fn add_all(&self, peer: NodeId, addresses: &[String]) {
         for address in addresses.iter().rev() {
             if self.add_text(peer, address).is_err() {
-                tracing::debug!(%address, "no peer can be at this address");
+                tracing::debug!(%address, "ignoring an invalid peer address");
             }
         }
     }
 
     pub(crate) fn add_seen(&self, peer: NodeId, at: SocketAddr) {
         let at = TransportAddr::Ip(at);
-        self.entries.lock().known.add(peer, at, Source::Seen);
+        self.entries.lock().known.add(peer, at, AddressSource::Seen);
     }
 
     pub(crate) fn add_gossiped(
@@ -109,10 +121,12 @@ impl AddressBook {
         addresses: impl IntoIterator<Item = TransportAddr>,
         is_local: bool,
     ) {
-        let addresses = addresses.into_iter().filter(|it| is_dialable(it, is_local));
+        let addresses = addresses
+            .into_iter()
+            .filter(|address| is_dialable(address, is_local));
         let mut entries = self.entries.lock();
         for address in addresses.take(ADDRESSES_GOSSIPED_MAX) {
-            entries.gossiped.add(peer, address, Source::Gossiped);
+            entries.gossiped.add(peer, address, AddressSource::Gossiped);
         }
     }
 
@@ -144,12 +158,14 @@ impl Known {
 }
 
 impl Peers {
-    fn add(&mut self, peer: NodeId, address: TransportAddr, source: Source) {
+    fn add(&mut self, peer: NodeId, address: TransportAddr, source: AddressSource) {
         let known = self.known.entry(peer).or_default();
         match source {
-            Source::Named => push_recent(&mut known.named, address, ADDRESSES_NAMED_MAX),
-            Source::Seen => push_recent(&mut known.seen, address, ADDRESSES_SEEN_MAX),
-            Source::Gossiped => push_recent(&mut known.gossiped, address, ADDRESSES_GOSSIPED_MAX),
+            AddressSource::Named => push_recent(&mut known.named, address, ADDRESSES_NAMED_MAX),
+            AddressSource::Seen => push_recent(&mut known.seen, address, ADDRESSES_SEEN_MAX),
+            AddressSource::Gossiped => {
+                push_recent(&mut known.gossiped, address, ADDRESSES_GOSSIPED_MAX)
+            }
         }
         if self.order.back() != Some(&peer) {
             self.order.retain(|other| *other != peer);
@@ -175,7 +191,8 @@ pub(crate) fn is_local(own: &EndpointAddr) -> bool {
 /// Filters addresses learnt through peer exchange.
 pub(crate) fn retain_dialable(advertised: &mut [PeerAddress], is_local: bool) {
     for peer in advertised {
-        let dialable = |text: &String| parse(text).is_ok_and(|it| is_dialable(&it, is_local));
+        let dialable =
+            |text: &String| parse(text).is_ok_and(|address| is_dialable(&address, is_local));
         peer.addresses.retain(dialable);
     }
 }
@@ -243,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_ticket_does_not_displace_where_a_peer_is_now() {
+    fn an_old_ticket_does_not_evict_an_observed_address() {
         let book = AddressBook::default();
         let peer = secret(1).node_id();
         book.add_seen(peer, ([127, 0, 0, 1], 99).into());
@@ -263,12 +280,12 @@ mod tests {
         let a = secret(1).node_id();
         let b = secret(2).node_id();
         for port in 1..=20 {
-            peers.add(a, at(port), Source::Seen);
+            peers.add(a, at(port), AddressSource::Seen);
         }
         let known: Vec<_> = peers.known[&a].all().collect();
         assert_eq!(known.len(), ADDRESSES_SEEN_MAX);
         assert_eq!(known.last(), Some(&&at(20)));
-        peers.add(b, at(20), Source::Seen);
+        peers.add(b, at(20), AddressSource::Seen);
         peers.evict_over(2);
         assert!(peers.known.contains_key(&a));
         peers.evict_over(1);
@@ -345,7 +362,7 @@ mod tests {
 
     /// iroh's own lookup timestamps its entries, and panics if the clock is before 1970.
     #[tokio::test]
-    async fn a_lookup_asks_no_clock() {
+    async fn a_lookup_does_not_read_the_clock() {
         let book = AddressBook::default();
         let peer = secret(1).node_id();
         let id = endpoint_id(peer).unwrap();

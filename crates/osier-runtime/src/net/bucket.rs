@@ -70,7 +70,9 @@ pub(crate) async fn read_bucket(
 ) {
     let reporter = SessionReporter::new(request.key, Side::Bucket, net);
     let Some(source) = source else {
-        return reporter.fail("this node reads no buckets").await;
+        return reporter
+            .fail("this node is not set up to read buckets")
+            .await;
     };
     let task = Box::pin(run(&*source, request, commands, &reporter));
     reporter.clone().supervise(task).await;
@@ -127,7 +129,8 @@ async fn run(
     }
 }
 
-/// Starts a download once it has a slot. Until then it shows progress, as the bucket is not at fault.
+/// Starts a download once it has a slot. Until then it shows progress, as the bucket is not at
+/// fault.
 fn in_turn<'a>(
     slots: &'a Semaphore,
     start: impl FnOnce() -> EntryStream + Send + 'a,

@@ -39,7 +39,7 @@ pub(crate) struct Connections {
 #[derive(Debug, Default)]
 struct Peer {
     /// Oldest first. Simultaneous dials and peer restarts leave more than one.
-    links: Vec<Link>,
+    links: Vec<PooledConnection>,
     /// The dial in progress, shared by concurrent sessions.
     dial: Option<watch::Receiver<Option<Dialed>>>,
 }
@@ -48,13 +48,13 @@ struct Peer {
 type Dialed = Result<Connection, String>;
 
 #[derive(Debug, Clone)]
-struct Link {
+struct PooledConnection {
     connection: Connection,
     incoming: bool,
     probation: Probation,
 }
 
-impl Link {
+impl PooledConnection {
     fn is_live(&self) -> bool {
         self.connection.close_reason().is_none()
     }
@@ -109,13 +109,13 @@ impl Connections {
         };
         let dialed = dial.wait_for(Option::is_some).await;
         let dialed = dialed.ok().and_then(|dialed| dialed.clone());
-        dialed.unwrap_or_else(|| Err("the dial has failed".to_owned()))
+        dialed.unwrap_or_else(|| Err("the dial failed".to_owned()))
     }
 
     async fn dial(self: Arc<Self>, peer: NodeId, outcome: watch::Sender<Option<Dialed>>) {
         let dialed = match endpoint_id(peer) {
             Some(id) => connect(&self.endpoint, id, Protocol::Sync).await,
-            None => Err("the provider's id is no public key".to_owned()),
+            None => Err("the provider's id is not a valid public key".to_owned()),
         };
         match &dialed {
             Ok(connection) => {
@@ -145,7 +145,7 @@ impl Connections {
         } else {
             Probation::none()
         };
-        let link = Link {
+        let link = PooledConnection {
             connection: connection.clone(),
             incoming,
             probation: probation.clone(),
@@ -174,10 +174,10 @@ impl Connections {
     }
 
     /// Adds a link and returns the older live ones.
-    fn insert(&self, peer: NodeId, link: Link) -> Vec<Link> {
+    fn insert(&self, peer: NodeId, link: PooledConnection) -> Vec<PooledConnection> {
         let mut peers = self.peers.lock();
         let links = &mut peers.entry(peer).or_default().links;
-        links.retain(Link::is_live);
+        links.retain(PooledConnection::is_live);
         let older = links.clone();
         links.push(link);
         if links.len() > CONNECTIONS_PER_PEER_MAX {
@@ -188,7 +188,7 @@ impl Connections {
 
     /// Closes a superseded connection unless the peer responds on it. A live one may still carry
     /// sessions, and the peer may consider it the newest.
-    async fn probe(&self, older: Link) {
+    async fn probe(&self, older: PooledConnection) {
         let before = older.connection.stats().udp_rx.datagrams;
         if older.connection.send_datagram(Bytes::new()).is_err() {
             return;
@@ -202,7 +202,7 @@ impl Connections {
         self.replace(&older);
     }
 
-    fn replace(&self, older: &Link) {
+    fn replace(&self, older: &PooledConnection) {
         self.net.counters.connections_replaced.one();
         older.close(REPLACED);
     }
@@ -253,7 +253,7 @@ impl Connections {
         let Some(entry) = peers.get_mut(&peer) else {
             return true;
         };
-        entry.links.retain(Link::is_live);
+        entry.links.retain(PooledConnection::is_live);
         let gone = entry.links.is_empty();
         if gone && entry.dial.is_none() {
             peers.remove(&peer);

@@ -85,7 +85,7 @@ async fn open_stream(
     match timeout(DIAL_TIMEOUT, connection.open_bi()).await {
         Ok(Ok((send, recv))) => Ok((binding, send, recv)),
         Ok(Err(error)) => Err(format!("the connection closed: {error}")),
-        Err(_) => Err("the provider grants no further stream".to_owned()),
+        Err(_) => Err("timed out opening a stream to the provider".to_owned()),
     }
 }
 

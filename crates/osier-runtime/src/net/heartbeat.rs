@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sleepers_meet_at_multiples_of_the_period() {
+    fn shared_ticks_fall_on_multiples_of_the_period() {
         let tick = |at| next_tick(Duration::from_secs(at), Duration::from_secs(10)).as_secs();
         assert_eq!([0, 1, 5, 6, 10, 11].map(tick), [10, 10, 10, 20, 20, 20]);
     }

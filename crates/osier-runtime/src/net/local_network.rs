@@ -34,11 +34,11 @@ struct LocalNetwork {
     me: EndpointId,
     /// Configured external addresses, which do not show that a network is up.
     announced: BTreeSet<IpAddr>,
-    state: Mutex<State>,
+    state: Mutex<MdnsState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct MdnsState {
     /// The machine's addresses for which the service was started.
     addresses: BTreeSet<IpAddr>,
     service: Option<MdnsAddressLookup>,
@@ -104,13 +104,13 @@ mod tests {
         let addresses = addresses.iter();
         EndpointData::new(
             addresses
-                .map(|it| TransportAddr::Ip(it.parse().unwrap()))
+                .map(|text| TransportAddr::Ip(text.parse().unwrap()))
                 .collect(),
         )
     }
 
     #[tokio::test]
-    async fn without_a_network_nothing_is_asked() {
+    async fn mdns_does_not_start_without_a_network() {
         let me = iroh::SecretKey::from_bytes(&[1; 32]).public();
         let announced = "203.0.113.5".parse().unwrap();
         let network = LocalNetwork::new(me, [announced]);

@@ -108,7 +108,7 @@ pub(crate) async fn connect(
     match timeout(DIAL_TIMEOUT, connect).await {
         Ok(Ok(Ok(connection))) => Ok(connection),
         Ok(Ok(Err(cause))) => Err(format!("cannot connect: {cause}")),
-        Ok(Err(_)) => Err("cannot connect: iroh has failed".to_owned()),
+        Ok(Err(_)) => Err("cannot connect: iroh failed unexpectedly".to_owned()),
         Err(_) => Err(format!("no answer to a dial for {DIAL_TIMEOUT:?}")),
     }
 }

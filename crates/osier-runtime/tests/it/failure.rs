@@ -12,7 +12,7 @@ use osier_store::{
 use crate::support::{open, publish, start, ticket, topic, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_whose_disk_fails_stops_and_says_what_failed() {
+async fn a_disk_failure_stops_the_node_and_reports_the_cause() {
     let disk = SimDisk::new();
     let store = disk.open(StoreOptions::new(), StoreId::from_bytes([1; 16]));
     let node = start(1, store.unwrap()).await;

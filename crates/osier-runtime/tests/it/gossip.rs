@@ -8,7 +8,7 @@ use crate::support::{
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entries_around_and_far_over_the_gossip_room_arrive() {
+async fn entries_near_and_far_over_the_gossip_size_limit_arrive() {
     let writer = start(1, store(1)).await;
     open(&writer, &ticket(), Role::Archive).await;
     let reader = start(2, store(2)).await;

@@ -40,7 +40,7 @@ async fn a_stranger_gets_few_streams_and_loses_its_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn garbage_on_the_session_protocol_disturbs_nobody() {
+async fn garbage_on_the_session_protocol_does_not_disturb_the_node() {
     let archive = start(1, store(1)).await;
     open(&archive, &ticket(), Role::Archive).await;
     let written = publish(&archive, 200, "entry").await;

@@ -34,7 +34,7 @@ impl Mortal {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_was_killed_five_times_is_heard_and_hears() {
+async fn gossip_flows_both_ways_after_a_peer_was_killed_five_times() {
     let archive = start(1, store(1)).await;
     open(&archive, &ticket(), Role::Archive).await;
     publish(&archive, 20, "before").await;

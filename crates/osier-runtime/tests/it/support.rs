@@ -83,7 +83,7 @@ pub(crate) async fn wait_for<T>(
     mut found: impl FnMut(&SyncEvent) -> Option<T>,
 ) -> T {
     let mut seen = Vec::new();
-    let search = async {
+    let waiting = async {
         loop {
             let (_, event) = events.next().await.expect("the stream goes on");
             let value = found(&event);
@@ -93,7 +93,7 @@ pub(crate) async fn wait_for<T>(
             }
         }
     };
-    let found = tokio::time::timeout(LIMIT, search).await;
+    let found = tokio::time::timeout(LIMIT, waiting).await;
     found.unwrap_or_else(|_| panic!("not within {LIMIT:?}: {what}; saw {seen:#?}"))
 }
 

@@ -67,7 +67,7 @@ async fn live(archive: &osier_runtime::Node, events: &mut osier_runtime::EventSt
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn both_sides_end_equal_when_each_has_what_the_other_lacks() {
+async fn a_session_merges_two_different_histories() {
     let one = start(1, store(1)).await;
     let two = start(2, store(2)).await;
     open(&one, &ticket(), Role::Archive).await;

@@ -2,6 +2,8 @@
 //!
 //! To the driver and to watchers, a read is a session with the bucket's writer. What its result is
 //! worth is decided in `as_of`.
+//!
+//! `as_of` decides what a verified read proves. `own` checks this node's own bucket for a rollback.
 
 pub(crate) mod as_of;
 pub(crate) mod own;
@@ -82,11 +84,13 @@ impl Topic {
         }
         // A node that has never had the history cannot have uploaded it.
         let may_have_uploaded = self.completeness.has_everything || self.is_recovering();
-        if let Some(url) = self.own_bucket.url.clone().filter(|_| may_have_uploaded) {
-            named.entry(cx.me).or_insert_with(|| vec![url]);
+        if let Some(url) = &self.own_bucket.url
+            && may_have_uploaded
+        {
+            named.entry(cx.me).or_insert_with(|| vec![url.clone()]);
         }
         self.buckets
-            .retain(|writer, it| it.read.is_some() || named.contains_key(writer));
+            .retain(|writer, bucket| bucket.read.is_some() || named.contains_key(writer));
         let due = cx.now.after(if self.held.summary.set.is_empty() {
             limit::BUCKET_COLD_START
         } else {
@@ -104,7 +108,8 @@ impl Topic {
     /// Starts the next read that is due, unless an archive can do the work.
     pub(super) fn read_buckets(&mut self, cx: &mut Context<'_>) {
         // One download at a time: the next bucket then has little left to send.
-        let is_busy = |it: &RemoteBucket| it.read.as_ref().is_some_and(|read| !read.is_stalled);
+        let is_busy =
+            |bucket: &RemoteBucket| bucket.read.as_ref().is_some_and(|read| !read.is_stalled);
         if self.buckets.is_empty()
             || self.buckets.values().any(is_busy)
             || self.has_active_archive() && !self.own_bucket.is_ahead
@@ -114,8 +119,8 @@ impl Topic {
         let idle = self
             .buckets
             .iter()
-            .filter(|(writer, it)| it.read.is_none() && self.needs_bucket(**writer, cx.me));
-        match idle.map(|(writer, it)| (it.due, *writer)).min() {
+            .filter(|(writer, bucket)| bucket.read.is_none() && self.needs_bucket(**writer, cx.me));
+        match idle.map(|(writer, bucket)| (bucket.due, *writer)).min() {
             Some((due, writer)) if due <= cx.now => self.start_read(writer, cx),
             Some((due, writer)) => cx.wake_at(TopicTimer::Bucket(writer), due),
             None => {}
@@ -139,7 +144,7 @@ impl Topic {
 
     /// Cancels all reads. The next one skips the parts that were stored.
     pub(super) fn cancel_reads(&mut self, cx: &mut Context<'_>) {
-        for writer in self.buckets_where(|_, it| it.read.is_some()) {
+        for writer in self.buckets_where(|_, bucket| bucket.read.is_some()) {
             self.end_read(writer, ProviderOutcome::Superseded, cx);
         }
     }
@@ -165,7 +170,10 @@ impl Topic {
         let ticket = self.ticket.clone();
         let text_after = Lsn::new(self.ledger.text_asked(writer, TextSource::Bucket));
         let bucket = self.bucket_mut(writer);
-        let verified = bucket.evidence.as_ref().map(|(_, it)| Box::new(it.clone()));
+        let verified = bucket
+            .evidence
+            .as_ref()
+            .map(|(_, evidence)| Box::new(evidence.clone()));
         let last = seen.map(|time| LastRead { time, verified });
         bucket.read = Some(Read {
             key,
@@ -200,7 +208,7 @@ impl Topic {
         );
         match event {
             ReadEvent::Announced { checkpoint, .. } => {
-                let signed = checkpoint.filter(|it| it.claimed_signer() == writer);
+                let signed = checkpoint.filter(|signed| signed.claimed_signer() == writer);
                 let heard = signed.clone().and_then(|signed| self.verify(signed, cx));
                 self.bucket_mut(writer).checkpoint = heard.map(Box::new);
                 if let Some(signed) = signed {
@@ -277,7 +285,7 @@ impl Topic {
         let expected = progress.expected;
         let is_due =
             cx.now.since(read.reported) >= limit::PROGRESS_EVERY || expected == Some(received);
-        if let (true, Some(session)) = (is_due, progress.session) {
+        if is_due && let Some(session) = progress.session {
             read.reported = cx.now;
             self.emit(
                 SyncEvent::Progress {
@@ -319,9 +327,9 @@ impl Topic {
         } else if !self.is_archive(writer) {
             return;
         }
-        let searched = self.held.missing_text.last.get();
+        let asked_upto = self.held.missing_text.last.get();
         self.ledger
-            .set_text_asked(writer, TextSource::Bucket, searched);
+            .set_text_asked(writer, TextSource::Bucket, asked_upto);
         let Some(heard) = self.bucket_mut(writer).checkpoint.take() else {
             return;
         };
@@ -342,7 +350,7 @@ impl Topic {
         let Some(read) = self
             .buckets
             .get_mut(&writer)
-            .and_then(|it| it.read.as_mut())
+            .and_then(|bucket| bucket.read.as_mut())
         else {
             return;
         };
@@ -351,7 +359,7 @@ impl Topic {
             cx.now.after(limit::BUCKET_STALLED),
         );
         if self.batches.values().any(|batch| batch.is_of(read.key)) {
-            let cause = "it is too slow to store what the bucket sends".to_owned();
+            let cause = "writes cannot keep up with the download from the bucket".to_owned();
             self.report_degraded(writer, None, DegradedReason::LocalDisk { cause }, cx);
         } else if std::mem::replace(&mut read.is_stalled, true) {
             self.read_failed(writer, BucketFault::Stalled, cx);
@@ -415,7 +423,10 @@ impl Topic {
         &self,
         matches: impl Fn(NodeId, &RemoteBucket) -> bool,
     ) -> Vec<NodeId> {
-        let matching = self.buckets.iter().filter(|(id, it)| matches(**id, it));
+        let matching = self
+            .buckets
+            .iter()
+            .filter(|(id, bucket)| matches(**id, bucket));
         matching.map(|(id, _)| *id).collect()
     }
 

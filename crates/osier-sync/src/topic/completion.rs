@@ -1,8 +1,17 @@
 //! Evaluates completion, reports it to watchers, and opens the sessions that it still needs.
 //!
 //! The verdict is a pure function of the facts. This module remembers the last report, so that each
-//! change is emitted once (`CMP-30`). Whether this node itself has the whole history is tracked in
-//! `completeness`.
+//! change is emitted once (`CMP-30`).
+//!
+//! | module | what it decides |
+//! | --- | --- |
+//! | `completeness` | whether this node itself has the whole history, and what it tells others |
+//! | `checkpoint` | which checkpoints to sign and pass on, and what those of others mean |
+//! | `covering` | which checkpoints this node holds in full, and when to store the ledger |
+//! | `text` | whom to ask for text that arrived missing |
+//! | `recovery` | what to do after this node has lost entries |
+//! | `status` | the state of a topic at one moment |
+//! | `next_step` | how far the history is proven, and what a person can do to complete it |
 
 pub(crate) mod checkpoint;
 pub(crate) mod completeness;
@@ -87,7 +96,7 @@ impl Completion {
     /// Whether the history is complete now, and not only as of a checkpoint.
     pub(super) fn is_complete(&self) -> bool {
         self.synced()
-            .is_some_and(|it| it.coverage.is_complete() && it.as_of.is_none())
+            .is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none())
     }
 
     pub(super) fn is_failed(&self) -> bool {
@@ -121,9 +130,10 @@ impl Completion {
         }
     }
 
-    pub(super) fn camps(&self) -> Vec<(StateHash, Vec<NodeId>)> {
+    /// The groups of providers that disagree, if that blocks the completion rule.
+    pub(super) fn agreement_groups(&self) -> Vec<(StateHash, Vec<NodeId>)> {
         match &self.reported {
-            Report::Diverged(camps) => groups_as_pairs(camps.clone()),
+            Report::Diverged(groups) => groups_as_pairs(groups.clone()),
             _ => Vec::new(),
         }
     }
@@ -187,7 +197,7 @@ impl Topic {
         }
     }
 
-    /// How far history was contiguous. Entries that our own ring pruned do not count as a gap.
+    /// How far history was contiguous. Entries that this node has pruned do not count as a gap.
     fn contiguous(&self) -> Contiguous {
         match (self.completion.contiguous, self.held.summary.coverage) {
             (Contiguous::UpTo(place), Coverage::From { floor }) => {
@@ -199,6 +209,7 @@ impl Topic {
 
     /// Computes the verdict, reports any change, and opens the sessions that are still needed.
     pub(super) fn evaluate_completion(&mut self, cx: &mut Context<'_>) {
+        // These steps can change the facts, so they run before the facts are collected.
         self.update_provider_wait(cx.now);
         self.dial_lost(cx);
         self.time_out_writers(cx);
@@ -207,6 +218,8 @@ impl Topic {
         self.let_announcements_settle(cx);
         let facts = self.facts(cx.me, cx.now);
         let verdict = verdict(self.rule, &facts);
+        // Buckets are a fallback for providers that cannot confirm the history. The exception is
+        // this node's own bucket: if it is ahead, it holds entries that this node has lost.
         if self.is_conclusive(&verdict) && !self.own_bucket.is_ahead {
             self.reset_buckets(cx);
         } else {
@@ -220,6 +233,7 @@ impl Topic {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
         }
+        // An archive that is stuck has more members to ask than the call above knew of.
         if !was_stuck && self.is_stuck() {
             self.ask_members(cx);
         }
@@ -237,17 +251,20 @@ impl Topic {
         }
     }
 
-    /// Restarts the search when the last trusted provider leaves.
+    /// Restarts the wait for a provider when the last trusted one leaves.
     fn update_provider_wait(&mut self, now: Instant) {
         let mut peers = self.peers.iter();
         let has_provider = peers.any(|(node, peer)| peer.is_connected() && self.trusts(*node));
-        if std::mem::replace(&mut self.completion.has_provider, has_provider) && !has_provider {
+        if self.completion.has_provider && !has_provider {
             self.completion.waiting_since = now;
         }
+        self.completion.has_provider = has_provider;
     }
 
     /// Opens the sessions that the policy plans, and sets the timer for its next deadline.
     fn open_planned_sessions(&mut self, cx: &mut Context<'_>) {
+        // Reporting the verdict may have reset the outcomes of providers, so the facts are
+        // collected again.
         let facts = self.facts(cx.me, cx.now);
         let room = limit::SESSIONS_ASKED_PER_TOPIC_MAX;
         for node in next_to_ask(self.rule, &facts, cx.now, room) {
@@ -256,6 +273,7 @@ impl Topic {
                 self.open_session(node, false, cx);
             }
         }
+        // Time alone can change the verdict, so evaluate again at the earliest deadline.
         let deadlines = [
             Some(no_provider_at(self.completion.waiting_since)),
             self.completion.settles_until,
@@ -273,6 +291,8 @@ impl Topic {
     }
 
     /// Emits the events that lead from the last report to `verdict`.
+    ///
+    /// `fallback` is what the buckets add to the verdict of the providers. It takes precedence.
     fn report_verdict(
         &mut self,
         verdict: Verdict<Drained>,
@@ -283,8 +303,11 @@ impl Topic {
             (&fallback, &verdict),
             (Some(Fallback::Confirmed(_)), _) | (None, Verdict::Synced { .. })
         );
+        // A disagreement rests on fresh evidence too, although it does not make the topic synced.
         let is_settled = is_synced || matches!(verdict, Verdict::Diverged { .. });
         let before = self.completion.reported.clone();
+        // The new report is computed while the old one and `behind` are still in place, because
+        // they decide whether it is news. Its events are emitted last.
         let (reported, events) = match (fallback, verdict) {
             (Some(Fallback::Confirmed(writer)), verdict) => {
                 let synced = self.synced_as_of(writer, verdict.still_pending(), cx.me);
@@ -306,18 +329,25 @@ impl Topic {
             (Some(Fallback::Pending(waiting)), _) | (None, Verdict::Pending { waiting, .. }) => {
                 (self.while_pending(&waiting, cx), Vec::new())
             }
-            (None, Verdict::Diverged { camps, .. }) => report_diverged(&before, camps),
+            (None, Verdict::Diverged { camps: groups, .. }) => report_diverged(&before, groups),
             (None, Verdict::Failed { reasons, .. }) => self.report_failed(&reasons, cx.me),
         };
         // Only fresh evidence resolves a suspected loss; a failure does not.
-        let behind = self.completion.behind.take_if(|_| is_settled);
+        let behind = if is_settled {
+            self.completion.behind.take()
+        } else {
+            None
+        };
         let withdrawn = withdrawal(&before, &reported);
         self.completion.reported = reported;
+        // `CaughtUp` answers a `Behind` that watchers have seen. `HistorySynced` always follows it,
+        // since a topic that is behind has no current report to repeat.
         if is_synced && behind.is_some_and(|behind| behind.reported) {
             self.completion.resync_backoff.caught_up(cx.now);
             let state_hash = self.held.summary.state;
             self.emit(SyncEvent::CaughtUp { state_hash }, cx);
         }
+        // Watchers must learn that "synced" has ended before they learn of a failure.
         if let Some(cause) = withdrawn {
             self.withdraw(cause, cx);
         }
@@ -328,6 +358,8 @@ impl Topic {
 
     /// Retracts "synced" and asks the providers again.
     fn withdraw(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
+        // An archive that has announced more entries is the more precise cause, whatever ended the
+        // evidence.
         let is_outdone = !self.archives_ahead(cx.me).is_empty();
         let cause = if is_outdone {
             BehindCause::Watermark
@@ -341,7 +373,9 @@ impl Topic {
             cause,
             lag_entries: 0,
         });
-        if !std::mem::replace(&mut behind.reported, true) {
+        // One `Behind` is enough until the topic has caught up.
+        if !behind.reported {
+            behind.reported = true;
             // The reported age starts with the event.
             behind.since = cx.now;
             let lag_entries = 0;
@@ -350,10 +384,12 @@ impl Topic {
     }
 
     /// Accepts only the holes that the provider shares (`GOS-8`). Gossip may have opened others
-    /// since the session, and contiguous history does not advance until those are checked. A ring's
-    /// holes lie below its floor.
+    /// since the session, and contiguous history does not advance until those are checked. A replay
+    /// node's holes lie below its floor.
     fn accept_shared_holes(&mut self, synced: &Synced) {
         let holes = self.held.holes;
+        // A session accounts for holes once, when it first becomes the basis of the report. It says
+        // nothing about those that open later.
         if self.completion.current_report_of(synced).is_none() {
             let is_whole = self.held.summary.coverage.is_complete();
             let shared = if is_whole { synced.dangling } else { holes };
@@ -375,6 +411,7 @@ impl Topic {
     ) -> Synced {
         let held = &self.held;
         let mine = held.summary.state;
+        // A report without a session means that this node vouches for itself.
         let (provider, session, state_hash, dangling, away) = match by {
             Voucher::Own => (cx.me, None, mine, held.holes, self.away(&[])),
             Voucher::Provider { node, proof } => {
@@ -421,7 +458,7 @@ impl Topic {
             reported @ Report::Synced(synced) if self.is_still_vouched_for(synced, cx) => {
                 reported.clone()
             }
-            // Neither a retry nor a new search ends a failure (`POL-17`).
+            // Neither a retry nor a new wait for providers ends a failure (`POL-17`).
             Report::Failed if !self.has_active_provider(waiting) => Report::Failed,
             _ => Report::Syncing,
         }
@@ -440,6 +477,7 @@ impl Topic {
     /// Whether the evidence behind `synced` is still valid. A node's claim about itself holds while
     /// it has lost nothing and no archive has gone out of reach unseen.
     fn is_still_vouched_for(&self, synced: &Synced, cx: &Context<'_>) -> bool {
+        // A report "as of" a time rests on a bucket, which needs no connection.
         if synced.as_of.is_some() {
             return self.valid_marker(synced.provider, cx.me).is_some();
         }
@@ -451,6 +489,8 @@ impl Topic {
                 |node, peer: &Peer| !peer.is_connected() && self.account(node) == Account::Open;
             return self.vouches_for_itself(cx.me) && self.peers_where(is_missed).is_empty();
         };
+        // The evidence must be from the very session that was reported, and counts only while its
+        // provider is connected and trusted (`CMP-33`).
         self.peers
             .get(&synced.provider)
             .filter(|peer| peer.is_connected() && self.trusts(synced.provider))
@@ -466,12 +506,13 @@ impl Topic {
         }
         self.archives_ahead(cx.me).into_iter().any(|node| {
             let peer = self.peers.get(&node);
-            let is_syncing = peer.is_some_and(|it| it.is_reached() && it.outcome.is_open());
+            let is_syncing = peer.is_some_and(|peer| peer.is_reached() && peer.outcome.is_open());
             !is_syncing || self.ledger.announced(node) > self.held.summary.set.count()
         })
     }
 
     fn report_failed(&self, reasons: &[(NodeId, Reason)], me: NodeId) -> (Report, Vec<SyncEvent>) {
+        // A failure is reported once, even if the reasons change with later retries.
         if self.completion.is_failed() {
             return (Report::Failed, Vec::new());
         }
@@ -496,12 +537,14 @@ impl Topic {
         };
         match reason {
             Reason::NotConnected | Reason::Lost if self.account(node) == Account::Ahead => {
-                let showed = reason::ahead(self.ledger.announced(node));
-                lost(&format!("it is not connected; {showed}"))
+                let ahead = reason::ahead(self.ledger.announced(node));
+                lost(&format!("it is not connected; {ahead}"))
             }
-            Reason::Outdone => cut("it lacks entries that another archive has shown".to_owned()),
+            Reason::Outdone => {
+                cut("it lacks entries that another archive has announced".to_owned())
+            }
             Reason::NotConnected => lost("it is not connected"),
-            Reason::Lost => lost("the connection went"),
+            Reason::Lost => lost("the connection was lost"),
             Reason::Silent { .. } => DegradedReason::Timeout,
             Reason::Cut(CutReason::Disk) => DegradedReason::LocalDisk {
                 cause: reason::cut(CutReason::Disk),
@@ -515,8 +558,8 @@ impl Topic {
                 "its history begins at {}",
                 reason::time(floor.time)
             )),
-            Reason::NotEnough => failed("too few agree for the rule"),
-            Reason::RoleNotCounted => failed("its role does not count for the rule"),
+            Reason::NotEnough => failed("too few providers agree to satisfy the completion rule"),
+            Reason::RoleNotCounted => failed("the completion rule does not count its role"),
         }
     }
 }
@@ -524,6 +567,8 @@ impl Topic {
 /// Returns the cause if this transition retracts "synced".
 fn withdrawal(before: &Report, now: &Report) -> Option<BehindCause> {
     match (before, now) {
+        // Evidence from a session ends with its provider's link. A node that vouched for itself
+        // stops doing so when another archive may hold more.
         (Report::Synced(synced), Report::Syncing | Report::Failed) => match synced.session {
             Some(_) => Some(BehindCause::LinkLost),
             None => Some(BehindCause::NewProvider),
@@ -534,20 +579,22 @@ fn withdrawal(before: &Report, now: &Report) -> Option<BehindCause> {
 
 /// Reports "synced", unless that would repeat the current report. `own` is the local coverage.
 fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report, Vec<SyncEvent>) {
-    // A ring's floor rises constantly, which is not news.
+    // A replay node's floor rises constantly, which is not news.
     let by_own_floor = new.coverage == own && !own.is_complete();
-    let same = completion.current_report_of(&new).is_some_and(|old| {
-        (old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete())
+    // Entry counts, state hashes and times move with every write and checkpoint, so they are not
+    // compared. The stored report is still replaced, which keeps the status current.
+    let is_repeat = completion.current_report_of(&new).is_some_and(|old| {
+        let has_same_coverage =
+            old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete();
+        let old_away = old.away.iter().map(|away| away.node);
+        let new_away = new.away.iter().map(|away| away.node);
+        has_same_coverage
             && old.convergence == new.convergence
             && old.as_of.is_some() == new.as_of.is_some()
-            && old
-                .away
-                .iter()
-                .map(|it| it.node)
-                .eq(new.away.iter().map(|it| it.node))
+            && old_away.eq(new_away)
     });
     let mut events = Vec::new();
-    if !same {
+    if !is_repeat {
         // When our own floor is the limit, a deeper provider would not help.
         if !new.coverage.is_complete() && !by_own_floor {
             let provider = new.provider;
@@ -559,16 +606,16 @@ fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report
     (Report::Synced(new), events)
 }
 
-fn report_diverged(reported: &Report, camps: Vec<AgreementGroup>) -> (Report, Vec<SyncEvent>) {
-    let new = Report::Diverged(camps.clone());
+fn report_diverged(reported: &Report, groups: Vec<AgreementGroup>) -> (Report, Vec<SyncEvent>) {
+    let new = Report::Diverged(groups.clone());
     if *reported == new {
         return (new, Vec::new());
     }
-    let camps = groups_as_pairs(camps);
+    let camps = groups_as_pairs(groups);
     (new, vec![SyncEvent::Diverged { camps }])
 }
 
-pub(super) fn groups_as_pairs(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
-    let pairs = camps.into_iter().map(|camp| (camp.state, camp.members));
+pub(super) fn groups_as_pairs(groups: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
+    let pairs = groups.into_iter().map(|group| (group.state, group.members));
     pairs.collect()
 }

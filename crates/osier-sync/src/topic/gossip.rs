@@ -189,9 +189,9 @@ impl Topic {
         }
     }
 
-    /// Members skip periodic comparisons only while they hear their archives, so only other archives
-    /// may suppress an archive's watermark. For everyone else one archive's is enough, which keeps
-    /// traffic per node independent of the swarm's size.
+    /// Members skip periodic comparisons only while they hear their archives, so only other
+    /// archives may suppress an archive's watermark. For everyone else one archive's is enough,
+    /// which keeps traffic per node independent of the swarm's size.
     fn weight_of(&self, signer: NodeId) -> WatermarkWeight {
         match (self.role, self.is_archive(signer)) {
             (Role::Archive, true) | (Role::Peer | Role::Replay, false) => WatermarkWeight::Half,

@@ -12,7 +12,7 @@ use osier_status::{BehindCause, CommandError, EntryPhase, SyncEvent};
 use super::{Topic, access::TrustChange, near_future};
 use crate::{
     context::Context,
-    input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
+    input::{BatchId, CommandId, DiskError, PruneReport, SessionKey, TopicReport},
     output::{Commit, ControlRecord, Output, Reply},
     tips::{ChainLink, OwnTips},
     topic::completion::completeness::Declaration,
@@ -61,6 +61,23 @@ impl Batch {
     }
 }
 
+/// How far watchers had been told of committed entries at one moment.
+///
+/// Evidence must not overtake the entries that it covers (`CMP-30`), so it waits for the last
+/// batch that was in flight when it arrived.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ReportProgress {
+    /// The oldest commit in flight that contains entries.
+    oldest_in_flight: Option<BatchId>,
+}
+
+impl ReportProgress {
+    /// Whether the entries of `batch` and of all earlier batches have been reported.
+    pub(super) fn has_reported(self, batch: BatchId) -> bool {
+        self.oldest_in_flight.is_none_or(|oldest| oldest > batch)
+    }
+}
+
 impl Topic {
     /// Emits [`Output::Commit`]. Unsaved peer records ride along, which saves a disk sync.
     pub(super) fn commit(
@@ -78,7 +95,9 @@ impl Topic {
         let mut trust = None;
         let mut notes = self.take_unsaved(cx);
         match &origin {
-            Origin::Session((peer, _), _, it) => token = it.clone().map(|it| (*peer, it)),
+            Origin::Session((peer, _), _, resume) => {
+                token = resume.clone().map(|resume| (*peer, resume));
+            }
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
             Origin::Trust(_, change) => trust = Some(*change),
             Origin::Declared(_, record, what) => {
@@ -138,6 +157,12 @@ impl Topic {
         pending.map(|(batch, _)| *batch)
     }
 
+    pub(super) fn report_progress(&self) -> ReportProgress {
+        ReportProgress {
+            oldest_in_flight: self.batches_with_entries().next(),
+        }
+    }
+
     /// The last time at which the store is known to have held no more than has been reported.
     pub(super) fn reported_until(&self, now: Timestamp) -> Timestamp {
         let pending = self
@@ -182,6 +207,7 @@ impl Topic {
             missed = report.missed;
             missing_text = report.missing_text;
             withheld = std::mem::take(&mut report.withheld);
+            // What was neither appended nor withheld was already here, or lies below the floor.
             known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
             if matches!(pending.origin, Origin::Own) {
                 dropped = not_appended(&pending, &report, &withheld);
@@ -222,7 +248,7 @@ impl Topic {
     }
 
     /// Applies a pruning report, unless it dates from before the topic was reopened.
-    pub(super) fn pruned(&mut self, report: &RingReport) {
+    pub(super) fn pruned(&mut self, report: &PruneReport) {
         if self.held.last == report.last {
             self.set_store_state(report.summary, report.holes);
         }
@@ -337,7 +363,7 @@ impl Topic {
     }
 }
 
-/// The entries that a ring rejected as older than its floor (`STO-12`).
+/// The entries that a replay node rejected as older than its floor (`STO-12`).
 fn not_appended(pending: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
     let hashes = pending.links.iter().map(|link| &link.hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);

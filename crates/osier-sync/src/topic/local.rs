@@ -1,4 +1,14 @@
 //! Publishing: local entries, and ephemeral items, which are only gossiped (`GOS-10`).
+//!
+//! The nodes of a topic act as one relay, so ephemeral Nostr events must cross nodes without being
+//! stored. One gossip message carries each item, since direct streams would add a second bulk path.
+//! The message names a kind, which keeps all knowledge of Nostr out of the engine. Remote signers
+//! need more than one message holds, so the relay splits larger events into parts (`NOS-115`),
+//! although an event is then lost with any one of its parts.
+//!
+//! Delivery is best effort. The send rate protects gossip's queues, and receivers allow twice that
+//! rate, so that an honest sender is not cut off. An item over a limit is not gossiped, but the
+//! relay still delivers it to its local clients, as a single relay would.
 
 use bytes::Bytes;
 use osier_core::{Entry, EntryHash, Kind, Verified};
@@ -67,8 +77,8 @@ impl Topic {
                     NotGrantedBecause::RevokedMeanwhile,
                 )))
             } else if is_among(dropped) {
-                let cause = "this node's clock is behind what it still keeps of the topic: write \
-                             it again, and set the clock if that does not help";
+                let cause = "the entry is older than the history that this node keeps; publish \
+                             it again, and check the system clock if that fails too";
                 Err(CommandError::Invalid(cause.to_owned()))
             } else {
                 Ok(Reply::Published(hashes))

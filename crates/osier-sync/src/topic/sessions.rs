@@ -1,4 +1,11 @@
 //! The sessions of a topic: those that this node opens, and those that it serves.
+//!
+//! | module | what it decides |
+//! | --- | --- |
+//! | `outbound` | the progress, deadline and cancellation of a session that this node opens |
+//! | `result` | what the end of such a session means: outcome, events and retry time |
+//! | `split` | how other members help with a long download |
+//! | `inbound` | whether to serve a request, and what a served session proves |
 
 pub(crate) mod inbound;
 pub(crate) mod outbound;

@@ -24,7 +24,11 @@ impl Topic {
         self.ledger.forget_future(now);
         self.run.started = self.run.started.min(now);
         self.bucket_times.retain(|_, time| !is_future(*time));
-        for peer in self.peers.values_mut().filter(|it| is_future(it.reached)) {
+        for peer in self
+            .peers
+            .values_mut()
+            .filter(|peer| is_future(peer.reached))
+        {
             peer.reached = now;
         }
         let before = self.completeness;

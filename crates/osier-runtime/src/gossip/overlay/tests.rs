@@ -31,7 +31,7 @@ fn blake3(content: &[u8]) -> [u8; 32] {
 }
 
 #[test]
-fn a_driver_that_is_slow_costs_no_memory_and_hears_of_the_loss() {
+fn a_slow_driver_has_a_bounded_queue_and_is_told_of_the_loss() {
     let now = Instant::now();
     let mut overlay = overlay(now);
     for n in 0..GOSSIP_WAITING_MAX + 10 {

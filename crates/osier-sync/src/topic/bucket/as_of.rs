@@ -31,13 +31,14 @@ impl Topic {
             Some((*writer, (marker.time, marker.summary.state)))
         });
         let buckets = BucketFacts {
-            open: self.buckets_where(|writer, it| it.is_open() && self.needs_bucket(writer, me)),
+            open: self
+                .buckets_where(|writer, bucket| bucket.is_open() && self.needs_bucket(writer, me)),
             verified: verified.collect(),
         };
         fallback(self.rule, facts, verdict, &buckets)
     }
 
-    /// Whether buckets have nothing to add. A ring's evidence begins at its own floor, and a
+    /// Whether buckets have nothing to add. A replay node's evidence begins at its own floor, and a
     /// marker could reach no further.
     pub(crate) fn is_conclusive(&self, verdict: &Verdict<Drained>) -> bool {
         match verdict {
@@ -50,8 +51,8 @@ impl Topic {
     pub(crate) fn time_out_writers(&mut self, cx: &mut Context<'_>) {
         for writer in self.buckets_where(|writer, _| self.valid_marker(writer, cx.me).is_some()) {
             let peer = self.peers.get(&writer);
-            if peer.is_some_and(|it| {
-                it.is_connected() && !it.is_reached() && it.outcome.is_slow(cx.now)
+            if peer.is_some_and(|peer| {
+                peer.is_connected() && !peer.is_reached() && peer.outcome.is_slow(cx.now)
             }) {
                 cx.cancel(TopicTimer::Silence(writer));
                 self.on_session_timeout(writer, cx);
@@ -77,7 +78,9 @@ impl Topic {
             "it is not trusted as an archive".to_owned()
         } else if !marker.completeness.is_complete() || !marker.summary.coverage.is_complete() {
             "it could not confirm the whole history then".to_owned()
-        } else if live.is_some_and(|it| matches!(it.completeness, Completeness::Outdated { .. })) {
+        } else if live
+            .is_some_and(|proof| matches!(proof.completeness, Completeness::Outdated { .. }))
+        {
             "it has fallen behind since".to_owned()
         } else if self.is_unreadable {
             "this node cannot read all of its entries".to_owned()
@@ -85,7 +88,10 @@ impl Topic {
             "members may hold more".to_owned()
         } else {
             let ahead = self.archives_ahead(me).pop()?;
-            format!("that is stale: {} was seen with more", ahead.short())
+            format!(
+                "that is stale: {} has announced more entries",
+                ahead.short()
+            )
         };
         let time = reason::time(marker.time);
         Some(format!("its bucket has what it held at {time}, but {why}"))
@@ -96,8 +102,8 @@ impl Topic {
         let evidence = self
             .buckets
             .get(&writer)
-            .and_then(|it| it.evidence.as_ref());
-        evidence.is_some_and(|(_, it)| it.includes_complete_snapshot())
+            .and_then(|bucket| bucket.evidence.as_ref());
+        evidence.is_some_and(|(_, evidence)| evidence.includes_complete_snapshot())
     }
 
     /// Builds the payload of `HistorySynced` for [`Fallback::Confirmed`].
@@ -106,8 +112,8 @@ impl Topic {
             .valid_marker(writer, me)
             .expect("only a valid marker confirms");
         let mut away = self.list_away(marker.completeness.away(), |_, _| true);
-        away.retain(|it| it.node != me);
-        if let Some(listed) = away.iter_mut().find(|it| it.node == writer) {
+        away.retain(|archive| archive.node != me);
+        if let Some(listed) = away.iter_mut().find(|archive| archive.node == writer) {
             listed.since = listed.since.max(marker.time);
         }
         Synced {
@@ -129,11 +135,11 @@ impl Topic {
         &self,
         me: NodeId,
     ) -> impl Iterator<Item = (NodeId, DegradedReason)> {
-        let ended = self.buckets.iter().filter(|(_, it)| !it.is_open());
+        let ended = self.buckets.iter().filter(|(_, bucket)| !bucket.is_open());
         ended.map(move |(writer, bucket)| {
             let problem = self.bucket_problem(*writer, bucket, me);
-            let reason =
-                problem.unwrap_or_else(|| "its bucket is not enough for the rule".to_owned());
+            let reason = problem
+                .unwrap_or_else(|| "its bucket does not satisfy the completion rule".to_owned());
             (*writer, DegradedReason::Failed { reason })
         })
     }
@@ -148,7 +154,7 @@ impl Topic {
                 (None, None, Some(_)) => BucketOutcome::Reading,
                 (None, None, None) => BucketOutcome::Unread,
             },
-            as_of: bucket.evidence.as_ref().map(|(_, it)| it.time),
+            as_of: bucket.evidence.as_ref().map(|(_, evidence)| evidence.time),
             received: bucket.progress.received,
             expected: bucket.progress.expected,
             problem: self.bucket_problem(*writer, bucket, me),

@@ -48,10 +48,12 @@ impl OwnBucket {
 
 impl Topic {
     pub(crate) fn check_own_bucket(&mut self, cx: &mut Context<'_>) {
-        let bucket = self.buckets.get(&cx.me);
-        let Some(bucket) = bucket.filter(|_| !self.needs_bucket(cx.me, cx.me)) else {
+        let Some(bucket) = self.buckets.get(&cx.me) else {
             return;
         };
+        if self.needs_bucket(cx.me, cx.me) {
+            return;
+        }
         let key = cx.next_session(cx.me, Side::Bucket);
         self.own_bucket.check = Some(key);
         cx.wake_at(TopicTimer::OwnBucket, cx.now.after(SILENT_AFTER));

@@ -109,8 +109,11 @@ impl Topic {
     ) -> Checkpoints {
         let own = self.sign_checkpoint(completeness, cx.secret, cx.wall);
         // This tells any node that it was rolled back, or that its key is in use elsewhere.
-        let presented = self.peers.get(&peer).and_then(|it| it.presented.as_ref());
-        let echo = presented.and_then(|it| it.heard.signed.as_ref());
+        let presented = self
+            .peers
+            .get(&peer)
+            .and_then(|known| known.presented.as_ref());
+        let echo = presented.and_then(|presented| presented.heard.signed.as_ref());
         let echo = echo.filter(|signed| !self.ledger.knows(signed));
         let passed_on = echo.into_iter().chain(self.ledger.to_pass_on());
         Checkpoints {
@@ -127,7 +130,12 @@ impl Topic {
             return;
         }
         let completeness = self.completeness_for(NodeId::NOBODY, cx.me, cx.now);
-        let sequels = self.ledger.covers().iter().map(|it| it.sequel).collect();
+        let sequels = self
+            .ledger
+            .covers()
+            .iter()
+            .map(|cover| cover.sequel)
+            .collect();
         let news = (self.held.last.get(), currency(&completeness), sequels);
         let is_known = self.run.gossiped.as_ref().is_some_and(|(at, last)| {
             *last == news && cx.now.since(*at) < limit::CHECKPOINT_REPEATED_AFTER
@@ -143,7 +151,8 @@ impl Topic {
     /// Handles the checkpoints of a session that began at `opened`, and returns the peer's own.
     pub(crate) fn on_checkpoints(
         &mut self,
-        (peer, opened): (NodeId, Instant),
+        peer: NodeId,
+        opened: Instant,
         checkpoints: Checkpoints,
         cx: &mut Context<'_>,
     ) -> Option<Arc<Heard>> {
@@ -152,7 +161,11 @@ impl Topic {
             self.on_checkpoint(signed, cx);
         }
         let own = self.verify(checkpoints.own, cx)?;
-        let own = Arc::new(Some(own).filter(|heard| heard.node == peer)?);
+        // A peer must not present another node's checkpoint as its own.
+        if own.node != peer {
+            return None;
+        }
+        let own = Arc::new(own);
         self.present(&own, opened, cx);
         Some(own)
     }
@@ -184,9 +197,12 @@ impl Topic {
         let is_fresh = opened >= self.run.awake_since;
         let peer = self.peer_mut(heard.node, cx.now);
         let is_reached = peer.is_reached();
-        let store = peer.presented.as_ref().map(|it| it.heard.checkpoint.store);
+        let store = peer
+            .presented
+            .as_ref()
+            .map(|presented| presented.heard.checkpoint.store);
         let is_void =
-            peer.proof().is_some() && store.is_some_and(|it| it != heard.checkpoint.store);
+            peer.proof().is_some() && store.is_some_and(|store| store != heard.checkpoint.store);
         peer.comparison.exchanged = cx.now;
         peer.presented = Some(Presented {
             heard: Arc::clone(heard),
@@ -260,7 +276,7 @@ impl Topic {
         waiting.push_back(signed);
     }
 
-    /// An archive that has become complete, or no longer is, needs another session.
+    /// An archive that has become complete, or has stopped being so, needs another session.
     fn notice_new_currency(&mut self, heard: &Heard) {
         let Some(peer) = self.peers.get_mut(&heard.node) else {
             return;

@@ -139,12 +139,19 @@ impl Topic {
         of_voucher: &[Away],
         is_away: impl Fn(NodeId, &Peer) -> bool,
     ) -> Vec<Away> {
-        let mut away: BTreeMap<_, _> = of_voucher.iter().map(|it| (it.node, it.since)).collect();
+        let mut away: BTreeMap<_, _> = of_voucher
+            .iter()
+            .map(|away| (away.node, away.since))
+            .collect();
         for (node, peer) in &self.peers {
             if !is_away(*node, peer) {
                 away.remove(node);
             } else if self.is_archive(*node) {
-                let proven = self.ledger.since(*node).filter(|_| self.is_whole());
+                let proven = if self.is_whole() {
+                    self.ledger.since(*node)
+                } else {
+                    None
+                };
                 let since = proven.or(away.get(node).copied());
                 away.insert(*node, since.unwrap_or_default());
             }
@@ -177,10 +184,11 @@ impl Topic {
     /// Returns the record to add to a commit, if the stored one is stale.
     pub(crate) fn completeness_due(&mut self) -> Option<Note> {
         let until = self.completeness.complete_until.as_millis();
-        (until.saturating_sub(self.completeness_saved_ms) >= COMPLETE_SAVE_EVERY_MS).then(|| {
-            self.completeness_saved_ms = until;
-            Note::Completeness(self.completeness)
-        })
+        if until.saturating_sub(self.completeness_saved_ms) < COMPLETE_SAVE_EVERY_MS {
+            return None;
+        }
+        self.completeness_saved_ms = until;
+        Some(Note::Completeness(self.completeness))
     }
 
     /// Fills the ledger from what a release without one has stored. An archive that had left in
@@ -211,8 +219,7 @@ impl Topic {
             "only an archive that has dropped nothing can be declared complete; join the topic \
              with the role archive, or declare it on a node that did"
         } else if self.is_unreadable {
-            "some of its entries are only in a bucket that has lost them; see \"Repair\" in \
-             docs/guide/bucket.md"
+            "this node's bucket has lost offloaded entries; repair the bucket first"
         } else if what == Declaration::Restored && !self.is_only_archive(cx.me) {
             "another archive can confirm this history"
         } else if what == Declaration::Restored && !self.has_complete_bucket(cx.me) {
@@ -230,7 +237,9 @@ impl Topic {
         what: Declaration,
     ) -> [Note; 2] {
         let mut ledger = self.ledger.clone();
-        if let (Declaration::Complete, Some(now)) = (what, record.declared) {
+        if what == Declaration::Complete
+            && let Some(now) = record.declared
+        {
             ledger.declare_lost(now);
         }
         [Note::Completeness(record), Note::Ledger(ledger.encode())]
@@ -243,7 +252,9 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         self.completeness = record;
-        if let (Declaration::Complete, Some(now)) = (what, record.declared) {
+        if what == Declaration::Complete
+            && let Some(now) = record.declared
+        {
             self.ledger.declare_lost(now);
             self.own_bucket.give_up();
         }

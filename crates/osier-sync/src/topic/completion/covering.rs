@@ -1,7 +1,7 @@
 //! Finds out which checkpoints this node covers, and stores the ledger (`CMP-42`).
 //!
-//! A session proves it for its own snapshot. Otherwise the local state hash does, or a lookup of the
-//! checkpoint's tips. The ledger adds what the covered checkpoints say of each other.
+//! A session proves it for its own snapshot. Otherwise the local state hash does, or a lookup of
+//! the checkpoint's tips. The ledger adds what the covered checkpoints say of each other.
 
 use std::sync::Arc;
 
@@ -48,7 +48,8 @@ pub(crate) struct LedgerFile {
 }
 
 impl Topic {
-    /// A ring covers nothing: it has dropped entries, and is complete only from its floor.
+    /// Whether this node has dropped nothing. A replay node that has pruned covers no checkpoint,
+    /// because it is complete only from its floor.
     pub(crate) fn is_whole(&self) -> bool {
         self.held.summary.coverage.is_complete()
     }
@@ -59,7 +60,7 @@ impl Topic {
             return Account::Settled;
         }
         let peer = self.peers.get(&node);
-        let is_drained = peer.is_some_and(|it| it.is_connected() && it.proof().is_some());
+        let is_drained = peer.is_some_and(|peer| peer.is_connected() && peer.proof().is_some());
         self.ledger.account(node, is_drained)
     }
 
@@ -96,9 +97,9 @@ impl Topic {
 
     /// Covers the checkpoints whose commits have all been reported.
     pub(crate) fn cover_reported(&mut self) {
-        let next = self.batches_with_entries().next();
+        let progress = self.report_progress();
         for (node, (last, heard)) in std::mem::take(&mut self.awaited_covers) {
-            if next.is_none_or(|next| next > last) {
+            if progress.has_reported(last) {
                 self.cover_presented(&heard);
             } else {
                 self.awaited_covers.insert(node, (last, heard));
@@ -161,14 +162,13 @@ impl Topic {
         if let Some(found) = self.inspections.result.take_if(|found| found.upto <= last) {
             self.inspections.requested = None;
             self.facts_changed = true;
-            for checkpoint in found
-                .covered
-                .iter()
-                .filter(|_| self.held.summary.coverage.is_complete())
-            {
-                self.ledger.cover_tips(checkpoint);
-                // The tips of a later checkpoint may continue where this one ends.
-                self.inspections.last = None;
+            // This node may have begun to prune since the lookup was requested.
+            if self.is_whole() {
+                for checkpoint in &found.covered {
+                    self.ledger.cover_tips(checkpoint);
+                    // The tips of a later checkpoint may continue where this one ends.
+                    self.inspections.last = None;
+                }
             }
         }
         let is_repeat = self

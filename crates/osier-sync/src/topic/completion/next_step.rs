@@ -11,9 +11,11 @@ impl Topic {
         let as_of = self.completion.synced().and_then(|synced| synced.as_of);
         let complete_until = if self.completion.is_complete() {
             Some(self.ledger.proven_until(now.wall))
-        } else {
+        } else if self.is_whole() {
             // The bucket of an older release has no checkpoint.
-            self.complete_until().or(as_of.filter(|_| self.is_whole()))
+            self.complete_until().or(as_of)
+        } else {
+            self.complete_until()
         };
         let complete_until = complete_until.filter(|time| time.as_millis() > 0);
         let synced_away = self.completion.synced().map(|synced| &synced.away[..]);
@@ -67,8 +69,8 @@ impl Topic {
         self.step_of_archive(&archives, me)
     }
 
-    /// Whether a declaration belongs here. An archive that the owner has not granted leaves it to one
-    /// that all members trust, if one is in reach.
+    /// Whether a declaration belongs here. An archive that the owner has not granted leaves it to
+    /// one that all members trust, if one is in reach.
     fn may_decide(&self, archives: &[NodeId], me: NodeId) -> bool {
         if !self.acts_as_archive(me) || !self.is_whole() {
             return false;
@@ -85,8 +87,9 @@ impl Topic {
 
     /// The archives out of reach whose return would help.
     fn absent_archives(&self, archives: &[NodeId], me: NodeId) -> Vec<NodeId> {
-        let is_absent =
-            |node: &NodeId| *node != me && self.peers.get(node).is_none_or(|it| !it.is_reached());
+        let is_absent = |node: &NodeId| {
+            *node != me && self.peers.get(node).is_none_or(|peer| !peer.is_reached())
+        };
         let mut absent: Vec<NodeId> = archives.iter().copied().filter(is_absent).collect();
         let proofs = || archives.iter().filter_map(|node| self.peers[node].proof());
         // One that left in sync adds nothing, unless nobody else has ever been complete.
@@ -114,23 +117,29 @@ impl Topic {
             // Only the rule is unsatisfied.
             return None;
         }
-        let own_bucket = self.buckets.get(&me).filter(|_| self.needs_bucket(me, me));
-        if let Some(bucket) = own_bucket.filter(|_| !self.has_read_own_bucket(me)) {
+        if let Some(bucket) = self.buckets.get(&me)
+            && self.needs_bucket(me, me)
+            && !self.has_read_own_bucket(me)
+        {
             return bucket.fault.is_some().then_some(NextStep::RepairBucket);
         }
         let mut unmet = self.members_to_meet(me);
         if unmet
             .iter()
-            .any(|node| self.peers.get(node).is_some_and(|it| it.is_reached()))
+            .any(|node| self.peers.get(node).is_some_and(|peer| peer.is_reached()))
         {
             return None;
         }
         unmet.retain(|node| !archives.contains(node));
         let mut untrusted = self.peers_where(|node, peer| {
-            let is_complete = peer.proof().is_some_and(|it| it.completeness.is_complete());
+            let is_complete = peer
+                .proof()
+                .is_some_and(|proof| proof.completeness.is_complete());
             is_complete && peer.claimed_role == Role::Archive && !self.trusts(node)
         });
-        if let Some(archive) = untrusted.pop().filter(|_| !self.has_everything()) {
+        if let Some(archive) = untrusted.pop()
+            && !self.has_everything()
+        {
             return Some(NextStep::TrustArchive(archive));
         }
         if !unmet.is_empty() {

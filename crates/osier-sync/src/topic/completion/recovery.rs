@@ -1,8 +1,8 @@
 //! Recovery: this node has lost entries, or finds out that it has (`STO-22`).
 //!
-//! It takes a new store id, confirms nothing and does not write, since a write could fork its chain.
-//! Recovery ends when another archive confirms the history, or a person decides. The only archive
-//! of a topic also ends it by reading its bucket and meeting its members.
+//! It takes a new store id, confirms nothing and does not write, since a write could fork its
+//! chain. Recovery ends when another archive confirms the history, or a person decides. The only
+//! archive of a topic also ends it by reading its bucket and meeting its members.
 
 use osier_core::{Instant, NodeId, StoreId, Timestamp};
 use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
@@ -42,12 +42,16 @@ impl Topic {
     }
 
     pub(crate) fn begin_recovery(&mut self, cx: &mut Context<'_>) {
+        // Any member may hold the only other copy of a lost entry. An untrusted node that is known
+        // only from another peer's list does not count: it may not exist, and would hold up the
+        // recovery.
         let is_member = |node: &NodeId| {
             let peer = &self.peers[node];
             let is_in_ticket = self.ticket.bootstrap().any(|(listed, _)| listed == *node);
             peer.is_reached() || peer.reached_saved > Timestamp::default() || is_in_ticket
         };
         let unmet: Vec<NodeId> = self.recent_peers().into_iter().filter(is_member).collect();
+        // Earlier sessions were with the store as it was before the loss, so they prove nothing.
         for node in &unmet {
             self.peer_mut(*node, cx.now).reset_outcome();
         }
@@ -65,10 +69,14 @@ impl Topic {
     /// Handles a checkpoint that this node's key has signed.
     pub(crate) fn on_own_checkpoint(&mut self, heard: &Heard, cx: &mut Context<'_>) {
         let checkpoint = &heard.checkpoint;
+        // Peers echo the checkpoints of the current run, which show nothing new.
         if checkpoint.run == self.run.id {
             return;
         }
         let is_this_store = checkpoint.store == self.ledger.store();
+        // The runs that this disk remembers stayed at or below `base_sequence`. A greater number
+        // comes from a run that the disk has no record of: one that was rolled back, ran from a
+        // copy, or crashed before it could store its ledger.
         let is_unknown_run = !is_this_store || checkpoint.version.sequence > self.run.base_sequence;
         // A time far ahead only shows that the clock has been set back since.
         let is_recent = !checkpoint.time.is_far_ahead_of(cx.wall);
@@ -78,6 +86,9 @@ impl Topic {
             self.duplicate_seen = Some(cx.now);
         }
         if is_this_store {
+            // A checkpoint beyond the end of the log at startup proves a rollback. At the same
+            // position only the entries can tell, and they are comparable only while the log has
+            // not grown or been pruned.
             let theirs = checkpoint.version.position;
             let ours = self.run.start.get();
             let differs = is_unknown_run
@@ -85,6 +96,7 @@ impl Topic {
                 && self.held.last == self.run.start
                 && checkpoint.set != self.held.summary.set;
             if theirs < ours || theirs == ours && !differs {
+                // Nothing was lost. Later checkpoints must still supersede this one.
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
             }
             self.renew_store(cx);
@@ -92,6 +104,7 @@ impl Topic {
             // It has joined again after losing its disk.
             self.begin_recovery(cx);
         }
+        // The ledger then counts what the earlier store announced as missing until it is held.
         if self.acts_as_archive(cx.me) || self.is_archive(cx.me) {
             self.ledger.learn_own(heard);
         }
@@ -114,7 +127,10 @@ impl Topic {
     /// The members that a recovering node has yet to sync with.
     pub(crate) fn unmet(&self) -> Vec<NodeId> {
         let recovery = self.ledger.recovery().into_iter();
-        recovery.flat_map(|it| &it.unmet).copied().collect()
+        recovery
+            .flat_map(|recovery| &recovery.unmet)
+            .copied()
+            .collect()
     }
 
     /// The members to sync with before anybody gives history up: those that a recovery waits for
@@ -127,7 +143,10 @@ impl Topic {
         for node in self.recent_peers() {
             let peer = &self.peers[&node];
             let is_member = peer.reached > Timestamp::default() && !peer.has_left_topic();
-            let is_met = peer.presented.as_ref().is_some_and(|it| it.is_covered);
+            let is_met = peer
+                .presented
+                .as_ref()
+                .is_some_and(|presented| presented.is_covered);
             // One that is in reach but never finishes must not hide the next step.
             let has_failed = peer.is_reached() && !peer.reported_outcome().is_open();
             if is_member
@@ -144,9 +163,13 @@ impl Topic {
 
     /// Begins or ends a recovery, and records that this store has been complete.
     pub(crate) fn update_recovery(&mut self, cx: &mut Context<'_>) {
+        // An earlier store of this node has announced entries, or may have held some, that are not
+        // known to be here.
         if !self.is_recovering() && self.account(cx.me) != Account::Settled {
             self.begin_recovery(cx);
         }
+        // A store that has never been complete waits for the same evidence as a recovery: a session
+        // with an archive that can confirm the history.
         let is_filling = !self.completeness.has_everything && self.is_whole();
         if !is_filling && !self.is_recovering() {
             return;
@@ -157,6 +180,8 @@ impl Topic {
         if self.is_recovering() && (confirming.is_some() || self.has_recovered_alone(cx.me)) {
             self.ledger.end_recovery(cx.me);
         }
+        // The entries are durable by the time that a session yields evidence, so this note cannot
+        // reach the disk before them (`STO-22`).
         if is_filling && has_whole_history {
             self.completeness.has_everything = true;
             self.completeness.complete_until = self.ledger.proven_until(cx.wall);
@@ -190,6 +215,7 @@ impl Topic {
         for node in self.members_to_meet(cx.me) {
             let is_left_to_plan = self.trusts(node) || self.is_serving(node);
             let peer = self.peer_mut(node, cx.now);
+            // A member that does not know the topic has nothing to send.
             if peer.has_left_topic() {
                 self.mark_met(node);
             } else if !is_left_to_plan
@@ -206,8 +232,10 @@ impl Topic {
 
     /// Whether writes must wait, because the store may lack this node's last entry.
     pub(crate) fn holds_writes(&self) -> bool {
-        let allowed = self.ledger.recovery().map(|it| it.allows_writes);
-        allowed.map_or(self.own_bucket.is_in_doubt(), |allowed| !allowed)
+        match self.ledger.recovery() {
+            Some(recovery) => !recovery.allows_writes,
+            None => self.own_bucket.is_in_doubt(),
+        }
     }
 
     /// Lets held writes go on, or refuses them once waiting no longer helps.
@@ -219,6 +247,9 @@ impl Topic {
             cx.cancel(TopicTimer::HeldWrites);
             return self.write_own(cx);
         }
+        // After a failure no provider is left to end the recovery soon, so the caller is told at
+        // once. Otherwise a timer that is already running stays, so that new writes do not prolong
+        // the wait of older ones.
         if self.is_recovering() && self.completion.phase() == TopicPhase::Failed {
             self.refuse_held_writes(cx);
         } else if !cx.schedule.is_set((cx.topic, TopicTimer::HeldWrites)) {

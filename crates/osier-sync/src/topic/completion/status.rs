@@ -19,10 +19,14 @@ impl Topic {
         let facts = self.facts(me, now);
         let verdict = verdict(self.rule, &facts);
         let fallback = self.fallback(&facts, &verdict, me);
-        let camps = camps(self, &verdict);
-        let (waiting, search_ms) = waited_for(self, verdict, fallback, now);
+        let groups = agreement_groups(self, &verdict);
+        let (waiting, provider_wait_ms) = waited_for(self, verdict, fallback, now);
         let synced = self.completion.synced();
-        let behind = self.completion.behind_state(now);
+        let behind = if phase == TopicPhase::Behind {
+            self.completion.behind_state(now)
+        } else {
+            None
+        };
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
         TopicState {
             phase,
@@ -38,9 +42,9 @@ impl Topic {
                 .map(|(node, peer)| provider(self, *node, peer, now))
                 .collect(),
             waiting,
-            search_ms,
-            behind: behind.filter(|_| phase == TopicPhase::Behind),
-            camps,
+            search_ms: provider_wait_ms,
+            behind,
+            camps: groups,
             upto: held.last,
             has_everything: self.has_everything(),
             declared: self.completeness.declared,
@@ -51,14 +55,17 @@ impl Topic {
 
     /// Why an archive cannot confirm the whole history, if it is incomplete or away.
     pub(crate) fn caveat(&self, node: NodeId) -> Option<String> {
-        let peer = self.peers.get(&node).filter(|_| self.is_archive(node))?;
+        let peer = self.peers.get(&node)?;
+        if !self.is_archive(node) {
+            return None;
+        }
         let is_waited_for = peer.is_connected() && peer.reported_outcome().is_open();
         match (self.account(node), peer.proof()) {
             (Account::Ahead, _) if !is_waited_for => {
                 Some(reason::ahead(self.ledger.announced(node)))
             }
             (Account::Open, Some(_)) => {
-                Some("it has lost entries, and no archive saw how many it had".to_owned())
+                Some("it has lost entries, and no archive knows how many it had before".to_owned())
             }
             (_, Some(proof)) => reason::incomplete(proof),
             (_, None) if peer.is_connected() || !self.has_everything() => None,
@@ -69,13 +76,13 @@ impl Topic {
 }
 
 /// The disagreeing groups, even if the rule is satisfied (`POL-6`).
-fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeId>)> {
+fn agreement_groups(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeId>)> {
     match verdict {
         Verdict::Synced {
-            convergence: Convergence::Diverged { camps },
+            convergence: Convergence::Diverged { camps: groups },
             ..
-        } if topic.completion.is_synced() => groups_as_pairs(camps.clone()),
-        _ => topic.completion.camps(),
+        } if topic.completion.is_synced() => groups_as_pairs(groups.clone()),
+        _ => topic.completion.agreement_groups(),
     }
 }
 
@@ -95,8 +102,8 @@ fn waited_for(
         _ => return (Vec::new(), None),
     };
     let ends = no_provider_at(topic.completion.waiting_since);
-    let searches = waiting.is_empty() && now < ends;
-    (waiting, searches.then(|| ends.since(now).as_millis()))
+    let waits_for_any = waiting.is_empty() && now < ends;
+    (waiting, waits_for_any.then(|| ends.since(now).as_millis()))
 }
 
 fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderState {
@@ -104,11 +111,12 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
     // Nothing waits for a background retry, so its age and deadline would mislead.
     let in_background =
         peer.retrying.is_some() && (topic.completion.is_failed() || !peer.is_connected());
-    let session = peer
-        .session
-        .as_ref()
-        .filter(|_| peer.is_answering() && !in_background);
-    let deadline = session.map(|it| silent_at(it.last_progress));
+    let session = if peer.is_answering() && !in_background {
+        peer.session.as_ref()
+    } else {
+        None
+    };
+    let deadline = session.map(|session| silent_at(session.last_progress));
     ProviderState {
         node,
         trusted: standing.is_some(),
@@ -126,7 +134,7 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         session: peer.progress.session,
         received: peer.progress.received,
         expected: peer.progress.expected,
-        session_age_ms: session.map(|it| now.since(it.opened).as_millis()),
+        session_age_ms: session.map(|session| now.since(session.opened).as_millis()),
         deadline_ms: deadline.map(|at| at.since(now).as_millis()),
         retry_ms: retry_at(peer, now).map(|at| at.since(now).as_millis()),
         addresses: peer.addresses.clone(),
@@ -137,7 +145,8 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
 fn retry_at(peer: &Peer, now: Instant) -> Option<Instant> {
     match peer.session {
         Some(_) => peer.retrying.is_some().then_some(now),
-        None => peer.retry_at.filter(|_| peer.proof().is_none()),
+        None if peer.proof().is_some() => None,
+        None => peer.retry_at,
     }
 }
 

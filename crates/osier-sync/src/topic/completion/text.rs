@@ -51,7 +51,7 @@ impl Topic {
         let is_drained = self
             .peers
             .get(&archive)
-            .is_some_and(|it| it.proof().is_some());
+            .is_some_and(|peer| peer.proof().is_some());
         if is_drained && self.may_have_missing_text(archive) {
             self.fall_behind(BehindCause::Gap, cx);
         }

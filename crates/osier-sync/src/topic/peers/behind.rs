@@ -79,7 +79,8 @@ impl Topic {
     /// Clears trusted peers' claims, since one resync covers them all. Returns the lag in entries.
     fn take_trusted_claims(&mut self, cx: &mut Context<'_>) -> u64 {
         let mut most = 0;
-        for node in self.peers_where(|id, it| it.comparison.claim.is_some() && self.trusts(id)) {
+        for node in self.peers_where(|id, peer| peer.comparison.claim.is_some() && self.trusts(id))
+        {
             if let Some(claim) = self.unresolved_claim(node) {
                 most = most.max(claim.entries());
             }

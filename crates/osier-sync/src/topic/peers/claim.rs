@@ -59,7 +59,7 @@ impl Claim {
 }
 
 /// Whether two nodes have the same history. Equal tips can hide a hole on one side, so the sets
-/// must match too, except for rings, which may have pruned differently.
+/// must match too, except for replay nodes, which may have pruned differently.
 pub(crate) fn agree(mine: &Summary, theirs: &Summary) -> bool {
     let whole = mine.coverage.is_complete() && theirs.coverage.is_complete();
     mine.state == theirs.state && (!whole || mine.set == theirs.set)
@@ -70,12 +70,13 @@ impl Topic {
     pub(crate) fn record_claim(&mut self, node: NodeId, new: Claim, cx: &mut Context<'_>) {
         let known = &mut self.peer_mut(node, cx.now).comparison;
         let claim = known.claim.get_or_insert(new);
-        (claim.named, claim.holds) = (new.named.or(claim.named), new.holds.or(claim.holds));
+        claim.named = new.named.or(claim.named);
+        claim.holds = new.holds.or(claim.holds);
         self.schedule_comparison(node, cx);
     }
 
     /// The part of a claim that no finished session covers. Checking the local state is not enough:
-    /// a ring may never match a full node.
+    /// a replay node may never match a full node.
     pub(crate) fn unanswered(&self, of: NodeId, claim: Claim) -> Option<Claim> {
         let answer = self.peers.get(&of).and_then(|peer| peer.proof());
         let claim = match answer {
@@ -84,8 +85,10 @@ impl Topic {
         };
         let is_covered = self.peers.iter().any(|(node, peer)| {
             let counts = *node == of || (self.trusts(*node) && peer.is_connected());
-            let proof = peer.proof().filter(|_| counts);
-            proof.is_some_and(|it| claim.is_of(it.evidence.state(), it.evidence.set()))
+            counts
+                && peer
+                    .proof()
+                    .is_some_and(|proof| claim.is_of(proof.evidence.state(), proof.evidence.set()))
         });
         (!is_covered).then_some(claim)
     }
@@ -131,9 +134,11 @@ impl Topic {
         claim.holds.is_some_and(is_fresh)
             && self.peers.iter().any(|(node, peer)| {
                 let counts = peer.is_answering() && (*node == of || self.trusts(*node));
-                let session = peer.session.as_ref().filter(|_| counts);
-                let granted = session.and_then(|session| session.granted());
-                granted.is_some_and(|it| claim.is_of(it.snapshot.state, it.snapshot.set))
+                let granted = peer.session.as_ref().and_then(|session| session.granted());
+                counts
+                    && granted.is_some_and(|granted| {
+                        claim.is_of(granted.snapshot.state, granted.snapshot.set)
+                    })
             })
     }
 }

@@ -113,7 +113,7 @@ impl Comparison {
     /// When to ask again a provider that has been unsatisfactory since `began`. Waiting for as long
     /// as it has been so doubles the wait each time.
     fn next_retry(&self, began: Instant) -> Instant {
-        let last = self.probe.map_or(began, |it| it.at.max(began));
+        let last = self.probe.map_or(began, |probe| probe.at.max(began));
         last.after(last.since(began).min(limit::PERIODIC_MIN))
     }
 
@@ -160,15 +160,24 @@ impl Topic {
             ResyncReason::ClaimsMore => known.claim.map(|_| (Instant::START, ours)),
             _ if !peer.is_connected() || peer.session.is_some() => None,
             ResyncReason::Incomplete => {
-                let proof = peer.proof().filter(|it| !it.completeness.is_complete())?;
-                let live = self.completion.synced().filter(|it| it.as_of.is_none());
+                let proof = peer
+                    .proof()
+                    .filter(|proof| !proof.completeness.is_complete())?;
+                let live = self
+                    .completion
+                    .synced()
+                    .filter(|synced| synced.as_of.is_none());
                 let voucher = live.map(|synced| synced.provider);
-                let is_needed = voucher.is_none_or(|it| it != me && !self.is_archive(it));
+                let is_needed =
+                    voucher.is_none_or(|voucher| voucher != me && !self.is_archive(voucher));
                 let from = known.next_retry(proof.began);
                 (is_needed && self.is_archive(node)).then(|| (from, proof.evidence.state()))
             }
             ResyncReason::Changed => {
-                let proof = peer.proof().filter(|_| self.is_archive(node))?;
+                let proof = peer.proof()?;
+                if !self.is_archive(node) {
+                    return None;
+                }
                 if known.has_new_currency {
                     return Some((Instant::START, proof.evidence.state()));
                 }
@@ -177,8 +186,10 @@ impl Topic {
             }
             ResyncReason::Replaced => known.has_replaced.then_some((Instant::START, ours)),
             ResyncReason::Refresh => {
-                peer.proof()
-                    .filter(|_| self.is_archive(node) && self.vouches_for_itself(me))?;
+                if peer.proof().is_none() || !self.is_archive(node) || !self.vouches_for_itself(me)
+                {
+                    return None;
+                }
                 let last = known.exchanged.max(known.asked);
                 Some((last.after(limit::CHECKPOINT_EXCHANGE_EVERY), ours))
             }
@@ -189,7 +200,10 @@ impl Topic {
                 (differs && self.trusts(node)).then_some((from, theirs))
             }
             ResyncReason::Stale => {
-                let stale = known.stale.filter(|_| !self.is_serving(node))?;
+                let stale = known.stale?;
+                if self.is_serving(node) {
+                    return None;
+                }
                 let from = known.may_probe_from((stale.state, ours), limit::STALE_PEER_GAP)?;
                 let since = stale.since.max(self.comparisons.last_nudge);
                 let from = from.max(since.after(limit::STALE_PEER_AFTER));
@@ -241,12 +255,16 @@ impl Topic {
 
     /// Handles a watermark that matches the local state.
     pub(crate) fn on_matching_watermark(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let is_awaited = self.applies(ResyncReason::Incomplete, node, cx.me);
+        let is_awaited = self
+            .applies(ResyncReason::Incomplete, node, cx.me)
+            .is_some();
         let known = &mut self.peer_mut(node, cx.now).comparison;
         known.agreed = Some(cx.now);
         known.stale = None;
         // An archive sends a watermark soon after it has become complete: skip the backoff.
-        known.probe.take_if(|_| is_awaited.is_some());
+        if is_awaited {
+            known.probe = None;
+        }
         self.schedule_comparisons(cx);
     }
 
@@ -259,9 +277,11 @@ impl Topic {
     ) {
         let entries = self.held.summary.set.count();
         let stale = &mut self.peer_mut(node, cx.now).comparison.stale;
-        // A ring's number of entries does not grow, so any change of its state is progress.
-        let is_ring = !theirs.coverage.is_complete();
-        stale.take_if(|it| theirs.set.count() >= it.entries || is_ring && theirs.state != it.state);
+        // A replay node's number of entries does not grow, so any change of its state is progress.
+        let has_pruned = !theirs.coverage.is_complete();
+        stale.take_if(|before| {
+            theirs.set.count() >= before.entries || has_pruned && theirs.state != before.state
+        });
         stale.get_or_insert(StalePeer {
             since: cx.now,
             state: theirs.state,
@@ -277,14 +297,14 @@ impl Topic {
     }
 
     /// Verifies the least recently asked provider, unless gossip shows that it agrees (`GOS-8`).
-    /// This catches gossip partitions, inside which everything looks consistent. A ring with
+    /// This catches gossip partitions, inside which everything looks consistent. A replay node with
     /// unreplicated entries always needs the session (`STO-12`).
     pub(crate) fn periodic_due(&mut self, cx: &mut Context<'_>) {
         let interval = self.comparisons.interval;
         let changed = self.comparisons.changed;
         self.comparisons.interval = interval.times(2).min(limit::PERIODIC_MAX);
         self.schedule_periodic(cx);
-        if self.completion.is_behind() || self.peers.values().any(|it| it.session.is_some()) {
+        if self.completion.is_behind() || self.peers.values().any(|peer| peer.session.is_some()) {
             return;
         }
         let is_recent = |at: Instant| at >= changed && cx.now.since(at) < interval;

@@ -36,7 +36,9 @@ impl Topic {
             self.peer_mut(node, now).may_be_ahead = true;
         }
         let in_ticket = self.ticket.bootstrap();
-        let in_ticket: Vec<_> = in_ticket.map(|(node, it)| (node, it.to_owned())).collect();
+        let in_ticket: Vec<_> = in_ticket
+            .map(|(node, address)| (node, address.to_owned()))
+            .collect();
         for (node, address) in in_ticket {
             let addresses = &mut self.peer_mut(node, now).addresses;
             if !addresses.contains(&address) {
@@ -70,7 +72,9 @@ impl Topic {
     /// The peers to bootstrap from, most recently reached first.
     pub(crate) fn recent_peers(&self) -> Vec<NodeId> {
         let mut peers: Vec<_> = self.peers.iter().collect();
-        peers.sort_by_key(|(id, it)| Reverse((it.reached, it.addresses.len(), self.trusts(**id))));
+        peers.sort_by_key(|(id, peer)| {
+            Reverse((peer.reached, peer.addresses.len(), self.trusts(**id)))
+        });
         peers.truncate(RECENT_PEERS_MAX);
         peers.into_iter().map(|(node, _)| *node).collect()
     }
@@ -123,7 +127,9 @@ impl Topic {
             let peer = self.peer_mut(known.node, cx.now);
             let age_ms = known.age_secs.saturating_mul(1_000);
             let reached = Timestamp::from_millis(cx.wall.as_millis().saturating_sub(age_ms));
-            known.addresses.retain(|it| !peer.addresses.contains(it));
+            known
+                .addresses
+                .retain(|address| !peer.addresses.contains(address));
             if peer.is_reached() || known.addresses.is_empty() {
                 continue;
             }

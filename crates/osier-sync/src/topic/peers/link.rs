@@ -4,7 +4,7 @@ use osier_core::{Instant, NodeId};
 use osier_policy::{Outcome, Phase, no_provider_at};
 use osier_status::{BehindCause, SyncEvent};
 
-use super::peer::{Link, Peer};
+use super::peer::{Peer, SessionLink};
 use crate::{
     context::Context,
     limit,
@@ -82,21 +82,29 @@ impl Topic {
         let peer = self.peer_mut(node, cx.now);
         peer.heard = cx.now;
         peer.reached = cx.wall;
-        if peer.link == Link::Up {
+        if peer.link == SessionLink::Up {
             return;
         }
         // After a partition both halves have neighbours, and nothing else joins them (`IR-04`).
         if !peer.neighbor {
             self.join_through(&[node], cx);
         }
-        self.update_link(node, |peer| peer.link = Link::Up, cx);
+        self.update_link(node, |peer| peer.link = SessionLink::Up, cx);
         self.on_new_link(node, cx);
     }
 
     /// Called when the last session connection closes. Its sessions report their own ends.
     pub(crate) fn connection_lost(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        if self.peers.get(&node).is_some_and(|it| it.link == Link::Up) {
-            self.update_link(node, |peer| peer.link = Link::Down { reported: false }, cx);
+        if self
+            .peers
+            .get(&node)
+            .is_some_and(|peer| peer.link == SessionLink::Up)
+        {
+            self.update_link(
+                node,
+                |peer| peer.link = SessionLink::Down { reported: false },
+                cx,
+            );
         }
     }
 
@@ -129,8 +137,8 @@ impl Topic {
         self.let_ask_first(node, cx);
     }
 
-    /// An archive lets an untrusted peer ask first: simultaneous sessions would transfer the history
-    /// twice (`POL-17`).
+    /// An archive lets an untrusted peer ask first: simultaneous sessions would transfer the
+    /// history twice (`POL-17`).
     pub(crate) fn let_ask_first(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
@@ -203,13 +211,14 @@ impl Topic {
     pub(crate) fn retry(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let standing = self.trust.trusted(node);
         // Optional providers wait for a free slot: hundreds of writers may be offline.
-        let lacks_slot = self.is_full() && !standing.is_some_and(|it| self.rule.needs(it.role));
+        let lacks_slot =
+            self.is_full() && !standing.is_some_and(|standing| self.rule.needs(standing.role));
         // Another provider may already be sending the same entries (`POL-17`).
         let is_redundant = standing.is_some()
             && self
                 .peers
                 .keys()
-                .any(|it| self.is_transferring(*it, cx.now));
+                .any(|other| self.is_transferring(*other, cx.now));
         let Some(peer) = self.peers.get_mut(&node) else {
             return;
         };

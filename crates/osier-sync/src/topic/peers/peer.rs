@@ -14,7 +14,7 @@ use crate::{
 
 /// The state of the connection used for sessions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Link {
+pub(crate) enum SessionLink {
     /// Not tried since the topic was opened.
     Untried,
     /// The last session was answered, and the connection has not closed since.
@@ -69,7 +69,7 @@ pub(crate) struct Peer {
     pub(crate) has_helped: bool,
     /// Whether it is a gossip neighbour.
     pub(crate) neighbor: bool,
-    pub(crate) link: Link,
+    pub(crate) link: SessionLink,
     pub(crate) outcome: Outcome<Drained>,
     /// The failure being retried, until the peer answers or the retry fails too.
     pub(crate) retrying: Option<Outcome<Drained>>,
@@ -101,7 +101,7 @@ impl Peer {
             may_be_ahead: false,
             has_helped: false,
             neighbor: false,
-            link: Link::Untried,
+            link: SessionLink::Untried,
             outcome: Outcome::Unasked,
             retrying: None,
             unanswered: None,
@@ -189,12 +189,12 @@ impl Peer {
     /// Whether the peer is reachable or untried. A lost peer counts again only once it answers, so
     /// that redialling it does not retract "synced".
     pub(crate) fn is_connected(&self) -> bool {
-        self.neighbor || !matches!(self.link, Link::Down { .. })
+        self.neighbor || !matches!(self.link, SessionLink::Down { .. })
     }
 
     /// Whether it has been reached and not lost since.
     pub(crate) fn is_reached(&self) -> bool {
-        self.neighbor || self.link == Link::Up
+        self.neighbor || self.link == SessionLink::Up
     }
 
     /// Called when the peer becomes unreachable. It must be drained again after it returns.

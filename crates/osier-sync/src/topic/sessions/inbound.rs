@@ -14,7 +14,9 @@ use crate::{
     limit,
     output::{AdmitSession, Output},
     routes::Side,
-    topic::{Topic, peers::peer::Link, replicated::keeps_all, sessions::result::SessionResult},
+    topic::{
+        Topic, peers::peer::SessionLink, replicated::keeps_all, sessions::result::SessionResult,
+    },
 };
 
 #[derive(Debug)]
@@ -66,8 +68,11 @@ impl Topic {
         if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
             return Some((RefuseReason::Superseded, limit::SUPERSEDED_RETRY_MS));
         }
-        overloaded
-            .filter(|_| self.is_helper(client, cx.now) || self.would_duplicate_transfer(client, cx))
+        // Sessions transfer both ways, so such a client would upload what is being downloaded.
+        if self.is_helper(client, cx.now) || self.would_duplicate_transfer(client, cx) {
+            return overloaded;
+        }
+        None
     }
 
     /// Whether another provider is already sending the entries that `client` would upload
@@ -110,7 +115,10 @@ impl Topic {
             cx.push(Output::CancelSession { key, reason });
         }
         let key = cx.next_session(client, Side::Provider);
-        let is_older_release = hello.versions.iter().all(|it| *it <= WIRE_VERSION_2);
+        let is_older_release = hello
+            .versions
+            .iter()
+            .all(|version| *version <= WIRE_VERSION_2);
         let shown = (hello.summary.set, hello.summary.state);
         let stand_in = Heard::unsigned((self.id(), client), shown, Currency::Partial, cx.wall);
         let session = InboundSession {
@@ -127,7 +135,7 @@ impl Topic {
         peer.has_helped = false;
         // The request disproves an earlier "unreachable" or "unknown topic".
         let is_outdated = match peer.outcome {
-            Outcome::Lost | Outcome::Unasked => peer.link != Link::Up,
+            Outcome::Lost | Outcome::Unasked => peer.link != SessionLink::Up,
             Outcome::Refused { reason, .. } => {
                 matches!(
                     reason,
@@ -168,10 +176,10 @@ impl Topic {
         checkpoints: Checkpoints,
         cx: &mut Context<'_>,
     ) {
-        let Some(began) = self.inbound.get(&key).map(|it| (it.client, it.opened)) else {
+        let Some(session) = self.inbound.get(&key) else {
             return;
         };
-        let heard = self.on_checkpoints(began, checkpoints, cx);
+        let heard = self.on_checkpoints(session.client, session.opened, checkpoints, cx);
         if let Some(session) = self.inbound.get_mut(&key) {
             session.checkpoint = heard;
             if session.is_covered {
@@ -230,7 +238,7 @@ impl Topic {
         } else if self
             .peers
             .get(&session.client)
-            .is_some_and(|it| it.retry_at.is_some())
+            .is_some_and(|peer| peer.retry_at.is_some())
         {
             // The client will resume its download.
             self.let_ask_first(session.client, cx);

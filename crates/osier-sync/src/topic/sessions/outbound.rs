@@ -24,7 +24,7 @@ use crate::{
         ingest::Origin,
         peers::{
             claim::Claim,
-            peer::{Granted, Link, SessionProgress, Stage},
+            peer::{Granted, SessionLink, SessionProgress, Stage},
         },
         replicated::keeps_all,
         sessions::result::SessionResult,
@@ -167,13 +167,16 @@ impl Topic {
                 entries,
                 token,
             } => {
-                if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
+                if let Some(session) = self.outbound_mut(peer).filter(|session| session.key == key)
+                {
                     session.storing += 1;
                     session.volume.entries += entries.len() as u64;
-                    session.volume.bytes += entries.iter().map(|it| it.size() as u64).sum::<u64>();
+                    session.volume.bytes +=
+                        entries.iter().map(|entry| entry.size() as u64).sum::<u64>();
                     self.extend_deadline(peer, cx);
                 }
-                let token = token.filter(|_| side == Side::Client);
+                // A resume token is of use only to the client of a session.
+                let token = if side == Side::Client { token } else { None };
                 self.commit(entries, Origin::Session((peer, key), batch, token), cx);
             }
             SessionEvent::Bucket(event) => self.on_read_event((peer, key), event, cx),
@@ -202,7 +205,7 @@ impl Topic {
                 if token_unserviceable {
                     self.tokens.remove(&peer);
                 }
-                self.session_granted(peer, (session, mode, role, summary), cx);
+                self.session_granted(peer, session, mode, role, summary, cx);
             }
             SessionEvent::Progress { received, expected } => {
                 // Helpers count, but what they duplicate must not push progress past the end.
@@ -231,7 +234,7 @@ impl Topic {
         let Some(opened) = self.outbound_mut(provider).map(|session| session.opened) else {
             return;
         };
-        let heard = self.on_checkpoints((provider, opened), checkpoints, cx);
+        let heard = self.on_checkpoints(provider, opened, checkpoints, cx);
         if let Some(session) = self.outbound_mut(provider) {
             session.checkpoint = heard;
         }
@@ -245,7 +248,7 @@ impl Topic {
         stored: Result<Vec<EntryHash>, ()>,
         cx: &mut Context<'_>,
     ) {
-        if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
+        if let Some(session) = self.outbound_mut(peer).filter(|session| session.key == key) {
             assert!(session.storing > 0, "every stored batch was handed out");
             session.storing -= 1;
             self.extend_deadline(peer, cx);
@@ -267,7 +270,10 @@ impl Topic {
     fn session_granted(
         &mut self,
         provider: NodeId,
-        (session, mode, role, snapshot): (SessionId, Mode, Role, Summary),
+        session: SessionId,
+        mode: Mode,
+        role: Role,
+        snapshot: Summary,
         cx: &mut Context<'_>,
     ) {
         let Some(outbound) = self.outbound_mut(provider) else {
@@ -327,7 +333,8 @@ impl Topic {
             return self.cancel_session(provider, SessionResult::Superseded(0), cx);
         }
         let is_crawling = pace::is_too_slow(age, received, expected);
-        let slows_down = !std::mem::replace(&mut outbound.is_crawling, is_crawling) && is_crawling;
+        let slows_down = is_crawling && !outbound.is_crawling;
+        outbound.is_crawling = is_crawling;
         let every = limit::PROGRESS_EVERY;
         let is_due = outbound
             .reported
@@ -347,7 +354,7 @@ impl Topic {
         let brings_entries = received > progress.received;
         progress.received = received;
         progress.expected = expected;
-        if let (true, Some(session)) = (is_due, session) {
+        if is_due && let Some(session) = session {
             let progress = SyncEvent::Progress {
                 provider,
                 session,
@@ -373,7 +380,8 @@ impl Topic {
             self.cancel_reads(cx);
         }
         let slower = self.peers_where(|node, peer| {
-            let is_cancellable = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();
+            let is_cancellable =
+                |session: &OutboundSession| !session.verifies && !session.waits_for_disk();
             let is_slow = !peer.is_answering() || peer.outcome.is_slow(cx.now);
             peer.session.as_ref().is_some_and(is_cancellable) && is_slow && self.trusts(node)
         });
@@ -439,7 +447,7 @@ impl Topic {
         peer.unanswered = None;
         peer.outcome = Outcome::Silent { phase };
         self.facts_changed = true;
-        if granted.is_some() || peer.link != (Link::Down { reported: true }) {
+        if granted.is_some() || peer.link != (SessionLink::Down { reported: true }) {
             self.report_degraded(provider, granted, DegradedReason::Timeout, cx);
         }
     }
@@ -457,14 +465,15 @@ impl Topic {
         session.reported.slow_disk = true;
         let granted = session.granted().map(|granted| granted.session);
         let seconds = limit::DISK_SLOW.as_millis() / 1_000;
-        let cause = format!("it has written nothing for {seconds} s");
+        let cause = format!("no write has finished for {seconds} s");
         self.report_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
     }
 
     /// Ends a session. A drained one first waits until watchers have been told of its entries.
     fn client_ended(&mut self, provider: NodeId, end: ClientEnd, cx: &mut Context<'_>) {
         let last_batch = self.batches_with_entries().next_back();
-        if let (Some(last), ClientEnd::Drained(evidence)) = (last_batch, &end)
+        if let Some(last) = last_batch
+            && let ClientEnd::Drained(evidence) = &end
             && let Some(session) = self.outbound_mut(provider)
             && let Some(granted) = session.granted().copied()
         {
@@ -476,11 +485,11 @@ impl Topic {
 
     /// Ends the sessions whose entries have all been reported.
     pub(crate) fn end_settled_sessions(&mut self, cx: &mut Context<'_>) {
-        let next = self.batches_with_entries().next();
+        let progress = self.report_progress();
         for node in self.peers_where(|_, peer| peer.session.is_some()) {
             if let Some(session) = self.outbound_mut(node)
                 && let Stage::Settling(_, last, evidence) = &session.stage
-                && next.is_none_or(|next| next > *last)
+                && progress.has_reported(*last)
             {
                 let result = SessionResult::Drained(evidence.clone());
                 self.on_session_end(node, result, cx);

@@ -20,7 +20,7 @@ use crate::{
         Topic,
         completion::{checkpoint::currency, status::outcome_kind},
         ingest::Origin,
-        peers::peer::Link,
+        peers::peer::SessionLink,
     },
 };
 
@@ -54,6 +54,8 @@ impl Topic {
         let session = peer.session.take().expect("only an open session ends");
         cx.routes.forget_session(session.key);
         cx.cancel(TopicTimer::Silence(provider));
+        // A superseded request is still unanswered, and its deadline keeps running. Otherwise a
+        // provider could stall this node for ever by superseding every session (`POL-17`).
         if !matches!(result, SessionResult::Superseded(_)) {
             peer.unanswered = None;
             peer.may_be_ahead = false;
@@ -65,16 +67,21 @@ impl Topic {
         ) {
             peer.retrying = None;
         }
+        // A provider that is lost or silent was reported when that happened. The end of its session
+        // is the same outage.
         let was_reported = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
         let has_drained = matches!(result, SessionResult::Drained(_));
         let degraded = self.conclude(provider, &session, result, cx);
         let peer = self.peer_mut(provider, cx.now);
         let outcome = match peer.outcome {
+            // The session drained, but `drained` discarded its evidence as outdated.
             Outcome::Unasked if has_drained => ProviderOutcome::Overtaken,
             Outcome::Unasked => ProviderOutcome::Superseded,
             _ => outcome_kind(peer),
         };
         let granted = session.granted().map(|granted| granted.session);
+        // Only a granted session has emitted `SyncStarted`, which needs exactly one `SyncEnded`
+        // (`CMP-30`).
         if let Some(session) = granted {
             let ended = SyncEvent::SyncEnded {
                 provider,
@@ -83,9 +90,12 @@ impl Topic {
             };
             self.emit(ended, cx);
         }
-        if let Some(reason) = degraded.filter(|_| !was_reported) {
+        if let Some(reason) = degraded
+            && !was_reported
+        {
             self.report_degraded(provider, granted, reason, cx);
         }
+        // Falling behind cancels the check for holes, and leaves it to the end of a session.
         self.schedule_hole_check(cx);
         self.facts_changed = true;
     }
@@ -110,9 +120,10 @@ impl Topic {
                 return None;
             }
             SessionResult::Lost(cause) => {
-                let down = Link::Down { reported: true };
+                let down = SessionLink::Down { reported: true };
                 let retry_at = backoff(None);
                 self.update_link(node, |peer| peer.link = down, cx);
+                // Failed redials belong to the same outage, and are not reported again.
                 let degraded = (link != down).then_some(DegradedReason::ProviderLost { cause });
                 (Outcome::Lost, degraded, retry_at)
             }
@@ -124,16 +135,24 @@ impl Topic {
                 let degraded = DegradedReason::Timeout;
                 (Outcome::Silent { phase }, Some(degraded), backoff(None))
             }
+            // A refusal without a delay is final (`POL-17`).
+            SessionResult::Refused(reason, 0, degraded) => {
+                let retry_at = None;
+                (Outcome::Refused { reason, retry_at }, Some(degraded), None)
+            }
             SessionResult::Refused(reason, wait_ms, degraded) => {
-                let pacing = (wait_ms > 0).then(|| Duration::from_millis(wait_ms));
-                let retry_at = pacing.map(|pacing| now.after(pacing));
-                let paced = pacing.and_then(|_| backoff(pacing));
+                // The outcome keeps the time that the provider named. The timer also backs off, so
+                // that a provider which keeps refusing is asked less and less often.
+                let pacing = Duration::from_millis(wait_ms);
+                let retry_at = Some(now.after(pacing));
+                let paced = backoff(Some(pacing));
                 (Outcome::Refused { reason, retry_at }, Some(degraded), paced)
             }
             // The plan only picks connected providers; the others need a retry timer.
             SessionResult::Redundant if is_connected => (Outcome::Unasked, None, None),
             SessionResult::Redundant => (Outcome::Unasked, None, Some(now.after(REDUNDANT_RETRY))),
             SessionResult::Superseded(wait_ms) => {
+                // Watchers are not told of this wait, so the provider must not make it long.
                 let wait_ms = wait_ms.clamp(SUPERSEDED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS);
                 let at = cx.after_jittered(Duration::from_millis(wait_ms));
                 (Outcome::Unasked, None, Some(at))
@@ -159,7 +178,9 @@ impl Topic {
         evidence: Evidence,
         cx: &mut Context<'_>,
     ) {
-        if session.granted().is_some_and(|it| it.keeps_all) && evidence.surplus() == 0 {
+        // The provider never prunes and needed no upload, so it holds every local entry that
+        // existed when the session began (`STO-12`).
+        if session.granted().is_some_and(|granted| granted.keeps_all) && evidence.surplus() == 0 {
             self.own.mark_replicated(session.own);
         }
         // In other modes batches carry tokens. A session that stored nothing is not worth a write.
@@ -186,11 +207,16 @@ impl Topic {
         let last_loss = self.completion.last_loss;
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
-        peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
-        // The snapshot predates the latest sign of loss, so it proves nothing.
+        if agrees {
+            peer.comparison.agreed = Some(cx.now);
+        }
+        // A snapshot from before the latest sign of loss proves nothing (`CMP-33`), and neither
+        // does one whose provider has yet to be asked for missing text. The plan asks it again.
         if Some(session.opened) < last_loss || needs_text {
             return peer.reset_outcome();
         }
+        // Evidence that says nothing new leaves the old in place. A new session id would make every
+        // periodic comparison emit `HistorySynced`.
         let disputed = peer.comparison.probe.map(|probe| probe.theirs);
         if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
             peer.outcome = Outcome::Drained(proof);
@@ -206,6 +232,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) -> Arc<Heard> {
         let evidence = &proof.evidence;
+        // An older release sends no checkpoint, so an unsigned one is built from its marker.
         let heard = session.checkpoint.clone().unwrap_or_else(|| {
             let shown = (evidence.set(), evidence.state());
             let currency = currency(&proof.completeness);
@@ -273,7 +300,9 @@ impl From<ClientEnd> for SessionResult {
                 let rule = fault.to_string();
                 Self::Cut(CutReason::Fault, DegradedReason::Misbehaved { rule })
             }
-            ClientEnd::Lost => Self::Lost("the connection closed before a marker came".to_owned()),
+            ClientEnd::Lost => {
+                Self::Lost("the connection closed before the marker arrived".to_owned())
+            }
             ClientEnd::Sliced { .. } => Self::Redundant,
             ClientEnd::Silent => Self::Silent,
         }

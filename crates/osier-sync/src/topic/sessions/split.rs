@@ -54,6 +54,7 @@ impl Split {
     /// sources finish at about the same time.
     fn assign(&mut self, most: usize, held: u64) -> Vec<Span> {
         let mut left = self.total.saturating_sub(held);
+        // Entries that running slices have yet to deliver are spoken for.
         for slice in self.slices.values() {
             let size = slice
                 .spans
@@ -65,7 +66,7 @@ impl Split {
         let mut share = left / 2;
         let mut taken = Vec::new();
         while let Some(spans) = &mut self.spans
-            && let Some(span) = spans.pop_if(|it| taken.len() < most && it.entries <= share)
+            && let Some(span) = spans.pop_if(|span| taken.len() < most && span.entries <= share)
         {
             share -= span.entries;
             taken.push(span);
@@ -75,7 +76,11 @@ impl Split {
 }
 
 impl Topic {
-    /// Called when a session's batch of `sent` entries is durable, of which `known` were held before.
+    /// Starts, widens or ends the split after a session's batch has become durable. The batch had
+    /// `sent` entries, of which `known` were held before.
+    ///
+    /// No session says where in the history it is. The share of known entries shows when one has
+    /// reached a part that another has already delivered.
     pub(crate) fn update_split(
         &mut self,
         (peer, key): (NodeId, SessionKey),
@@ -83,29 +88,42 @@ impl Topic {
         known: u64,
         cx: &mut Context<'_>,
     ) {
+        // Batches of helpers, of inbound sessions and of sessions that have ended also arrive here.
+        // Only a running outbound session for the whole history can be the main one.
         let is_full_session = cx
             .routes
             .session(key)
-            .is_some_and(|it| it.side == Side::Client);
+            .is_some_and(|route| route.side == Side::Client);
         if self.split.is_none() && is_full_session {
             self.split = self.worthwhile_split(peer, cx.now);
         }
         let Some(split) = &mut self.split else {
             return;
         };
-        if let Some(slice) = split.slices.get_mut(&peer).filter(|it| it.key == key) {
+        // The key tells the helper's current slice from an earlier one whose last batch was still
+        // in flight. A slice counts all entries, which measures how much of its spans is done. The
+        // split counts only new ones, which measures what the helpers have saved.
+        if let Some(slice) = split.slices.get_mut(&peer).filter(|slice| slice.key == key) {
             slice.stored += sent;
             split.stored += sent - known;
         }
         let provider = split.provider;
         let is_main = is_full_session && peer == split.provider;
+        // Gossip can deliver a few entries first, so only a majority of known ones counts.
         let is_repeating = known * 2 > sent;
+        // The main session has run into the helpers' entries, or the store is as large as the
+        // provider's snapshot. Neither is proof: both only say that little is left.
         let have_met = is_main && is_repeating || self.held.summary.set.count() >= split.total;
         if have_met && split.stored > 0 {
+            // The provider would send everything that the helpers have sent. Cancelling ends the
+            // split too, and the next session compares the histories and fetches only the gaps.
+            // If the helpers have added nothing, there is nothing to skip, and the session goes on.
             self.cancel_session(provider, SessionResult::Redundant, cx);
         } else if is_main {
+            // Each batch of the main session is a chance to replace helpers that have dropped out.
             self.recruit(cx);
         } else if is_repeating {
+            // This helper has reached entries that are already here.
             self.end_slice((peer, key), cx);
         }
     }
@@ -170,7 +188,10 @@ impl Topic {
         let peer = self.peer_mut(helper, cx.now);
         peer.has_helped = true;
         let addresses = peer.addresses.clone();
-        let Some(split) = self.split.as_mut().filter(|_| !self.stopping) else {
+        if self.stopping {
+            return;
+        }
+        let Some(split) = &mut self.split else {
             return;
         };
         let key = cx.next_session(helper, Side::Slice);
@@ -210,7 +231,7 @@ impl Topic {
         let total = self.split.as_ref().map_or(0, |split| split.total);
         match event {
             SessionEvent::Started { summary, .. } => {
-                // A ring, or another newcomer, would leave gaps.
+                // A replay node, or another newcomer, would leave gaps.
                 if !summary.coverage.is_complete() || summary.set.count() < total - total / 8 {
                     self.end_slice(session, cx);
                 }
@@ -241,15 +262,23 @@ impl Topic {
         missing: Vec<Span>,
         cx: &mut Context<'_>,
     ) {
-        let (Some(last), Some(split)) = (self.end_slice(session, cx), &mut self.split) else {
+        let Some(last) = self.end_slice(session, cx) else {
             return;
         };
+        let Some(split) = &mut self.split else {
+            return;
+        };
+        // A helper that delivered nothing of its spans gets no more. Its first slice has no spans,
+        // and is exempt.
         if last.stored == 0 && !last.spans.is_empty() {
             return;
         }
+        // The first answer divides the history for all helpers, so that their spans do not overlap.
         if split.spans.is_none() && !missing.is_empty() {
             split.spans = Some(missing);
         }
+        // A fast helper gets twice as many spans each time, which saves round trips. A slow one
+        // stays at its size, so it never holds much of the remaining work.
         let growth = if cx.now.since(last.opened) < limit::SLICE_DURATION {
             2
         } else {
@@ -273,9 +302,13 @@ impl Topic {
         let split = self.split.as_mut()?;
         let (_, slice) = split
             .slices
-            .extract_if(helper..=helper, |_, it| it.key == key)
+            .extract_if(helper..=helper, |_, slice| slice.key == key)
             .next()?;
-        if let (0, Some(spans)) = (slice.stored, &mut split.spans) {
+        // It is not known which part of a begun slice has arrived. The final session fetches the
+        // rest.
+        if slice.stored == 0
+            && let Some(spans) = &mut split.spans
+        {
             spans.extend(&slice.spans);
             spans.sort_unstable();
         }
@@ -285,17 +318,19 @@ impl Topic {
 
     /// Called when the session with `provider` ends.
     pub(crate) fn end_split(&mut self, provider: NodeId, cx: &mut Context<'_>) {
-        if let Some(split) = self.split.take_if(|it| it.provider == provider) {
-            split
-                .slices
-                .values()
-                .for_each(|slice| cancel(slice.key, cx));
+        if let Some(split) = self.split.take_if(|split| split.provider == provider) {
+            for slice in split.slices.values() {
+                cancel(slice.key, cx);
+            }
         }
     }
 
     /// The entries that helpers have contributed to the session with `provider`.
     pub(crate) fn helped(&self, provider: NodeId) -> u64 {
-        let split = self.split.as_ref().filter(|it| it.provider == provider);
+        let split = self
+            .split
+            .as_ref()
+            .filter(|split| split.provider == provider);
         split.map_or(0, |split| split.stored)
     }
 
@@ -305,7 +340,7 @@ impl Topic {
         let is_downloading = || {
             self.peers
                 .keys()
-                .any(|it| *it != node && self.is_transferring(*it, now))
+                .any(|other| *other != node && self.is_transferring(*other, now))
         };
         self.peers.get(&node).is_some_and(|peer| peer.has_helped)
             && (self.split.is_some() || is_downloading())
