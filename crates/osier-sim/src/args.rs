@@ -76,7 +76,8 @@ impl Args {
     pub(crate) fn knobs(&self, seed: u64) -> Knobs {
         let mut knobs = Knobs::draw(seed);
         for name in Knobs::NAMES {
-            if let (Some(only), Some(kind)) = (self.scenario, FaultKind::of_knob(name))
+            if let Some(only) = self.scenario
+                && let Some(kind) = FaultKind::of_knob(name)
                 && kind != only
             {
                 knobs.set(name, 0);

@@ -60,7 +60,7 @@ impl Bucket {
         let last = self
             .uploads
             .last()
-            .map_or(0, |it| it.marker.time.as_millis());
+            .map_or(0, |upload| upload.marker.time.as_millis());
         let time = upload.marker.time.max(Timestamp::from_millis(last + 1));
         upload.marker.time = time;
         self.uploads.push(upload);
@@ -96,7 +96,7 @@ impl Bucket {
             Some(Damage::ForeignSigner) => Signed::sign(&secret(2_002), marker),
             _ => Signed::sign(writer, marker),
         };
-        let wire = |at: usize| Some(Ok(chunks[at].iter().map(|it| it.to_wire()).collect()));
+        let wire = |at: usize| Some(Ok(chunks[at].iter().map(|entry| entry.to_wire()).collect()));
         let mut download: Download = choose(signed, checkpoint.clone(), &parts)
             .into_iter()
             .map(wire)
@@ -119,7 +119,10 @@ impl Bucket {
 }
 
 fn part(entries: &[Verified<Entry>]) -> Part {
-    let named: BTreeSet<_> = entries.iter().filter_map(|it| it.header().prev()).collect();
+    let named: BTreeSet<_> = entries
+        .iter()
+        .filter_map(|entry| entry.header().prev())
+        .collect();
     let hashes = || entries.iter().map(|entry| entry.hash());
     let newest = entries.iter().map(|entry| entry.order_key()).max();
     Part {

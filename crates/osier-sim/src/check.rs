@@ -1,6 +1,13 @@
 //! Checkers compare what nodes report with an independent record of what happened.
 //!
 //! `liveness` and `agreement` apply once the faults have stopped, all others at every step.
+//!
+//! | module | what it checks |
+//! | --- | --- |
+//! | `safety`, `granted` | acknowledged writes survive, and only allowed entries are stored |
+//! | `promise`, `resync`, `marker` | the events and session outcomes that a node reports |
+//! | `property`, `history`, `checkpoint` | "complete" is true of what the disks hold |
+//! | `liveness`, `agreement`, `exemption` | the nodes converge on the same entries |
 
 mod agreement;
 mod checkpoint;
@@ -54,7 +61,7 @@ impl Violation {
 pub(crate) struct Holdings {
     log: Vec<(EntryHash, OrderKey)>,
     at: BTreeMap<EntryHash, Lsn>,
-    /// A ring may have pruned entries below this key.
+    /// A replay node may have pruned entries below this key.
     floor: Option<OrderKey>,
     last: Lsn,
 }
@@ -169,7 +176,7 @@ impl Checks {
             .holdings
             .get(&(node, topic))
             .into_iter()
-            .flat_map(|it| &it.at);
+            .flat_map(|holdings| &holdings.at);
         held.filter(move |(_, at)| **at <= upto)
             .map(|(hash, _)| *hash)
     }

@@ -166,7 +166,7 @@ impl Crowd {
                 })
                 .collect(),
         };
-        let history = self.history.iter().filter(|_| holds);
+        let history = if holds { &self.history[..] } else { &[] };
         let number = index.to_le_bytes()[0];
         self.members.push(Member {
             node: MemoryNode::new(spec, MemorySource::with(number, history)),

@@ -146,7 +146,7 @@ impl Relay {
         let others = |node| {
             NODES
                 .into_iter()
-                .filter(|it| *it != node)
+                .filter(|other| *other != node)
                 .collect::<Vec<_>>()
         };
         if let Some(isolated) = self.isolated.take() {
@@ -202,9 +202,16 @@ impl Relay {
     ) -> bool {
         let is_request = groups::is_request(event);
         let decides_anywhere = !is_request || self.flaw == Some(Flaw::LastWriterWins);
-        let decider = groups(world, to).decider().filter(|_| !decides_anywhere);
+        let decider = if decides_anywhere {
+            None
+        } else {
+            groups(world, to).decider()
+        };
         let node = decider.and_then(|id| world.index_of(id)).unwrap_or(to);
-        let is_cut = node != to && self.isolated.is_some_and(|it| it == node || it == to);
+        let is_cut = node != to
+            && self
+                .isolated
+                .is_some_and(|isolated| isolated == node || isolated == to);
         if is_cut || !world.is_up(node) {
             return false;
         }
@@ -303,11 +310,11 @@ impl Relay {
         self.wait(world, 5 * SEC);
         converge(world, &cores);
         let readers = NODES.map(|node| self.oracle.readers(&index(world, node)));
-        if readers.iter().any(|it| *it != readers[0]) {
+        if readers.iter().any(|seen| *seen != readers[0]) {
             world.fail("the nodes disagree on who reads what".to_owned());
         }
         if !readers[0].is_empty()
-            && (!is_added || readers[0].iter().any(|it| !it.contains(&USERS[0])))
+            && (!is_added || readers[0].iter().any(|users| !users.contains(&USERS[0])))
         {
             world.fail("the relay's key cannot give a member access".to_owned());
         }
@@ -347,5 +354,5 @@ fn now(world: &World, node: NodeIndex) -> Seconds {
 
 fn is_complete(world: &World, node: NodeIndex) -> bool {
     let synced = world.state(node, 0).and_then(|state| state.synced);
-    synced.is_some_and(|it| it.coverage.is_complete() && it.as_of.is_none())
+    synced.is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none())
 }

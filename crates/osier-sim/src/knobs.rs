@@ -99,7 +99,7 @@ knobs! {
     late: 0,
     /// Nodes in the replay role.
     replays: 0,
-    /// Entries that a ring keeps.
+    /// Entries that a replay node keeps.
     ring: 30,
     /// Including the owner.
     archives: 1,
@@ -193,7 +193,8 @@ fn draw_shape(knobs: &mut Knobs, rng: &mut Rng) {
     knobs.burst = *rng.pick(&[1, 1, 2, 5, 12]);
     knobs.backlog = *rng.pick(&[0, 0, 0, 10, 50, 120]);
     knobs.rule = u64::from(rng.chance(25));
-    // Rings can disagree permanently on a hostile author's tips, which would block a majority.
+    // Replay nodes can disagree permanently on a hostile author's tips, which would block a
+    // majority.
     if knobs.replays == 0 && rng.chance(8) {
         knobs.rule = 2;
     }

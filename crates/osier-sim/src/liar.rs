@@ -73,8 +73,8 @@ pub enum Lie {
 }
 
 impl Lie {
-    /// The lies of random runs. [`Lie::FloodsKeepAlives`] is left to scenarios: its 7,500 messages per
-    /// session would use up the event budget that detects livelocks.
+    /// The lies of random runs. [`Lie::FloodsKeepAlives`] is left to scenarios: its 7,500 messages
+    /// per session would use up the event budget that detects livelocks.
     pub(crate) fn random_pool() -> impl Iterator<Item = Self> + Clone {
         Self::iter().filter(|lie| *lie != Self::FloodsKeepAlives)
     }

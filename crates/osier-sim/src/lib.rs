@@ -5,7 +5,7 @@
 //! | [`World`] | up to 40 | Do the promises hold under random or scripted faults? |
 //! | [`crowd`] | thousands | What do load and traffic look like at scale? |
 //! | [`model`] | three | Do the promises hold on every possible path? |
-//! | [`life`] | five, in a [`World`] | Does "complete" hold after every combination of mishaps? |
+//! | [`plot`] | five, in a [`World`] | Does "complete" hold after every combination of mishaps? |
 //! | [`groups`] | three relays, in a [`World`] | Does a private group ever reach an outsider? |
 //! | [`storage`] | one, and its bucket | Does uploading or offloading ever lose an entry? |
 //!
@@ -13,9 +13,9 @@
 //! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
-//! world plays them over its `network`, `gossip`, `disk`, `bucket` and `clock` models, with byzantine
-//! providers (`liar`) and hostile authors (`author`). `check` verifies safety at every step, and
-//! convergence after the faults stop. [`shrink()`] minimises a failure.
+//! world plays them over its `network`, `gossip`, `disk`, `bucket` and `clock` models, with
+//! byzantine providers (`liar`) and hostile authors (`author`). `check` verifies safety at every
+//! step, and convergence after the faults stop. [`shrink()`] minimises a failure.
 
 mod author;
 mod bucket;
@@ -29,12 +29,12 @@ mod gossip;
 pub mod groups;
 mod knobs;
 mod liar;
-pub mod life;
 mod memory_node;
 pub mod model;
 mod network;
 mod node;
 mod owner;
+pub mod plot;
 mod relay;
 mod replay;
 mod rng;

@@ -38,7 +38,9 @@ fn main() -> ExitCode {
     let Some((seed, outcome)) = totals.first_failure() else {
         return ExitCode::SUCCESS;
     };
-    if let (true, Some(violation)) = (args.groups, &outcome.violation) {
+    if args.groups
+        && let Some(violation) = &outcome.violation
+    {
         println!("seed {seed} fails {violation}");
         println!("replay: cargo xtask sim --groups --seeds 1 --from {seed}");
         return ExitCode::FAILURE;
@@ -91,7 +93,9 @@ fn run_all(args: &Args) -> Totals {
             }
             let seed = args.from.wrapping_add(at);
             let outcome = run_one(args, seed, &args.knobs(seed));
-            if let Some(violation) = outcome.violation.as_ref().filter(|_| args.keep_going) {
+            if args.keep_going
+                && let Some(violation) = &outcome.violation
+            {
                 println!("seed {seed} fails {violation}");
             }
             stop.fetch_or(

@@ -1,7 +1,7 @@
 //! A system small enough for model checking: one client, two providers and a faulty network.
 //!
 //! The client is a real engine. The providers are real session machines that may lie or crash.
-//! Machines cannot be cloned, so the search represents a state by its path and replays that on a
+//! Machines cannot be cloned, so the checker represents a state by its path and replays that on a
 //! new [`System`].
 //!
 //! Paths merge when their [`System::key`] is equal. It covers each actor's timed input history,
@@ -9,7 +9,7 @@
 //! equal futures; every replay verifies this by reaching the recorded key. Equivalent states may
 //! have different keys, which only costs time.
 //!
-//! A [`Budget`] of faults bounds the search. There is no depth limit.
+//! A [`Budget`] of faults bounds the exploration. There is no depth limit.
 
 mod provider;
 mod stream;
@@ -107,7 +107,7 @@ pub enum End {
     Provider,
 }
 
-/// The topic and entries of a search, signed once and shared by all states.
+/// The topic and entries of a model check, signed once and shared by all states.
 #[derive(Debug)]
 pub struct Fixture {
     ticket: Ticket,

@@ -23,7 +23,7 @@ pub(crate) const DIAL_STEP: Time = 500 * MS;
 
 /// One direction between two nodes.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Link {
+pub(crate) struct LinkFaults {
     /// The number of overlapping partitions that cut this link.
     pub(crate) cuts: u32,
     pub(crate) cut_at: Time,
@@ -85,7 +85,7 @@ pub(crate) struct Stream {
 
 #[derive(Debug)]
 pub(crate) struct Network {
-    links: BTreeMap<(NodeIndex, NodeIndex), Link>,
+    links: BTreeMap<(NodeIndex, NodeIndex), LinkFaults>,
     pub(crate) connections: BTreeMap<(NodeIndex, NodeIndex), Connection>,
     pub(crate) streams: BTreeMap<u64, Stream>,
     next: u64,
@@ -120,7 +120,7 @@ impl Network {
         }
     }
 
-    pub(crate) fn link(&mut self, from: NodeIndex, to: NodeIndex) -> &mut Link {
+    pub(crate) fn link(&mut self, from: NodeIndex, to: NodeIndex) -> &mut LinkFaults {
         self.links.entry((from, to)).or_default()
     }
 
@@ -130,7 +130,9 @@ impl Network {
     }
 
     pub(crate) fn passes(&self, from: NodeIndex, to: NodeIndex) -> bool {
-        self.links.get(&(from, to)).is_none_or(|it| it.cuts == 0)
+        self.links
+            .get(&(from, to))
+            .is_none_or(|link| link.cuts == 0)
     }
 
     pub(crate) fn draw_delay(&mut self) -> Time {
@@ -236,7 +238,10 @@ impl Network {
     }
 
     fn rate(&self, stream: u64, to_end: usize) -> u64 {
-        let from = self.streams.get(&stream).map(|it| it.ends[1 - to_end].node);
+        let from = self
+            .streams
+            .get(&stream)
+            .map(|open| open.ends[1 - to_end].node);
         *from
             .and_then(|node| self.uplinks.get(&node))
             .unwrap_or(&self.bytes_per_s)
@@ -253,7 +258,9 @@ impl Network {
     ) -> Option<Time> {
         let end = &mut self.streams.get_mut(&stream)?.ends[end];
         let link = self.downlinks.get_mut(&end.node)?;
-        if let (None, Some((_, Chunk::Bytes(bytes)))) = (end.admitted_at, end.chunks.front()) {
+        if end.admitted_at.is_none()
+            && let Some((_, Chunk::Bytes(bytes))) = end.chunks.front()
+        {
             link.busy_until =
                 link.busy_until.max(now) + bytes.len() as u64 * SEC / link.bytes_per_s;
             wake(*end.admitted_at.insert(link.busy_until));

@@ -22,7 +22,7 @@ use crate::{
 pub struct NodeSpec {
     pub role: Role,
     /// Entries to keep in the replay role.
-    pub ring: u64,
+    pub retained: u64,
     pub rule: Rule,
     pub trust: Vec<(NodeIndex, Rank, Role)>,
     /// Indexes of the topics to join.
@@ -39,7 +39,7 @@ impl NodeSpec {
     pub fn peer() -> Self {
         Self {
             role: Role::Peer,
-            ring: 0,
+            retained: 0,
             rule: Rule::StorageFirst,
             trust: Vec::new(),
             topics: vec![0],
@@ -57,10 +57,10 @@ impl NodeSpec {
         }
     }
 
-    pub fn replay(ring: u64) -> Self {
+    pub fn replay(retained: u64) -> Self {
         Self {
             role: Role::Replay,
-            ring,
+            retained,
             ..Self::peer()
         }
     }
@@ -143,7 +143,10 @@ pub(crate) struct Sleep {
 
 impl Running {
     pub(crate) fn client_sessions(&self) -> usize {
-        self.sessions.values().filter(|it| it.end == CLIENT).count()
+        self.sessions
+            .values()
+            .filter(|transport| transport.end == CLIENT)
+            .count()
     }
 }
 

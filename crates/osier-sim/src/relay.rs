@@ -2,6 +2,13 @@
 //!
 //! Users react to, replace and delete events, and request to vanish. Some events reach several
 //! nodes, and some items are invalid. The real index shares the log's transactions and faults.
+//!
+//! The simulator runs relays because tests of a single store cannot show that the index survives
+//! real sync batches, crashes and pruning, or that nodes with the same entries show the same
+//! events. So in some seeds every node keeps the real event index on its simulated disk. The index
+//! is checked at every start, and against the oracle after convergence. A replay node may lack old
+//! deletions, so its index is compared only with its own log. Client connections and live delivery
+//! are not simulated; `osier-relay` tests them.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -127,10 +134,10 @@ impl NostrWorkload {
 /// Deletes an event or its address, as its author or another user.
 fn deletion(user: u8, at: u64, target: &Event, is_own: bool) -> Event {
     let own = (0..=USERS).find(|user| testing::pubkey(*user) == target.pubkey());
-    let user = own.filter(|_| is_own).unwrap_or(user);
+    let user = if is_own { own.unwrap_or(user) } else { user };
     match target.address() {
-        Some(it) => {
-            let address = format!("{}:{}:{}", it.kind.get(), it.pubkey, it.d);
+        Some(address) => {
+            let address = format!("{}:{}:{}", address.kind.get(), address.pubkey, address.d);
             testing::event(user, at, 5, &[&["a", &address]], "")
         }
         None => testing::event(user, at, 5, &[&["e", &target.id().to_string()]], ""),
@@ -237,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_of_a_seed_have_something_to_do_with_each_other() {
+    fn events_of_a_seed_refer_to_each_other() {
         let mut events = NostrWorkload::new(3);
         let items: Vec<Bytes> = (0..200).flat_map(|_| events.items()).collect();
         let known = items.iter().filter(|item| events.known.contains_key(*item));
@@ -245,10 +252,14 @@ mod tests {
         assert!(known < items.len() && known > items.len() * 3 / 4);
         assert!(events.known.len() < known);
         let mut oracle = Oracle::default();
-        events.order.iter().for_each(|it| oracle.receive(it));
+        events.order.iter().for_each(|event| oracle.receive(event));
         let served = oracle.matching(&Filter::default(), &everyone(), seconds(COMPARED));
         assert!(!served.is_empty() && served.len() * 2 < events.known.len());
-        let kinds = |kind| served.iter().any(|it| it.kind() == EventKind::new(kind));
+        let kinds = |kind| {
+            served
+                .iter()
+                .any(|event| event.kind() == EventKind::new(kind))
+        };
         assert!(kinds(1) && kinds(5) && kinds(30_000));
     }
 }

@@ -130,7 +130,7 @@ fn plan_outsiders(world: &mut World, knobs: &Knobs, first: NodeIndex) {
     }
 }
 
-/// Node 0 owns the topics. Archives come first, then peers, rings and liars.
+/// Node 0 owns the topics. Archives come first, then peers, replay nodes and liars.
 fn role_of(node: u64, knobs: &Knobs) -> Role {
     if node < knobs.archives || node >= knobs.nodes {
         Role::Archive
@@ -141,13 +141,13 @@ fn role_of(node: u64, knobs: &Knobs) -> Role {
     }
 }
 
-/// A node trusts all archives, rings and liars, and with `mutual` everyone.
+/// A node trusts all archives, replay nodes and liars, and with `mutual` everyone.
 fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
     let number = index as u64;
     let is_liar = number >= knobs.nodes;
     let mut spec = NodeSpec {
         role: role_of(number, knobs),
-        ring: knobs.ring,
+        retained: knobs.ring,
         ..NodeSpec::peer()
     };
     if is_liar {
@@ -180,7 +180,9 @@ fn run_faults(world: &mut World) {
     let end = world.knobs.fault_s * SEC + SEC;
     let deaf = (world.knobs.final_lag == 1).then(|| world.nodes_honest() - 1);
     world.run_until(end);
-    if let Some(node) = deaf.filter(|_| world.violation().is_none()) {
+    if let Some(node) = deaf
+        && world.violation().is_none()
+    {
         // It misses the final writes and gets only a lag notice.
         world.drop_gossip(node, true);
     }

@@ -78,14 +78,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn candidates_go_towards_calm() {
+    fn shrink_candidates_have_fewer_faults() {
         assert_eq!(candidates(8, 0), [0, 4, 7]);
         assert_eq!(candidates(1, 0), [0]);
         assert!(candidates(2, 2).is_empty());
     }
 
     #[test]
-    fn only_what_differs_from_the_seed_is_in_the_command() {
+    fn the_replay_command_names_only_changed_knobs() {
         let mut knobs = Knobs::draw(3);
         assert_eq!(command(3, &knobs), "cargo xtask sim --seeds 1 --from 3");
         knobs.crashes = 99;

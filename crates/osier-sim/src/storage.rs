@@ -1,4 +1,4 @@
-//! One node's real store, uploader and tier, against a faulty bucket and a wrong clock.
+//! One node's real store, uploader and offloading, against a faulty bucket and a wrong clock.
 //!
 //! An acknowledged entry *survives* while its bytes are on the node's disk or in any object of the
 //! bucket, listed or not. Two properties are checked against those bytes:
@@ -75,8 +75,8 @@ impl Run {
     fn new(seed: u64, flaw: Option<Flaw>) -> Self {
         let mut rng = Rng::new(seed, RngStream::Workload);
         let service = MemoryService::default();
-        let ring = rng.chance(70).then(|| rng.range(2, 12));
-        let node = Node::new(service.clone(), WallClock::right(), ring, flaw);
+        let retained = rng.chance(70).then(|| rng.range(2, 12));
+        let node = Node::new(service.clone(), WallClock::right(), retained, flaw);
         Self {
             survivors: Survivors::new(node.archive()),
             rng,

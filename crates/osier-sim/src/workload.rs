@@ -213,9 +213,11 @@ fn plan_mishaps(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let archives = usize::try_from(knobs.archives.max(1)).expect("few nodes");
     let mut plan = Vec::new();
-    for node in (1..archives).filter(|_| knobs.grants == 1) {
-        let mishap = Mishap::Grant;
-        plan.push((rng.below(end / 8), Action::Mishap { node, mishap }));
+    if knobs.grants == 1 {
+        for node in 1..archives {
+            let mishap = Mishap::Grant;
+            plan.push((rng.below(end / 8), Action::Mishap { node, mishap }));
+        }
     }
     for _ in 0..knobs.mishaps {
         let among = if rng.chance(75) { archives } else { honest };

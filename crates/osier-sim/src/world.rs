@@ -1,6 +1,15 @@
 //! The fault simulator: nodes, network, gossip, disks and clocks on one event queue.
 //!
 //! Each event and its immediate effects finish before the next, so the seed determines the run.
+//!
+//! | module | what it does |
+//! | --- | --- |
+//! | `dispatch`, `disk`, `bucket` | runs the engines, and executes their commits and reads |
+//! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
+//! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
+//! | `announce`, `claim`, `relay` | feeds the checks |
+//! | `probe`, `meter` | shows scenarios what has happened |
+//! | `flaw` | deliberate bugs that the checks must find |
 
 macro_rules! trace {
     ($world:ident, $node:expr, $($format:tt)*) => {

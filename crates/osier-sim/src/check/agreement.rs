@@ -22,9 +22,9 @@ impl World {
                 ));
             }
             let mut differing = differing(&tips, &their_tips);
-            // A ring may permanently keep a different branch of a forked chain.
-            let rings = [*first, *node].map(|n| self.checks.floor(n, id).is_some());
-            if rings.contains(&true) {
+            // A replay node may permanently keep a different branch of a forked chain.
+            let has_pruned = [*first, *node].map(|n| self.checks.floor(n, id).is_some());
+            if has_pruned.contains(&true) {
                 let both = [*first, *node];
                 differing.retain(|author| {
                     !self.is_hostile(author)

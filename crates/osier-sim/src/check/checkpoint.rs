@@ -27,7 +27,8 @@ impl Checks {
     pub(crate) fn uploaded(
         &mut self,
         now: Time,
-        (writer, id): (NodeIndex, NodeId),
+        writer: NodeIndex,
+        id: NodeId,
         topic: TopicId,
         time: Timestamp,
     ) {
@@ -42,8 +43,11 @@ impl Checks {
     /// Returns what is wrong with `node` relying on this checkpoint.
     pub(super) fn refutes_checkpoint(
         &mut self,
-        (writer, time): (NodeId, Timestamp),
-        (node, topic, upto): (NodeIndex, TopicId, Lsn),
+        writer: NodeId,
+        time: Timestamp,
+        node: NodeIndex,
+        topic: TopicId,
+        upto: Lsn,
     ) -> Option<String> {
         let Some(upload) = self.checkpoints.uploads.get(&(writer, time)) else {
             return Some("it was never uploaded".to_owned());

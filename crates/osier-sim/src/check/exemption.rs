@@ -1,11 +1,11 @@
-//! Exemptions from the agreement check for rings, after a disk was lost or a liar left.
+//! Exemptions from the agreement check for replay nodes, after a disk was lost or a liar left.
 
 use osier_core::{EntryHash, NodeId};
 
 use crate::{event::NodeIndex, world::World};
 
-/// Whether `author` lost its disk and forked its chain by writing before it had resynced. A ring
-/// that pruned one branch cannot detect the fork (`STO-12`).
+/// Whether `author` lost its disk and forked its chain by writing before it had resynced. A replay
+/// node that pruned one branch cannot detect the fork (`STO-12`).
 pub(super) fn has_forked(
     world: &World,
     nodes: [NodeIndex; 2],

@@ -121,15 +121,15 @@ impl Checks {
         let Some(owner) = self.owners.get(&topic).copied() else {
             return;
         };
-        let (Some(holdings), false) = (
-            self.holdings.get(&(node, topic)),
-            self.is_liar(node) || self.outsiders[node],
-        ) else {
+        if self.is_liar(node) || self.outsiders[node] {
+            return;
+        }
+        let Some(holdings) = self.holdings.get(&(node, topic)) else {
             return;
         };
         let none = Grants::default();
         let grants = self.grants.get(&(node, topic)).unwrap_or(&none);
-        // Below its floor, a ring holds only tips.
+        // Below its floor, a replay node holds only tips.
         let floor = holdings.floor.unwrap_or(OrderKey::MIN);
         let wrong = holdings.at.keys().find(|hash| {
             let entry = self.known.get(hash);

@@ -1,5 +1,6 @@
 //! On a healthy network, news spreads: a complete node holds all entries that any honest archive
-//! held long enough for others to learn of them. `property` has the bound that holds on any network.
+//! held long enough for others to learn of them. `property` has the bound that holds on any
+//! network.
 
 use std::collections::BTreeMap;
 

@@ -25,22 +25,27 @@ const DECIDED_WITHIN: Time = 10 * SEC;
 pub(crate) struct Waits(BTreeMap<(NodeIndex, usize), Time>);
 
 impl Waits {
-    /// Says which node has waited for too long. Runs with faulty links, disks or buckets have only the bound
-    /// of [`CONVERGED_WITHIN`], because their retries have backed off.
+    /// Says which node has waited for too long. Runs with faulty links, disks or buckets have only
+    /// the bound of [`CONVERGED_WITHIN`], because their retries have backed off.
     pub(crate) fn observe(&mut self, world: &World, core: &Core) -> Option<String> {
         let is_ready = world.knobs.mishaps > 0
             && !world.has_damaged_bucket()
             && core
                 .nodes
                 .iter()
-                .all(|it| world.reaches_archives(*it, core.topic))
+                .all(|node| world.reaches_archives(*node, core.topic))
             && world.disagreement(&core.nodes, core.topic).is_none();
         for node in &core.nodes {
-            let step = world.detail(*node, core.topic).and_then(|it| it.next_step);
+            let step = world
+                .detail(*node, core.topic)
+                .and_then(|detail| detail.next_step);
             let unsynced = world.unsynced(*node, core.topic);
-            let Some(what) = unsynced.filter(|_| is_ready && step.is_none()) else {
-                self.0.remove(&(*node, core.topic));
-                continue;
+            let what = match unsynced {
+                Some(what) if is_ready && step.is_none() => what,
+                _ => {
+                    self.0.remove(&(*node, core.topic));
+                    continue;
+                }
             };
             let since = *self.0.entry((*node, core.topic)).or_insert(world.now());
             if world.now() - since > DECIDED_WITHIN {
@@ -78,7 +83,10 @@ impl World {
         let Some(state) = self.state(node, topic) else {
             return Some(format!("n{node} does not run"));
         };
-        let is_current = state.synced.as_ref().is_none_or(|it| it.as_of.is_none());
+        let is_current = state
+            .synced
+            .as_ref()
+            .is_none_or(|synced| synced.as_of.is_none());
         if state.phase == TopicPhase::Synced && is_current || !self.can_be_synced(node, topic) {
             return None;
         }
@@ -91,7 +99,7 @@ impl World {
             )
         });
         let providers: Vec<String> = providers.collect();
-        let step = self.detail(node, topic).and_then(|it| it.next_step);
+        let step = self.detail(node, topic).and_then(|detail| detail.next_step);
         Some(format!(
             "n{node} is {:?} with {providers:?}, next {step:?}",
             state.phase
@@ -122,17 +130,22 @@ impl World {
         let providers = self
             .state(node, topic)
             .into_iter()
-            .flat_map(|it| it.providers);
-        let archives = providers.filter(|it| it.trusted && it.role == Role::Archive);
-        archives.filter_map(|it| self.index_of(it.node)).collect()
+            .flat_map(|state| state.providers);
+        let archives =
+            providers.filter(|provider| provider.trusted && provider.role == Role::Archive);
+        archives
+            .filter_map(|archive| self.index_of(archive.node))
+            .collect()
     }
 
     fn reaches_archives(&self, node: NodeIndex, topic: usize) -> bool {
         let mut providers = self
             .state(node, topic)
             .into_iter()
-            .flat_map(|it| it.providers);
-        providers.all(|it| it.connected || !it.trusted || it.role != Role::Archive)
+            .flat_map(|state| state.providers);
+        providers.all(|provider| {
+            provider.connected || !provider.trusted || provider.role != Role::Archive
+        })
     }
 
     pub(crate) fn is_answering(&self, core: &[NodeIndex]) -> bool {

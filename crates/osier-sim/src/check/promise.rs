@@ -10,13 +10,13 @@ use crate::{
     event::NodeIndex,
 };
 
-/// Allowed silence while searching for a provider or starting a session (`POL-17`).
+/// Allowed silence while waiting for a provider or starting a session (`POL-17`).
 const START: Time = 5 * SEC;
 
 /// Allowed silence after progress.
 const PROGRESS: Time = 5 * SEC;
 
-/// Allowed silence in total, across a search and several unhelpful providers.
+/// Allowed silence in total, across a provider wait and several unhelpful providers.
 const ANSWER: Time = 20 * SEC;
 
 impl Checks {
@@ -42,7 +42,7 @@ impl Checks {
         }
     }
 
-    /// Extends the deadline for a new session or provider search (`POL-17`).
+    /// Extends the deadline for a new session or provider wait (`POL-17`).
     pub(crate) fn asked(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {
             watch.asked(now, self.slack);
@@ -113,9 +113,7 @@ impl Checks {
         synced: &Synced,
     ) {
         if let Some(time) = synced.as_of {
-            if let Some(what) =
-                self.refutes_checkpoint((synced.provider, time), (node, topic, upto))
-            {
+            if let Some(what) = self.refutes_checkpoint(synced.provider, time, node, topic, upto) {
                 self.fail(
                     now,
                     format!("n{node}: HistorySynced by a bucket, and {what}"),

@@ -3,14 +3,15 @@
 //! When a node reports complete, it holds every entry that was durable on any trusted archive when
 //! its proof began, and everything that any trusted archive has announced to it. It holds their
 //! text too, unless it dropped that itself or reports it as withheld. There are two exceptions:
-//! entries that an archive listed as away took after its `since`, and entries that a person declared
-//! lost. `complete_until` and `as_of` are the same claim about an earlier time.
+//! entries that an archive listed as away took after its `since`, and entries that a person
+//! declared lost. `complete_until` and `as_of` are the same claim about an earlier time.
 //!
-//! A topic's owner may choose a rule that asks for agreement, so that one liar cannot block it. Under
-//! such a rule, the archives that confirm the claim outvote the announcements of fewer that are away.
+//! A topic's owner may choose a rule that asks for agreement, so that one liar cannot block it.
+//! Under such a rule, the archives that confirm the claim outvote the announcements of fewer that
+//! are away.
 //!
-//! "Away since" is a claim too: the archive went out of reach while another one was running. The same
-//! goes for a disk that was wiped or restored, since the new one does not answer for it.
+//! "Away since" is a claim too: the archive went out of reach while another one was running. The
+//! same goes for a disk that was wiped or restored, since the new one does not answer for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -127,7 +128,8 @@ impl Truth {
     /// A node stops trusting an archive, or loses its disk, and with that what it was told.
     pub(crate) fn forgot(&mut self, node: NodeIndex, archive: Option<NodeIndex>) {
         for ((of, _), announced) in &mut self.announced {
-            announced.retain(|(by, _), _| *of != node || archive.is_some_and(|it| it != *by));
+            announced
+                .retain(|(by, _), _| *of != node || archive.is_some_and(|archive| archive != *by));
         }
     }
 
@@ -206,7 +208,10 @@ impl Checks {
                 && !self.truth.seen_leaving.contains(archive)
                 && heard.any(|((by, _), at)| by == *archive && at < replaced)
         });
-        let (archive, _) = unaccounted.next().filter(|_| !self.has_liars())?;
+        let (archive, _) = unaccounted.next()?;
+        if self.has_liars() {
+            return None;
+        }
         Some(format!(
             "no running archive saw the earlier disk of n{archive} go away"
         ))

@@ -29,7 +29,10 @@ impl ResyncCheck {
         match event {
             SyncEvent::Behind { .. } => {
                 let under_way = std::mem::take(&mut self.begun);
-                self.begun = under_way.into_iter().map(|(it, _)| (it, false)).collect();
+                self.begun = under_way
+                    .into_iter()
+                    .map(|(session, _)| (session, false))
+                    .collect();
                 self.behind = true;
                 self.asked = false;
             }

@@ -20,7 +20,8 @@ const DISK_QUEUE_MAX: usize = 20_000;
 impl Checks {
     pub(crate) fn stored(
         &mut self,
-        (now, wall): (Time, Timestamp),
+        now: Time,
+        wall: Timestamp,
         node: NodeIndex,
         results: &Outcomes,
     ) {
@@ -41,7 +42,7 @@ impl Checks {
         for (topic, mut new) in appended {
             new.sort_unstable();
             let holdings = self.holdings.entry((node, topic)).or_default();
-            // A ring stores a pruned entry again when a revocation makes it a tip.
+            // A replay node stores a pruned entry again when a revocation makes it a tip.
             let may_return = holdings.floor.is_some() && self.owners.contains_key(&topic);
             let mut wrong = None;
             for (lsn, hash) in &new {
@@ -115,7 +116,8 @@ impl Checks {
     /// A restart must preserve everything stored. A write interrupted by a crash may survive too.
     pub(crate) fn started(
         &mut self,
-        (now, wall): (Time, Timestamp),
+        now: Time,
+        wall: Timestamp,
         node: NodeIndex,
         storage: &Storage,
         topics: &[TopicId],

@@ -205,9 +205,8 @@ impl Crowd {
             return;
         };
         let endpoint = endpoints[end];
-        if let Some(key) = endpoint
-            .key
-            .filter(|_| self.is_current(endpoint.node, endpoint.epoch))
+        if let Some(key) = endpoint.key
+            && self.is_current(endpoint.node, endpoint.epoch)
         {
             self.handle_session(endpoint.node, key, SessionInput::Closed);
         }

@@ -1,8 +1,8 @@
 //! Who may read a message, from what each node knew when it accepted an event.
 //!
 //! A *restriction* is a request that makes the group private or removes a user. Take those that the
-//! accepting node knew when it took a message, and those that the serving node knows now. Each binds
-//! the reader until it is lifted by a request that knew of it, and whose author was not being
+//! accepting node knew when it took a message, and those that the serving node knows now. Each
+//! binds the reader until it is lifted by a request that knew of it, and whose author was not being
 //! removed at the same time.
 
 use std::{collections::BTreeSet, sync::LazyLock};
@@ -77,30 +77,30 @@ impl Oracle {
         let stored = self.stored(&view);
         let messages = self.messages(&stored);
         messages
-            .map(|it| readers_of(&it.event, index, &view))
+            .map(|message| readers_of(&message.event, index, &view))
             .collect()
     }
 
     fn is_public(&self, known: &BTreeSet<EventId>) -> bool {
-        let privacy = |it: &Accepted| match it.meaning {
+        let privacy = |accepted: &Accepted| match accepted.meaning {
             Meaning::Create { is_private } | Meaning::Edit { is_private } => Some(is_private),
             _ => None,
         };
         self.is_granted(
             known,
-            |it| privacy(it) == Some(false),
-            |it| privacy(it) == Some(true),
+            |accepted| privacy(accepted) == Some(false),
+            |accepted| privacy(accepted) == Some(true),
         )
     }
 
     fn is_member(&self, reader: u8, known: &BTreeSet<EventId>) -> bool {
-        let adds = |it: &Accepted| match it.meaning {
+        let adds = |accepted: &Accepted| match accepted.meaning {
             Meaning::Add { user, .. } => user == reader,
-            Meaning::Create { .. } => it.event.pubkey() == key(reader),
+            Meaning::Create { .. } => accepted.event.pubkey() == key(reader),
             _ => false,
         };
-        self.is_granted(known, adds, |it| {
-            it.meaning == Meaning::Remove { user: reader }
+        self.is_granted(known, adds, |accepted| {
+            accepted.meaning == Meaning::Remove { user: reader }
         })
     }
 
@@ -113,9 +113,10 @@ impl Oracle {
     ) -> bool {
         let all = || self.accepted.iter();
         let valid: Vec<_> = all()
-            .filter(|it| grants(it) && self.had_right(it, known))
+            .filter(|accepted| grants(accepted) && self.had_right(accepted, known))
             .collect();
-        let mut restrictions = all().filter(|it| restricts(it) && known.contains(&it.event.id()));
+        let mut restrictions =
+            all().filter(|accepted| restricts(accepted) && known.contains(&accepted.event.id()));
         let is_lifted = |restriction: &Accepted| {
             let id = restriction.event.id();
             valid.iter().any(|grant| grant.past.contains(&id))
@@ -125,11 +126,11 @@ impl Oracle {
 
     /// Whether no known removal of a request's author is concurrent with it.
     fn had_right(&self, request: &Accepted, known: &BTreeSet<EventId>) -> bool {
-        let removes_author = |it: &Accepted| matches!(it.meaning, Meaning::Remove { user } if key(user) == request.event.pubkey());
+        let removes_author = |accepted: &Accepted| matches!(accepted.meaning, Meaning::Remove { user } if key(user) == request.event.pubkey());
         let mut removals = self
             .accepted
             .iter()
-            .filter(|it| known.contains(&it.event.id()) && removes_author(it));
+            .filter(|accepted| known.contains(&accepted.event.id()) && removes_author(accepted));
         removals.all(|removal| {
             removal.past.contains(&request.event.id()) || request.past.contains(&removal.event.id())
         })
@@ -139,12 +140,12 @@ impl Oracle {
         let messages = self
             .accepted
             .iter()
-            .filter(|it| it.meaning == Meaning::Message);
-        messages.filter(|it| stored.contains(&it.event.id()))
+            .filter(|accepted| accepted.meaning == Meaning::Message);
+        messages.filter(|message| stored.contains(&message.event.id()))
     }
 
     fn stored(&self, view: &EventView) -> BTreeSet<EventId> {
-        let events = self.accepted.iter().map(|it| &it.event);
+        let events = self.accepted.iter().map(|accepted| &accepted.event);
         let is_stored = |event: &&Event| {
             view.admit(event, Seconds::ZERO)
                 .expect("memory can be read")

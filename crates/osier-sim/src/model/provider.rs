@@ -164,7 +164,7 @@ impl Provider {
         };
         for outgoing in liar.corrupt(message, &mut self.memory, &mut self.rng) {
             match outgoing {
-                // The search chooses the delay.
+                // The checker chooses the delay.
                 Outgoing::Message(message) | Outgoing::Later(message, _) => {
                     self.outgoing.push((key, Frame::Message(message)));
                 }

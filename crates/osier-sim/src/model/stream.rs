@@ -1,4 +1,4 @@
-//! A stream between the client and an archive, whose messages the search can reorder.
+//! A stream between the client and an archive, whose messages the checker can reorder.
 
 use osier_session::{Message, encode_frame};
 use osier_sync::{SessionInput, SessionKey};

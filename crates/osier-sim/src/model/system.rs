@@ -40,7 +40,8 @@ pub enum Failure {
     Ends(String),
 }
 
-/// The properties that the search checks. Each flag says that its event was emitted at least once.
+/// The properties that the checker verifies. Each flag says that its event was emitted at least
+/// once.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Properties {
     /// A violation ends the path.
@@ -398,7 +399,7 @@ impl System {
     /// Explains why `synced` is false, if it is.
     fn lacking(&self, synced: &osier_status::Synced) -> Option<String> {
         if synced.coverage != Coverage::Complete {
-            return Some("no archive here is a ring".to_owned());
+            return Some("no archive here is a replay node".to_owned());
         }
         let provider = self.provider_of(synced.provider);
         if provider.is_some_and(|provider| !self.providers[provider].completeness.is_complete()) {

@@ -62,7 +62,7 @@ pub fn render_path(setup: &Setup, fixture: &std::sync::Arc<Fixture>, path: &[Ste
             .properties()
             .failure
             .iter()
-            .map(|it| format!("    {it}")),
+            .map(|failure| format!("    {failure}")),
     );
     lines.join("\n")
 }

@@ -26,7 +26,7 @@ impl Survivors {
                 let entries = self.archive.entries_in(object).into_iter();
                 entries
                     .flat_map(SignedEntry::parse)
-                    .map(|it| it.hash())
+                    .map(|entry| entry.hash())
                     .collect()
             };
             let hashes = self.known.entry(blake3::hash(object).into());

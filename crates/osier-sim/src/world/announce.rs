@@ -81,7 +81,7 @@ impl World {
     fn record_signed(&mut self, signer: NodeIndex, topic: TopicId, ids: &[u64]) {
         let upto = self
             .topic_state(signer, topic)
-            .map_or(Lsn::START, |it| it.upto);
+            .map_or(Lsn::START, |state| state.upto);
         let announcement = Announcement {
             signer,
             topic,

@@ -47,7 +47,9 @@ impl World {
             checkpoint,
             log: read_log(&*view, Lsn::START).into_values().collect(),
         };
-        let is_recovering = self.detail(index, 0).is_some_and(|it| it.is_recovering);
+        let is_recovering = self
+            .detail(index, 0)
+            .is_some_and(|detail| detail.is_recovering);
         let node = &self.nodes[index];
         let bucket = self.buckets.entry(index).or_default();
         if !is_recovering {
@@ -59,8 +61,7 @@ impl World {
                 .peers;
         }
         let time = bucket.upload(upload);
-        self.checks
-            .uploaded(self.now, (index, node.id), topic, time);
+        self.checks.uploaded(self.now, index, node.id, topic, time);
     }
 
     pub(crate) fn has_damaged_bucket(&self) -> bool {
@@ -85,7 +86,12 @@ impl World {
         let ticket = &self.topics[0];
         keep_record(&node.storage, ticket, &node.spec, false);
         let mut batch = Batch::new();
-        for member in self.buckets.get(&index).iter().flat_map(|it| &it.members) {
+        for member in self
+            .buckets
+            .get(&index)
+            .iter()
+            .flat_map(|bucket| &bucket.members)
+        {
             batch.keep_note(ticket.topic(), Note::Peer(member.clone()));
         }
         node.storage.put(&batch);
@@ -98,8 +104,8 @@ impl World {
     pub(super) fn finish_restoring(&mut self, index: NodeIndex) {
         let id = self.node_id(index);
         let state = self.state(index, 0).expect("it runs");
-        let own = state.buckets.iter().find(|it| it.writer == id);
-        match own.map(|it| it.outcome) {
+        let own = state.buckets.iter().find(|bucket| bucket.writer == id);
+        match own.map(|bucket| bucket.outcome) {
             _ if state.has_everything => {}
             Some(BucketOutcome::Verified) => {
                 self.command(index, 0, |command, topic| Input::DeclareRestored {

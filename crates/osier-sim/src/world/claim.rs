@@ -17,7 +17,8 @@ impl World {
     pub(super) fn check_complete(
         &mut self,
         index: NodeIndex,
-        (topic, upto): (TopicId, Lsn),
+        topic: TopicId,
+        upto: Lsn,
         synced: &Synced,
     ) {
         let Some(state) = self.topic_state(index, topic) else {
@@ -56,9 +57,10 @@ impl World {
         if !matches!(spec.rule, Rule::StrictMajority | Rule::Quorum { .. }) {
             return 0;
         }
-        let is_away = |node| away.iter().any(|it| it.node == node);
+        let is_away = |node| away.iter().any(|archive| archive.node == node);
         let providers = state.providers.iter();
-        let present = providers.filter(|it| it.trusted && it.connected && !is_away(it.node));
+        let present = providers
+            .filter(|provider| provider.trusted && provider.connected && !is_away(provider.node));
         present.count() + usize::from(spec.role == Role::Archive)
     }
 
@@ -66,7 +68,7 @@ impl World {
     fn out_of_reach(&self, state: &TopicState, claim: &Claim) -> Vec<(NodeIndex, Timestamp)> {
         let is_connected = |archive: NodeIndex| {
             let mut providers = state.providers.iter();
-            providers.any(|it| it.node == self.node_id(archive) && it.connected)
+            providers.any(|provider| provider.node == self.node_id(archive) && provider.connected)
         };
         let away = claim
             .archives
@@ -78,10 +80,10 @@ impl World {
 
     /// Checks a node's `complete_until`, which it reports in every phase.
     pub(super) fn check_complete_until(&mut self, index: NodeIndex, topic: TopicId) {
-        let (Some(state), Some(detail)) = (
-            self.topic_state(index, topic),
-            self.topic_detail(index, topic),
-        ) else {
+        let Some(state) = self.topic_state(index, topic) else {
+            return;
+        };
+        let Some(detail) = self.topic_detail(index, topic) else {
             return;
         };
         let Some(until) = detail.complete_until else {
@@ -152,10 +154,14 @@ impl World {
         away: &[Away],
     ) -> Vec<(NodeIndex, Option<Timestamp>)> {
         let providers = state.providers.iter();
-        let archives = providers.filter(|it| it.trusted && it.role == Role::Archive);
+        let archives =
+            providers.filter(|provider| provider.trusted && provider.role == Role::Archive);
         let listed = archives.filter_map(|archive| {
-            let since = away.iter().find(|it| it.node == archive.node);
-            Some((self.index_of(archive.node)?, since.map(|it| it.since)))
+            let since = away.iter().find(|absent| absent.node == archive.node);
+            Some((
+                self.index_of(archive.node)?,
+                since.map(|absent| absent.since),
+            ))
         });
         listed.collect()
     }
@@ -185,7 +191,9 @@ impl World {
     /// Records that a node goes out of reach of all others, or only of one.
     pub(super) fn goes_out_of_reach(&mut self, index: NodeIndex, of: Option<NodeIndex>) {
         for up in self.nodes.iter_mut().filter_map(|node| node.up.as_mut()) {
-            if let Some(sleep) = up.sleep.as_mut().filter(|_| of.is_none()) {
+            if let Some(sleep) = &mut up.sleep
+                && of.is_none()
+            {
                 sleep.missed.push(index);
             }
         }
@@ -199,7 +207,7 @@ impl World {
         if (0..self.nodes.len()).any(|other| is_witness(&other)) {
             // Nobody can tell a clone from its original by the link.
             for node in
-                (0..self.nodes.len()).filter(|it| self.nodes[*it].id == self.nodes[index].id)
+                (0..self.nodes.len()).filter(|other| self.nodes[*other].id == self.nodes[index].id)
             {
                 self.checks.truth.was_seen_leaving(node);
             }

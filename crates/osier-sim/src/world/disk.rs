@@ -57,14 +57,14 @@ impl World {
             self.checks.asked(self.now, index, commit.topic);
         }
         let wall = node.clock.read(self.now).wall;
-        self.checks.stored((self.now, wall), index, &results);
+        self.checks.stored(self.now, wall, index, &results);
         if node.spec.role == Role::Replay {
             self.prune(index, &commits, &mut results);
         }
         results
     }
 
-    /// Prunes a ring as part of the same write.
+    /// Prunes the topics of a replay node as part of the same write.
     fn prune(&mut self, index: NodeIndex, commits: &[Commit], results: &mut Outcomes) {
         let node = &self.nodes[index];
         let wall = node.clock.read(self.now).wall.as_millis();
@@ -72,7 +72,7 @@ impl World {
             .iter_mut()
             .flat_map(|(_, result)| result.iter_mut().flatten())
         {
-            let mut of_topic = commits.iter().filter(|it| it.topic == report.topic);
+            let mut of_topic = commits.iter().filter(|commit| commit.topic == report.topic);
             let last = of_topic.next_back().and_then(|commit| commit.unreplicated);
             let unreplicated = last.map(|(author, from)| Unreplicated { author, from });
             let pruned = node

@@ -91,7 +91,7 @@ impl World {
                 trace!(self, index, "-> {event:?} upto {}", upto.get());
                 if let SyncEvent::HistorySynced(synced) = &event {
                     self.check_status(index, topic, synced.coverage);
-                    self.check_complete(index, (topic, upto), synced);
+                    self.check_complete(index, topic, upto, synced);
                 }
                 if matches!(
                     event,

@@ -286,12 +286,15 @@ impl World {
     /// Sends a lag notice for each topic, without restoring gossip.
     pub fn notify_lag(&mut self, index: NodeIndex) {
         for topic in self.overlay.topics_of(index) {
-            let synced = self.topic_state(index, topic).and_then(|it| it.synced);
+            let synced = self
+                .topic_state(index, topic)
+                .and_then(|state| state.synced);
             self.push_input(index, Input::GossipLagged { topic });
             self.settle();
             // A node that is synced without a session has no evidence to invalidate.
-            let synced = synced.filter(|_| self.is_awake(index));
-            if synced.is_some_and(|synced| synced.session.is_some() && synced.as_of.is_none()) {
+            let has_evidence =
+                synced.is_some_and(|synced| synced.session.is_some() && synced.as_of.is_none());
+            if has_evidence && self.is_awake(index) {
                 self.checks.lagged(self.now, index, topic);
             }
         }

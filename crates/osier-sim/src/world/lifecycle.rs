@@ -38,8 +38,7 @@ impl World {
         let storage = &self.nodes[index].storage;
         let topics = self.topics_of(index);
         let wall = self.nodes[index].clock.read(self.now).wall;
-        self.checks
-            .started((self.now, wall), index, storage, &topics);
+        self.checks.started(self.now, wall, index, storage, &topics);
         self.check_index(index);
         for topic in topics {
             let setup = self.setup(index, topic);
@@ -57,7 +56,10 @@ impl World {
     /// Reads a topic's initial state from the store.
     fn setup(&self, index: NodeIndex, id: TopicId) -> TopicSetup {
         let mut tickets = self.topics.iter();
-        let ticket = tickets.find(|it| it.topic() == id).expect("added").clone();
+        let ticket = tickets
+            .find(|ticket| ticket.topic() == id)
+            .expect("added")
+            .clone();
         let node = &self.nodes[index];
         let spec = &node.spec;
         let storage = &node.storage;
@@ -211,7 +213,9 @@ pub(super) fn keep_record(storage: &Storage, ticket: &Ticket, spec: &NodeSpec, i
     }
     let role = spec.role;
     let retention = match role {
-        Role::Replay => Retention::Newest { entries: spec.ring },
+        Role::Replay => Retention::Newest {
+            entries: spec.retained,
+        },
         Role::Archive | Role::Peer => Retention::All,
     };
     let record = TopicRecord {

@@ -60,8 +60,8 @@ impl World {
         for other in 0..self.nodes.len() {
             let is_clone = other != index && self.node_id(other) == self.node_id(index);
             let link = self.network.connections.get(&pair(other, peer));
-            if let Some(id) = link.filter(|_| is_clone).map(|it| it.id) {
-                self.break_connection(id, false);
+            if is_clone && let Some(link) = link {
+                self.break_connection(link.id, false);
                 let peer = self.node_id(peer);
                 self.push_input(other, Input::PeerLost { peer });
                 self.push_input(other, Input::Replaced { peer });
@@ -103,7 +103,7 @@ impl World {
         for (_, stream) in self
             .network
             .streams
-            .extract_if(.., |_, it| it.connection == id)
+            .extract_if(.., |_, stream| stream.connection == id)
         {
             for end in stream.ends {
                 if let (Reader::Session(key), true) =

@@ -133,7 +133,9 @@ impl World {
     }
 
     pub(crate) fn others(&self, index: NodeIndex) -> Vec<NodeIndex> {
-        (0..self.nodes.len()).filter(|it| *it != index).collect()
+        (0..self.nodes.len())
+            .filter(|other| *other != index)
+            .collect()
     }
 
     /// Runs a command as the command line does on a stopped node: it starts, acts and stops.
@@ -174,8 +176,8 @@ impl World {
         index
     }
 
-    /// Has a node erase the text of one entry of the first topic for a reason of its own, as a local
-    /// moderation rule does. Returns the entry, unless the node holds none with text.
+    /// Has a node erase the text of one entry of the first topic for a reason of its own, as a
+    /// local moderation rule does. Returns the entry, unless the node holds none with text.
     pub fn drop_text(&mut self, index: NodeIndex, choice: usize) -> Option<EntryHash> {
         let topic = self.topic(0);
         let store = &self.nodes[index].storage.store;

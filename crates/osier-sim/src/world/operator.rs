@@ -16,7 +16,9 @@ impl World {
     /// Takes the first step that any of `nodes` names. Every other node is gone for good.
     pub fn follow_next_step(&mut self, nodes: &[NodeIndex], topic: usize) {
         for node in nodes {
-            let step = self.detail(*node, topic).and_then(|it| it.next_step);
+            let step = self
+                .detail(*node, topic)
+                .and_then(|detail| detail.next_step);
             if step.is_some_and(|step| self.take_step(*node, topic, &step)) {
                 return;
             }

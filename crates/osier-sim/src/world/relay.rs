@@ -17,8 +17,8 @@ impl World {
         }
     }
 
-    /// Describes how relays differ from each other or the oracle. A ring may have pruned deletions
-    /// and replacements, so it is checked only against its own log.
+    /// Describes how relays differ from each other or the oracle. A replay node may have pruned
+    /// deletions and replacements, so it is checked only against its own log.
     pub fn relay_mismatch(&self, core: &[NodeIndex]) -> Option<String> {
         let events = self.nostr.as_ref()?;
         let mut first = None;
@@ -31,7 +31,7 @@ impl World {
             let topics = self.topics_of(*node);
             if topics
                 .iter()
-                .any(|it| self.checks.floor(*node, *it).is_some())
+                .any(|topic| self.checks.floor(*node, *topic).is_some())
             {
                 continue;
             }

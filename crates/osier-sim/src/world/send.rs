@@ -47,7 +47,9 @@ impl World {
     }
 
     pub(super) fn write_chunk(&mut self, stream: u64, end: usize, chunk: Chunk) {
-        if let (Chunk::Bytes(bytes), Some(open)) = (&chunk, self.network.streams.get(&stream)) {
+        if let Chunk::Bytes(bytes) = &chunk
+            && let Some(open) = self.network.streams.get(&stream)
+        {
             let [from, to] = [1 - end, end].map(|end| open.ends[end].node);
             self.meter.wrote(from, to, bytes.len());
         }

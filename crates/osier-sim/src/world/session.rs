@@ -63,7 +63,7 @@ impl World {
             _ => FrameDecoder::new(),
         };
         let node = &mut self.nodes[index];
-        let lie = node.spec.lie.filter(|_| end == PROVIDER);
+        let lie = if end == PROVIDER { node.spec.lie } else { None };
         let transport = Transport {
             topic,
             stream,
@@ -116,7 +116,8 @@ impl World {
                         };
                         session.handle(SessionInput::Command(too_early), now);
                     }
-                    if let (CLIENT, SessionEvent::Started { session, .. }) = (transport.end, &event)
+                    if transport.end == CLIENT
+                        && let SessionEvent::Started { session, .. } = &event
                     {
                         self.snapshot_announced(index, *session);
                     }
@@ -163,8 +164,8 @@ impl World {
             .network
             .streams
             .get(&transport.stream)
-            .is_some_and(|it| {
-                let far = &it.ends[1 - transport.end];
+            .is_some_and(|stream| {
+                let far = &stream.ends[1 - transport.end];
                 !matches!(far.reader, Reader::Gone) && far.unread_bytes < self.network.window_bytes
             });
         let send = send && self.sends_no_entries != Some(index);

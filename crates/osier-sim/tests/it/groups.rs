@@ -22,7 +22,9 @@ fn private_messages_stay_private() {
 fn each_flaw_leaks_a_message() {
     for flaw in [Flaw::LastWriterWins, Flaw::NothingIsHeldBack] {
         let found = (1..=200).find_map(|seed| run(seed, Some(flaw), TraceMode::Off).violation);
-        let found = found.map(|it| it.to_string()).unwrap_or_default();
+        let found = found
+            .map(|violation| violation.to_string())
+            .unwrap_or_default();
         assert!(
             found.contains("reads the private message"),
             "{flaw:?}: {found}"

@@ -10,20 +10,20 @@
 )]
 
 mod canary;
-mod life;
-mod search;
+mod explore;
+mod plot;
 
+use explore::explore;
 use osier_sim::{
     Lie,
     model::{Budget, Setup},
 };
 use osier_sync::Rule;
-use search::search;
 use strum::IntoEnumIterator;
 
-/// A search that finds nothing broken, and is not vacuous.
+/// An exploration that finds nothing broken, and is not vacuous.
 fn clean(name: &str, setup: Setup) {
-    let found = search(setup);
+    let found = explore(setup);
     println!("{name}: {} states, {} steps", found.states, found.steps);
     assert!(found.failure.is_none(), "{name}:\n{}", found.trace());
     assert!(found.synced, "{name}: complete is never reached");
@@ -88,8 +88,8 @@ fn an_archive_dies() {
     clean("an archive dies", calm_with(budget));
 }
 
-/// `POL-5`: an archive has joined and never synced. It completes nobody, whatever its rank, also when
-/// the other one dies.
+/// `POL-5`: an archive has joined and never synced. It completes nobody, whatever its rank, also
+/// when the other one dies.
 #[test]
 fn an_archive_joined_empty() {
     for empty in 0..2 {

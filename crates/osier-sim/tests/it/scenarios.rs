@@ -16,7 +16,7 @@ mod provider;
 mod regression;
 mod relay;
 mod restart;
-mod ring;
+mod retention;
 mod scale;
 mod situation;
 mod slow;
@@ -71,8 +71,8 @@ fn replay_first_then_the_archive_appears() {
     let joiner = NodeSpec::peer()
         .trusting(1, 20, Role::Replay)
         .trusting(0, 10, Role::Archive);
-    let ring = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring, joiner]);
+    let replay_node = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
+    let mut world = world(vec![NodeSpec::archive(), replay_node, joiner]);
     world.start(0);
     world.publish(0, 0, 1);
     for _ in 0..40 {
@@ -124,7 +124,7 @@ fn provider_dies_at_400_of_1000() {
 }
 
 #[test]
-fn every_liar_is_seen_through_and_the_honest_provider_is_asked() {
+fn every_lie_is_detected_and_the_honest_provider_is_asked() {
     for lie in Lie::iter() {
         let mut world = with_liar(lie);
         world.start(2);
@@ -160,7 +160,7 @@ fn case_ir_04_two_islands_become_one() {
         let is_apart = |world: &mut World| {
             synced(world, node)
                 .last()
-                .is_some_and(|it| !it.1.away.is_empty())
+                .is_some_and(|(_, synced)| !synced.away.is_empty())
         };
         assert!(world.run_while(60 * SEC, is_apart));
         let said = synced(&world, node).into_iter();
@@ -175,17 +175,17 @@ fn case_ir_04_two_islands_become_one() {
     reaches(&mut world, 6, 30, 20 * SEC);
 }
 
-/// CMP-30: a ring reports only its own coverage, and blames no provider for its floor.
+/// CMP-30: a replay node reports only its own coverage, and blames no provider for its floor.
 #[test]
-fn a_ring_says_no_more_than_it_holds() {
-    let ring = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring]);
+fn a_replay_node_reports_only_its_own_coverage() {
+    let replay_node = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
+    let mut world = world(vec![NodeSpec::archive(), replay_node]);
     world.start(0);
     for _ in 0..40 {
         world.run_for(5 * MS);
         world.publish(0, 0, 1);
     }
-    // It takes everything, and keeps what a ring keeps.
+    // It takes everything, and keeps what a replay node keeps.
     world.start(1);
     world.run_for(10 * SEC);
     no_violation(&world);
@@ -309,7 +309,11 @@ fn ephemeral_items_are_delivered_and_never_stored() {
         reaches(&mut world, node, 3, 5 * SEC);
     }
     let states = |world: &World| {
-        let state = |node| world.state(node, 0).map(|it| (it.state_hash, it.entries));
+        let state = |node| {
+            world
+                .state(node, 0)
+                .map(|state| (state.state_hash, state.entries))
+        };
         (0..4).map(state).collect::<Vec<_>>()
     };
     let before = states(&world);

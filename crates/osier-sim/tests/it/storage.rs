@@ -27,6 +27,9 @@ fn each_property_finds_its_flaw() {
         (Flaw::NeedsTheHead, "restore lacks"),
     ] {
         let found = (1..=50).find_map(|seed| run(seed, Some(flaw)).violation);
-        assert!(found.is_some_and(|it| it.contains(words)), "{flaw:?}");
+        assert!(
+            found.is_some_and(|violation| violation.contains(words)),
+            "{flaw:?}"
+        );
     }
 }

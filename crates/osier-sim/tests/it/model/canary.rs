@@ -1,11 +1,11 @@
-//! The search must find one deliberate bug per property.
+//! The checker must find one deliberate bug per property.
 
 use osier_sim::model::{Budget, Canary, Failure, Setup};
 
-use super::search::{Found, search};
+use super::explore::{Found, explore};
 
 fn found(canary: Canary, budget: Budget) -> Found {
-    let found = search(Setup {
+    let found = explore(Setup {
         canary: Some(canary),
         budget,
         ..Setup::calm()

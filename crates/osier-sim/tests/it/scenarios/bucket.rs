@@ -39,7 +39,7 @@ fn verdict(world: &World, node: usize) -> Synced {
     no_violation(world);
     world
         .state(node, 0)
-        .and_then(|it| it.synced)
+        .and_then(|state| state.synced)
         .expect("it is synced")
 }
 
@@ -54,7 +54,7 @@ fn has_failed_with(world: &World, text: &str) -> bool {
 }
 
 #[test]
-fn a_download_that_outlasts_the_search_completes_without_failing() {
+fn a_download_that_outlasts_the_provider_wait_completes_without_failing() {
     let mut world = uploaded(600, 1);
     let owner = world.node_id(OWNER);
     world.stop(OWNER);
@@ -110,7 +110,7 @@ fn damage_is_reported_and_never_trusted() {
 }
 
 #[test]
-fn polls_fetch_what_is_new_and_a_rollback_is_rejected_after_a_crash() {
+fn polls_fetch_new_entries_and_a_rollback_is_rejected_after_a_crash() {
     let mut world = uploaded(30, 1);
     world.partition(&[OWNER], &[JOINER]);
     world.start(JOINER);
@@ -220,7 +220,7 @@ fn a_checkpoint_from_the_future_is_refused() {
 }
 
 #[test]
-fn a_ring_prefers_a_reachable_archive_too() {
+fn a_replay_node_prefers_a_reachable_archive_too() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
     let mut world = tuned(specs, |knobs| knobs.buckets = 1);
     world.start(OWNER);

@@ -9,8 +9,13 @@ fn found(flaw: Flaw, seeds: u64) -> Option<String> {
         knobs.canary = canary;
         run_knobs(seed, &knobs, TraceMode::Off).violation
     };
-    let only_with_it = |seed| violation(seed, flaw as u64).filter(|_| violation(seed, 0).is_none());
-    (1..=seeds).find_map(only_with_it).map(|it| it.what)
+    let only_with_flaw = |seed| {
+        let found = violation(seed, flaw as u64)?;
+        violation(seed, 0).is_none().then_some(found)
+    };
+    (1..=seeds)
+        .find_map(only_with_flaw)
+        .map(|violation| violation.what)
 }
 
 /// Sessions vouch for entries that a crash can still lose.
@@ -21,7 +26,7 @@ fn acknowledging_before_durable_is_found() {
 
 /// `CMP-3`: an archive that never received anything has dropped nothing, too.
 #[test]
-fn taking_nothing_dropped_for_complete_is_found() {
+fn mistaking_an_unpruned_store_for_complete_is_found() {
     let what = found(Flaw::AlwaysComplete, 200).expect("a seed finds it");
     assert!(what.contains("HistorySynced, complete, and"), "{what}");
 }

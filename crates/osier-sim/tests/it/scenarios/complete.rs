@@ -77,7 +77,7 @@ fn first_complete(world: &World, node: usize, after: u64) -> Option<u64> {
 }
 
 #[test]
-fn an_archive_that_never_synced_completes_nobody() {
+fn an_archive_that_never_synced_confirms_no_history() {
     let mut world = owner_with(1_000);
     world.stop(OWNER);
     world.start(HOME);
@@ -91,7 +91,7 @@ fn an_archive_that_never_synced_completes_nobody() {
 }
 
 #[test]
-fn an_archive_that_was_off_says_when_it_was_complete_and_who_is_away() {
+fn an_outdated_archive_reports_when_it_was_complete_and_the_absent_archives() {
     let mut world = home_outdated();
     world.stop(OWNER);
     world.start(HOME);
@@ -174,7 +174,11 @@ fn an_owner_that_lost_its_store_is_completed_by_an_archive() {
     world.trust(OWNER, 0, HOME, Some((1, Role::Archive)));
     world.run_for(10 * SEC);
     assert_eq!(first_complete(&world, OWNER, lost), Some(100));
-    assert!(world.state(OWNER, 0).is_some_and(|it| it.has_everything));
+    assert!(
+        world
+            .state(OWNER, 0)
+            .is_some_and(|state| state.has_everything)
+    );
 }
 
 #[test]
@@ -205,7 +209,7 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
         leave(&mut world, OWNER);
         world.run_for(60 * SEC);
         let away = complete(&world, HOME).expect("it was in sync").away;
-        assert!(matches!(away[..], [it] if it.node == world.node_id(OWNER)));
+        assert!(matches!(away[..], [archive] if archive.node == world.node_id(OWNER)));
 
         leave(&mut world, HOME);
         world.run_for(60 * SEC);
@@ -214,7 +218,7 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
         world.run_for(15 * SEC);
         for node in [HOME, CLIENT] {
             assert_eq!(
-                complete(&world, node).map(|it| it.away).as_ref(),
+                complete(&world, node).map(|synced| synced.away).as_ref(),
                 Some(&away)
             );
         }
@@ -225,7 +229,7 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
 
 /// Gossip loses the last writes, and no later entry shows the gap.
 #[test]
-fn an_owner_that_leaves_with_unsent_entries_leaves_nobody_complete() {
+fn no_node_is_complete_after_the_owner_leaves_with_unsent_entries() {
     let mut world = home_in_sync();
     world.drop_gossip(HOME, true);
     world.publish(OWNER, 0, 5);
@@ -238,7 +242,7 @@ fn an_owner_that_leaves_with_unsent_entries_leaves_nobody_complete() {
 }
 
 #[test]
-fn an_owner_that_is_back_with_more_ends_complete_until_that_has_arrived() {
+fn completeness_is_withdrawn_until_the_new_entries_of_a_returning_owner_arrive() {
     let mut world = home_in_sync();
     world.partition(&[OWNER], &[HOME]);
     world.run_for(60 * SEC);
@@ -255,7 +259,7 @@ fn an_owner_that_is_back_with_more_ends_complete_until_that_has_arrived() {
 
 /// The second archive takes far longer to fill than a provider may be silent.
 #[test]
-fn filling_a_new_archive_keeps_nobody_from_being_complete() {
+fn other_nodes_stay_complete_while_a_new_archive_fills() {
     let mut world = owner_with(8_000);
     world.trust(OWNER, 0, HOME, Some((1, Role::Archive)));
     world.run_for(SEC);

@@ -26,7 +26,8 @@ fn shortfalls(world: &World, node: usize) -> Vec<(osier_core::TopicId, Shortfall
         version: 1,
         topics: [world.topic(CHANNEL)].into(),
     };
-    let histories = [CONTROL, CHANNEL].map(|it| (world.topic(it), history(world, node, it)));
+    let histories =
+        [CONTROL, CHANNEL].map(|topic| (world.topic(topic), history(world, node, topic)));
     space_shortfalls(
         world.topic(CONTROL),
         Some(&manifest),
@@ -34,12 +35,12 @@ fn shortfalls(world: &World, node: usize) -> Vec<(osier_core::TopicId, Shortfall
     )
 }
 
-/// Situation 8 (`POL-6`): an archive has the control topic, and only a ring has the channel.
+/// Situation 8 (`POL-6`): an archive has the control topic, and only a replay node has the channel.
 #[test]
 fn a_space_whose_channel_has_a_floor_is_not_complete() {
     let owner = 0;
     let archive = 1;
-    let ring = 2;
+    let replay_node = 2;
     let joiner = 3;
     let in_topics = |topics: &[usize], spec| NodeSpec {
         topics: topics.to_vec(),
@@ -47,7 +48,7 @@ fn a_space_whose_channel_has_a_floor_is_not_complete() {
     };
     let trusting = NodeSpec::peer()
         .trusting(archive, 100, Role::Archive)
-        .trusting(ring, 100, Role::Replay);
+        .trusting(replay_node, 100, Role::Replay);
     let mut world = world(vec![
         in_topics(&[CONTROL, CHANNEL], NodeSpec::archive()),
         in_topics(&[CONTROL], NodeSpec::archive()),
@@ -55,7 +56,7 @@ fn a_space_whose_channel_has_a_floor_is_not_complete() {
         in_topics(&[CONTROL, CHANNEL], trusting),
     ]);
     world.add_topic(&[owner]);
-    for node in [owner, archive, ring] {
+    for node in [owner, archive, replay_node] {
         world.start(node);
     }
     for _ in 0..50 {

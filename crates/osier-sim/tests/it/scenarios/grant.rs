@@ -104,7 +104,7 @@ fn a_revoked_archive_no_longer_counts() {
 
 /// A grant survives a restart, and the pruning of its entry (`ENT-33`).
 #[test]
-fn a_ring_that_restarts_still_knows_the_grant() {
+fn a_replay_node_that_restarts_still_knows_the_grant() {
     let specs = vec![
         NodeSpec::archive(),
         NodeSpec::archive(),

@@ -191,12 +191,17 @@ fn a_writer_that_restarts_between_goes_on() {
     agree(&mut world, &[0, 1], 8);
 }
 
-/// `ENT-33`: a ring serves grants that are older than its floor.
+/// `ENT-33`: a replay node serves grants that are older than its floor.
 #[test]
-fn a_joiner_learns_the_grants_from_a_ring() {
-    let ring = NodeSpec::replay(5);
+fn a_joiner_learns_the_grants_from_a_replay_node() {
+    let replay_node = NodeSpec::replay(5);
     let joiner = NodeSpec::peer().trusting(2, 10, Role::Replay);
-    let mut world = granted(vec![NodeSpec::archive(), NodeSpec::peer(), ring, joiner]);
+    let mut world = granted(vec![
+        NodeSpec::archive(),
+        NodeSpec::peer(),
+        replay_node,
+        joiner,
+    ]);
     for node in 0..3 {
         world.start(node);
     }
@@ -213,9 +218,9 @@ fn a_joiner_learns_the_grants_from_a_ring() {
     world.run_for(20 * SEC);
     no_violation(&world);
     assert_eq!(phase(&world, 3), Some(TopicPhase::Synced));
-    let ring = world.state(2, 0);
+    let replay_node = world.state(2, 0);
     let joiner = world.state(3, 0);
     let state = |state: Option<osier_status::TopicState>| state.map(|state| state.state_hash);
-    assert_eq!(state(ring), state(joiner));
+    assert_eq!(state(replay_node), state(joiner));
     assert!(entries(&world, 3) >= 5);
 }

@@ -55,7 +55,7 @@ fn never_ending_stream() {
 /// POL-17: an endless or dripping stream does not block an honest provider. What an archive has
 /// announced counts for as long as it is trusted (`POL-5`).
 #[test]
-fn one_that_never_ends_does_not_keep_others_away() {
+fn an_endless_stream_does_not_block_other_providers() {
     for lie in [Lie::NeverEnds, Lie::Drips] {
         let mut world = with_liar(lie);
         world.publish(0, 0, 11_970);
@@ -166,13 +166,13 @@ fn majority_disagrees_with_the_best_rank() {
     );
 }
 
-/// A ring that joined late and a joiner that knows both it and the owner.
-fn with_ring() -> World {
+/// A replay node that joined late and a joiner that knows both it and the owner.
+fn with_replay_node() -> World {
     let joiner = NodeSpec::peer()
         .trusting(1, 20, Role::Replay)
         .trusting(0, 10, Role::Archive);
-    let ring = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring, joiner]);
+    let replay_node = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
+    let mut world = world(vec![NodeSpec::archive(), replay_node, joiner]);
     world.start(0);
     for _ in 0..40 {
         world.publish(0, 0, 1);
@@ -185,7 +185,7 @@ fn with_ring() -> World {
 
 #[test]
 fn replay_only() {
-    let mut world = with_ring();
+    let mut world = with_replay_node();
     world.stop(0);
     world.start(2);
     world.run_for(30 * SEC);
@@ -193,7 +193,7 @@ fn replay_only() {
     let said = coverages(&world, 2);
     assert!(
         !said.is_empty(),
-        "a ring's word counts when nobody has more"
+        "a replay node's word counts when nobody has more"
     );
     assert!(!said.iter().any(Coverage::is_complete));
     assert!(has_emitted(&world, 2, |event| matches!(
@@ -202,18 +202,18 @@ fn replay_only() {
     )));
 }
 
-/// After the archive dies, the ring's coverage connects to what the joiner already holds.
+/// After the archive dies, the replay node's coverage connects to what the joiner already holds.
 #[test]
 fn archive_dies_replay_remains() {
-    let mut world = with_ring();
+    let mut world = with_replay_node();
     world.start(2);
     reaches(&mut world, 2, 40, 20 * SEC);
     world.run_for(2 * SEC);
     world.crash(0);
     world.publish(1, 0, 3);
-    let ring = world.node_id(1);
-    let by_ring = |world: &World| vouchers(world, 2).last() == Some(&ring);
-    let done = world.run_while(60 * SEC, |world| !by_ring(world));
+    let replay_node = world.node_id(1);
+    let by_replay_node = |world: &World| vouchers(world, 2).last() == Some(&replay_node);
+    let done = world.run_while(60 * SEC, |world| !by_replay_node(world));
     no_violation(&world);
     assert!(done, "{:?}", world.state(2, 0));
     reaches(&mut world, 2, 43, SEC);
@@ -247,9 +247,9 @@ fn equal_topic() {
 /// Pruning does not affect a session's snapshot or its reported floor.
 #[test]
 fn pruning_during_a_session() {
-    let ring = NodeSpec::replay(40).trusting(0, 10, Role::Archive);
+    let replay_node = NodeSpec::replay(40).trusting(0, 10, Role::Archive);
     let joiner = NodeSpec::peer().trusting(1, 20, Role::Replay);
-    let mut world = tuned(vec![NodeSpec::archive(), ring, joiner], slow);
+    let mut world = tuned(vec![NodeSpec::archive(), replay_node, joiner], slow);
     world.start(0);
     world.start(1);
     for _ in 0..10 {

@@ -18,7 +18,7 @@ use super::{
 /// The key of an author that is not a node.
 const AUTHOR: u64 = 77;
 
-/// Timestamps below every ring's floor, and ten seconds into the run.
+/// Timestamps below every replay node's floor, and ten seconds into the run.
 const OLD: u64 = 1_000;
 const RECENT: u64 = 1_700_000_010_000;
 
@@ -34,7 +34,7 @@ fn dial_cancelled_for_a_faster_provider_is_retried() {
             &[0, 1],
             |_| {},
         );
-        fill_ring(&mut world);
+        fill_replay_node(&mut world);
         world.partition(&[0, 1], &[2]);
         world.drop_gossip(0, true);
         world.drop_gossip(2, true);
@@ -50,15 +50,15 @@ fn dial_cancelled_for_a_faster_provider_is_retried() {
     }
 }
 
-/// `STO-12`: a ring publishes after newer entries have raised its floor, but before its engine
-/// knows. The write must not fall below that floor.
+/// `STO-12`: a replay node publishes after newer entries have raised its floor, but before its
+/// engine knows. The write must not fall below that floor.
 #[test]
-fn ring_stores_a_write_that_races_with_pruning() {
-    let mut world = tuned(archive_and_ring(), |knobs| {
+fn replay_node_stores_a_write_that_races_with_pruning() {
+    let mut world = tuned(archive_and_replay_node(), |knobs| {
         knobs.disk_ms = 0;
         knobs.report_ms = 100;
     });
-    fill_ring(&mut world);
+    fill_replay_node(&mut world);
     world.deliver(1, chain(&world, AUTHOR, RECENT + 500, 20));
     world.run_for(MS);
     world.publish(1, 0, 3);
@@ -88,8 +88,8 @@ fn revocation_during_a_session_blames_no_honest_provider() {
         revoke(&mut world);
         world.run_for(5 * SEC);
         no_violation(&world);
-        assert!(has_emitted(&world, 1, |it| matches!(
-            it,
+        assert!(has_emitted(&world, 1, |event| matches!(
+            event,
             SyncEvent::Withdrawn { .. }
         )));
     }
@@ -124,11 +124,11 @@ fn returning_stranger_is_asked_once_trusted() {
     assert_eq!(vouchers(&world, 2).last(), Some(&world.node_id(1)));
 }
 
-/// `SES-9`: a ring misses a grant, and later entries of the owner raise its floor above it.
+/// `SES-9`: a replay node misses a grant, and later entries of the owner raise its floor above it.
 #[test]
-fn ring_fetches_a_missed_grant_below_its_floor() {
-    let mut world = tuned(archive_and_ring(), |knobs| knobs.granted = 1);
-    fill_ring(&mut world);
+fn replay_node_fetches_a_missed_grant_below_its_floor() {
+    let mut world = tuned(archive_and_replay_node(), |knobs| knobs.granted = 1);
+    fill_replay_node(&mut world);
     world.drop_gossip(1, true);
     grant(&mut world);
     world.run_for(20 * MS);
@@ -140,11 +140,11 @@ fn ring_fetches_a_missed_grant_below_its_floor() {
     assert_eq!(world.disagreement(&[0, 1], 0), None);
 }
 
-/// `STO-12`: a ring keeps both tips when a whole branch arrives in one transaction.
+/// `STO-12`: a replay node keeps both tips when a whole branch arrives in one transaction.
 #[test]
-fn ring_keeps_both_tips_of_a_fork_in_one_batch() {
-    let mut world = world(archive_and_ring());
-    fill_ring(&mut world);
+fn replay_node_keeps_both_tips_of_a_fork_in_one_batch() {
+    let mut world = world(archive_and_replay_node());
+    fill_replay_node(&mut world);
     for node in [0, 1] {
         // The first entry occupies the disk, so the others are merged.
         world.deliver(node, chain(&world, AUTHOR, RECENT, 3));
@@ -155,14 +155,14 @@ fn ring_keeps_both_tips_of_a_fork_in_one_batch() {
     assert_eq!(world.disagreement(&[0, 1], 0), None);
 }
 
-/// The agreement check excuses a ring's tips after a fork or a gap only if a disk was lost.
+/// The agreement check excuses a replay node's tips after a fork or a gap only if a disk was lost.
 #[test]
 fn only_disk_loss_excuses_different_tips() {
     for forks in [true, false] {
-        let mut world = world(archive_and_ring());
+        let mut world = world(archive_and_replay_node());
         let writer = world.add_node(NodeSpec::peer());
         let key = writer as u64 + 1;
-        fill_ring(&mut world);
+        fill_replay_node(&mut world);
         let mut entries = chain(&world, key, OLD, 3);
         if forks {
             world.deliver(0, chain(&world, key, OLD + 10, 1));
@@ -180,7 +180,7 @@ fn only_disk_loss_excuses_different_tips() {
 
 #[test]
 fn fork_is_reported_again_after_a_revocation_and_a_new_grant() {
-    let mut world = tuned(archive_and_ring(), |knobs| knobs.granted = 1);
+    let mut world = tuned(archive_and_replay_node(), |knobs| knobs.granted = 1);
     world.start(0);
     for round in 0..2 {
         // This occupies the disk, so the grant and the branches share a transaction.
@@ -197,14 +197,14 @@ fn fork_is_reported_again_after_a_revocation_and_a_new_grant() {
     let events = world.events(0, 0);
     let forks = events
         .iter()
-        .filter(|(_, it)| matches!(it, SyncEvent::AuthorForked { .. }));
+        .filter(|(_, event)| matches!(event, SyncEvent::AuthorForked { .. }));
     assert_eq!(forks.count(), 2);
 }
 
 /// `GOS-8`: on a slow link, a watermark of the snapshot in transfer must not restart the session.
 #[test]
 fn watermark_of_the_snapshot_in_transfer_causes_no_resync() {
-    let mut world = tuned(archive_and_ring(), |knobs| knobs.bandwidth_kib = 12);
+    let mut world = tuned(archive_and_replay_node(), |knobs| knobs.bandwidth_kib = 12);
     world.start(0);
     world.publish_large(0, 0, 20, 1_000);
     world.run_for(SEC);
@@ -216,12 +216,13 @@ fn watermark_of_the_snapshot_in_transfer_causes_no_resync() {
     assert_eq!(sessions_begun(&world, 1, 0), 1);
 }
 
-/// `GOS-8`: nor must one of a drained snapshot, even if the ring's own state never equals it.
+/// `GOS-8`: nor must one of a drained snapshot, even if the replay node's own state never equals
+/// it.
 #[test]
 fn watermark_of_a_drained_snapshot_causes_no_resync() {
-    let mut world = world(archive_and_ring());
-    fill_ring(&mut world);
-    // With a gap in the chain, the archive has two tips and the ring one.
+    let mut world = world(archive_and_replay_node());
+    fill_replay_node(&mut world);
+    // With a gap in the chain, the archive has two tips and the replay node one.
     world.deliver(0, chain(&world, AUTHOR, OLD, 3).into_iter().step_by(2));
     world.run_for(10 * SEC);
     assert!(world.disagreement(&[0, 1], 0).is_some());
@@ -233,11 +234,11 @@ fn watermark_of_a_drained_snapshot_causes_no_resync() {
     assert_eq!(sessions_begun(&world, 1, before), 0);
 }
 
-/// `POL-5`: the only archive finds a gap that its ring cannot fill. Gossip fills it later.
+/// `POL-5`: the only archive finds a gap that its replay node cannot fill. Gossip fills it later.
 #[test]
 fn archive_is_complete_again_after_gossip_fills_a_gap() {
-    let mut world = world(archive_and_ring());
-    fill_ring(&mut world);
+    let mut world = world(archive_and_replay_node());
+    fill_replay_node(&mut world);
     world.trust(0, 0, 1, Some((10, Role::Replay)));
     world.run_for(SEC);
     let mut entries = chain(&world, AUTHOR, RECENT, 2);
@@ -249,12 +250,12 @@ fn archive_is_complete_again_after_gossip_fills_a_gap() {
     assert_eq!(vouchers(&world, 0).last(), Some(&world.node_id(0)));
 }
 
-fn archive_and_ring() -> Vec<NodeSpec> {
+fn archive_and_replay_node() -> Vec<NodeSpec> {
     vec![NodeSpec::archive(), NodeSpec::replay(4)]
 }
 
-/// Runs archive 0 and ring 1 until [`RECENT`]. By then the ring has pruned.
-fn fill_ring(world: &mut World) {
+/// Runs archive 0 and replay node 1 until [`RECENT`]. By then the replay node has pruned.
+fn fill_replay_node(world: &mut World) {
     world.start(0);
     world.start(1);
     world.run_for(SEC);
@@ -263,7 +264,7 @@ fn fill_ring(world: &mut World) {
     assert!(!world.state(1, 0).expect("it runs").coverage.is_complete());
 }
 
-/// Distinct timestamps let a ring put its floor between the entries.
+/// Distinct timestamps let a replay node put its floor between the entries.
 fn publish_twenty(world: &mut World) {
     for _ in 0..20 {
         world.publish(0, 0, 1);
@@ -291,7 +292,7 @@ fn revoke(world: &mut World) {
     world.publish_control(0, 0, &Control::Revoke { node, last: None });
 }
 
-/// `POL-17`: a wall clock that jumps during the search for a provider does not prolong it.
+/// `POL-17`: a wall clock that jumps during the wait for a provider does not prolong it.
 #[test]
 fn a_clock_jump_does_not_put_off_the_failure() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
@@ -306,14 +307,15 @@ fn a_clock_jump_does_not_put_off_the_failure() {
         world.act(&Action::WallJump { node, by_ms });
     }
     no_violation(&world);
-    assert!(has_emitted(&world, 1, |it| matches!(
-        it,
+    assert!(has_emitted(&world, 1, |event| matches!(
+        event,
         SyncEvent::HistorySyncFailed { .. }
     )));
 }
 
-/// `CMP-44`: in this seed a node serves a session from a snapshot with a commit that it has not been
-/// told of yet. Covering the client's checkpoint then would prove an entry that no watcher has.
+/// `CMP-44`: in this seed a node serves a session from a snapshot with a commit that it has not
+/// been told of yet. Covering the client's checkpoint then would prove an entry that no watcher
+/// has.
 #[test]
 fn complete_until_does_not_run_ahead_of_watchers() {
     let seed = 237_595_793_076_949;

@@ -30,11 +30,11 @@ fn relays_show_the_same_after_crashes() {
     assert_eq!(world.relay_mismatch(&[0, 1]), None);
 }
 
-/// Pruning removes events from a ring's index, but their effects on other events persist.
+/// Pruning removes events from a replay node's index, but their effects on other events persist.
 #[test]
-fn a_ring_drops_events_and_a_late_relay_shows_all() {
-    let ring = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
-    let mut world = relays(vec![NodeSpec::archive(), ring, NodeSpec::peer()]);
+fn a_replay_node_drops_events_and_a_late_relay_shows_all() {
+    let replay_node = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
+    let mut world = relays(vec![NodeSpec::archive(), replay_node, NodeSpec::peer()]);
     world.start(0);
     world.start(1);
     for _ in 0..10 {

@@ -38,12 +38,12 @@ fn client_restarts_with_parked_marker() {
     reaches(&mut world, 1, 160, 60 * SEC);
 }
 
-/// A token below a ring's floor is refused, and the client reports the floor.
+/// A token below a replay node's floor is refused, and the client reports the floor.
 #[test]
 fn token_older_than_the_floor() {
-    let ring = NodeSpec::replay(20).trusting(0, 10, Role::Archive);
+    let replay_node = NodeSpec::replay(20).trusting(0, 10, Role::Archive);
     let joiner = NodeSpec::peer().trusting(1, 20, Role::Replay);
-    let mut world = world(vec![NodeSpec::archive(), ring, joiner]);
+    let mut world = world(vec![NodeSpec::archive(), replay_node, joiner]);
     world.start(0);
     world.start(1);
     world.publish(0, 0, 10);

@@ -107,7 +107,7 @@ fn synced_of(version: u64, topics: usize) -> SpaceVerdict {
 
 /// Three archives that hold the same two megabytes, and a joiner that hears no gossip and ranks
 /// them in this order. Nodes 1 and 2 serve so.
-fn cold_join(ranked: [usize; 3], lies: [Option<Lie>; 2], tune: impl FnOnce(&mut World)) -> World {
+fn first_join(ranked: [usize; 3], lies: [Option<Lie>; 2], tune: impl FnOnce(&mut World)) -> World {
     let mut joiner = NodeSpec::peer();
     for (node, rank) in ranked.into_iter().zip(1..) {
         joiner = joiner.trusting(node, rank, Role::Archive);
@@ -153,7 +153,7 @@ const TWICE_MAX: u64 = (64 * 1024 + 256 * 1024) / BODY_BYTES as u64 + 1;
 /// POL-17: the best one carries the bulk. The others verify by equal summaries, the liar too.
 #[test]
 fn best_provider_carries_the_bulk() {
-    let world = cold_join([0, 1, 2], [None, Some(Lie::WrongLast)], |_| {});
+    let world = first_join([0, 1, 2], [None, Some(Lie::WrongLast)], |_| {});
     assert_eq!(world.entries_sent(0, 3), ENTRIES);
     assert_eq!(world.duplicates_received(3), 0);
     for other in [1, 2] {
@@ -166,7 +166,7 @@ fn best_provider_carries_the_bulk() {
 /// The best provider stalls half-way, and the next sends the rest with little duplication.
 #[test]
 fn a_slow_provider_is_hedged() {
-    let world = cold_join([0, 1, 2], [None, Some(Lie::Withholds)], |world| {
+    let world = first_join([0, 1, 2], [None, Some(Lie::Withholds)], |world| {
         world.run_while(30 * SEC, |world| world.entries_sent(0, 3) < 30);
         world.clog(0, 3, 4 * SEC);
     });
@@ -183,7 +183,7 @@ fn a_slow_provider_is_hedged() {
 #[test]
 fn a_lying_provider_is_hedged() {
     for lie in [Lie::Truncates, Lie::Stalls, Lie::DropsBatch] {
-        let world = cold_join([1, 0, 2], [Some(lie), Some(Lie::NoMarker)], |_| {});
+        let world = first_join([1, 0, 2], [Some(lie), Some(Lie::NoMarker)], |_| {});
         let sent = [1, 0, 2].map(|node| world.entries_sent(node, 3));
         assert!(
             world.duplicates_received(3) <= TWICE_MAX,

@@ -62,7 +62,8 @@ fn next_step(world: &World, node: usize) -> Option<NextStep> {
 fn completions(world: &World, node: usize, after: u64) -> Vec<u64> {
     no_violation(world);
     let said = synced(world, node).into_iter();
-    let complete = said.filter(|(at, it)| *at >= after && it.coverage == Coverage::Complete);
+    let complete =
+        said.filter(|(at, synced)| *at >= after && synced.coverage == Coverage::Complete);
     complete.map(|(_, synced)| synced.entries).collect()
 }
 
@@ -157,7 +158,9 @@ fn an_announcement_outlives_its_archive_and_a_restart() {
     assert_eq!(completions(&world, JOINER, 0), [0; 0]);
     assert!(entries(&world, JOINER) < 4_101);
     let providers = world.state(JOINER, 0).unwrap().providers;
-    let owner = providers.iter().find(|it| it.node == world.node_id(OWNER));
+    let owner = providers
+        .iter()
+        .find(|provider| provider.node == world.node_id(OWNER));
     let caveat = owner.unwrap().caveat.clone().unwrap();
     assert!(caveat.contains("4101 entries"), "{caveat}");
     assert_eq!(complete(&world, ARCHIVE), None, "the joiner has told it");
@@ -188,7 +191,7 @@ fn an_archive_without_a_grant_leaves_the_decision_to_the_owner() {
 
 /// `CMP-44`: a declaration now would let the owner fork its chain.
 #[test]
-fn nobody_suggests_a_declaration_while_a_member_may_hold_more() {
+fn a_declaration_is_not_suggested_while_a_member_may_hold_more() {
     let mut world = two_archives();
     world.start(MEMBER);
     world.run_for(10 * SEC);
@@ -204,7 +207,7 @@ fn nobody_suggests_a_declaration_while_a_member_may_hold_more() {
     world.run_for(30 * SEC);
     let member = Some(NextStep::ReachMembers(vec![world.node_id(MEMBER)]));
     assert_eq!(
-        [OWNER, ARCHIVE].map(|it| next_step(&world, it)),
+        [OWNER, ARCHIVE].map(|node| next_step(&world, node)),
         [member.clone(), member]
     );
     world.start(MEMBER);
@@ -214,7 +217,7 @@ fn nobody_suggests_a_declaration_while_a_member_may_hold_more() {
 }
 
 #[test]
-fn the_word_of_an_archive_ends_when_it_returns_with_another_store() {
+fn evidence_of_an_archive_expires_when_it_returns_with_another_store() {
     let mut world = in_ticket(&[OWNER, MEMBER], 0);
     world.start(OWNER);
     world.publish(OWNER, 0, 5);

@@ -118,7 +118,7 @@ fn a_slow_comparison_is_no_silence() {
 /// `CMP-33`: during a 20 s burst that gossip cannot follow, resyncs are backed off, and finish soon
 /// after the last entry.
 #[test]
-fn a_long_burst_is_caught_up_on_now_and_then() {
+fn a_long_burst_causes_only_occasional_resyncs() {
     let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], |_| {});
     start_all(&mut world);
     world.run_for(5 * SEC);
@@ -134,8 +134,8 @@ fn a_long_burst_is_caught_up_on_now_and_then() {
     assert!((3..=20).contains(&times), "told behind {times} times");
 }
 
-/// `SES-13`: a transfer that takes longer than a snapshot may be held is split into several sessions,
-/// and the application hears of no fault.
+/// `SES-13`: a transfer that takes longer than a snapshot may be held is split into several
+/// sessions, and the application hears of no fault.
 #[test]
 fn a_long_transfer_releases_its_snapshots() {
     let slow = |knobs: &mut Knobs| knobs.bandwidth_kib = 4;

@@ -1,4 +1,4 @@
-//! A cold join from several members at once (`SES-22`, `POL-41`).
+//! A first join from several members at once (`SES-22`, `POL-41`).
 
 use osier_core::Role;
 use osier_sim::{Lie, MS, NodeSpec, SEC, Time, World};

@@ -6,17 +6,17 @@ use osier_status::SyncEvent;
 
 use super::support::{coverages, has_emitted, no_violation, reaches, world};
 
-/// A ring vouches while the only archive keeps failing. Retries must not emit `Behind`.
+/// A replay node vouches while the only archive keeps failing. Retries must not emit `Behind`.
 #[test]
-fn a_provider_that_fails_again_takes_nothing_back() {
-    let ring = NodeSpec::replay(100).trusting(0, 10, Role::Archive);
+fn a_provider_that_fails_again_does_not_withdraw_synced() {
+    let replay_node = NodeSpec::replay(100).trusting(0, 10, Role::Archive);
     let liar = NodeSpec::archive()
         .lying(Lie::NeverAnswers)
         .trusting(0, 10, Role::Archive);
     let joiner = NodeSpec::peer()
         .trusting(1, 20, Role::Replay)
         .trusting(2, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring, liar, joiner]);
+    let mut world = world(vec![NodeSpec::archive(), replay_node, liar, joiner]);
     world.start(0);
     world.publish(0, 0, 9);
     world.start(1);
@@ -27,7 +27,10 @@ fn a_provider_that_fails_again_takes_nothing_back() {
     world.start(3);
     world.run_for(60 * SEC);
     no_violation(&world);
-    assert!(!coverages(&world, 3).is_empty(), "the ring's word is told");
+    assert!(
+        !coverages(&world, 3).is_empty(),
+        "the replay node's word is told"
+    );
     let degraded = |e: &SyncEvent| matches!(e, SyncEvent::HistorySyncDegraded { .. });
     assert!(has_emitted(&world, 3, degraded), "the archive fails");
     let behind = |e: &SyncEvent| matches!(e, SyncEvent::Behind { .. });

@@ -1,4 +1,4 @@
-//! What a ring keeps (`STO-12`).
+//! What a replay node keeps (`STO-12`).
 
 use osier_core::Role;
 use osier_sim::{MS, NodeSpec, SEC, World};
@@ -12,11 +12,11 @@ fn write(world: &mut World, node: usize, times: usize) {
     }
 }
 
-/// A ring keeps its own entries, across restarts, until a full node has them.
+/// A replay node keeps its own entries, across restarts, until a full node has them.
 #[test]
-fn what_a_ring_writes_alone_reaches_the_archive_whole() {
-    let ring = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring]);
+fn a_replay_node_keeps_its_own_entries_until_an_archive_has_them() {
+    let replay_node = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
+    let mut world = world(vec![NodeSpec::archive(), replay_node]);
     world.start(1);
     write(&mut world, 1, 20);
     world.crash(1);
@@ -30,14 +30,14 @@ fn what_a_ring_writes_alone_reaches_the_archive_whole() {
     no_violation(&world);
     assert_eq!(entries(&world, 0), 62);
     let kept = entries(&world, 1);
-    assert!(kept <= 12, "{kept} entries in a ring of 6");
+    assert!(kept <= 12, "{kept} entries in a replay node of 6");
 }
 
-/// A copy on another ring does not count as replicated.
+/// A copy on another replay node does not count as replicated.
 #[test]
-fn another_ring_is_not_enough() {
-    let ring = || NodeSpec::replay(6).trusting(0, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring(), ring()]);
+fn another_replay_node_is_not_a_replica() {
+    let replay_node = || NodeSpec::replay(6).trusting(0, 10, Role::Archive);
+    let mut world = world(vec![NodeSpec::archive(), replay_node(), replay_node()]);
     world.trust(1, 0, 2, Some((5, Role::Replay)));
     world.start(0);
     world.start(1);
@@ -55,11 +55,11 @@ fn another_ring_is_not_enough() {
     no_violation(&world);
 }
 
-/// Audits confirm a writing ring's entries as replicated, so it can prune them.
+/// Audits confirm a writing replay node's entries as replicated, so it can prune them.
 #[test]
-fn a_ring_that_writes_on_stays_small() {
-    let ring = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
-    let mut world = world(vec![NodeSpec::archive(), ring]);
+fn a_replay_node_that_keeps_writing_stays_small() {
+    let replay_node = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
+    let mut world = world(vec![NodeSpec::archive(), replay_node]);
     world.start(0);
     world.start(1);
     world.run_for(5 * SEC);
@@ -68,18 +68,21 @@ fn a_ring_that_writes_on_stays_small() {
         world.run_for(600 * SEC);
         write(&mut world, 1, 1);
         let kept = entries(&world, 1);
-        assert!(kept <= 16, "round {round}: {kept} entries in a ring of 6");
+        assert!(
+            kept <= 16,
+            "round {round}: {kept} entries in a replay node of 6"
+        );
     }
     no_violation(&world);
     assert_eq!(entries(&world, 0), 3 * 42);
 }
 
-/// A ring that has not pruned yet must not be mistaken for an archive.
+/// A replay node that has not pruned yet must not be mistaken for an archive.
 #[test]
-fn young_rings_are_not_enough() {
-    let ring = || NodeSpec::replay(30).trusting(0, 10, Role::Archive);
-    let other = ring().trusting(1, 5, Role::Replay);
-    let first = ring().trusting(2, 5, Role::Replay);
+fn a_replay_node_that_has_not_pruned_yet_is_not_a_replica() {
+    let replay_node = || NodeSpec::replay(30).trusting(0, 10, Role::Archive);
+    let other = replay_node().trusting(1, 5, Role::Replay);
+    let first = replay_node().trusting(2, 5, Role::Replay);
     let mut world = joined_through(&[0, 2], vec![NodeSpec::archive(), first, other]);
     world.start(1);
     world.start(2);

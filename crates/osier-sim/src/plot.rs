@@ -1,4 +1,4 @@
-//! A model of ordinary life: three archives, a member, an untrusted member and a bucket.
+//! A model of everyday mishaps, with three archives, a member, an untrusted member and a bucket.
 //!
 //! A [`Plot`] lists what may happen first, second and so on, and [`Plot::check`] tries every path
 //! through it. The nodes are real engines in a [`World`], which checks the property of "complete"
@@ -28,7 +28,7 @@ pub const MEMBER: NodeIndex = 3;
 /// It has no grant, and has not joined yet.
 pub const STRANGER: NodeIndex = 4;
 
-/// After a step, this lets links time out and searches end.
+/// After a step, this lets links time out and waits for providers end.
 const PAUSE: Time = 12 * SEC;
 
 /// Longer than any path.

@@ -1,9 +1,9 @@
-//! Model checking of `osier_sim::life`: "complete" is true after every combination of mishaps, and
+//! Model checking of `osier_sim::plot`: "complete" is true after every combination of mishaps, and
 //! is reached again (`POL-5`, `CMP-42`, `CMP-43`, `CMP-44`).
 
 use osier_sim::{
     Flaw, TraceMode,
-    life::{ARCHIVE, MEMBER, OWNER, Plot, STRANGER, Step, Step::*, follow},
+    plot::{ARCHIVE, MEMBER, OWNER, Plot, STRANGER, Step, Step::*, follow},
 };
 
 fn going_away(node: usize) -> Vec<Step> {
@@ -107,12 +107,12 @@ fn holds(plot: &Plot) {
 }
 
 #[test]
-fn the_archive_misses_what_the_owner_wrote() {
+fn the_archive_misses_entries_of_the_owner() {
     holds(&one_misses_the_other(ARCHIVE, OWNER));
 }
 
 #[test]
-fn the_owner_misses_what_the_archive_wrote() {
+fn the_owner_misses_entries_of_the_archive() {
     holds(&one_misses_the_other(OWNER, ARCHIVE));
 }
 

@@ -1,4 +1,4 @@
-//! The search: `stateright` over scenes.
+//! Explores every path of the model with `stateright`.
 
 use std::{
     hash::{Hash, Hasher},
@@ -128,7 +128,7 @@ impl Found {
 }
 
 /// Tries every path.
-pub(crate) fn search(setup: Setup) -> Found {
+pub(crate) fn explore(setup: Setup) -> Found {
     let fixture = Arc::new(Fixture::default());
     let world = World {
         setup: setup.clone(),
