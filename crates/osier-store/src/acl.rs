@@ -3,6 +3,12 @@
 //! `access` stores each node's latest grant or revocation. Entries without permission go to
 //! `quarantine`, and `revoke` removes those already in the log. The result does not depend on the
 //! order in which entries and control records arrive.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `access` | who may write |
+//! | `quarantine` | entries that wait for a grant |
+//! | `revoke` | removes the entries that a revocation excludes |
 
 pub(crate) mod access;
 pub(crate) mod quarantine;

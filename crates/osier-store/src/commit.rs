@@ -1,6 +1,15 @@
 //! The write path. `Store::commit` calls [`run`], and [`insert`] lists the steps.
 //!
 //! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-2`).
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `batch` | the input and the result |
+//! | `topic_txn` | one topic's state during the transaction |
+//! | `pending` | which entries are new, rejected or duplicates |
+//! | `chain` | tips and forks |
+//! | `causal` | the order in which new entries get their LSNs |
+//! | `append` | the log's rows |
 
 pub(crate) mod append;
 pub(crate) mod batch;
@@ -30,12 +39,16 @@ use crate::{
     topic::{control, note, token, trust},
 };
 
+/// Applies a batch within a transaction. Replay calls this too, so the LSNs must depend only on
+/// the batch and the tables.
 pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
     let mut committed = Committed::default();
     for (&id, part) in &batch.topics {
         let no = topic::number_or_create(&mut txn.tables, &id)?;
         // Metadata goes first, because retention must recognise the batch's control entries.
         write_metadata(&mut txn.tables, no, part)?;
+        // Control records alone can change the log: a grant releases quarantined entries, and a
+        // revocation removes stored ones.
         if part.entries.is_empty() && part.controls.is_empty() {
             continue;
         }
@@ -57,12 +70,13 @@ pub(crate) fn insert(
 ) -> Result<CommittedTopic> {
     let mut pending = Pending::new(topic, entries)?;
 
-    // 1. Chain: update each author's tips and detect forks. This comes first because a ring decides
-    // by tips which entries to accept.
+    // 1. Chain: update each author's tips and detect forks. This comes first because a topic with
+    // a floor decides by tips which entries to accept.
     let forked = match topic.stats.floor {
         None => chain::link(topic, &mut pending)?,
         Some(floor) => retention::link_or_reject(topic, &mut pending, floor)?,
     };
+    // Rejected entries and duplicates get no LSN, so positions are assigned without gaps.
     let stored = pending.assign_lsns(&mut topic.stats.last);
     if !stored.is_empty() {
         // 2. Append to the log, its lookup tables and the projections.
@@ -75,11 +89,15 @@ pub(crate) fn insert(
     // 5. Holes: record links to missing entries, and close the holes that were filled.
     let opened = pending.missing_links(topic, &stored)?.open_holes(topic)?;
     let closed = hole::close(topic, &stored)?;
+    // An entry that was rejected as below the floor will never be stored. A link to it must stop
+    // counting as a hole, or the topic would ask for it forever.
     hole::mark_boundaries(topic, pending.rejected().map(|entry| entry.hash()))?;
 
+    // Former tips below the floor go only now, because step 5 treats them as stored.
     topic.remove_entries(&pending.evicted)?;
     // 6. Text: complete the stored entries of which the batch has fuller copies.
     missing_text::fill(topic, entries, &mut pending.outcomes)?;
+    // The totals and the authors' rows have so far changed in memory only.
     topic.save()?;
     for projection in topic.store.projections() {
         projection.linked(topic.id, topic.stats.holes);

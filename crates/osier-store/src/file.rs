@@ -1,4 +1,11 @@
 //! Crash-safe file operations. Every file is private, because stores contain topic secrets.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `open` | opens and creates stores |
+//! | `probe` | inspects a file without modifying it |
+//! | `format` | the magic and the format version |
+//! | `disk_space` | refuses commits on a nearly full disk |
 
 pub(crate) mod disk_space;
 pub(crate) mod format;

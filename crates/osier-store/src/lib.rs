@@ -5,18 +5,19 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
+//! | `store` | the handle, the write lock and transactions |
 //! | `commit` | the write path, [`Store::commit`]: **start here** |
-//! | `wal`, `deferred` | make small commits durable cheaply |
-//! | `checkpoint`, `write_behind` | move them to the file without a pause |
-//! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
-//! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
-//! | `missing_text` | items that arrived without their bytes |
+//! | `wal` | the write-ahead log, which makes small commits durable cheaply |
+//! | `log` | the rows that hold entries, and items that are missing or dropped |
+//! | `index` | state derived from the log, and support for other crates' indexes |
 //! | `snapshot`, `lookup` | the read path |
-//! | `schema`, `table`, `codec`, `key`, `row`, `log` | tables and their encoding |
-//! | `topic`, `token`, `trust`, `control`, `note` | topic metadata |
-//! | `projection`, `item`, `range_set`, `drop_items` | support for other crates' indexes |
-//! | `open`, `probe`, `format`, `file`, `disk_space` | the file |
-//! | `backup`, `restore`, `check`, `remove_topic`, `scrub` | maintenance |
+//! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
+//! | `topic` | topic metadata: settings, tokens, trust, control records, notes |
+//! | `schema` | the tables and their encoding |
+//! | `file` | opening, the format version, disk space |
+//! | `maintenance` | backup, restore, check, topic removal, erasure |
+//! | `error` | errors |
+//! | `testing` | a simulated disk, with the feature `testing` |
 //!
 //! The crate uses no clock, randomness or threads. Opening a store reads nothing that grows with
 //! history.

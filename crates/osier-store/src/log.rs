@@ -11,6 +11,13 @@
 //!       2 external    4 length   (bytes in the `body` table)
 //!       3 gone        32 hash    1 reason
 //! ```
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `item` | reads single items, for projections |
+//! | `drop_items` | removes the bytes of items |
+//! | `missing_text` | items that arrived without their bytes |
+//! | `want_text` | lists dropped text as missing |
 
 pub(crate) mod drop_items;
 pub(crate) mod item;
@@ -29,7 +36,7 @@ use redb::Table;
 use crate::{
     error::{Cause, Result, ensure},
     log::item::ItemLocation,
-    offload::{storage::Cold, stub::Stub},
+    offload::{storage::OffloadReader, stub::Stub},
     schema::{
         Blob, Fixed, Tables,
         codec::Field,
@@ -122,13 +129,13 @@ pub(crate) fn after(no: TopicNo, lsn: Lsn) -> impl RangeBounds<[u8; 12]> {
 /// Decodes the row at `lsn`, including its external items. A stub needs the bucket.
 pub(crate) fn read(
     body: &impl Scan<14, Blob>,
-    cold: &Cold,
+    offloaded: &OffloadReader,
     no: TopicNo,
     lsn: Lsn,
     row: &[u8],
 ) -> Result<WireEntry> {
     match Stub::decode(row)? {
-        Some(stub) => cold.fetch(no, &stub).map(|copy| stub.restore(&copy)),
+        Some(stub) => offloaded.fetch(no, &stub).map(|copy| stub.restore(&copy)),
         None => read_local(body, no, lsn, row),
     }
 }
@@ -173,7 +180,7 @@ pub(crate) fn decode(row: &[u8], body: &dyn Fn(u16) -> Result<Option<Bytes>>) ->
 pub(crate) fn item(
     log: &impl Scan<12, Blob>,
     body: &impl Scan<14, Blob>,
-    cold: &Cold,
+    offloaded: &OffloadReader,
     ItemLocation { topic, lsn, item }: ItemLocation,
 ) -> Result<Option<Bytes>> {
     let Some(row) = log.get(&key::log(topic, lsn))? else {
@@ -184,7 +191,7 @@ pub(crate) fn item(
         if stub.gone.contains_key(&item) {
             return Ok(None);
         }
-        let copy = cold.fetch(topic, &stub)?;
+        let copy = offloaded.fetch(topic, &stub)?;
         return Ok(copy
             .items()
             .get(usize::from(item))
@@ -219,7 +226,10 @@ pub(crate) fn absent_items(mut row: &[u8]) -> Vec<u16> {
 /// Returns `None` if the entry is on disk or absent.
 pub(crate) fn stub_at(log: &impl Scan<12, Blob>, no: TopicNo, lsn: Lsn) -> Result<Option<Stub>> {
     let row = log.get(&key::log(no, lsn))?;
-    row.map_or(Ok(None), |row| Stub::decode(row.value()))
+    match row {
+        Some(row) => Stub::decode(row.value()),
+        None => Ok(None),
+    }
 }
 
 /// Fails for a stub without a header.

@@ -11,7 +11,7 @@ use crate::{
     index::author,
     log,
     offload::{
-        storage::Cold,
+        storage::OffloadReader,
         stub::{Stub, is_stub},
     },
     schema::{
@@ -26,8 +26,8 @@ use crate::{
 
 impl<T: Transaction> TableSet<T> {
     /// Lets lookups read offloaded entries.
-    pub(crate) fn with_buckets(mut self, cold: Cold) -> Self {
-        self.cold = cold;
+    pub(crate) fn with_buckets(mut self, offloaded: OffloadReader) -> Self {
+        self.offloaded = offloaded;
         self
     }
 
@@ -68,7 +68,7 @@ impl<T: Transaction> TableSet<T> {
     pub(crate) fn entry_at(&self, no: TopicNo, lsn: Lsn) -> Result<WireEntry> {
         log::read(
             &self.body,
-            &self.cold,
+            &self.offloaded,
             no,
             lsn,
             self.row_at(no, lsn)?.value(),
@@ -83,7 +83,7 @@ impl<T: Transaction> TableSet<T> {
     pub(crate) fn local_entry_at(&self, no: TopicNo, lsn: Lsn) -> Result<Option<WireEntry>> {
         let row = self.log.get(&key::log(no, lsn))?;
         row.filter(|row| !is_stub(row.value()))
-            .map(|row| log::read(&self.body, &self.cold, no, lsn, row.value()))
+            .map(|row| log::read(&self.body, &self.offloaded, no, lsn, row.value()))
             .transpose()
     }
 
@@ -94,7 +94,10 @@ impl<T: Transaction> TableSet<T> {
     pub(crate) fn header_at(&self, no: TopicNo, lsn: Lsn) -> Result<(EntryHeader, EntryHash)> {
         let row = self.row_at(no, lsn)?;
         match Stub::decode(row.value())?.filter(|stub| stub.header.is_empty()) {
-            Some(stub) => Ok((self.cold.fetch(no, &stub)?.header().clone(), stub.key.hash)),
+            Some(stub) => Ok((
+                self.offloaded.fetch(no, &stub)?.header().clone(),
+                stub.key.hash,
+            )),
             None => log::decode_header(row.value()),
         }
     }

@@ -1,8 +1,16 @@
-//! Offloading: a ring with a bucket moves old entries there instead of pruning them (`TIE-1`).
+//! Offloading: a replay node with a bucket moves old entries there instead of pruning them
+//! (`TIE-1`).
 //!
-//! A `sweep` passes over the log, one `step` at a time. The log row becomes a `stub`, which `cold`
-//! resolves on reads. No other row changes, so sessions and the engine see an ordinary log without a
-//! floor.
+//! The entry's log row becomes a *stub*, which reads resolve through the bucket. No other row
+//! changes, so sessions and the engine see an ordinary log without a floor.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `sweep` | how far the pass over a topic's log has come |
+//! | `step` | one step of that pass: confirms the bucket's copies, and writes stubs or recalls entries |
+//! | `stub` | the row that stands for an offloaded entry |
+//! | `storage` | reading offloaded entries back |
+//! | `lift_floor` | lets a topic that has pruned accept its older history again |
 
 mod lift_floor;
 pub(crate) mod step;
@@ -63,7 +71,8 @@ impl Store {
         Ok(())
     }
 
-    /// The topics for which [`Store::offload_step`] can have work: rings, and former ones.
+    /// The topics for which [`Store::offload_step`] can have work: those with limited retention,
+    /// and those that still have stubs.
     pub fn offloading_topics(&self) -> Result<Vec<TopicId>, StoreError> {
         let topics = self.topics_where(|tables, no| {
             Ok(retention(tables, no)? != Retention::All || has_stubs(tables, no)?)
@@ -89,7 +98,9 @@ impl Store {
             let tables = ReadTables::open(txn)?;
             let mut topics = Vec::new();
             for (topic, no) in tables.numbers()? {
-                topics.extend(matches(&tables, no)?.then_some((topic, no)));
+                if matches(&tables, no)? {
+                    topics.push((topic, no));
+                }
             }
             Ok(topics)
         })
@@ -100,7 +111,8 @@ impl Store {
     pub fn reclaim_offloaded(&self) -> Result<(), StoreError> {
         let mut unreclaimed = self.offloader().unreclaimed.lock();
         let bytes = unreclaimed.bytes;
-        let recent = bytes - std::mem::replace(&mut unreclaimed.bytes_before, bytes);
+        let recent = bytes - unreclaimed.bytes_before;
+        unreclaimed.bytes_before = bytes;
         if bytes < RECLAIM_BYTES_MIN || recent > 0 {
             return Ok(());
         }
@@ -118,14 +130,15 @@ impl Store {
         let Some(storage) = self.offloader().storage.get() else {
             return false;
         };
-        let is_backlogged = matches!(self.sweep(topic), Ok(Some((_, it))) if it.is_backlogged());
+        let is_backlogged =
+            matches!(self.sweep(topic), Ok(Some((_, sweep))) if sweep.is_backlogged());
         if is_backlogged {
             storage.wake();
         }
         is_backlogged
     }
 
-    /// The topic's sweep, unless the topic has no use for one. A ring without one is pruned.
+    /// The topic's sweep, unless the topic has no use for one. Without one, a replay node prunes.
     pub(crate) fn sweep(&self, topic: TopicId) -> Result<Option<(TopicNo, Sweep)>, StoreError> {
         self.read_topic(DOING, topic, |tables, no| {
             let Offloader {
@@ -135,16 +148,20 @@ impl Store {
             let has_stubs = has_stubs(tables, no)?;
             let kept = match retention {
                 Retention::Newest { entries } => entries,
+                // The topic has been set to keep everything, so the whole log is recalled.
                 Retention::All if has_stubs => 0,
                 _ => return Ok(None),
             };
-            let has_bucket = storage.get().is_some_and(|it| it.connect(self, topic, no));
+            let has_bucket = storage
+                .get()
+                .is_some_and(|storage| storage.connect(self, topic, no));
             if !has_bucket && !has_stubs {
                 return Ok(None);
             }
+            // A change of retention restarts the sweep, because it may reverse the direction.
             let known = sweeps.lock().get(&no).copied();
             let mut sweep = known
-                .filter(|it| it.retention == retention)
+                .filter(|sweep| sweep.retention == retention)
                 .unwrap_or(Sweep::new(retention));
             if has_bucket || retention == Retention::All {
                 sweep.due = Lsn::new(tables.stats(no)?.last.get().saturating_sub(kept));
@@ -158,7 +175,9 @@ impl Store {
 }
 
 fn retention(tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Retention> {
-    Ok(tables.record(no)?.map_or(Retention::All, |it| it.retention))
+    Ok(tables
+        .record(no)?
+        .map_or(Retention::All, |record| record.retention))
 }
 
 pub(crate) fn has_stubs(tables: &ReadTables, no: TopicNo) -> Result<bool> {

@@ -93,6 +93,7 @@ impl Store {
         now_ms: u64,
         unreplicated: Option<Unreplicated>,
     ) -> Result<PruneReport, StoreError> {
+        // A topic with a bucket offloads its old entries, so its floor must not rise.
         let has_bucket = self.sweep(topic)?.is_some();
         self.write("prune", |txn| {
             let no = txn.tables.number_or_unknown(&topic)?;
@@ -120,12 +121,17 @@ impl Store {
 /// Prunes one step towards `target` and returns whether it is finished.
 fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
     let (lsns, floor) = sweep(topic, target)?;
+    // With nothing to remove, the floor stays where it is. A topic that has never lost an entry
+    // thus has no floor, and goes on accepting old entries.
     if lsns.is_empty() {
         return Ok(true);
     }
+    // The floor rises in the transaction that removes the entries. After a crash between two steps,
+    // the topic is therefore a valid ring with a lower floor.
     topic.stats.floor = Some(floor);
     topic.remove_entries(&lsns)?;
     remove_gap_tips(topic, floor)?;
+    // Demoting gap tips changes the state hash.
     frontier_tree::update(topic)?;
     topic.save()?;
     Ok(floor == target)
@@ -162,6 +168,7 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
     let mut previous_time = None;
     for key in tables.order.keys(from..key::order(no, &target))? {
         let (time, hash): (Timestamp, EntryHash) = key?;
+        // A step ends only between two milliseconds, because a floor must start one.
         if lsns.len() >= PRUNE_STEP_ENTRIES && previous_time != Some(time) {
             return Ok((lsns, floor::start_of(time.as_millis())));
         }
@@ -180,6 +187,7 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
         if author.gap_tips().contains(&(seq, hash)) {
             author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
         }
+        // Tips stay below the floor, because the state hash is computed from them.
         if !author.has_tip(&tables.tip, (seq, hash))? {
             lsns.push(lsn);
         }

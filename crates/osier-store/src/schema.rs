@@ -1,4 +1,10 @@
 //! The tables. `specs/06-store.md` gives their keys and values byte by byte.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `key`, `row` | the keys and values |
+//! | `codec` | the encoding of their fields |
+//! | `table` | helpers for ranges of rows |
 
 pub(crate) mod codec;
 pub(crate) mod key;
@@ -10,7 +16,7 @@ use redb::{
     WriteTransaction,
 };
 
-use crate::{error::Result, offload::storage::Cold};
+use crate::{error::Result, offload::storage::OffloadReader};
 
 pub(crate) type Fixed<const N: usize> = &'static [u8; N];
 pub(crate) type Blob = &'static [u8];
@@ -44,19 +50,19 @@ macro_rules! tables {
         /// All tables of one transaction.
         pub(crate) struct TableSet<T: Transaction> {
             $(pub(crate) $name: T::Table<$key, $value>,)+
-            pub(crate) cold: Cold,
+            pub(crate) offloaded: OffloadReader,
         }
 
         impl<'txn> Tables<'txn> {
             /// Opens all tables, creating any that are missing.
             pub(crate) fn open(txn: &'txn WriteTransaction) -> Result<Self, TableError> {
-                Ok(Self { $($name: txn.open_table($name)?,)+ cold: Cold::default() })
+                Ok(Self { $($name: txn.open_table($name)?,)+ offloaded: OffloadReader::default() })
             }
         }
 
         impl ReadTables {
             pub(crate) fn open(txn: &ReadTransaction) -> Result<Self, TableError> {
-                Ok(Self { $($name: txn.open_table($name)?,)+ cold: Cold::default() })
+                Ok(Self { $($name: txn.open_table($name)?,)+ offloaded: OffloadReader::default() })
             }
         }
 

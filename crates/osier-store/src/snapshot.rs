@@ -37,7 +37,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub(crate) fn take(store: &Store, txn: &ReadTransaction, topic: TopicId) -> Result<Self> {
-        let tables = ReadTables::open(txn)?.with_buckets(store.cold());
+        let tables = ReadTables::open(txn)?.with_buckets(store.offload_reader());
         let no = tables.number_or_unknown(&topic)?;
         let stats = tables.stats(no)?;
         // Pin a cached index now: later commits would evict this version.
@@ -137,8 +137,10 @@ impl View for Snapshot {
                     return Ok(page);
                 }
                 let lsn = key::fields(key.value())?;
-                let ReadTables { body, cold, .. } = &self.tables;
-                let entry = log::read(body, cold, self.no, lsn, row.value())?;
+                let ReadTables {
+                    body, offloaded, ..
+                } = &self.tables;
+                let entry = log::read(body, offloaded, self.no, lsn, row.value())?;
                 bytes += entry.size();
                 if bytes > bytes_max && !page.entries.is_empty() {
                     return Ok(page);

@@ -301,12 +301,12 @@ impl Store {
                 let mut txn = WriteTxn {
                     store: self,
                     inner: &inner,
-                    tables: Tables::open(&inner)?.with_buckets(self.cold_in_write()),
+                    tables: Tables::open(&inner)?.with_buckets(self.offload_reader_in_write()),
                     redo: None,
                 };
                 let value = write(&mut txn)?;
                 // Replay runs while the store opens, when it has no bucket to read from.
-                if txn.tables.cold.was_used() {
+                if txn.tables.offloaded.was_used() {
                     txn.redo = None;
                 }
                 (value, txn.redo)

@@ -25,11 +25,11 @@ const SECTOR: usize = 512;
 /// Clones share the same disk.
 #[derive(Clone)]
 pub struct SimDisk {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<DiskState>>,
 }
 
 #[derive(Default)]
-struct State {
+struct DiskState {
     /// What a reader sees.
     now: Vec<u8>,
     /// The content as of the last sync.
@@ -175,12 +175,12 @@ impl SimDisk {
         self.lock().writes
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, DiskState> {
         self.state.lock()
     }
 }
 
-impl State {
+impl DiskState {
     fn change(&mut self, change: Change) -> io::Result<()> {
         if let Some((at, fault)) = self.fault
             && self.writes >= at

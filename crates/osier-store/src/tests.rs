@@ -1,11 +1,11 @@
 //! Tests that need more than one module: against a naive model, and against crashes and bad files.
 
+mod api;
 mod backup;
 mod crash;
 mod deferred;
 mod failure;
 mod file;
-mod forget;
 mod fork;
 mod granted;
 mod history;
@@ -13,8 +13,8 @@ mod missing_text;
 mod model;
 mod note;
 mod property;
+mod remove_topic;
 mod restore;
-mod ring;
-mod small;
+mod retention;
 mod vector;
 mod wal;

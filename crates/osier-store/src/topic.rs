@@ -1,4 +1,11 @@
 //! Topic numbers and settings.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `token` | resume tokens |
+//! | `trust` | the trust list |
+//! | `control` | the records of control entries |
+//! | `note` | completeness, ledgers and known peers |
 
 pub(crate) mod control;
 pub(crate) mod note;

@@ -80,7 +80,7 @@ pub(crate) fn rebuild_author(
     predecessors: &BTreeSet<EntryHash>,
 ) -> Result<bool> {
     let no = topic.no;
-    let is_ring = topic.stats.floor.is_some();
+    let has_floor = topic.stats.floor.is_some();
     let (author, tables) = topic.author(id)?;
     let number = author.row.number;
     let old_tips: BTreeSet<Tip> = tables.tips(no, &author.row)?.collect::<Result<_>>()?;
@@ -102,28 +102,33 @@ pub(crate) fn rebuild_author(
         return Ok(false);
     };
     let siblings = entries.windows(2).find(|pair| pair[0].0 == pair[1].0);
-    let fork = siblings.map(|pair| Fork {
+    let mut fork = siblings.map(|pair| Fork {
         seq: pair[0].0,
         first: pair[0].1,
         second: pair[1].1,
     });
+    if fork.is_none() && has_floor {
+        // The evidence of a fork may have been pruned.
+        fork = author.row.fork;
+    }
     author.row = HeadRow {
         number,
         max_seq,
-        // The permitted chain may arrive again even if a ring had pruned past its end.
+        // The permitted chain may arrive again even if pruning had gone past its end.
         dropped_seq: author.row.dropped_seq.min(max_seq),
-        // A ring may have pruned the evidence of a fork.
-        fork: fork.or(author.row.fork.filter(|_| is_ring)),
+        fork,
         ..HeadRow::default()
     };
     entries.retain(|(_, hash)| !linked.contains(hash));
     for tip in &entries {
-        // In a ring, an entry may be unlinked only because its successor was pruned.
-        if !is_ring || old_tips.contains(tip) || predecessors.contains(&tip.1) {
+        // With a floor, an entry may be unlinked only because its successor was pruned.
+        if !has_floor || old_tips.contains(tip) || predecessors.contains(&tip.1) {
             author.add_tip(&mut tables.tip, *tip)?;
         }
     }
-    if let Some(tip) = entries.last().filter(|_| author.row.tips.is_empty()) {
+    if author.row.tips.is_empty()
+        && let Some(tip) = entries.last()
+    {
         author.add_tip(&mut tables.tip, *tip)?;
     }
     Ok(true)

@@ -120,8 +120,10 @@ impl Batch {
     /// The entries, if they are of one topic and the batch has nothing else.
     pub(crate) fn only_entries(&self) -> Option<&[Verified<Entry>]> {
         let part = self.topics.values().next()?;
-        (self.topics.len() == 1 && part.notes.is_empty() && !part.needs_flush())
-            .then_some(&part.entries)
+        if self.topics.len() > 1 || !part.notes.is_empty() || part.needs_flush() {
+            return None;
+        }
+        Some(&part.entries)
     }
 
     fn topic(&mut self, id: TopicId) -> &mut TopicBatch {
@@ -204,7 +206,7 @@ pub enum InsertOutcome {
     New(Lsn),
     /// Already stored, or repeated within the batch.
     Duplicate,
-    /// Below the floor of a ring and not the tip of its author: not stored (`STO-12`).
+    /// Below the floor of a replay node and not the tip of its author: not stored (`STO-12`).
     BelowFloor,
     /// Its author lacks write access: quarantined or dropped (`ENT-40`).
     Withheld,

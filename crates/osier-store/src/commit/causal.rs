@@ -70,7 +70,7 @@ mod tests {
 
     /// A long chain in reverse: no recursion on its depth, and linear work.
     #[test]
-    fn a_chain_in_reverse_is_turned() {
+    fn a_reversed_chain_is_sorted() {
         let mut chain = Chain::new(1);
         let mut entries: Vec<_> = (0..20_000).map(|_| chain.next(b"x")).collect();
         entries.reverse();

@@ -36,6 +36,8 @@ pub(crate) fn update_tips(
         let header = entries[at].header();
         let Some(prev) = header.prev() else { continue };
         if let Some(&prev) = pending.positions.get(&prev) {
+            // Only the same author's entry counts as a successor. Otherwise one author could demote
+            // the tip of another.
             superseded[prev] |= entries[prev].header().author() == header.author();
         } else if let Some(seq) = demote(topic, header, &prev)? {
             pending.demoted.insert((header.author(), (seq, prev)));
@@ -93,12 +95,14 @@ pub(crate) fn detect_forks(
     for chain in by_seq.chunk_by(|a, b| a.0 == b.0) {
         let (id, last_seq, _) = chain[chain.len() - 1];
         let (author, tables) = topic.author(id)?;
+        // One proof per author is kept, so a known fork needs no second look.
         if author.row.fork.is_none()
             && let Some(fork) = first_fork(tables, no, &author.row, chain)?
         {
             author.record_fork(fork);
             forked.push(fork.proof(id));
         }
+        // After the comparison, which needs the highest seq from before this batch.
         author.record_seq(last_seq);
     }
     Ok(forked)
@@ -115,6 +119,7 @@ fn first_fork(
     for &(_, seq, hash) in new {
         let sibling = match previous.replace((seq, hash)) {
             Some((previous_seq, sibling)) if previous_seq == seq => Some(sibling),
+            // The usual case: nothing is stored at this seq, so no lookup is needed.
             _ if seq.get() > head.max_seq => None,
             _ => tables
                 .chain(no, head.number, seq.get()..=seq.get())?
@@ -123,6 +128,7 @@ fn first_fork(
                 .transpose()?,
         };
         if let Some(sibling) = sibling {
+            // Sorted, so that the proof does not depend on which of the two arrived first.
             let first = sibling.min(hash);
             let second = sibling.max(hash);
             return Ok(Some(Fork { seq, first, second }));

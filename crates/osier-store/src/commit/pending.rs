@@ -42,6 +42,7 @@ impl<'b> Pending<'b> {
         let keys = entries.iter().map(|entry| key::clamp(&entry.order_key()));
         let mut sorted: Vec<(OrderKey, usize)> = keys.zip(0..).collect();
         sorted.sort_unstable();
+        // Of several copies of an entry, the first in the batch is the one that counts as new.
         sorted.dedup_by_key(|(key, _)| *key);
         let newest = topic.tables.newest(topic.no)?;
         let mut new = Vec::new();
@@ -51,6 +52,7 @@ impl<'b> Pending<'b> {
                 new.push(at);
             }
         }
+        // Back to batch order, from which the LSNs are assigned.
         new.sort_unstable();
         for &at in &new {
             topic.author(entries[at].header().author())?;

@@ -199,6 +199,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
                 index.total().count == self.stats.set.count(),
                 "the order index",
             )?;
+            // The cache is keyed by version, so that older snapshots do not use the new index.
             self.stats.version += 1;
             self.store
                 .indexes()

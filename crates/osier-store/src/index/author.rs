@@ -83,7 +83,10 @@ impl Author {
             self.refill(table)?;
             return Ok(Some(seq));
         }
-        let Some(seq) = seq.filter(|_| self.row.overflow > 0) else {
+        if self.row.overflow == 0 {
+            return Ok(None);
+        }
+        let Some(seq) = seq else {
             return Ok(None);
         };
         let removed = table.remove(&self.tip_key((seq, *hash)))?.is_some();
@@ -117,8 +120,10 @@ impl Author {
 
     /// Tips that exist only because of gaps: all but the latest, unless the author has forked.
     pub(crate) fn gap_tips(&self) -> Vec<Tip> {
-        let latest = self.row.tips.last().filter(|_| self.row.fork.is_none());
-        let Some((latest, _)) = latest else {
+        if self.row.fork.is_some() {
+            return Vec::new();
+        }
+        let Some((latest, _)) = self.row.tips.last() else {
             return Vec::new();
         };
         let tips = self.row.tips.iter().copied();

@@ -1,6 +1,6 @@
 //! Holes: missing entries that a stored entry links to as `prev` or `dep` (`STO-2`).
 //!
-//! Rows are reference-counted. An entry known to be below a ring's floor keeps its row as a
+//! Rows are reference-counted. An entry known to be below a replay node's floor keeps its row as a
 //! *boundary*, which does not count as a hole.
 
 use std::collections::{BTreeMap, BTreeSet};

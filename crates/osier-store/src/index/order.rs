@@ -142,7 +142,7 @@ impl OrderIndex {
         let block_ref = self.blocks.get(block)?;
         let inside = rank - block_ref.before.count;
         let before = &block_ref.block.before;
-        let chunk = before.partition_point(|it| it.count <= inside);
+        let chunk = before.partition_point(|sum| sum.count <= inside);
         Some(self.located(block, chunk.checked_sub(1)?))
     }
 

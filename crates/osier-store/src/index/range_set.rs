@@ -110,12 +110,17 @@ impl Storage for RangeSet {
     type Error = ViewError;
 
     fn len(&self) -> Result<u64, ViewError> {
-        self.0.as_ref().map_or(Ok(0), Storage::len)
+        match &self.0 {
+            Some(view) => view.len(),
+            None => Ok(0),
+        }
     }
 
     fn summary(&self, ranks: Range<u64>) -> Result<Summary, ViewError> {
-        let empty = Ok(Summary::EMPTY);
-        self.0.as_ref().map_or(empty, |view| view.summary(ranks))
+        match &self.0 {
+            Some(view) => view.summary(ranks),
+            None => Ok(Summary::EMPTY),
+        }
     }
 
     fn at(&self, rank: u64) -> Result<RangeItem, ViewError> {
@@ -127,17 +132,24 @@ impl Storage for RangeSet {
     }
 
     fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(RangeItem)) -> Result<(), ViewError> {
-        self.0
-            .as_ref()
-            .map_or(Ok(()), |view| view.items(ranks, each))
+        match &self.0 {
+            Some(view) => view.items(ranks, each),
+            None => Ok(()),
+        }
     }
 
     fn rank(&self, bound: &Bound) -> Result<u64, ViewError> {
-        self.0.as_ref().map_or(Ok(0), |view| view.rank(bound))
+        match &self.0 {
+            Some(view) => view.rank(bound),
+            None => Ok(0),
+        }
     }
 
     fn seam(&self, rank: u64) -> Result<Option<(u64, Bound)>, ViewError> {
-        self.0.as_ref().map_or(Ok(None), |view| view.seam(rank))
+        match &self.0 {
+            Some(view) => view.seam(rank),
+            None => Ok(None),
+        }
     }
 }
 

@@ -128,7 +128,7 @@ mod tests {
     /// STO-2: inline and external bytes are removed, nothing else changes, and receiving the entry
     /// again does not restore them.
     #[test]
-    fn dropped_bytes_are_gone_and_nothing_else_is() {
+    fn dropping_an_item_removes_only_its_bytes() {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
         let mut chain = Chain::in_topic(1, topic());
         let small = chain.next(b"small and to be gone");

@@ -8,7 +8,7 @@ use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table};
 use crate::{
     error::Result,
     log,
-    offload::storage::Cold,
+    offload::storage::OffloadReader,
     schema,
     schema::{Blob, Fixed, StatsValue, Tables, key, key::TopicNo, row::TopicStats, table::Scan},
     store::Store,
@@ -49,7 +49,7 @@ pub struct LogItems<'a> {
     log: &'a Table<'a, Fixed<12>, Blob>,
     body: &'a Table<'a, Fixed<14>, Blob>,
     point: &'a Table<'a, Fixed<4>, StatsValue>,
-    cold: &'a Cold,
+    offloaded: &'a OffloadReader,
 }
 
 impl<'a> LogItems<'a> {
@@ -58,7 +58,7 @@ impl<'a> LogItems<'a> {
             log: &tables.log,
             body: &tables.body,
             point: &tables.point,
-            cold: &tables.cold,
+            offloaded: &tables.offloaded,
         }
     }
 
@@ -73,7 +73,7 @@ impl<'a> LogItems<'a> {
         entries(
             self.log,
             self.body,
-            self.cold,
+            self.offloaded,
             topic,
             after,
             entries_max,
@@ -118,7 +118,7 @@ impl<'a> LogItems<'a> {
 
 impl ItemSource for LogItems<'_> {
     fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error> {
-        Ok(log::item(self.log, self.body, self.cold, location)?)
+        Ok(log::item(self.log, self.body, self.offloaded, location)?)
     }
 }
 
@@ -133,7 +133,7 @@ pub struct ItemReader {
     log: ReadOnlyTable<Fixed<12>, Blob>,
     body: ReadOnlyTable<Fixed<14>, Blob>,
     point: ReadOnlyTable<Fixed<4>, StatsValue>,
-    cold: Cold,
+    offloaded: OffloadReader,
 }
 
 impl ItemReader {
@@ -142,14 +142,14 @@ impl ItemReader {
             log: txn.open_table(schema::log)?,
             body: txn.open_table(schema::body)?,
             point: txn.open_table(schema::point)?,
-            cold: Cold::default(),
+            offloaded: OffloadReader::default(),
         })
     }
 
     /// Lets the reader fetch offloaded entries, which otherwise are errors.
     #[must_use]
     pub fn with_buckets(mut self, store: &Store) -> Self {
-        self.cold = store.cold();
+        self.offloaded = store.offload_reader();
         self
     }
 
@@ -175,7 +175,7 @@ impl ItemReader {
         entries(
             &self.log,
             &self.body,
-            &self.cold,
+            &self.offloaded,
             topic,
             after,
             entries_max,
@@ -190,7 +190,7 @@ impl ItemReader {
 
 impl ItemSource for ItemReader {
     fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error> {
-        Ok(log::item(&self.log, &self.body, &self.cold, location)?)
+        Ok(log::item(&self.log, &self.body, &self.offloaded, location)?)
     }
 }
 
@@ -203,7 +203,7 @@ impl std::fmt::Debug for ItemReader {
 fn entries(
     log_table: &impl Scan<12, Blob>,
     body: &impl Scan<14, Blob>,
-    cold: &Cold,
+    offloaded: &OffloadReader,
     topic: TopicNo,
     after: Lsn,
     entries_max: usize,
@@ -214,7 +214,7 @@ fn entries(
     for row in log_table.scan(log::after(topic, after))?.take(entries_max) {
         let (key, row) = row?;
         let lsn = key::fields(key.value())?;
-        let entry = log::read(body, cold, topic, lsn, row.value())?;
+        let entry = log::read(body, offloaded, topic, lsn, row.value())?;
         bytes += entry.size();
         entries.push((lsn, entry));
         if bytes >= bytes_max {

@@ -60,7 +60,10 @@ impl<T: Transaction> TableSet<T> {
 
     pub(crate) fn missing_count(&self, no: TopicNo) -> Result<u64> {
         let row = self.missing_text.get(&key::log(no, Lsn::START))?;
-        row.map_or(Ok(0), |row| codec::decode(WHAT, row.value()))
+        match row {
+            Some(row) => codec::decode(WHAT, row.value()),
+            None => Ok(0),
+        }
     }
 }
 
@@ -162,7 +165,7 @@ fn move_to_end(
     topic.stats.last = Lsn::new(topic.stats.last.get() + 1);
     let to = topic.stats.last;
     append(topic, &[(to, entry)])?;
-    // A ring's hole counts only the referrers from some position on, which now include this one.
+    // A pruned topic's hole counts only the referrers from some position on, which now include this one.
     let mut uncounted = Missing::default();
     for link in hole::links(header) {
         let row: Option<crate::schema::row::HoleRow> =

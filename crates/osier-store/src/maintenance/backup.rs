@@ -89,7 +89,7 @@ pub(crate) fn copy(
 }
 
 fn already_exists() -> Cause {
-    Cause::misuse("there is a file of that name; give another name")
+    Cause::misuse("the file already exists; give another name")
 }
 
 fn create_temporary(to: &Path) -> Result<(PathBuf, File)> {

@@ -78,7 +78,7 @@ fn check(
     txn: &ReadTransaction,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<CheckReport> {
-    let tables = ReadTables::open(txn)?.with_buckets(store.cold());
+    let tables = ReadTables::open(txn)?.with_buckets(store.offload_reader());
     let topics = tables.numbers()?;
     let mut total = 0;
     for (_, no) in &topics {

@@ -125,7 +125,7 @@ fn write_copy(source: &mut File, to: &Path) -> Result<()> {
 }
 
 fn already_exists() -> StoreFault {
-    let text = "there is a store already; with --replace it is kept beside the new one";
+    let text = "a store already exists there, and replacing it was not requested";
     StoreFault::Misuse(text.to_owned())
 }
 
@@ -133,10 +133,10 @@ fn already_exists() -> StoreFault {
 /// the copy.
 fn install(part: &Path, to: &Path, replace: bool) -> Result<Option<PathBuf>> {
     if !replace || !to.try_exists()? {
-        let published = publish(part, to)?;
-        return published
-            .then_some(None)
-            .ok_or_else(|| already_exists().into());
+        if !publish(part, to)? {
+            return Err(already_exists().into());
+        }
+        return Ok(None);
     }
     // The lock keeps others from opening the old file. Other errors are expected: the store being
     // replaced is often damaged.

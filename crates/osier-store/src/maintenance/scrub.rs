@@ -175,7 +175,11 @@ impl TrackedFile {
         let mut page = [0; PAGE];
         for offset in pages {
             let written = self.written.lock();
-            if written.as_ref().is_some_and(|it| !it.contains(&offset)) && offset < self.len()? {
+            if written
+                .as_ref()
+                .is_some_and(|pages| !pages.contains(&offset))
+                && offset < self.len()?
+            {
                 self.read(offset, &mut page)?;
                 // Much free space was never written, and takes no room on the disk.
                 if page != ZEROS && !punch_hole(&self.handle, offset) {

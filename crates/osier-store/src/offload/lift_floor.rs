@@ -1,4 +1,4 @@
-//! Lets a ring that pruned before it had a bucket accept its older history again (`TIE-3`).
+//! Lets a replay node that pruned before it had a bucket accept its older history again (`TIE-3`).
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ const DOING: &str = "remove a topic's floor in";
 const STEP_HEADERS: usize = 16_384;
 
 impl Store {
-    /// Removes the floor of a ring that has a bucket, as if the pruned entries had never arrived.
+    /// Removes the floor of a topic that has a bucket, as if the pruned entries had never arrived.
     /// Leaves any other topic unchanged. The topic must not be syncing.
     pub fn lift_floor(&self, topic: TopicId) -> Result<(), StoreError> {
         let Some((no, _)) = self.sweep(topic)? else {
@@ -38,6 +38,7 @@ impl Store {
         if floor.is_none() {
             return Ok(());
         }
+        // The write below needs every header, and must not wait for the bucket.
         let mut after = Lsn::START;
         while let Some(last) = self.fetch_headers(no, after)? {
             after = last;
@@ -47,6 +48,8 @@ impl Store {
             if topic.stats.floor.take().is_none() {
                 return Ok(());
             }
+            // The completeness record and the resume tokens were earned without the entries below
+            // the floor. Keeping them would hide that those are missing.
             note::clear_completeness(topic.tables, no)?;
             remove_range(&mut topic.tables.token, key::prefix(no))?;
             for (id, _) in topic.tables.heads(no)? {
@@ -67,7 +70,8 @@ impl Store {
             let mut stubs = Vec::new();
             for row in tables.log.scan(log::after(no, after))? {
                 let (key, row) = row?;
-                if let Some(stub) = Stub::decode(row.value())?.filter(|it| it.header.is_empty()) {
+                if let Some(stub) = Stub::decode(row.value())?.filter(|stub| stub.header.is_empty())
+                {
                     stubs.push((key::fields::<Lsn>(key.value())?, stub));
                 }
                 if stubs.len() == STEP_HEADERS {
@@ -76,10 +80,12 @@ impl Store {
             }
             Ok(stubs)
         })?;
-        let cold = self.cold();
+        let reader = self.offload_reader();
         let mut headers = Vec::new();
         for (lsn, stub) in &stubs {
-            let copy = cold.fetch(no, stub).map_err(|it| self.error(DOING, it))?;
+            let copy = reader
+                .fetch(no, stub)
+                .map_err(|cause| self.error(DOING, cause))?;
             // Copied, because the original would keep the whole block in memory.
             headers.push((*lsn, Bytes::copy_from_slice(copy.header_bytes())));
         }

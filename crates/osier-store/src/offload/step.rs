@@ -57,10 +57,10 @@ impl OffloadStep {
 }
 
 impl Store {
-    /// Begins to offload some entries of a ring, or to recall some if the topic now keeps
+    /// Begins to offload some entries of a replay node, or to recall some if the topic now keeps
     /// everything. Returns `None` if there is nothing to do. Sends no request.
     pub fn next_offload_step(&self, topic: TopicId) -> Result<Option<OffloadStep>, StoreError> {
-        let Some((no, sweep)) = self.sweep(topic)?.filter(|(_, it)| !it.is_finished()) else {
+        let Some((no, sweep)) = self.sweep(topic)?.filter(|(_, sweep)| !sweep.is_finished()) else {
             return Ok(None);
         };
         let mut step = OffloadStep {
@@ -109,7 +109,8 @@ impl Store {
         self.finish_offload_step(step, copies)
     }
 
-    /// Lists the entries that are on the wrong side: on disk in a ring, or else in the bucket.
+    /// Lists the entries that are on the wrong side: on disk when offloading, and in the bucket
+    /// when recalling.
     fn select(&self, tables: &ReadTables, step: &mut OffloadStep) -> Result<()> {
         let no = step.no;
         let sweep = step.sweep;
@@ -144,7 +145,11 @@ impl Store {
 
     /// Records that govern the topic must be readable while the bucket is not.
     fn pins(&self, entry: &Entry) -> bool {
-        entry.header().kind() == Kind::CONTROL || self.projections().iter().any(|it| it.pins(entry))
+        entry.header().kind() == Kind::CONTROL
+            || self
+                .projections()
+                .iter()
+                .any(|projection| projection.pins(entry))
     }
 
     /// Returns the sweep after the step.
@@ -152,8 +157,10 @@ impl Store {
         let mut sweep = step.sweep;
         let mut answers = Answers::new();
         for ((lsn, key), copy) in step.wanted.iter().zip(copies.entries) {
+            // The copy will replace the local entry, so one with another hash counts as missing.
             answers.push((*lsn, copy.filter(|copy| copy.hash() == key.hash)));
         }
+        // The bucket may answer for only the first keys. The next step resumes after them.
         let reached = match step.wanted.get(answers.len()) {
             Some((unanswered, _)) => Lsn::new(unanswered.get() - 1),
             None => step.last,
@@ -169,6 +176,7 @@ impl Store {
     }
 
     fn offload(&self, step: &OffloadStep, answers: &Answers) -> Result<(), StoreError> {
+        // The copies are compared on a snapshot, so that other writers do not wait for it.
         let confirmed = self.read(DOING, |txn| {
             confirmed(&ReadTables::open(txn)?, step.no, answers)
         })?;
@@ -188,6 +196,7 @@ impl Store {
             return Ok(());
         }
         self.write(DOING, |WriteTxn { tables, .. }| {
+            // Unlike offloading, a recall makes the file grow.
             disk_space::check(self.path(), disk_space::FREE_BYTES_MIN)?;
             for (lsn, copy) in answers {
                 // Items may have been dropped since the step began.
@@ -196,6 +205,8 @@ impl Store {
                     log::rewrite(tables, no, *lsn, &entry)?;
                 }
             }
+            // In the transaction that restores the last entries, so that a crash cannot separate
+            // the two.
             if is_last {
                 forget(tables, no)?;
             }
@@ -262,6 +273,8 @@ fn write_stubs(txn: &mut WriteTxn<'_>, id: TopicId, no: TopicNo, confirmed: Entr
         }
         cursor.close()?;
     }
+    // The format changes together with the first stub, so that a release that cannot read stubs
+    // never opens a file with one.
     tables.meta.insert(flag(no).as_str(), [].as_slice())?;
     let version = format::WITH_STUBS.to_be_bytes();
     tables.meta.insert(format::FORMAT, version.as_slice())?;

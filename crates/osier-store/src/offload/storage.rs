@@ -67,7 +67,7 @@ impl OffloadFault {
 
 /// One transaction's access to the buckets.
 #[derive(Default)]
-pub(crate) struct Cold {
+pub(crate) struct OffloadReader {
     storage: Option<Arc<dyn OffloadStorage>>,
     fetched: Option<Arc<Fetched>>,
     /// False in a write, because all topics share the one writer.
@@ -91,26 +91,31 @@ impl Store {
             }
             Ok(stubs)
         })?;
-        let cold = self.cold();
+        let reader = self.offload_reader();
         let mut fetched = Fetched::new();
         for (no, stub) in stubs {
-            let entry = cold.fetch(no, &stub);
-            fetched.insert(stub.key.hash, entry.map_err(|it| self.error(doing, it))?);
+            let entry = reader.fetch(no, &stub);
+            fetched.insert(
+                stub.key.hash,
+                entry.map_err(|cause| self.error(doing, cause))?,
+            );
         }
         let mut handle = self.clone();
         handle.fetched = Some(Arc::new(fetched));
         Ok(handle)
     }
 
-    pub(crate) fn cold(&self) -> Cold {
-        Cold {
+    /// A reader for snapshots, which may wait for the bucket.
+    pub(crate) fn offload_reader(&self) -> OffloadReader {
+        OffloadReader {
             may_wait: true,
-            ..self.cold_in_write()
+            ..self.offload_reader_in_write()
         }
     }
 
-    pub(crate) fn cold_in_write(&self) -> Cold {
-        Cold {
+    /// A reader that sees only fetched and cached entries.
+    pub(crate) fn offload_reader_in_write(&self) -> OffloadReader {
+        OffloadReader {
             storage: self.offloader().storage.get().cloned(),
             fetched: self.fetched.clone(),
             may_wait: false,
@@ -119,12 +124,12 @@ impl Store {
     }
 }
 
-impl Cold {
+impl OffloadReader {
     /// The bucket's copy of an offloaded entry. It may have items that were dropped here.
     pub(crate) fn fetch(&self, no: TopicNo, stub: &Stub) -> Result<Arc<Verified<Entry>>> {
         self.was_used.store(true, Ordering::Relaxed);
         let hash = stub.key.hash;
-        if let Some(entry) = self.fetched.as_ref().and_then(|it| it.get(&hash)) {
+        if let Some(entry) = self.fetched.as_ref().and_then(|fetched| fetched.get(&hash)) {
             return Ok(Arc::clone(entry));
         }
         let Some(storage) = &self.storage else {
@@ -133,14 +138,19 @@ impl Cold {
         let copy = if self.may_wait {
             storage.entry(no, &stub.key).map_err(unavailable)?
         } else {
+            // Waiting here would stall the writes of all topics. The miss starts a fetch, so the
+            // caller can try again.
             let pending = || unavailable("an entry is still being fetched; try again");
             Some(storage.cached(no, &stub.key).ok_or_else(pending)?)
         };
-        let copy = copy.filter(|copy| copy.hash() == hash);
-        Ok(copy.ok_or(StoreFault::Bucket(OffloadFault::Lost(hash)))?)
+        match copy {
+            Some(copy) if copy.hash() == hash => Ok(copy),
+            _ => Err(StoreFault::Bucket(OffloadFault::Lost(hash)).into()),
+        }
     }
 
-    /// Such a transaction cannot be replayed while the store opens.
+    /// Whether the transaction has read an offloaded entry. If so, it cannot be replayed while the
+    /// store opens.
     pub(crate) fn was_used(&self) -> bool {
         self.was_used.load(Ordering::Relaxed)
     }

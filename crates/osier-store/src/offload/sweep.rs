@@ -56,18 +56,20 @@ impl Sweep {
     /// Waiting for a bucket that fails would only stop the topic.
     pub(super) fn is_backlogged(&self) -> bool {
         let backlog = self.due.get().saturating_sub(self.after.get());
-        let is_ring = self.retention != Retention::All;
-        is_ring && !self.has_failed && backlog >= BACKLOG_ENTRIES_MAX
+        let is_offloading = self.retention != Retention::All;
+        is_offloading && !self.has_failed && backlog >= BACKLOG_ENTRIES_MAX
     }
 
     /// Records a step up to `reached`, in which the bucket had this revision.
     pub(super) fn advance(&mut self, reached: Lsn, revision: u64, lacked_entries: bool) {
+        // The sweep moves on past entries that the bucket lacks, and remembers where the first was.
         if lacked_entries && self.retry.is_none() {
             let after = self.after;
             self.retry = Some(Retry { after, revision });
         }
         self.after = self.after.max(reached);
         self.has_failed = false;
+        // Going back is of use only if the bucket has changed since then.
         if self.is_at_end()
             && let Some(retry) = self.retry.take_if(|retry| retry.revision != revision)
         {

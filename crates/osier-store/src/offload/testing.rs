@@ -35,7 +35,7 @@ impl MemoryBucket {
     pub fn fill(&self, entries: &[Verified<Entry>]) {
         let keyed = entries
             .iter()
-            .map(|it| (it.order_key(), Arc::new(it.clone())));
+            .map(|entry| (entry.order_key(), Arc::new(entry.clone())));
         *self.entries.lock() = keyed.collect();
     }
 

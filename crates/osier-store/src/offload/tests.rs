@@ -9,7 +9,7 @@ use super::{stub::Stub, testing::MemoryBucket, *};
 use crate::{Batch, ControlRow, ItemLocation, TopicRecord, log};
 
 const NO: TopicNo = TopicNo(1);
-const RING: Retention = Retention::Newest { entries: 5 };
+const NEWEST_FIVE: Retention = Retention::Newest { entries: 5 };
 
 fn configure(store: &Store, writing: Writing, retention: Retention) {
     let key = TopicSecret::from_bytes([3; 32]);
@@ -23,9 +23,9 @@ fn configure(store: &Store, writing: Writing, retention: Retention) {
     store.set_topic(topic(), &record).unwrap();
 }
 
-fn ring(writing: Writing, entries: &[Verified<Entry>]) -> Store {
+fn replay_store(writing: Writing, entries: &[Verified<Entry>]) -> Store {
     let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
-    configure(&store, writing, RING);
+    configure(&store, writing, NEWEST_FIVE);
     commit(&store, entries);
     store
 }
@@ -69,9 +69,9 @@ fn drop_item(store: &Store, lsn: u64) -> u64 {
 
 /// TIE-1
 #[test]
-fn only_what_the_bucket_returns_leaves_the_disk() {
+fn entries_leave_the_disk_only_if_the_bucket_returns_them() {
     let entries = history();
-    let store = ring(Writing::Open, &entries);
+    let store = replay_store(Writing::Open, &entries);
     let bucket = MemoryBucket::of(&store);
     let before = log_of(&store).unwrap();
     bucket.set_down(true);
@@ -98,7 +98,7 @@ fn only_what_the_bucket_returns_leaves_the_disk() {
 
 /// TIE-1
 #[test]
-fn a_stub_byte_by_byte() {
+fn a_stub_has_the_specified_bytes() {
     let row = [
         &[2, 0, 0, 0, 0, 0, 0, 1, 2][..],
         &[7; 32],
@@ -116,7 +116,7 @@ fn a_stub_byte_by_byte() {
 #[test]
 fn an_outage_fails_reads_but_not_writes_and_is_no_loss() {
     let entries = history();
-    let store = ring(Writing::Open, &entries[..20]);
+    let store = replay_store(Writing::Open, &entries[..20]);
     let bucket = MemoryBucket::of(&store);
     bucket.archive(&store, topic());
     bucket.set_down(true);
@@ -139,8 +139,8 @@ fn an_outage_fails_reads_but_not_writes_and_is_no_loss() {
 /// TIE-2, TIE-3
 #[test]
 fn dropped_items_return_neither_from_the_bucket_nor_with_a_recall() {
-    let store = ring(Writing::Open, &history());
-    let plain = ring(Writing::Open, &history());
+    let store = replay_store(Writing::Open, &history());
+    let plain = replay_store(Writing::Open, &history());
     let bucket = MemoryBucket::of(&store);
     bucket.fill(&history());
     assert_eq!(drop_item(&store, 3), drop_item(&plain, 3));
@@ -162,7 +162,7 @@ fn dropped_items_return_neither_from_the_bucket_nor_with_a_recall() {
 /// TIE-2
 #[test]
 fn a_revocation_needs_no_bucket() {
-    let store = ring(Writing::Granted, &history());
+    let store = replay_store(Writing::Granted, &history());
     let bucket = MemoryBucket::of(&store);
     let node = secret(1).node_id();
     let apply = |seq, control: Control| {
@@ -191,9 +191,9 @@ fn a_revocation_needs_no_bucket() {
 
 /// TIE-3
 #[test]
-fn a_ring_that_gains_a_bucket_can_take_its_history_back() {
+fn a_replay_node_that_gains_a_bucket_can_take_its_history_back() {
     let entries = history();
-    let store = ring(Writing::Open, &entries);
+    let store = replay_store(Writing::Open, &entries);
     let summary = || store.snapshot(topic()).unwrap().summary();
     let whole = summary();
     let everything = osier_core::CompletenessRecord::new(true, entries[0].header().time());
@@ -224,10 +224,11 @@ fn a_ring_that_gains_a_bucket_can_take_its_history_back() {
 #[test]
 fn a_write_reads_only_the_offloaded_entries_that_were_fetched_before() {
     let entries = history();
-    let store = ring(Writing::Open, &entries);
+    let store = replay_store(Writing::Open, &entries);
     let bucket = MemoryBucket::of(&store);
     bucket.archive(&store, topic());
-    let read = |store: &Store| store.project("read", |_, it| it.entries(NO, Lsn::START, 1, 1));
+    let read =
+        |store: &Store| store.project("read", |_, items| items.entries(NO, Lsn::START, 1, 1));
     assert!(read(&store).unwrap_err().to_string().contains("try again"));
 
     let prepared = store.with_entries([(NO, Lsn::new(1))]).unwrap();
@@ -246,7 +247,7 @@ fn a_write_reads_only_the_offloaded_entries_that_were_fetched_before() {
 fn a_backlog_holds_up_its_own_topic_and_only_while_the_bucket_works() {
     let mut chain = Chain::new(1);
     let entries: Vec<_> = (0..1_100).map(|_| chain.next(b"x")).collect();
-    let store = ring(Writing::Open, &entries);
+    let store = replay_store(Writing::Open, &entries);
     let bucket = MemoryBucket::of(&store);
     bucket.fill(&entries);
     store.prune(topic(), u64::MAX, None).unwrap();
@@ -266,9 +267,9 @@ fn a_backlog_holds_up_its_own_topic_and_only_while_the_bucket_works() {
 
 /// TIE-3
 #[test]
-fn a_recall_takes_what_is_left_and_waits_for_the_rest() {
+fn a_recall_restores_the_available_entries_and_waits_for_the_rest() {
     let entries = history();
-    let store = ring(Writing::Open, &entries);
+    let store = replay_store(Writing::Open, &entries);
     let bucket = MemoryBucket::of(&store);
     bucket.archive(&store, topic());
     bucket.fill(&entries[1..]);
@@ -287,7 +288,7 @@ fn a_recall_takes_what_is_left_and_waits_for_the_rest() {
 #[test]
 fn a_floor_is_lifted_below_offloaded_entries() {
     let entries = history();
-    let store = ring(Writing::Open, &entries[..15]);
+    let store = replay_store(Writing::Open, &entries[..15]);
     store.prune(topic(), u64::MAX, None).unwrap();
     commit(&store, &entries[15..]);
     MemoryBucket::of(&store).archive(&store, topic());

@@ -27,6 +27,7 @@ pub(crate) fn link_or_reject(
         is_prunable(entry.order_key())
             && header.seq().get() <= topic.authors[&header.author()].row.dropped_seq
     });
+    // Tips are known only after linking. A new entry below the floor is kept only if it is one.
     let mut superseded = chain::update_tips(topic, pending)?;
     pending.reject_if(|at, entry| superseded[at] && is_prunable(entry.order_key()));
     restore_last_tips(topic, pending)?;
@@ -47,10 +48,12 @@ pub(crate) fn link_or_reject(
     }
     pending.reject_if(|at, entry| superseded[at] && is_prunable(entry.order_key()));
 
+    // Remember the rejected seqs, so that a predecessor that arrives later is not taken for a tip.
     for entry in pending.rejected() {
         let (author, _) = topic.author(entry.header().author())?;
         author.record_dropped(entry.header().seq());
     }
+    // Pruning starts at the floor and never sees these again, so this commit has to evict them.
     for (_, (_, hash)) in &pending.demoted {
         let lsn = topic.tables.lsn_of(topic.no, hash)?;
         if is_prunable(topic.tables.order_key_at(topic.no, lsn)?) {

@@ -54,6 +54,8 @@ pub(super) fn target(
         return Ok(None);
     };
     if let Some(unreplicated) = unreplicated {
+        // Everything at or above the floor is kept, so sparing one old entry also spares all newer
+        // ones. That is why the extra entries are counted.
         let oldest_ms = oldest_unreplicated(topic, unreplicated)?.min(floor_ms);
         let extra = count_before(topic, floor_ms)?.saturating_sub(count_before(topic, oldest_ms)?);
         if extra <= UNREPLICATED_EXTRA_MAX {
@@ -69,6 +71,7 @@ fn by_count(topic: &mut TopicTxn<'_, '_>, entries: u64, now_ms: u64) -> Result<O
     if counted <= entries {
         return Ok(None);
     }
+    // The rank of the oldest entry to keep. With a size of zero there may be no such entry.
     let rank = counted - entries;
     let Some(located) = topic.index()?.at_rank(rank) else {
         return after_newest(topic).map(Some);
@@ -79,7 +82,11 @@ fn by_count(topic: &mut TopicTxn<'_, '_>, entries: u64, now_ms: u64) -> Result<O
         .ok_or(Cause::Damaged("the order index"))?;
     let kept = counted.saturating_sub(count_before(topic, oldest.time)?);
     let fits = kept <= entries.saturating_mul(NEWEST_STRETCH_MAX);
-    Ok(Some(oldest.time.saturating_add(u64::from(!fits))))
+    if fits {
+        Ok(Some(oldest.time))
+    } else {
+        Ok(Some(oldest.time.saturating_add(1)))
+    }
 }
 
 /// The time of the oldest entry to spare, or `u64::MAX`. Ignores tips below the floor, which are

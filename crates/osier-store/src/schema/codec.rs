@@ -51,9 +51,10 @@ pub(crate) fn fixed<const N: usize>(value: &impl Field) -> [u8; N] {
 
 /// Decodes a value that must span all of `bytes`.
 pub(crate) fn decode<T: Field>(what: &'static str, mut bytes: &[u8]) -> Result<T> {
-    T::read(&mut bytes)
-        .filter(|_| bytes.is_empty())
-        .ok_or(Cause::Damaged(what))
+    match T::read(&mut bytes) {
+        Some(value) if bytes.is_empty() => Ok(value),
+        _ => Err(Cause::Damaged(what)),
+    }
 }
 
 /// Encodes a struct as the listed fields. Their order is the format on disk.

@@ -81,7 +81,7 @@ fn a_second_backup_to_the_same_file_is_refused_and_harms_nothing() {
 
 /// The other backup may come from another process or use another path: the first to finish wins.
 #[test]
-fn a_backup_does_not_replace_one_that_was_faster() {
+fn a_backup_does_not_replace_a_file_created_meanwhile() {
     let folder = tempfile::tempdir().unwrap();
     let to = folder.path().join("copy");
     let same = to.clone();

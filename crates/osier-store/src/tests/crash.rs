@@ -27,7 +27,7 @@ struct Acknowledged {
     token: Token,
 }
 
-/// 30 batches over two topics, one of them a ring that is pruned now and then.
+/// 30 batches over two topics, one of which is pruned now and then.
 fn workload(disk: &SimDisk) -> Vec<Acknowledged> {
     let store = open(disk);
     let retention = Retention::Newest { entries: 20 };
@@ -104,7 +104,7 @@ fn examine(image: Vec<u8>, acknowledged: Option<&Acknowledged>) {
 }
 
 #[test]
-fn every_sync_point_and_torn_points_between() {
+fn every_crash_image_keeps_the_acknowledged_entries() {
     let disk = SimDisk::recording();
     let done = workload(&disk);
     assert_eq!(done.len(), 30);

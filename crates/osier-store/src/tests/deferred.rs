@@ -58,12 +58,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn results_and_logs_are_the_same(authors in 1_u64..40, steps in prop::collection::vec(0_usize..24, 50)) {
+    fn deferred_and_direct_commits_give_the_same_results_and_logs(authors in 1_u64..40, steps in prop::collection::vec(0_usize..24, 50)) {
         let disk = SimDisk::new();
         let store = open(&disk);
         let direct = Store::in_memory(ID).unwrap();
         let mut chains: Vec<_> = (0..authors).map(Chain::new).collect();
-        let mut next: Vec<_> = chains.iter_mut().map(|it| it.next(b"x")).collect();
+        let mut next: Vec<_> = chains.iter_mut().map(|chain| chain.next(b"x")).collect();
         let first = next[0].hash();
         let mut late = Vec::new();
         for step in steps {
@@ -81,7 +81,7 @@ proptest! {
                 6 => next,
                 7..=9 => std::mem::take(&mut late),
                 10 => vec![chain.next_with(b"x", vec![first])],
-                11 => vec![chain.next_with(b"x", late.iter().take(1).map(|it| it.hash()).collect())],
+                11 => vec![chain.next_with(b"x", late.iter().take(1).map(|entry| entry.hash()).collect())],
                 _ => (0..=step % 2).map(|_| chain.next(b"x")).collect(),
             };
         }
@@ -190,7 +190,7 @@ fn a_backlog_that_cannot_be_applied_closes_the_store_and_is_kept() {
 }
 
 #[test]
-fn another_thread_reads_what_was_acknowledged() {
+fn acknowledged_entries_are_visible_to_other_threads() {
     let store = open(&SimDisk::new());
     let acknowledged = AtomicU64::new(0);
     let mut chain = start(&store);

@@ -29,7 +29,7 @@ fn count(store: &Store) -> u64 {
 
 /// STO-8.
 #[test]
-fn a_nearly_full_disk_takes_no_entries_and_is_read() {
+fn a_nearly_full_disk_refuses_commits_but_allows_reads() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("store");
     let open = |free| StoreOptions::new().leaves_free(free).open(&path, ID);
@@ -48,7 +48,7 @@ fn a_nearly_full_disk_takes_no_entries_and_is_read() {
 
 /// Later callers see the original failure.
 #[test]
-fn a_store_that_has_failed_says_what_failed() {
+fn a_failed_store_reports_the_original_failure() {
     let disk = SimDisk::new();
     let store = disk.open(StoreOptions::new(), ID).unwrap();
     store.commit(&batch(1, 3)).unwrap();

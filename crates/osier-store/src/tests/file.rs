@@ -69,7 +69,7 @@ fn a_second_open_reports_the_lock() {
 }
 
 #[test]
-fn what_is_not_a_store_is_refused_untouched() {
+fn a_foreign_file_is_refused_untouched() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("file");
     for content in [

@@ -191,9 +191,9 @@ fn quarantine_is_bounded_and_reports_overflow() {
     assert_eq!((done.released.len(), done.missed), (most, true));
 }
 
-/// `ENT-33`, `STO-12`: a ring keeps control entries for nodes that join through it.
+/// `ENT-33`, `STO-12`: a replay node keeps control entries for nodes that join through it.
 #[test]
-fn a_ring_keeps_control_entries() {
+fn a_replay_node_keeps_control_entries() {
     let store = granted(Retention::Newest { entries: 2 });
     let mut owner = Owner::default();
     let words = [owner.grant(1), owner.grant(2), owner.revoke(2, None)];
@@ -209,7 +209,7 @@ fn a_ring_keeps_control_entries() {
         [true; 3],
         "also when they are no tips"
     );
-    // A node that syncs from the ring learns them too.
+    // A node that syncs from the replay node learns them too.
     let joiner = granted(Retention::Newest { entries: 2 });
     let view = store.snapshot(topic()).unwrap();
     assert!(
@@ -338,7 +338,7 @@ fn missing_text_follows_grants_and_revocations() {
     let store = granted(Retention::All);
     let mut owner = Owner::default();
     let entries = chain(1, 4);
-    let stripped: Vec<_> = entries.iter().map(|it| without(it, &[0])).collect();
+    let stripped: Vec<_> = entries.iter().map(|entry| without(entry, &[0])).collect();
     commit(&store, &stripped);
     assert_eq!(missing(&store).0, 0);
     let done = commit(&store, &[owner.grant(1)]);

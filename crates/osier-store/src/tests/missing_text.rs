@@ -54,7 +54,7 @@ fn open(disk: &SimDisk) -> Store {
     disk.open(options, ID).unwrap()
 }
 
-fn ring(entries: u64) -> Store {
+fn replay_store(entries: u64) -> Store {
     let store = Store::in_memory(ID).unwrap();
     keep_newest(&store, entries);
     store
@@ -98,8 +98,8 @@ pub(super) fn missing(store: &Store) -> (u64, Vec<u64>) {
     let view = store.snapshot(topic()).unwrap();
     let listed = view.missing_text_after(Lsn::START, usize::MAX).unwrap();
     let total = view.missing_text().unwrap();
-    assert_eq!(total.last, listed.last().map_or(Lsn::START, |it| it.0));
-    (total.items, listed.iter().map(|it| it.0.get()).collect())
+    assert_eq!(total.last, listed.last().map_or(Lsn::START, |row| row.0));
+    (total.items, listed.iter().map(|row| row.0.get()).collect())
 }
 
 fn stored(store: &Store, entry: &Entry) -> Option<WireEntry> {
@@ -185,7 +185,7 @@ fn the_fuller_copy_in_a_batch_wins_in_either_order() {
 }
 
 #[test]
-fn what_this_node_dropped_stays_dropped() {
+fn locally_dropped_items_stay_dropped() {
     let store = Store::in_memory(ID).unwrap();
     let entry = triple(9);
     commit(&store, &[without(&entry, &[0])]);
@@ -212,7 +212,7 @@ impl Projection for Recorder {
     ) -> Result<(), redb::Error> {
         let calls = new
             .iter()
-            .map(|(lsn, it)| ("stored", lsn.get(), it.to_wire()));
+            .map(|(lsn, entry)| ("stored", lsn.get(), entry.to_wire()));
         self.0.lock().unwrap().extend(calls);
         Ok(())
     }
@@ -220,7 +220,7 @@ impl Projection for Recorder {
     fn dropped(&self, _: &LogChange<'_>, gone: &[(Lsn, WireEntry)]) -> Result<(), redb::Error> {
         let calls = gone
             .iter()
-            .map(|(lsn, it)| ("dropped", lsn.get(), it.clone()));
+            .map(|(lsn, entry)| ("dropped", lsn.get(), entry.clone()));
         self.0.lock().unwrap().extend(calls);
         Ok(())
     }
@@ -246,7 +246,7 @@ fn a_projection_sees_the_poorer_copy_leave_and_the_fuller_one_arrive() {
 
 #[test]
 fn pruned_entries_lack_nothing_and_do_not_come_back() {
-    let store = ring(3);
+    let store = replay_store(3);
     let entries = chain(1, topic(), 10);
     commit(&store, &stripped(&entries));
     store.prune(topic(), u64::MAX, None).unwrap();
@@ -273,7 +273,7 @@ fn a_removed_topic_leaves_no_row() {
 /// `TIE-1`.
 #[test]
 fn an_entry_is_not_offloaded_while_only_the_bucket_has_its_text() {
-    let store = ring(1);
+    let store = replay_store(1);
     let entries = chain(1, topic(), 4);
     commit(&store, &[&stripped(&entries[..1]), &entries[1..]].concat());
     MemoryBucket::of(&store).fill(&entries);
@@ -286,7 +286,7 @@ fn an_entry_is_not_offloaded_while_only_the_bucket_has_its_text() {
 /// `TIE-1`.
 #[test]
 fn a_full_copy_fills_an_entry_whose_bucket_lacks_the_text_too() {
-    let store = ring(1);
+    let store = replay_store(1);
     let entries = chain(1, topic(), 4);
     commit(&store, &[&stripped(&entries[..1]), &entries[1..]].concat());
     MemoryBucket::of(&store).archive(&store, topic());
@@ -312,7 +312,7 @@ fn check_finds_a_wrong_list() {
 }
 
 #[test]
-fn the_log_of_an_older_release_is_searched_once() {
+fn the_log_of_an_older_release_is_scanned_once() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("store");
     let entries = chain(1, topic(), 4);
@@ -343,7 +343,7 @@ fn the_log_of_an_older_release_is_searched_once() {
 }
 
 #[test]
-fn what_an_older_release_has_pruned_meanwhile_is_not_missing() {
+fn entries_pruned_by_an_older_release_are_not_missing() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("store");
     let store = Store::open(&path, ID).unwrap();
@@ -381,7 +381,7 @@ fn the_new_tables_change_no_format() {
 
 /// `STO-2`: the rows, byte by byte.
 #[test]
-fn a_list_byte_by_byte() {
+fn a_missing_text_row_has_the_specified_bytes() {
     let store = Store::in_memory(ID).unwrap();
     commit(&store, &[without(&triple(9), &[0, 2])]);
     let tables = schema::ReadTables::open(&store.begin_read().unwrap()).unwrap();
@@ -422,15 +422,15 @@ fn a_crash_loses_neither_the_list_nor_acknowledged_text() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
-    /// Filling moves entries in the log. Tips, forks, holes and a ring's boundaries must not notice.
+    /// Filling moves entries in the log. Tips, forks, holes and a replay node's boundaries must not notice.
     #[test]
     fn filling_any_history_changes_only_its_text(
         steps in steps(24),
         keys in prop::collection::vec(any::<u32>(), 24),
         keep in prop_oneof![Just(1_000_u64), 2_u64..12],
     ) {
-        let filled = ring(keep);
-        let plain = ring(keep);
+        let filled = replay_store(keep);
+        let plain = replay_store(keep);
         let batches = deal(&write(&steps), &keys, 7);
         for (at, batch) in batches.iter().enumerate() {
             commit(&filled, &stripped(batch));

@@ -42,7 +42,7 @@ fn peer(n: u64, reached: u64) -> KnownPeer {
 }
 
 #[test]
-fn a_topic_that_is_made_has_everything_and_one_that_is_joined_nothing_yet() {
+fn a_created_topic_is_complete_and_a_joined_topic_is_not() {
     let store = Store::in_memory(ID).unwrap();
     assert_eq!(store.notes(topic()).unwrap(), TopicNotes::default());
     let made = record(Role::Archive);
@@ -58,7 +58,7 @@ fn a_topic_that_is_made_has_everything_and_one_that_is_joined_nothing_yet() {
 }
 
 #[test]
-fn neither_a_backup_nor_what_is_restored_has_everything() {
+fn backups_and_restored_stores_are_not_complete() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     let store = Store::open(&path("live"), ID).unwrap();
@@ -84,7 +84,7 @@ fn neither_a_backup_nor_what_is_restored_has_everything() {
 }
 
 #[test]
-fn of_many_peers_those_that_were_reached_last_are_kept() {
+fn the_most_recently_reached_peers_are_kept() {
     let store = Store::in_memory(ID).unwrap();
     let mut batch = Batch::new();
     let count = KNOWN_PEERS_MAX as u64 + 3;

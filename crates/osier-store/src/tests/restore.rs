@@ -25,7 +25,7 @@ fn count(path: &std::path::Path) -> u64 {
 }
 
 #[test]
-fn a_backup_takes_the_place_of_a_store_which_is_kept() {
+fn restore_replaces_a_store_and_keeps_the_old_file() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     let live = path("store.redb");

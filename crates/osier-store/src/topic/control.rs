@@ -11,7 +11,7 @@ use crate::{
     topic::check_size,
 };
 
-/// Control entries that a ring keeps below its floor, for nodes that join through it. Older ones
+/// Control entries that a replay node keeps below its floor, for nodes that join through it. Older ones
 /// are pruned. Only the owner can create them.
 pub const CONTROLS_KEPT_MAX: usize = 4096;
 
@@ -53,7 +53,7 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, row: &ControlRow) -> Res
     Ok(())
 }
 
-/// The control entries that a ring keeps below its floor (`STO-12`), oldest first.
+/// The control entries that a replay node keeps below its floor (`STO-12`), oldest first.
 pub(crate) fn retained(tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Vec<EntryHash>> {
     let keys = tables.control.keys::<(Seq, EntryHash)>(key::prefix(no))?;
     let mut hashes = Vec::new();

@@ -120,7 +120,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
 pub(super) fn decode(payloads: Vec<Vec<u8>>) -> Result<Vec<Batch>> {
     let mut batches = Vec::<Batch>::new();
     let mut was_deferred = false;
-    for mut bytes in payloads {
+    for bytes in payloads {
         let payload: Payload =
             decode_canonical("WAL record", &bytes, bytes.len()).map_err(Cause::invalid)?;
         let mut batch = if was_deferred && payload.deferred {

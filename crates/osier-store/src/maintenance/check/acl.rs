@@ -37,7 +37,7 @@ impl TopicCheck<'_> {
             match latest.get(&author).map(|row| row.revoked) {
                 _ if author == owner => {}
                 None => self.inconsistent(format!("{} has entries and no grant", author.short())),
-                // A ring may have pruned the links that this check follows.
+                // A replay node may have pruned the links that this check follows.
                 Some(Some(point)) if self.stats.floor.is_none() => {
                     self.check_revoked(author, &head, point)?;
                 }

@@ -26,7 +26,7 @@ struct Chain {
     entries: u64,
     tips_found: BTreeSet<(Seq, EntryHash)>,
     forked: bool,
-    /// All entries. Collected only in a ring, which is small.
+    /// All entries. Collected only on a replay node, which has few.
     all: BTreeSet<(Seq, EntryHash)>,
 }
 

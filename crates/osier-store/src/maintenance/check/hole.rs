@@ -31,7 +31,7 @@ impl TopicCheck<'_> {
         }
         self.compare("holes", self.stats.holes, holes);
         self.compare("rows of hole", self.stats.hole_rows, stored.len() as u64);
-        // In a ring, links to pruned entries are not holes.
+        // On a replay node, links to pruned entries are not holes.
         if self.stats.floor.is_none() {
             for hash in missing.keys() {
                 self.inconsistent(format!("{hash:?} is missing but not recorded as a hole"));

@@ -90,7 +90,7 @@ fn run(entries: &[Verified<Entry>], batches: &[Vec<Verified<Entry>>], keep: u64)
 
 /// STO-12: a clock that was years ahead prunes history but does not block later entries.
 #[test]
-fn a_ring_by_age_goes_on_after_its_clock_was_wrong() {
+fn retention_by_age_recovers_from_a_wrong_clock() {
     let store = ring(Retention::Within { ms: 60_000 });
     let entries = chain(1, topic(), 10);
     commit(&store, &entries[..5]);
@@ -192,7 +192,7 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
 
 /// `STO-12`: unreplicated entries and everything above them are kept, up to a limit.
 #[test]
-fn own_entries_that_nobody_else_has_are_kept() {
+fn unreplicated_entries_are_kept() {
     let me = chain(1, topic(), 100);
     let unreplicated = |from: usize| {
         let author = me[0].signer();
@@ -239,7 +239,7 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
 
 /// `STO-12`: an isolated ring keeps a bounded number of its own entries.
 #[test]
-fn own_entries_that_nobody_else_has_have_a_bound() {
+fn unreplicated_entries_are_kept_only_up_to_a_bound() {
     let over = 500;
     let me = chain(1, topic(), UNREPLICATED_KEPT_MAX + over);
     let store = ring(Retention::Newest { entries: 10 });
@@ -315,7 +315,7 @@ fn a_millisecond_is_kept_or_dropped_whole() {
 }
 
 #[test]
-fn a_ring_of_time_drops_what_is_older() {
+fn retention_by_age_drops_older_entries() {
     let ring = ring(Retention::Within { ms: 4_500 });
     let entries = chain(1, topic(), 10);
     commit(&ring, &entries);

@@ -26,7 +26,7 @@ fn filled(entries: &[Verified<Entry>]) -> Store {
 }
 
 #[test]
-fn an_unknown_topic_is_an_empty_one() {
+fn an_unknown_topic_is_empty() {
     let store = Store::in_memory(ID).unwrap();
     let view = store.view(topic()).unwrap();
     assert_eq!(view.summary(), osier_session::Summary::empty());
@@ -210,7 +210,7 @@ fn a_projection_sees_stored_and_dropped_entries() {
 
 /// `check` finds each kind of damage (`STO-7`).
 #[test]
-fn a_check_finds_what_was_changed() {
+fn check_finds_altered_rows() {
     type Damage = fn(&mut Tables<'_>);
     let damages: [(&str, Damage); 8] = [
         ("by_hash", |tables| {
