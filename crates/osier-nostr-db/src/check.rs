@@ -243,7 +243,7 @@ impl<'a> Checker<'a> {
                 continue;
             };
             let event = event.trust_stored();
-            if let Some(is_sound) = self.snapshot.check_cold(&event, &position)? {
+            if let Some(is_sound) = self.snapshot.check_offloaded(&event, &position)? {
                 let what = format!("all rows of {:?}", event.id());
                 self.report.expect("nostr_cold", &what, &is_sound, &true);
                 continue;
@@ -257,7 +257,10 @@ impl<'a> Checker<'a> {
                 // Its removal was cleared before the text was erased.
                 (None, None) if self.purge.is_erasing(&position)? => {}
                 (Some(hidden), Some(_)) => {
-                    let what = format!("{:?} is there and should not be: {hidden:?}", event.id());
+                    let what = format!(
+                        "{:?} is indexed although it is hidden: {hidden:?}",
+                        event.id()
+                    );
                     self.report.find("nostr_event", what);
                 }
                 (None, None) => {

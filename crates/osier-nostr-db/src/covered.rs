@@ -1,7 +1,14 @@
 //! Mirror progress: the time spans fully read from other relays (`NOS-72`).
 //!
-//! It shares the log's file, so it never claims more than the log holds. Backups and rebuilds omit
-//! it, and the spans are then read again.
+//! Without this record, every pull from a relay that lacks negentropy would start over.
+//!
+//! The record must never claim more than the log holds, so it is a table in the log's own file. A
+//! separate file would survive the restore of an older backup, and hide the gap. Backups omit the
+//! table and an index rebuild clears it; the spans are then read again.
+//!
+//! The mirror keeps spans per kind, so that other filters can reuse them. It always rereads the
+//! last hour, and two more days for gift wraps. Events that are backdated further are found only by
+//! a pull that ignores this record (`--again`).
 
 use std::collections::BTreeSet;
 

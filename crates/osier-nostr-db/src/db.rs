@@ -26,7 +26,7 @@ use crate::{
     schema,
     settings::Settings,
     write::{
-        apply::Writer,
+        apply::EventWriter,
         build::read_entries,
         deferred::Epoch,
         effect,
@@ -54,7 +54,7 @@ pub struct EventDb {
     pub(crate) moves: Mutex<Moves>,
     /// The group events that the open transaction brings from other nodes (`GRP-8`).
     arrivals: Mutex<Vec<EventId>>,
-    /// Cold events whose bodies turned out to be gone from the bucket.
+    /// Offloaded events whose bodies turned out to be gone from the bucket.
     pub(crate) bodiless: Mutex<BTreeSet<EventId>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
@@ -141,7 +141,9 @@ impl EventDb {
         batch: &mut Vec<LoggedEvent>,
         entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Vec<Event> {
-        let postdated = batch.extract_if(.., |it| is_postdated_in(&self.settings, it, entries));
+        let postdated = batch.extract_if(.., |logged| {
+            is_postdated_in(&self.settings, logged, entries)
+        });
         postdated.map(|logged| logged.event).collect()
     }
 
@@ -158,7 +160,7 @@ impl EventDb {
         if batch.is_empty() {
             return Ok(());
         }
-        let mut writer = Writer::new(self, txn, items, Some(topic.1))?;
+        let mut writer = EventWriter::new(self, txn, items, Some(topic.1))?;
         let lsns: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
         writer.record_copies(&batch, entries)?;
         let postdated = self.take_postdated(&mut batch, entries);
@@ -191,7 +193,7 @@ impl EventDb {
             if writer.tables.entry.get(&key)?.is_none() {
                 let numbers = fresh
                     .iter()
-                    .filter_map(|it| u8::try_from(it.position.item).ok());
+                    .filter_map(|logged| u8::try_from(logged.position.item).ok());
                 let row = EntryRow {
                     commit,
                     first: numbers.collect(),
@@ -212,13 +214,15 @@ impl EventDb {
         let me = self.moderation.node();
         let own = entries
             .iter()
-            .filter(|(_, it)| Some(it.borrow().header().author()) == me);
+            .filter(|(_, entry)| Some(entry.borrow().header().author()) == me);
         let own: BTreeSet<Lsn> = own.map(|(lsn, _)| *lsn).collect();
-        let remote = events.iter().filter(|it| !own.contains(&it.position.lsn));
-        let in_groups = remote.filter(|it| self.settings.gate.is_group_event(&it.event));
+        let remote = events
+            .iter()
+            .filter(|logged| !own.contains(&logged.position.lsn));
+        let in_groups = remote.filter(|logged| self.settings.gate.is_group_event(&logged.event));
         self.arrivals
             .lock()
-            .extend(in_groups.map(|it| it.event.id()));
+            .extend(in_groups.map(|logged| logged.event.id()));
     }
 
     fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, batch: Vec<LoggedEvent>) {
@@ -282,6 +286,7 @@ impl Projection for EventDb {
         self.arrivals.lock().clear();
         self.moves.lock().end_transaction();
         let pending = self.pending.swap(0, Ordering::SeqCst);
+        // The commit number is published only now, so that a rollback leaves no trace of it.
         if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);
         }
@@ -293,9 +298,13 @@ impl Projection for EventDb {
         change: &LogChange<'_>,
         entries: &[(Lsn, &Verified<Entry>)],
     ) -> Result<(), redb::Error> {
-        let Some((first, _)) = entries.first().filter(|_| self.serves(&change.topic())) else {
+        let Some((first, _)) = entries.first() else {
             return Ok(());
         };
+        if !self.serves(&change.topic()) {
+            return Ok(());
+        }
+        // An index of another format or other settings is rebuilt when it is attached.
         if !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
@@ -319,7 +328,7 @@ impl Projection for EventDb {
         if !self.serves(&change.topic()) || !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
-        let mut writer = Writer::new(self, change.txn(), change.items(), None)?;
+        let mut writer = EventWriter::new(self, change.txn(), change.items(), None)?;
         meta::set_pruned(&mut writer.tables.meta)?;
         let mut last_row = None;
         for (lsn, _) in entries {
@@ -357,7 +366,7 @@ impl Projection for EventDb {
         if !self.serves(&change.topic()) || !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
-        Writer::new(self, change.txn(), change.items(), None)?.demote(change.number(), entries)
+        EventWriter::new(self, change.txn(), change.items(), None)?.demote(change.number(), entries)
     }
 
     /// Copies the effects, which a pruned log cannot reproduce (`NOS-101`).

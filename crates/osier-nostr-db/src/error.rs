@@ -63,9 +63,10 @@ impl EventDbError {
 
 impl From<redb::Error> for Cause {
     fn from(error: redb::Error) -> Self {
-        OffloadFault::of(&error)
-            .cloned()
-            .map_or(Self::Redb(error), Self::Bucket)
+        match OffloadFault::of(&error) {
+            Some(fault) => Self::Bucket(fault.clone()),
+            None => Self::Redb(error),
+        }
     }
 }
 

@@ -46,21 +46,13 @@ mod segment;
 mod writer;
 
 #[cfg(not(feature = "search"))]
-pub use self::absent::Indexer;
-#[cfg(not(feature = "search"))]
-pub use self::absent::Search;
-#[cfg(not(feature = "search"))]
-pub use self::absent::SearchCount;
-#[cfg(not(feature = "search"))]
-pub use self::absent::SearchIndex;
+pub use self::absent::{Indexer, Search, SearchCount, SearchIndex};
 #[cfg(feature = "search")]
-pub use self::count::SearchCount;
-#[cfg(feature = "search")]
-pub use self::index::Indexer;
-#[cfg(feature = "search")]
-pub use self::index::SearchIndex;
-#[cfg(feature = "search")]
-pub use self::search::Search;
+pub use self::{
+    count::SearchCount,
+    index::{Indexer, SearchIndex},
+    search::Search,
+};
 pub use self::{
     directory::{FORMAT as FORMAT_VERSION, remove},
     error::SearchError,

@@ -85,7 +85,7 @@ fn conditions(filter: &Filter) -> Vec<Vec<Facet>> {
         conditions.push(
             tag.values()
                 .iter()
-                .map(|it| key::tag(tag.letter(), it))
+                .map(|value| key::tag(tag.letter(), value))
                 .collect(),
         );
     }
@@ -94,7 +94,9 @@ fn conditions(filter: &Filter) -> Vec<Vec<Facet>> {
             .authors()
             .map(|keys| keys.iter().map(key::author).collect()),
     );
-    if let Some(kinds) = filter.kinds().filter(|_| conditions.is_empty()) {
+    if conditions.is_empty()
+        && let Some(kinds) = filter.kinds()
+    {
         conditions.push(kinds.iter().copied().map(key::kind).collect());
     }
     conditions
@@ -171,7 +173,9 @@ impl EventIndex {
         facts.found = view
             .scan_as_relay(named, facts.now)
             .collect::<Result<_, _>>()?;
-        if let Some(id) = groups::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
+        if event.kind() == kind::CREATE_GROUP
+            && let Some(id) = groups::group_of(event)
+        {
             let first = groups::timeline_filter(id).with_limit(Some(2));
             for stored in view.scan_as_relay(first, facts.now) {
                 facts.has_history |= stored?.id() != event.id();
@@ -234,7 +238,10 @@ impl EventView {
         let mut scan = Some(self.scan(vec![page], &viewer, now));
         let chunks = std::iter::from_fn(move || {
             let chunk = scan.as_mut()?.next(Budget::default());
-            scan.take_if(|_| !chunk.as_ref().is_ok_and(|it| it.end.is_none()));
+            let has_more = chunk.as_ref().is_ok_and(|chunk| chunk.end.is_none());
+            if !has_more {
+                scan = None;
+            }
             Some(chunk)
         });
         chunks.flat_map(|chunk| match chunk {

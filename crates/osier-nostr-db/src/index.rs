@@ -17,7 +17,7 @@ use crate::{
     limit,
     query::view::{EventView, Snapshot},
     write::{
-        apply::{Writer, read_event},
+        apply::{EventWriter, read_event},
         moved::Brought,
     },
 };
@@ -150,7 +150,7 @@ impl EventIndex {
             if !meta::is_current(txn, &self.db.state)? {
                 return Ok(0);
             }
-            let mut writer = Writer::new(&self.db, txn, items, None)?;
+            let mut writer = EventWriter::new(&self.db, txn, items, None)?;
             let due = writer.tables.expiry.range::<&[u8; 40]>(..=&last)?;
             let mut gone = Vec::new();
             for row in due.take(limit::PURGE_STEP_EVENTS) {

@@ -3,7 +3,7 @@
 //! ```text
 //!  EventDb::new(Settings) --> StoreOptions::projection --> store opened
 //!  EventDb::attach(&Store) --> EventIndex          catches up with the log
-//!       vouch(&Event)                              before a batch: no second Schnorr check
+//!       mark_verified(&Event)                      before a batch: no second Schnorr check
 //!  EventIndex::fresh(topic, lsn, now)              after a batch: the events to fan out
 //!  EventIndex::view() --> EventView                a snapshot, for REQ, COUNT and NIP-77:
 //!       admit(&event, now)                         new, duplicate or hidden
@@ -25,27 +25,21 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `settings`, [`limit`], `error` | configuration, limits, errors |
-//! | `db`, `index`, `build` | the projection, its handle, catching up with the log |
-//! | `schema`, `key`, `row`, `meta` | tables and their encodings |
-//! | `verify`, `cache` | signature checks, the event cache |
-//! | `effect` | stored replacements, deletions and vanish requests |
-//! | `postdated` | events dated too far ahead to take effect |
-//! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
-//! | `apply`, `deferred`, `purge`, `grace` | the write path, dropping hidden bodies |
-//! | `moved` | live delivery when an entry gains missing text |
-//! | `topic_effect`, `request`, `outbox` | getting deletions into the topics of their targets |
+//! | `db`, `index` | the projection, and its handle |
+//! | `write` | the write path: **start at `write::apply`** |
+//! | `query` | the read path: **start at `query::plan`** |
+//! | `schema`, `layout` | the tables, and the rows that an event has in them |
+//! | `cache` | recently used events |
+//! | `erase` | removing hidden events from the log, and passing deletions on |
 //! | `moderation` | removals, bans, reports and their log |
-//! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
-//! | `query_context`, `work_budget` | checking candidates, yielding to other queries |
-//! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
-//! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
-//! | `clock` | recovery from a wrong clock |
-//! | `cold` | compact rows for events that have moved to a bucket |
+//! | `group` | events of NIP-29 groups |
+//! | `offload` | compact rows for events that have moved to a bucket |
 //! | `covered` | mirror progress |
-//! | `journal` | recent changes, for the search index |
+//! | [`fulltext`] | NIP-50 search, in a directory of its own |
 //! | `check` | comparing the index with the log |
 //!
-//! Queries never read a clock: each brings its `now`. Threads are used only for signatures.
+//! Queries never read a clock: each brings its `now`. Threads are used only for signatures and by
+//! [`fulltext`].
 
 mod cache;
 mod check;
@@ -84,11 +78,7 @@ pub use self::{
         topic_view::TopicView,
         view::{Admission, EventView},
     },
-    write::{
-        build::RebuildReport,
-        journal::{Changes, Journal},
-        verify::verify_in_parallel,
-    },
+    write::{build::RebuildReport, verify::verify_in_parallel},
 };
 
 #[cfg(test)]

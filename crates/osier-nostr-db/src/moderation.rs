@@ -79,7 +79,7 @@ impl Shared {
 
     pub(crate) fn ended(&self, committed: bool) {
         let staged = self.staged.lock().take();
-        if let Some(staged) = staged.filter(|_| committed) {
+        if committed && let Some(staged) = staged {
             *self.lists.write() = staged.lists;
             self.has_removals
                 .fetch_or(staged.has_removals, Ordering::SeqCst);
@@ -133,7 +133,7 @@ fn decisions_in(entries: &[(Lsn, impl Borrow<Verified<Entry>>)]) -> Vec<Decision
             let records = entry
                 .items()
                 .iter()
-                .filter_map(|it| Record::parse(it.bytes()?));
+                .filter_map(|item| Record::parse(item.bytes()?));
             decisions.extend(
                 records
                     .filter(Record::is_shareable)

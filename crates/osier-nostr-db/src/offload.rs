@@ -1,4 +1,4 @@
-//! Compact rows for *cold* events, whose entries have moved to a bucket (`TIE-4`).
+//! Compact rows for *offloaded* events, whose entries have moved to a bucket (`TIE-4`).
 //!
 //! ```text
 //!  copy     inverted time 4 | id 32 | position 13     ->  facet row 9, gated 1
@@ -11,6 +11,9 @@
 //!
 //! Commits must not wait for the bucket, so an effect only marks the copies that it may hide.
 //! Queries load a marked copy to judge it, until `review` has done so.
+//!
+//! `demote` writes these rows, `cursor` finds candidates in them, and `review` removes them. The
+//! stored names of the tables say "cold" for offloaded.
 
 pub(crate) mod cursor;
 pub(crate) mod demote;
@@ -43,10 +46,10 @@ const POSTINGS: TableDefinition<'static, &[u8; 10], ()> =
     TableDefinition::new("nostr_cold_posting");
 const REVIEWS: TableDefinition<'static, &[u8; 57], ()> = TableDefinition::new("nostr_cold_review");
 
-/// The `meta` row that lists the numbers of the topics with cold events.
+/// The `meta` row that lists the numbers of the topics with offloaded events.
 const TOPICS: &str = "cold topics";
 
-/// What loading a cold event costs, in loads from disk. It may take a request to the bucket.
+/// What loading an offloaded event costs, in loads from disk. It may take a request to the bucket.
 pub(crate) const LOAD_COST: u8 = 100;
 
 /// Events without a body that are remembered until the next review. Later queries find the rest.
@@ -56,15 +59,15 @@ type CopyKey = [u8; 49];
 type Slot = [u8; 6];
 type Fingerprint = [u8; 4];
 
-/// One log position of a cold event.
+/// One log position of an offloaded event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ColdCopy {
+pub(crate) struct OffloadedCopy {
     key: CopyKey,
     row: FacetRow,
     pub(crate) is_gated: bool,
 }
 
-impl ColdCopy {
+impl OffloadedCopy {
     fn new(settings: &Settings, event: &Event, position: &ItemLocation) -> Self {
         let time = inverted(event.created_at());
         Self {
@@ -113,13 +116,13 @@ impl ColdCopy {
 }
 
 /// They exist only once something is offloaded, so other nodes never open them.
-pub(crate) struct ColdTables<T: Transaction> {
+pub(crate) struct OffloadTables<T: Transaction> {
     copies: T::Table<&'static CopyKey, &'static [u8; 10]>,
     postings: T::Table<&'static [u8; 10], ()>,
     reviews: T::Table<&'static [u8; 57], ()>,
 }
 
-impl ColdTables<ReadTransaction> {
+impl OffloadTables<ReadTransaction> {
     pub(crate) fn open(txn: &ReadTransaction) -> Result<Option<Self>, TableError> {
         let copies = match txn.open_table(COPIES) {
             Err(TableError::TableDoesNotExist(_)) => return Ok(None),
@@ -133,7 +136,7 @@ impl ColdTables<ReadTransaction> {
     }
 }
 
-impl<'txn> ColdTables<&'txn WriteTransaction> {
+impl<'txn> OffloadTables<&'txn WriteTransaction> {
     fn create(txn: &'txn WriteTransaction) -> Result<Self, TableError> {
         Ok(Self {
             copies: txn.open_table(COPIES)?,
@@ -143,9 +146,9 @@ impl<'txn> ColdTables<&'txn WriteTransaction> {
     }
 }
 
-impl<T: Transaction> ColdTables<T> {
+impl<T: Transaction> OffloadTables<T> {
     /// The copies that may have a facet or id.
-    fn posted(&self, fingerprint: Fingerprint, window: Window) -> redb::Result<Vec<ColdCopy>> {
+    fn posted(&self, fingerprint: Fingerprint, window: Window) -> redb::Result<Vec<OffloadedCopy>> {
         let from = concat(&[&fingerprint, &inverted(window.until), &[0; 2]]);
         let to = concat(&[&fingerprint, &inverted(window.since), &[0xff; 2]]);
         let mut copies = Vec::new();
@@ -155,29 +158,29 @@ impl<T: Transaction> ColdTables<T> {
         Ok(copies)
     }
 
-    fn in_slot(&self, slot: Slot) -> redb::Result<Vec<ColdCopy>> {
+    fn in_slot(&self, slot: Slot) -> redb::Result<Vec<OffloadedCopy>> {
         let [from, to] = [0, 0xff].map(|fill| concat(&[&slot, &[fill; 43]]));
         let rows = self.copies.range::<&CopyKey>(&from..=&to)?;
-        rows.map(|row| row.map(|(key, value)| ColdCopy::decode(key.value(), value.value())))
+        rows.map(|row| row.map(|(key, value)| OffloadedCopy::decode(key.value(), value.value())))
             .collect()
     }
 
-    fn of_event(&self, id: &EventId) -> redb::Result<Vec<ColdCopy>> {
+    fn of_event(&self, id: &EventId) -> redb::Result<Vec<OffloadedCopy>> {
         let mut copies = self.posted(fingerprint(id.as_bytes()), Window::ALL)?;
         copies.retain(|copy| copy.version().id == *id);
         Ok(copies)
     }
 
-    fn first(&self, from: Bound<&CopyKey>) -> redb::Result<Option<ColdCopy>> {
+    fn first(&self, from: Bound<&CopyKey>) -> redb::Result<Option<OffloadedCopy>> {
         let row = self
             .copies
             .range::<&CopyKey>((from, Bound::Unbounded))?
             .next()
             .transpose()?;
-        Ok(row.map(|(key, value)| ColdCopy::decode(key.value(), value.value())))
+        Ok(row.map(|(key, value)| OffloadedCopy::decode(key.value(), value.value())))
     }
 
-    fn is_marked(&self, copy: &ColdCopy) -> redb::Result<bool> {
+    fn is_marked(&self, copy: &OffloadedCopy) -> redb::Result<bool> {
         Ok(self.reviews.get(&copy.review(Seconds::ZERO))?.is_some())
     }
 }
@@ -185,35 +188,40 @@ impl<T: Transaction> ColdTables<T> {
 impl EventView {
     /// Whether some events are in a bucket. Full-text search does not cover those.
     pub fn has_offloaded_events(&self) -> bool {
-        let cold = self.snapshot().cold.as_ref();
-        cold.is_some_and(|cold| !matches!(cold.first(Bound::Unbounded), Ok(None)))
+        let offloaded = self.snapshot().offloaded.as_ref();
+        offloaded.is_some_and(|offloaded| !matches!(offloaded.first(Bound::Unbounded), Ok(None)))
     }
 }
 
 impl Snapshot {
-    /// Whether a candidate came from the cold tables.
-    pub(crate) fn is_cold(&self, id: &EventId) -> Result<bool, redb::Error> {
-        Ok(self.cold.is_some() && self.row(id)?.is_none())
+    /// Whether a candidate came from the offload tables.
+    pub(crate) fn is_offloaded(&self, id: &EventId) -> Result<bool, redb::Error> {
+        Ok(self.offloaded.is_some() && self.row(id)?.is_none())
     }
 
-    /// Where the log holds an event as a cold copy. Rows outlive entries that were revoked or left.
-    pub(crate) fn cold_positions(&self, id: &EventId) -> Result<Vec<ItemLocation>, redb::Error> {
+    /// Where the log holds an event as an offloaded copy. Rows outlive entries that were revoked or left.
+    pub(crate) fn offloaded_positions(
+        &self,
+        id: &EventId,
+    ) -> Result<Vec<ItemLocation>, redb::Error> {
         let mut positions = Vec::new();
-        if let Some(cold) = &self.cold {
-            for position in cold.of_event(id)?.iter().map(ColdCopy::position) {
-                positions.extend(self.items.still_holds(position)?.then_some(position));
+        if let Some(offloaded) = &self.offloaded {
+            for position in offloaded.of_event(id)?.iter().map(OffloadedCopy::position) {
+                if self.items.still_holds(position)? {
+                    positions.push(position);
+                }
             }
         }
         Ok(positions)
     }
 
-    /// Fetches a cold event, unless it is hidden from everybody.
-    pub(crate) fn load_cold(
+    /// Fetches an offloaded event, unless it is hidden from everybody.
+    pub(crate) fn load_offloaded(
         &self,
         id: &EventId,
         now: Seconds,
     ) -> Result<Option<Event>, redb::Error> {
-        for position in self.cold_positions(id)? {
+        for position in self.offloaded_positions(id)? {
             if let Some(event) = self.fetch(position)? {
                 let hidden = hidden_from_all(&event, &self.tables, now)?;
                 return Ok(hidden.is_none().then_some(event));
@@ -227,26 +235,29 @@ impl Snapshot {
         Ok(None)
     }
 
-    /// Whether a cold copy has all its rows; `None` if the event has no such copy.
-    pub(crate) fn check_cold(
+    /// Whether an offloaded copy has all its rows; `None` if the event has no such copy.
+    pub(crate) fn check_offloaded(
         &self,
         event: &Event,
         position: &ItemLocation,
     ) -> Result<Option<bool>, redb::Error> {
-        let Some(cold) = &self.cold else {
+        let Some(offloaded) = &self.offloaded else {
             return Ok(None);
         };
-        let copy = ColdCopy::new(self.db.settings(), event, position);
-        let Some(value) = cold.copies.get(&copy.key)? else {
+        let copy = OffloadedCopy::new(self.db.settings(), event, position);
+        let Some(value) = offloaded.copies.get(&copy.key)? else {
             return Ok(None);
         };
         let mut is_sound = *value.value() == copy.value();
         for fingerprint in fingerprints(self.db.settings(), event) {
-            is_sound &= cold.postings.get(&copy.posting(fingerprint))?.is_some();
+            is_sound &= offloaded
+                .postings
+                .get(&copy.posting(fingerprint))?
+                .is_some();
         }
         let hidden = hidden_from_all(event, &self.tables, Seconds::ZERO)?;
         Ok(Some(
-            is_sound && (hidden.is_none() || cold.is_marked(&copy)?),
+            is_sound && (hidden.is_none() || offloaded.is_marked(&copy)?),
         ))
     }
 

@@ -1,4 +1,16 @@
 //! The read path: `REQ`, `COUNT` and NIP-77 over a snapshot.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `view`, `topic_view` | snapshots, of all served topics and of one |
+//! | `plan` | chooses the access paths for a filter |
+//! | `cursor`, `merge`, `candidates` | read those paths in result order |
+//! | `walk` | reads them faster when order does not matter |
+//! | `context` | checks a candidate against the filter and the viewer |
+//! | `work_budget` | yields to other queries |
+//! | `scan`, `count` | `REQ` and `COUNT` |
+//! | `collect`, `records`, `overlay` | the sets that NIP-77 reconciles |
+//! | `expired` | expired events that are still in counts and sets |
 
 pub(crate) mod candidates;
 pub(crate) mod collect;

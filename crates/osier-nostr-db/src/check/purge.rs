@@ -93,7 +93,7 @@ impl<'a> PurgeChecker<'a> {
         let id = event.id();
         let slots = Slot::affecting(event);
         let is_retained =
-            self.is_retained(slots.iter().map(|it| it.1).collect(), event, position)?;
+            self.is_retained(slots.iter().map(|slot| slot.1).collect(), event, position)?;
         if tables.drop_queue.get(&key::position(position))?.is_some()
             || self.is_erasing(position)?
         {
@@ -176,10 +176,13 @@ impl<'a> PurgeChecker<'a> {
             report.expect("nostr_deleted_time", "a row's deletion", &found, &true);
         }
         // Offloaded copies can leave without a text by which to find their rows.
-        if self.snapshot.cold.is_some() {
+        if self.snapshot.offloaded.is_some() {
             return Ok(());
         }
-        let requests = open_if_exists(txn, REQUESTS)?.map_or(Ok(0), |table| table.len())?;
+        let requests = match open_if_exists(txn, REQUESTS)? {
+            Some(table) => table.len()?,
+            None => 0,
+        };
         let rows = "number of rows";
         report.expect("nostr_request", rows, &requests, &self.requests);
         report.expect(
@@ -201,7 +204,7 @@ impl<'a> PurgeChecker<'a> {
         for row in tables.outbox.iter()? {
             let (_, id) = key::decode_outbox(row?.0.value());
             if request::positions(txn, &id)?.is_empty() {
-                report.find("nostr_outbox", format!("{id:?} is no known request"));
+                report.find("nostr_outbox", format!("{id:?} is not a known request"));
             }
         }
         Ok(())

@@ -16,7 +16,7 @@ use crate::{
     schema::{
         open_if_exists, {self},
     },
-    write::{apply::Writer, postdated::seconds_of},
+    write::{apply::EventWriter, postdated::seconds_of},
 };
 
 /// The second from which a copy may be dropped and its position, to the reason.
@@ -24,7 +24,7 @@ const GRACE: TableDefinition<'static, &[u8; 21], &[u8; 1]> = TableDefinition::ne
 
 const DOING: &str = "release hidden events of";
 
-impl Writer<'_> {
+impl EventWriter<'_> {
     pub(crate) fn start_grace(
         &self,
         position: &ItemLocation,

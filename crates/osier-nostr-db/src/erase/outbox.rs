@@ -60,7 +60,10 @@ impl EventIndex {
         };
         keys.retain(|key| key::decode_outbox(key).0 == number);
         let topics = self.topics(&snapshot.txn)?;
-        let topic = topics.iter().find(|it| it.1 == number).map(|it| it.0);
+        let topic = topics
+            .iter()
+            .find(|(_, no)| *no == number)
+            .map(|(id, _)| *id);
         let mut events = Vec::new();
         for (_, id) in keys.iter().map(key::decode_outbox) {
             events.extend(snapshot.request_to_copy(&id, number)?);
@@ -110,7 +113,7 @@ impl Snapshot {
         topic: TopicNo,
     ) -> Result<Option<Event>, redb::Error> {
         let positions = request::positions(&self.txn, id)?;
-        if positions.iter().all(|it| it.topic != topic)
+        if positions.iter().all(|position| position.topic != topic)
             && let Some(position) = positions.first()
             && let Some(request) = held_event(&self.items, *position)?
             && !self.tables.removes(&request)?

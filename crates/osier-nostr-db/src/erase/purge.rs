@@ -28,7 +28,7 @@ use crate::{
     limit,
     query::{cursor::Window, view::EventView},
     write::{
-        apply::Writer,
+        apply::EventWriter,
         topic_effect::{Action, Slot, TopicEffects},
     },
 };
@@ -85,7 +85,7 @@ fn may_go_later(event: &Event, reason: DropReason) -> bool {
     !event.kind().is_removal() || reason == DropReason::Vanished
 }
 
-impl Writer<'_> {
+impl EventWriter<'_> {
     /// Records that the batch's topic holds these effects of the event `id`.
     pub(crate) fn record_in_topic(
         &mut self,
@@ -261,14 +261,16 @@ impl EventIndex {
     }
 
     fn drop_step(&self, queued: Vec<(ItemLocation, DropReason)>) -> Result<u64, Cause> {
-        let positions = queued.iter().map(|(it, _)| (it.topic, it.lsn));
+        let positions = queued
+            .iter()
+            .map(|(position, _)| (position.topic, position.lsn));
         let store = self.store.with_entries(positions)?;
         let dropped = store.drop_items(DOING, |txn, items| {
             let mut chosen = Vec::new();
             if !meta::is_current(txn, &self.db.state)? {
                 return Ok(chosen);
             }
-            let mut writer = Writer::new(&self.db, txn, items, None)?;
+            let mut writer = EventWriter::new(&self.db, txn, items, None)?;
             for (position, why) in queued {
                 // It may have left the queue since that was read.
                 let key = key::position(&position);

@@ -14,7 +14,7 @@ use crate::{
     layout::key::{
         Facet, {self},
     },
-    write::{apply::Writer, postdated, verify::LoggedEvent},
+    write::{apply::EventWriter, postdated, verify::LoggedEvent},
 };
 
 /// A request's id and each log position that holds it.
@@ -29,7 +29,7 @@ pub(crate) const HONOURED: TableDefinition<'static, &[u8; 32], ()> =
 /// The subject under which postdated copies are retained, for moderation to find them.
 pub(crate) const POSTDATED: Facet = [0; 16];
 
-impl Writer<'_> {
+impl EventWriter<'_> {
     /// Records a batch that was read from `entries`, before it is indexed.
     pub(crate) fn record_copies(
         &mut self,

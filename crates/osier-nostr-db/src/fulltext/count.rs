@@ -31,8 +31,9 @@ impl SearchCount {
         viewer: &Viewer,
         now: Seconds,
     ) -> Self {
-        let (searches, plain): (Vec<_>, Vec<_>) =
-            filters.into_iter().partition(|it| it.search().is_some());
+        let (searches, plain): (Vec<_>, Vec<_>) = filters
+            .into_iter()
+            .partition(|filter| filter.search().is_some());
         let pages = searches.into_iter().map(|filter| Page {
             events_max: filter.limit().unwrap_or(u64::MAX).min(COUNT_EVENTS_MAX + 1),
             whole_second: false,

@@ -20,14 +20,14 @@ use crate::{
         error::Result,
         index::{SearchIndex, Snapshot},
         limit, segment,
-        writer::{Erase, Writer},
+        writer::{Erase, SearchWriter},
     },
 };
 
 pub(super) struct Follower {
     events: EventIndex,
     index: SearchIndex,
-    writer: Writer,
+    writer: SearchWriter,
     sweep: Option<Sweep>,
     /// A running sweep may already have passed the events of a gap.
     needs_sweep: bool,
@@ -44,7 +44,7 @@ impl Follower {
         Ok(Self {
             events,
             index,
-            writer: Writer::open(dir, Instant::now())?,
+            writer: SearchWriter::open(dir, Instant::now())?,
             sweep: None,
             needs_sweep: true,
         })

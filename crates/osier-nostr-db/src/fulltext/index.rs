@@ -20,11 +20,12 @@ use parking_lot::Mutex;
 use tantivy::Searcher;
 
 use crate::{
-    EventIndex, Journal,
+    EventIndex,
     fulltext::{error::Result, follower::Follower, limit},
+    write::journal::Journal,
 };
 
-/// A shared handle for [`crate::fulltext::Search`] and [`crate::fulltext::SearchCount`].
+/// A shared handle for [`Search`](super::Search) and [`SearchCount`](super::SearchCount).
 #[derive(Debug, Clone)]
 pub struct SearchIndex(Arc<Shared>);
 

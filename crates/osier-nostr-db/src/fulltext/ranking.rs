@@ -66,11 +66,11 @@ impl Ranking {
                 capacity,
                 is_truncated: false,
             },
-            is_caught_up: is_whole && snapshot.as_ref().is_some_and(|it| it.is_swept),
+            is_caught_up: is_whole && snapshot.as_ref().is_some_and(|snapshot| snapshot.is_swept),
         };
         if let Some(searcher) = snapshot
-            .map(|it| it.searcher)
-            .filter(|it| it.num_docs() > 0)
+            .map(|snapshot| snapshot.searcher)
+            .filter(|searcher| searcher.num_docs() > 0)
         {
             let scoring = EnableScoring::enabled_from_statistics_provider(&Constant, &searcher);
             ranking.weight = schema::query(filter).weight(scoring)?;
@@ -146,7 +146,7 @@ impl Best {
         let score = score.to_bits();
         if self.ranks.len() == self.capacity {
             self.is_truncated = true;
-            let worst = self.ranks.first().map(|it| (it.score, it.time));
+            let worst = self.ranks.first().map(|rank| (rank.score, rank.time));
             if Some((score, time)) < worst {
                 return;
             }

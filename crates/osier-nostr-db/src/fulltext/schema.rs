@@ -51,7 +51,11 @@ pub(super) fn document(event: &Event) -> TantivyDocument {
     for (letter, value) in event.tags().iter().filter_map(Tag::indexed) {
         document.add_bytes(FACET, &tag(letter, value));
     }
-    let id = id.as_chunks().0.iter().map(|it| u64::from_be_bytes(*it));
+    let id = id
+        .as_chunks()
+        .0
+        .iter()
+        .map(|bytes| u64::from_be_bytes(*bytes));
     let columns = id.chain([event.created_at().get(), audience(event)]);
     for (value, field) in columns.zip(FIRST_COLUMN..) {
         document.add_u64(Field::from_field_id(field), value);
@@ -73,20 +77,22 @@ fn audience(event: &Event) -> u64 {
 /// All conditions but those on time. Only the phrases contribute to the score.
 pub(super) fn query(filter: &Filter) -> BooleanQuery {
     let facet = |facet: Facet| Term::from_field_bytes(FACET, &facet);
-    let mut all: Vec<_> = phrases(filter).iter().map(|it| phrase(it)).collect();
+    let mut all: Vec<_> = phrases(filter).iter().map(|words| phrase(words)).collect();
     all.extend(filter.ids().map(|ids| any_of(ids, key)));
     all.extend(
         filter
             .authors()
-            .map(|keys| any_of(keys, |it| facet(author(it)))),
+            .map(|keys| any_of(keys, |key| facet(author(key)))),
     );
     all.extend(
         filter
             .kinds()
-            .map(|kinds| any_of(kinds, |it| facet(kind(*it)))),
+            .map(|kinds| any_of(kinds, |number| facet(kind(*number)))),
     );
     for tags in filter.tags() {
-        all.push(any_of(tags.values(), |it| facet(tag(tags.letter(), it))));
+        all.push(any_of(tags.values(), |value| {
+            facet(tag(tags.letter(), value))
+        }));
     }
     BooleanQuery::intersection(all)
 }
@@ -109,7 +115,9 @@ fn any_of<T>(values: &[T], term: impl Fn(&T) -> Term) -> Box<dyn Query> {
 
 pub(super) fn words(phrase: &str) -> Vec<Term> {
     let words = phrase.split_terminator(' ');
-    words.map(|it| Term::from_field_text(TEXT, it)).collect()
+    words
+        .map(|word| Term::from_field_text(TEXT, word))
+        .collect()
 }
 
 pub(super) fn key(id: &EventId) -> Term {

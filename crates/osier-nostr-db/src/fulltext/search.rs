@@ -138,7 +138,10 @@ impl Loader {
         audience: u64,
         sample: impl FnOnce() -> EventId,
     ) -> Result<bool> {
-        let Some(known) = self.audiences.as_mut().filter(|_| audience != 0) else {
+        if audience == 0 {
+            return Ok(true);
+        }
+        let Some(known) = &mut self.audiences else {
             return Ok(true);
         };
         if !known.contains_key(&audience)
@@ -159,7 +162,7 @@ impl Loader {
         let event = self.view.get(id, &self.viewer, self.now)?;
         budget.0 += event
             .as_ref()
-            .map_or(limit::HIDDEN_BYTES, |it| it.json().len());
+            .map_or(limit::HIDDEN_BYTES, |event| event.json().len());
         Ok(event.filter(|event| filter.matches(event)))
     }
 }

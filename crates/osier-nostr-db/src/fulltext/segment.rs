@@ -44,7 +44,9 @@ impl Columns {
 pub(super) fn find(segment: &SegmentReader, key: &Term) -> Result<Option<DocId>> {
     let keys = segment.inverted_index(schema::KEY)?;
     let postings = keys.read_postings(key, IndexRecordOption::Basic)?;
-    Ok(postings.map(|it| it.doc()).filter(|doc| *doc != TERMINATED))
+    Ok(postings
+        .map(|postings| postings.doc())
+        .filter(|doc| *doc != TERMINATED))
 }
 
 /// The ids of the live documents that start with this byte.

@@ -118,7 +118,7 @@ impl Fixture {
         let mut search = Search::new(&self.index, &view, pages.collect(), &self.viewer, NOW);
         let mut times = Vec::new();
         while let Some(events) = search.step().unwrap() {
-            times.extend(events.iter().map(|it| it.created_at().get()));
+            times.extend(events.iter().map(|event| event.created_at().get()));
         }
         (times, search.is_drained())
     }
@@ -132,9 +132,9 @@ impl Fixture {
     fn dictionaries(&self) -> Vec<PathBuf> {
         let files = fs::read_dir(&self.dir)
             .unwrap()
-            .map(|it| it.unwrap().path());
+            .map(|file| file.unwrap().path());
         files
-            .filter(|it| it.extension() == Some("term".as_ref()))
+            .filter(|path| path.extension() == Some("term".as_ref()))
             .collect()
     }
 
@@ -175,7 +175,7 @@ fn the_best_match_comes_first() {
 }
 
 #[test]
-fn the_index_finds_what_the_filter_matches() {
+fn search_results_agree_with_the_filter() {
     let words = ["red ", "Fox ", "東", "京", "ข้าว", "⚡"];
     let make = |n: u8| {
         let text = [n % 6, n / 6 % 6, n / 36].map(|at| words[usize::from(at)]);
@@ -208,8 +208,8 @@ fn the_index_finds_what_the_filter_matches() {
             "?",
         ] {
             let filter = filter.clone().with_search(text);
-            let expected = events.iter().filter(|it| filter.matches(it));
-            let expected: Vec<_> = expected.map(|it| it.created_at().get()).collect();
+            let expected = events.iter().filter(|event| filter.matches(event));
+            let expected: Vec<_> = expected.map(|event| event.created_at().get()).collect();
             let (mut found, is_drained) = fixture.search(from_ref(&filter));
             found.sort_unstable();
             assert_eq!((found, is_drained), (expected, true), "{filter}");
@@ -274,7 +274,7 @@ fn a_sweep_follows_a_restart_or_a_gap() {
 }
 
 #[test]
-fn a_backlog_that_is_cut_says_so() {
+fn a_truncated_backlog_is_reported() {
     let mut fixture = Fixture::new();
     fixture.store(&[note(1, 1, "a"), note(1, 2, "b")]);
     fixture.events.view().unwrap();

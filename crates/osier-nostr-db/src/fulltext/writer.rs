@@ -21,7 +21,7 @@ use tantivy::{
 
 use crate::fulltext::{directory, error::Result, limit, schema, segment};
 
-pub(super) struct Writer {
+pub(super) struct SearchWriter {
     inner: IndexWriter,
     reader: IndexReader,
     has_uncommitted: bool,
@@ -39,7 +39,7 @@ pub(super) enum Erase {
     After(Instant),
 }
 
-impl Writer {
+impl SearchWriter {
     /// Opens the index, or starts an empty one if it is missing, damaged or of another format.
     pub(super) fn open(dir: &Path, now: Instant) -> Result<Self> {
         Self::try_open(dir, now).or_else(|error| {
@@ -67,7 +67,7 @@ impl Writer {
         // A crash may have interrupted an erasure.
         inner.garbage_collect_files().wait()?;
         let segments = index.searchable_segment_metas()?;
-        let unerased = segments.iter().filter(|it| it.has_deletes());
+        let unerased = segments.iter().filter(|segment| segment.has_deletes());
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual);
         Ok(Self {
             inner,
@@ -75,7 +75,7 @@ impl Writer {
             has_uncommitted: false,
             uncommitted_bytes: 0,
             erase_now: BTreeSet::new(),
-            erase_later: unerased.map(|it| (it.id(), now)).collect(),
+            erase_later: unerased.map(|segment| (segment.id(), now)).collect(),
         })
     }
 

@@ -125,7 +125,10 @@ pub(crate) fn believed(
     meta: &impl ReadableTable<Text, Bytes>,
 ) -> Result<Option<Seconds>, redb::Error> {
     let seconds = number(meta, BELIEVED)?;
-    Ok(Seconds::new(seconds).filter(|_| seconds > 0))
+    if seconds == 0 {
+        return Ok(None);
+    }
+    Ok(Seconds::new(seconds))
 }
 
 pub(crate) fn set_believed(meta: &mut MetaTable<'_>, now: Seconds) -> Result<(), redb::Error> {

@@ -9,11 +9,13 @@ pub(crate) const ALL: u32 = 0;
 
 /// The sets that contain an event. Gated events are in none, and are added per viewer.
 pub(crate) fn of(settings: &Settings, event: &Event) -> impl Iterator<Item = u32> {
-    let open = !facet::is_gated(settings, event);
+    let is_open = !facet::is_gated(settings, event);
     let matching = (1..)
         .zip(&settings.compared)
         .filter_map(|(set, filter)| filter.matches(event).then_some(set));
-    std::iter::once(ALL).chain(matching).filter(move |_| open)
+    std::iter::once(ALL)
+        .chain(matching)
+        .filter(move |_| is_open)
 }
 
 /// The numbers of all sets.

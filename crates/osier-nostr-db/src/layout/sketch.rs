@@ -136,7 +136,7 @@ impl SketchChanges {
             let at = facets.binary_search_by_key(&facet, |(of, _)| *of).ok()?;
             Some((Some(query), facets[at]))
         });
-        for (query, (facet, row)) in facets.iter().map(|it| (None, *it)).chain(asked) {
+        for (query, (facet, row)) in facets.iter().map(|pair| (None, *pair)).chain(asked) {
             let key = key::sketch(number(query), &facet);
             let entry = self.0.entry(key).or_insert_with(|| Change {
                 query,

@@ -18,12 +18,12 @@ use crate::{
     limit,
     query::view::EventView,
     schema::open_if_exists,
-    write::apply::Writer,
+    write::apply::EventWriter,
 };
 
 const DOING: &str = "erase removed events from";
 
-impl Writer<'_> {
+impl EventWriter<'_> {
     pub(crate) fn queue_erasure(&self, positions: &[ItemLocation]) -> Result<(), redb::Error> {
         let mut queue = self.txn.open_table(ERASE_QUEUE)?;
         for position in positions {
@@ -39,7 +39,7 @@ impl Writer<'_> {
 impl EventIndex {
     /// Erases removed events in bounded transactions, and returns the number of copies.
     pub fn erase_removed(&self) -> Result<u64, EventDbError> {
-        // The queue goes first, because searching the hidden copies can take a while.
+        // The queue goes first, because finding the hidden copies can take a while.
         let queued = self.erase(&self.queued().context(DOING)?)?;
         Ok(queued + self.erase(&self.hidden_and_removed().context(DOING)?)?)
     }
@@ -90,10 +90,12 @@ impl EventIndex {
 
     fn erase(&self, positions: &[ItemLocation]) -> Result<u64, EventDbError> {
         let step = |positions: &[ItemLocation]| {
-            let entries = positions.iter().map(|it| (it.topic, it.lsn));
+            let entries = positions
+                .iter()
+                .map(|position| (position.topic, position.lsn));
             let store = self.store.with_entries(entries)?;
             store.drop_items(DOING, |txn, items| {
-                let mut writer = Writer::new(&self.db, txn, items, None)?;
+                let mut writer = EventWriter::new(&self.db, txn, items, None)?;
                 let mut queue = txn.open_table(ERASE_QUEUE)?;
                 for position in positions {
                     queue.remove(&key::position(position))?;
@@ -108,7 +110,7 @@ impl EventIndex {
                 }
                 Ok(positions
                     .iter()
-                    .map(|it| (*it, DropReason::Deleted))
+                    .map(|position| (*position, DropReason::Deleted))
                     .collect())
             })
         };

@@ -73,9 +73,9 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
             subject,
             event: match subject {
                 // Moderation must go on without the bucket.
-                Subject::Event(id) if snapshot.is_cold(&id)? => {
-                    snapshot.load_cold(&id, Seconds::ZERO).unwrap_or_default()
-                }
+                Subject::Event(id) if snapshot.is_offloaded(&id)? => snapshot
+                    .load_offloaded(&id, Seconds::ZERO)
+                    .unwrap_or_default(),
                 Subject::Event(id) => Some(snapshot.load(&id)?),
                 _ => None,
             },
@@ -106,7 +106,7 @@ fn newest_reports(snapshot: &Snapshot) -> Result<(Vec<(Seconds, EventId)>, bool)
 fn is_open(snapshot: &Snapshot, subject: Subject, time: Seconds) -> Result<bool, redb::Error> {
     let is_settled = match subject {
         Subject::Event(id) => {
-            snapshot.row(&id)?.is_none() && snapshot.cold_positions(&id)?.is_empty()
+            snapshot.row(&id)?.is_none() && snapshot.offloaded_positions(&id)?.is_empty()
         }
         _ => matches!(
             snapshot.tables.rule(subject)?,
@@ -115,5 +115,5 @@ fn is_open(snapshot: &Snapshot, subject: Subject, time: Seconds) -> Result<bool,
     };
     let history = snapshot.tables.history_of(subject)?;
     let dismissal = history.iter().rfind(|step| step.verb == Verb::Dismiss);
-    Ok(!is_settled && dismissal.is_none_or(|it| it.time_ms() / 1_000 < time.get()))
+    Ok(!is_settled && dismissal.is_none_or(|dismissal| dismissal.time_ms() / 1_000 < time.get()))
 }

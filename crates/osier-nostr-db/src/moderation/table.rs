@@ -181,6 +181,6 @@ impl FromStr for LogCursor {
         bytes
             .try_into()
             .map(Self)
-            .map_err(|_| "this is no position in the moderation log")
+            .map_err(|_| "expected a position in the moderation log")
     }
 }

@@ -14,7 +14,7 @@ use super::table::{
     Decision, Key, {self},
 };
 use crate::{
-    db::EventDb, group::grouped, layout::key, query::cursor::Window, write::apply::Writer,
+    db::EventDb, group::grouped, layout::key, query::cursor::Window, write::apply::EventWriter,
 };
 
 /// The result of this node's own actions.
@@ -28,7 +28,7 @@ pub struct Moderated {
 }
 
 pub(super) struct Update<'a> {
-    writer: Writer<'a>,
+    writer: EventWriter<'a>,
     log: Table<'a, &'static Key, &'static [u8]>,
     offered: Table<'a, &'static Key, &'static [u8]>,
     /// Subjects whose rule may have changed.
@@ -42,7 +42,7 @@ impl<'a> Update<'a> {
         items: &'a LogItems<'a>,
     ) -> Result<Self, redb::Error> {
         Ok(Self {
-            writer: Writer::new(db, txn, items, None)?,
+            writer: EventWriter::new(db, txn, items, None)?,
             log: txn.open_table(table::LOG)?,
             offered: txn.open_table(table::OFFERED)?,
             changed: BTreeSet::new(),
@@ -113,7 +113,9 @@ impl<'a> Update<'a> {
             }
         }
         if self.follows(node)? {
-            logged.iter().try_for_each(|it| self.adopt(it))?;
+            logged
+                .iter()
+                .try_for_each(|decision| self.adopt(decision))?;
             return self.adopt_offered(node);
         }
         for decision in logged {
@@ -140,7 +142,10 @@ impl<'a> Update<'a> {
     pub(super) fn resume(&self) -> Result<(), redb::Error> {
         for row in self.writer.tables.history.iter()? {
             if row?.1.value() == Verb::Remove as u8 {
-                self.writer.db.moderation.stage(|it| it.has_removals = true);
+                self.writer
+                    .db
+                    .moderation
+                    .stage(|staged| staged.has_removals = true);
                 break;
             }
         }
@@ -178,18 +183,20 @@ impl<'a> Update<'a> {
         let mut moderated = Moderated::default();
         for (id, on_disk) in candidates.iter().zip(&positions) {
             // Only its text would tell whether a gated event is by the removed key, or to it.
-            let mut cold = self.writer.mark_cold(id)?;
-            cold.retain(|it| !it.is_gated || self.changed.contains(&Subject::Event(*id)));
-            moderated.removed += u64::from(on_disk.is_empty() && !cold.is_empty());
+            let mut offloaded = self.writer.mark_offloaded(id)?;
+            offloaded.retain(|copy| !copy.is_gated || self.changed.contains(&Subject::Event(*id)));
+            moderated.removed += u64::from(on_disk.is_empty() && !offloaded.is_empty());
             moderated
                 .topics
-                .extend(cold.iter().map(|it| it.position().topic));
+                .extend(offloaded.iter().map(|copy| copy.position().topic));
         }
         self.writer.remove_hidden(&candidates)?;
         for (id, positions) in candidates.iter().zip(positions) {
             if !positions.is_empty() && self.writer.tables.event_row(id)?.is_none() {
                 moderated.removed += 1;
-                moderated.topics.extend(positions.iter().map(|it| it.topic));
+                moderated
+                    .topics
+                    .extend(positions.iter().map(|position| position.topic));
             }
         }
         Ok(moderated)

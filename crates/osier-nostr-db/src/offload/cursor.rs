@@ -1,11 +1,11 @@
-//! Cold candidates for a filter, in result order. Finding them never reads the bucket.
+//! Offloaded candidates for a filter, in result order. Finding them never reads the bucket.
 
 use std::{ops::Bound, sync::Arc, task::Poll};
 
 use osier_nostr::{Filter, nip::nip17::Viewer};
 use redb::ReadTransaction;
 
-use super::{ColdCopy, ColdTables, CopyKey, Fingerprint, fingerprint, inverted, slot};
+use super::{CopyKey, Fingerprint, OffloadTables, OffloadedCopy, fingerprint, inverted, slot};
 use crate::{
     layout::key::{
         concat, {self},
@@ -18,14 +18,14 @@ use crate::{
     },
 };
 
-type Tables = ColdTables<ReadTransaction>;
+type Tables = OffloadTables<ReadTransaction>;
 
 /// The lookups that each copy takes.
 const COPY_ROWS: usize = 8;
 
 /// One cursor for each value of one condition. The other conditions are probed per copy.
 pub(crate) fn cursors(snapshot: &Snapshot, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
-    if snapshot.cold.is_none() {
+    if snapshot.offloaded.is_none() {
         return Vec::new();
     }
     let of_facet = |facet: key::Facet| fingerprint(&facet);
@@ -72,7 +72,7 @@ pub(crate) fn cursors(snapshot: &Snapshot, filter: &Filter, viewer: &Viewer) -> 
         involved,
     });
     let cursor = |leading| {
-        Cursor::Cold(ColdCursor {
+        Cursor::Offloaded(OffloadedCursor {
             conditions: Arc::clone(&conditions),
             leading,
             at: newest,
@@ -82,7 +82,7 @@ pub(crate) fn cursors(snapshot: &Snapshot, filter: &Filter, viewer: &Viewer) -> 
 }
 
 #[derive(Debug)]
-pub(crate) struct ColdCursor {
+pub(crate) struct OffloadedCursor {
     conditions: Arc<Conditions>,
     /// `None` visits every copy.
     leading: Option<Fingerprint>,
@@ -99,22 +99,22 @@ struct Conditions {
     involved: Vec<Fingerprint>,
 }
 
-impl ColdCursor {
+impl OffloadedCursor {
     pub(crate) fn next(
         &mut self,
         snapshot: &Snapshot,
         budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
-        let cold = snapshot
-            .cold
+        let offloaded = snapshot
+            .offloaded
             .as_ref()
             .expect("the cursor was planned on this snapshot");
         while !budget.is_exhausted() {
             budget.charge_rows(COPY_ROWS);
             let since = plan::window(&self.conditions.filter).since;
             let Some(copy) = self
-                .advance(cold)?
-                .filter(|it| it.version().created_at >= since)
+                .advance(offloaded)?
+                .filter(|copy| copy.version().created_at >= since)
             else {
                 return Poll::Ready(Ok(None));
             };
@@ -122,10 +122,10 @@ impl ColdCursor {
             let filter = &self.conditions.filter;
             let is_led = self
                 .leading
-                .map(|it| has_any(cold, &copy, &[it], budget))
+                .map(|leading| has_any(offloaded, &copy, &[leading], budget))
                 .transpose()?;
             if is_led != Some(false)
-                && self.conditions.admit(cold, &copy, budget)?
+                && self.conditions.admit(offloaded, &copy, budget)?
                 // A later copy on disk is found, and counted, through the other tables.
                 && snapshot.row(&version.id)?.is_none()
                 && snapshot.items.still_holds(copy.position())?
@@ -134,7 +134,7 @@ impl ColdCursor {
                 return Poll::Ready(Ok(Some(Candidate {
                     version,
                     row: Some(copy.row),
-                    is_certain: row_decides && !copy.is_gated && !cold.is_marked(&copy)?,
+                    is_certain: row_decides && !copy.is_gated && !offloaded.is_marked(&copy)?,
                 })));
             }
         }
@@ -142,21 +142,26 @@ impl ColdCursor {
     }
 
     /// The next copy from the next posting's slot on. It lies beyond a slot that is used up.
-    fn advance(&mut self, cold: &Tables) -> Result<Option<ColdCopy>, redb::Error> {
+    fn advance(&mut self, offloaded: &Tables) -> Result<Option<OffloadedCopy>, redb::Error> {
         if let Some(leading) = self.leading {
             let [from, to] = [slot(&self.at), [0xff; 6]].map(|slot| concat(&[&leading, &slot]));
-            let Some(row) = cold.postings.range::<&[u8; 10]>(&from..=&to)?.next() else {
+            let Some(row) = offloaded.postings.range::<&[u8; 10]>(&from..=&to)?.next() else {
                 return Ok(None);
             };
             self.at = self.at.max(concat(&[&row?.0.value()[4..], &[0; 43]]));
         }
-        let copy = cold.first(Bound::Excluded(&self.at))?;
+        let copy = offloaded.first(Bound::Excluded(&self.at))?;
         Ok(copy.inspect(|copy| self.at = copy.key))
     }
 }
 
 impl Conditions {
-    fn admit(&self, cold: &Tables, copy: &ColdCopy, budget: &mut WorkBudget) -> redb::Result<bool> {
+    fn admit(
+        &self,
+        offloaded: &Tables,
+        copy: &OffloadedCopy,
+        budget: &mut WorkBudget,
+    ) -> redb::Result<bool> {
         let is_listed = self
             .filter
             .ids()
@@ -165,10 +170,10 @@ impl Conditions {
             return Ok(false);
         }
         if copy.is_gated {
-            return has_any(cold, copy, &self.involved, budget);
+            return has_any(offloaded, copy, &self.involved, budget);
         }
         for values in &self.probed {
-            if !has_any(cold, copy, values, budget)? {
+            if !has_any(offloaded, copy, values, budget)? {
                 return Ok(false);
             }
         }
@@ -177,14 +182,18 @@ impl Conditions {
 }
 
 fn has_any(
-    cold: &Tables,
-    copy: &ColdCopy,
+    offloaded: &Tables,
+    copy: &OffloadedCopy,
     fingerprints: &[Fingerprint],
     budget: &mut WorkBudget,
 ) -> redb::Result<bool> {
     for fingerprint in fingerprints {
         budget.charge_rows(1);
-        if cold.postings.get(&copy.posting(*fingerprint))?.is_some() {
+        if offloaded
+            .postings
+            .get(&copy.posting(*fingerprint))?
+            .is_some()
+        {
             return Ok(true);
         }
     }

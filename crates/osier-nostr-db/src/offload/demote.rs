@@ -1,4 +1,4 @@
-//! Moves the events of offloaded entries to the cold tables.
+//! Moves the events of offloaded entries to the offload tables.
 
 use std::ops::Bound;
 
@@ -7,26 +7,26 @@ use osier_nostr::{ENTRY_KIND, Event, moderation, read_item};
 use osier_store::{Lsn, TopicNo};
 use redb::WriteTransaction;
 
-use super::{ColdCopy, ColdTables, fingerprints};
+use super::{OffloadTables, OffloadedCopy, fingerprints};
 use crate::{
     db,
     layout::{facet, key},
     settings::Settings,
-    write::apply::Writer,
+    write::apply::EventWriter,
 };
 
 /// NIP-43's membership records, which the relay reads when it starts.
 const MEMBERSHIP_KINDS: [u16; 3] = [8_000, 8_001, 13_534];
 
-/// Whether an entry has moderation records, or an event that cannot become cold.
+/// Whether an entry has moderation records, or an event that must stay on disk.
 pub(crate) fn pins(settings: &Settings, entry: &Entry) -> bool {
     let mut events = entry
         .items()
         .iter()
-        .filter_map(|it| read_item(it.bytes()?).ok());
+        .filter_map(|item| read_item(item.bytes()?).ok());
     entry.header().kind() == moderation::ENTRY_KIND
         || entry.header().kind() == ENTRY_KIND
-            && events.any(|it| is_pinned(settings, &it.trust_stored()))
+            && events.any(|event| is_pinned(settings, &event.trust_stored()))
 }
 
 fn is_pinned(settings: &Settings, event: &Event) -> bool {
@@ -35,7 +35,7 @@ fn is_pinned(settings: &Settings, event: &Event) -> bool {
     is_in_group || !fits_key || MEMBERSHIP_KINDS.contains(&event.kind().get())
 }
 
-impl Writer<'_> {
+impl EventWriter<'_> {
     /// Skips the entries that are on disk, and the events that are not indexed.
     pub(crate) fn demote(
         &mut self,
@@ -63,8 +63,10 @@ impl Writer<'_> {
             if !positions.contains(&position) || is_pinned(settings, &event) {
                 continue;
             }
-            let copy = ColdCopy::new(settings, &event, &position);
-            postings.extend(fingerprints(settings, &event).map(|it| copy.posting(it)));
+            let copy = OffloadedCopy::new(settings, &event, &position);
+            postings.extend(
+                fingerprints(settings, &event).map(|fingerprint| copy.posting(fingerprint)),
+            );
             copies.push(copy);
             if positions.len() == 1 {
                 removed.push(event);
@@ -76,15 +78,15 @@ impl Writer<'_> {
             return Ok(());
         }
         self.change(&[], &removed)?;
-        self.edit_cold_topics(|topics| topics.insert(topic))?;
-        ColdTables::create(self.txn)?.insert(copies, postings)
+        self.edit_offloaded_topics(|topics| topics.insert(topic))?;
+        OffloadTables::create(self.txn)?.insert(copies, postings)
     }
 }
 
-impl ColdTables<&WriteTransaction> {
+impl OffloadTables<&WriteTransaction> {
     fn insert(
         &mut self,
-        mut copies: Vec<ColdCopy>,
+        mut copies: Vec<OffloadedCopy>,
         mut postings: Vec<[u8; 10]>,
     ) -> Result<(), redb::Error> {
         postings.sort_unstable();
@@ -99,7 +101,8 @@ impl ColdTables<&WriteTransaction> {
         copies.sort_unstable_by_key(|copy| copy.key);
         // Most are newer than every stored copy. A cursor fills pages instead of splitting them.
         let newest = self.first(Bound::Unbounded)?;
-        let newer = copies.partition_point(|it| newest.is_none_or(|newest| it.key < newest.key));
+        let newer =
+            copies.partition_point(|copy| newest.is_none_or(|newest| copy.key < newest.key));
         let mut cursor = self.copies.lower_bound_mut(Bound::Included(&[0; 49]))?;
         for copy in &copies[..newer] {
             cursor.insert_before(&copy.key, &copy.value())?;

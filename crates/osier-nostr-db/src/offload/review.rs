@@ -1,4 +1,4 @@
-//! Removes cold copies that have become hidden, or that no longer stand for anything in a bucket.
+//! Removes offloaded copies that have become hidden, or that no longer stand for anything in a bucket.
 
 use std::{collections::BTreeSet, mem::take, ops::Bound};
 
@@ -6,7 +6,7 @@ use osier_nostr::{Event, EventId, EventKind, Seconds};
 use osier_store::{ItemLocation, LogItems, TopicNo};
 use redb::{ReadableTable, WriteTransaction};
 
-use super::{ColdCopy, ColdTables, TOPICS, fingerprint, fingerprints, position, slot};
+use super::{OffloadTables, OffloadedCopy, TOPICS, fingerprint, fingerprints, position, slot};
 use crate::{
     error::{Cause, Context, EventDbError},
     index::EventIndex,
@@ -17,7 +17,7 @@ use crate::{
         meta,
     },
     query::{cursor::Window, view::EventView},
-    write::apply::Writer,
+    write::apply::EventWriter,
 };
 
 const DOING: &str = "review offloaded events of";
@@ -28,29 +28,29 @@ const STEP_EVENTS: usize = 64;
 /// Rows visited per transaction after a topic was left or recalled.
 const SWEEP_ROWS: usize = 16_384;
 
-impl<'a> Writer<'a> {
-    /// Collects the cold events that may have a facet.
-    pub(crate) fn collect_cold_ids(
+impl<'a> EventWriter<'a> {
+    /// Collects the offloaded events that may have a facet.
+    pub(crate) fn collect_offloaded_ids(
         &self,
         facet: &Facet,
         window: Window,
         kind: Option<EventKind>,
         found: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
-        if let Some(cold) = self.cold()? {
-            let mut copies = cold.posted(fingerprint(facet), window)?;
+        if let Some(offloaded) = self.existing_offload_tables()? {
+            let mut copies = offloaded.posted(fingerprint(facet), window)?;
             copies.retain(|copy| kind.is_none_or(|kind| kind == copy.row.kind));
             found.extend(copies.iter().map(|copy| copy.version().id));
         }
         Ok(())
     }
 
-    /// Marks the cold copies of an event that may have become hidden. Returns those not yet marked.
-    pub(crate) fn mark_cold(&self, id: &EventId) -> Result<Vec<ColdCopy>, redb::Error> {
+    /// Marks the offloaded copies of an event that may have become hidden. Returns those not yet marked.
+    pub(crate) fn mark_offloaded(&self, id: &EventId) -> Result<Vec<OffloadedCopy>, redb::Error> {
         let mut marked = Vec::new();
-        if let Some(mut cold) = self.cold()? {
-            for copy in cold.of_event(id)? {
-                if cold
+        if let Some(mut offloaded) = self.existing_offload_tables()? {
+            for copy in offloaded.of_event(id)? {
+                if offloaded
                     .reviews
                     .insert(&copy.review(Seconds::ZERO), ())?
                     .is_none()
@@ -62,50 +62,57 @@ impl<'a> Writer<'a> {
         Ok(marked)
     }
 
-    /// Marks a retained copy that is offloaded. It has no cold rows, so only its position counts.
+    /// Marks a retained copy that is offloaded. It has no compact rows, so only its position counts.
     pub(crate) fn review_later(&self, position: &ItemLocation) -> Result<(), redb::Error> {
         let review = concat(&[&[0; 44], &key::position(position)]);
-        ColdTables::create(self.txn)?.reviews.insert(&review, ())?;
+        OffloadTables::create(self.txn)?
+            .reviews
+            .insert(&review, ())?;
         Ok(())
     }
 
-    pub(super) fn edit_cold_topics(
+    pub(super) fn edit_offloaded_topics(
         &mut self,
         edit: impl FnOnce(&mut BTreeSet<TopicNo>) -> bool,
     ) -> Result<(), redb::Error> {
-        let mut topics = cold_topics(&self.tables.meta)?;
+        let mut topics = offloaded_topics(&self.tables.meta)?;
         if edit(&mut topics) {
             let row: Vec<u8> = topics
                 .iter()
-                .flat_map(|it| it.get().to_be_bytes())
+                .flat_map(|topic| topic.get().to_be_bytes())
                 .collect();
             self.tables.meta.insert(TOPICS, row.as_slice())?;
         }
         Ok(())
     }
 
-    fn cold(&self) -> Result<Option<ColdTables<&'a WriteTransaction>>, redb::Error> {
+    fn existing_offload_tables(
+        &self,
+    ) -> Result<Option<OffloadTables<&'a WriteTransaction>>, redb::Error> {
         let exists = self.tables.meta.get(TOPICS)?.is_some();
-        Ok(exists.then(|| ColdTables::create(self.txn)).transpose()?)
+        Ok(exists
+            .then(|| OffloadTables::create(self.txn))
+            .transpose()?)
     }
 
     /// Settles a review, given the event if its body still exists.
     fn settle(&mut self, review: &[u8; 57], event: Option<&Event>) -> Result<(), redb::Error> {
-        let mut cold = ColdTables::create(self.txn)?;
+        let mut offloaded = OffloadTables::create(self.txn)?;
         let key = part(review, 8);
-        cold.reviews.remove(review)?;
+        offloaded.reviews.remove(review)?;
         let Some(event) = event else {
-            cold.copies.remove(&key)?;
+            offloaded.copies.remove(&key)?;
             return Ok(());
         };
         let Some(hidden) = self.hidden(event)? else {
             return Ok(());
         };
-        cold.copies.remove(&key)?;
+        offloaded.copies.remove(&key)?;
         // Copies in one slot may share postings. A surplus one does no harm.
-        if cold.in_slot(slot(&key))?.is_empty() {
+        if offloaded.in_slot(slot(&key))?.is_empty() {
             for fingerprint in fingerprints(self.db.settings(), event) {
-                cold.postings
+                offloaded
+                    .postings
                     .remove(&concat(&[&fingerprint, &slot(&key)]))?;
             }
         }
@@ -130,12 +137,12 @@ impl<'a> Writer<'a> {
 }
 
 impl EventIndex {
-    /// Queues the bodies of hidden cold events for dropping. Queries already hide them. Blocks on
+    /// Queues the bodies of hidden offloaded events for dropping. Queries already hide them. Blocks on
     /// the bucket. Call it after [`Self::purge`].
     pub fn review_offloaded(&self, now: Seconds) -> Result<(), EventDbError> {
         self.mark_bodiless().context(DOING)?;
         while self.review_step(now).context(DOING)? {}
-        while let Some(topic) = self.former_cold_topic().context(DOING)? {
+        while let Some(topic) = self.former_offloaded_topic().context(DOING)? {
             self.index_again(topic).context(DOING)?;
             self.sweep(topic).context(DOING)?;
         }
@@ -148,16 +155,23 @@ impl EventIndex {
         if ids.is_empty() {
             return Ok(());
         }
-        self.edit_cold(|writer| ids.iter().try_for_each(|id| writer.mark_cold(id).map(drop)))
+        self.edit_offload_tables(|writer| {
+            ids.iter()
+                .try_for_each(|id| writer.mark_offloaded(id).map(drop))
+        })
     }
 
     /// Returns whether it settled any review.
     fn review_step(&self, now: Seconds) -> Result<bool, Cause> {
         let view = EventView::open(&self.db, &self.store)?;
         let mut due = Vec::new();
-        if let Some(cold) = &view.snapshot().cold {
+        if let Some(offloaded) = &view.snapshot().offloaded {
             let last = concat(&[&now.get().to_be_bytes(), &[0xff; 49]]);
-            for row in cold.reviews.range::<&[u8; 57]>(..=&last)?.take(STEP_EVENTS) {
+            for row in offloaded
+                .reviews
+                .range::<&[u8; 57]>(..=&last)?
+                .take(STEP_EVENTS)
+            {
                 let review = *row?.0.value();
                 due.push((review, view.snapshot().fetch(position(&part(&review, 8)))?));
             }
@@ -166,7 +180,7 @@ impl EventIndex {
         if due.is_empty() {
             return Ok(false);
         }
-        self.edit_cold(|writer| {
+        self.edit_offload_tables(|writer| {
             if !writer.advance_purged(now)? {
                 return Ok(false);
             }
@@ -177,10 +191,10 @@ impl EventIndex {
         })
     }
 
-    /// A topic that has cold copies although it was left, or has recalled its entries (`TIE-3`).
-    fn former_cold_topic(&self) -> Result<Option<TopicNo>, Cause> {
+    /// A topic that has offloaded copies although it was left, or has recalled its entries (`TIE-3`).
+    fn former_offloaded_topic(&self) -> Result<Option<TopicNo>, Cause> {
         let view = EventView::open(&self.db, &self.store)?;
-        for topic in cold_topics(&view.snapshot().tables.meta)? {
+        for topic in offloaded_topics(&view.snapshot().tables.meta)? {
             if !self.store.has_offloaded(topic)? {
                 return Ok(Some(topic));
             }
@@ -188,30 +202,30 @@ impl EventIndex {
         Ok(None)
     }
 
-    /// Gives recalled events their full rows. Those take precedence over the cold ones.
+    /// Gives recalled events their full rows. Those take precedence over the compact ones.
     fn index_again(&self, topic: TopicNo) -> Result<(), Cause> {
         let key = topic.get().to_be_bytes();
-        self.edit_cold(|writer| Ok(writer.tables.topic.remove(&key).map(drop)?))?;
+        self.edit_offload_tables(|writer| Ok(writer.tables.topic.remove(&key).map(drop)?))?;
         self.catch_up(false, &mut |_, _| {}).map(drop)
     }
 
     /// Removes a topic's copies, then every posting that leads nowhere. Spares those of entries that
     /// were offloaded again meanwhile.
     fn sweep(&self, topic: TopicNo) -> Result<(), Cause> {
-        self.in_steps(|cold, items, after| {
-            let keys = keys_after(&cold.copies, after)?;
+        self.in_steps(|offloaded, items, after| {
+            let keys = keys_after(&offloaded.copies, after)?;
             for key in keys.iter().filter(|key| position(key).topic == topic) {
                 if !items.is_offloaded(topic, position(key).lsn)? {
-                    cold.copies.remove(key)?;
+                    offloaded.copies.remove(key)?;
                 }
             }
             Ok(keys.last().copied())
         })?;
-        self.in_steps(|cold, _, after| {
-            let keys = keys_after(&cold.postings, after)?;
+        self.in_steps(|offloaded, _, after| {
+            let keys = keys_after(&offloaded.postings, after)?;
             for key in &keys {
-                if cold.in_slot(part(key, 4))?.is_empty() {
-                    cold.postings.remove(key)?;
+                if offloaded.in_slot(part(key, 4))?.is_empty() {
+                    offloaded.postings.remove(key)?;
                 }
             }
             Ok(keys.last().copied())
@@ -219,33 +233,39 @@ impl EventIndex {
         if self.store.has_offloaded(topic)? {
             return Ok(());
         }
-        self.edit_cold(|writer| writer.edit_cold_topics(|topics| topics.remove(&topic)))
+        self.edit_offload_tables(|writer| {
+            writer.edit_offloaded_topics(|topics| topics.remove(&topic))
+        })
     }
 
     /// Runs one transaction after another, each from the key that the last one returned.
     fn in_steps<const N: usize>(
         &self,
         step: impl Fn(
-            &mut ColdTables<&WriteTransaction>,
+            &mut OffloadTables<&WriteTransaction>,
             &LogItems<'_>,
             &[u8; N],
         ) -> Result<Option<[u8; N]>, redb::Error>,
     ) -> Result<(), Cause> {
         let mut next = Some([0; N]);
         while let Some(after) = next {
-            next = self.edit_cold(|writer| {
-                step(&mut ColdTables::create(writer.txn)?, writer.items, &after)
+            next = self.edit_offload_tables(|writer| {
+                step(
+                    &mut OffloadTables::create(writer.txn)?,
+                    writer.items,
+                    &after,
+                )
             })?;
         }
         Ok(())
     }
 
-    fn edit_cold<T>(
+    fn edit_offload_tables<T>(
         &self,
-        edit: impl FnOnce(&mut Writer<'_>) -> Result<T, redb::Error>,
+        edit: impl FnOnce(&mut EventWriter<'_>) -> Result<T, redb::Error>,
     ) -> Result<T, Cause> {
         Ok(self.store.project(DOING, |txn, items| {
-            edit(&mut Writer::new(&self.db, txn, items, None)?)
+            edit(&mut EventWriter::new(&self.db, txn, items, None)?)
         })?)
     }
 }
@@ -260,12 +280,12 @@ fn keys_after<const N: usize, V: redb::Value + 'static>(
         .collect()
 }
 
-fn cold_topics(
+fn offloaded_topics(
     meta: &impl ReadableTable<&'static str, &'static [u8]>,
 ) -> redb::Result<BTreeSet<TopicNo>> {
     let row = meta.get(TOPICS)?;
     let numbers = row.iter().flat_map(|row| row.value().as_chunks().0);
     Ok(numbers
-        .map(|it| TopicNo::new(u32::from_be_bytes(*it)))
+        .map(|bytes| TopicNo::new(u32::from_be_bytes(*bytes)))
         .collect())
 }

@@ -10,11 +10,11 @@ use crate::query::{
 
 /// Planned on the first call. Every call must pass the same filter and context.
 #[derive(Debug, Default)]
-pub(crate) struct Search {
+pub(crate) struct Candidates {
     merge: Option<Merge>,
 }
 
-impl Search {
+impl Candidates {
     pub(crate) fn next(
         &mut self,
         context: &QueryContext,

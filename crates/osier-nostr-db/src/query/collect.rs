@@ -36,7 +36,7 @@ use crate::{
 pub struct RecordCollector {
     request: Request,
     /// Planned on the first call.
-    source: Option<Source>,
+    source: Option<RecordSource>,
 }
 
 #[derive(Debug)]
@@ -48,7 +48,7 @@ struct Request {
 }
 
 #[derive(Debug)]
-enum Source {
+enum RecordSource {
     Rows(Box<Rows>),
     Set(Box<Set>),
 }
@@ -106,8 +106,8 @@ impl RecordCollector {
     pub fn held(&self) -> u64 {
         match &self.source {
             None => 0,
-            Some(Source::Rows(rows)) => rows.items.len() as u64,
-            Some(Source::Set(set)) => {
+            Some(RecordSource::Rows(rows)) => rows.items.len() as u64,
+            Some(RecordSource::Set(set)) => {
                 (set.added.len() + set.removed.len()) as u64 + set.overlay.held()
             }
         }
@@ -116,31 +116,33 @@ impl RecordCollector {
     fn collect(&mut self, budget: &mut WorkBudget) -> Result<Option<Records>, Cause> {
         let mut source = match self.source.take() {
             Some(source) => source,
-            None => Source::new(&self.request, budget)?,
+            None => RecordSource::new(&self.request, budget)?,
         };
         let progress = match &mut source {
-            Source::Rows(rows) => rows.collect(&mut self.request, budget)?,
-            Source::Set(set) => set.collect(&mut self.request, budget)?,
+            RecordSource::Rows(rows) => rows.collect(&mut self.request, budget)?,
+            RecordSource::Set(set) => set.collect(&mut self.request, budget)?,
         };
         if progress.is_pending() {
             self.source = Some(source);
             return Ok(None);
         }
         Ok(Some(match source {
-            Source::Rows(rows) => rows.records(self.request.cap),
-            Source::Set(set) => set.records(),
+            RecordSource::Rows(rows) => rows.records(self.request.cap),
+            RecordSource::Set(set) => set.records(),
         }))
     }
 }
 
-impl Source {
+impl RecordSource {
     fn new(request: &Request, budget: &mut WorkBudget) -> Result<Self, Cause> {
         let snapshot = request.context.snapshot();
         let filter = &request.filter;
         let mut plan = Plan::new(snapshot, filter, &request.context.viewer, budget)?;
         let set = sets::for_filter(snapshot.db.settings(), filter);
-        let set = set.filter(|_| filter.limit().is_none() && !filter.matches_nothing());
-        if let Some(set) = set {
+        if let Some(set) = set
+            && filter.limit().is_none()
+            && !filter.matches_nothing()
+        {
             plan.open.clear();
             let overlay = Overlay::new(snapshot.set(set)?, plan::window(filter));
             return Ok(Self::Set(Box::new(Set {

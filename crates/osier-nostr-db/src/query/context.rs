@@ -55,9 +55,9 @@ impl QueryContext {
         }
         let snapshot = self.snapshot();
         let id = &candidate.version.id;
-        let event = if snapshot.is_cold(id)? {
+        let event = if snapshot.is_offloaded(id)? {
             budget.charge_rows(usize::from(LOAD_COST) * EVENT_ROWS);
-            snapshot.load_cold(id, self.now)?
+            snapshot.load_offloaded(id, self.now)?
         } else {
             Some(snapshot.load(id)?)
         };
@@ -78,7 +78,7 @@ impl QueryContext {
         candidate: &Candidate,
         budget: &mut WorkBudget,
     ) -> Result<Option<Event>, Cause> {
-        self.loaded += if self.snapshot().is_cold(&candidate.version.id)? {
+        self.loaded += if self.snapshot().is_offloaded(&candidate.version.id)? {
             LOAD_COST.into()
         } else {
             u64::from(!candidate.is_certain)

@@ -15,7 +15,7 @@ use crate::{
         row::{EventRow, FacetRow, damaged},
     },
     limit,
-    offload::cursor::ColdCursor,
+    offload::cursor::OffloadedCursor,
     query::{view::Snapshot, work_budget::WorkBudget},
 };
 
@@ -60,7 +60,7 @@ pub(crate) type Kinds = Option<Arc<[EventKind]>>;
 pub(crate) enum Cursor {
     Facet(FacetCursor),
     Set(Box<SetCursor>),
-    Cold(ColdCursor),
+    Offloaded(OffloadedCursor),
     /// Results of point lookups, in reverse order.
     List(Vec<Candidate>),
 }
@@ -80,7 +80,7 @@ impl Cursor {
         match self {
             Self::Facet(cursor) => cursor.next(snapshot, budget),
             Self::Set(cursor) => cursor.next(budget),
-            Self::Cold(cursor) => cursor.next(snapshot, budget),
+            Self::Offloaded(cursor) => cursor.next(snapshot, budget),
             Self::List(list) => Poll::Ready(Ok(list.pop())),
         }
     }

@@ -45,6 +45,8 @@ impl Merge {
                 return Poll::Pending;
             }
             while let Some(at) = self.unknown.last().copied() {
+                // The cursor stays in `unknown` until it has answered, so a call that runs out of
+                // budget resumes here.
                 let head = ready!(self.cursors[at].next(snapshot, budget))?;
                 self.unknown.pop();
                 if let Some(candidate) = &head {
@@ -57,6 +59,7 @@ impl Merge {
             };
             let head = self.heads[at].take();
             self.unknown.push(at);
+            // All cursors have the same order, so the copies of one event are adjacent.
             if self.last != Some(version) {
                 self.last = Some(version);
                 return Poll::Ready(Ok(head));

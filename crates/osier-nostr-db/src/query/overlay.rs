@@ -73,7 +73,7 @@ impl Overlay {
             .removed
             .iter()
             .enumerate()
-            .take_while(|it| is_before(*it))
+            .take_while(|removal| is_before(*removal))
             .count();
         Position {
             base: cached + removed as u64,

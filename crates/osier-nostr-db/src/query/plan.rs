@@ -44,7 +44,7 @@ pub(crate) struct Plan {
     /// Gated events that involve the viewer. These are always loaded and checked.
     pub(crate) gated: Vec<Cursor>,
     /// Events in a bucket. Like gated ones, they are in no set or cached count.
-    cold: Vec<Cursor>,
+    offloaded: Vec<Cursor>,
 }
 
 /// One way to find candidates.
@@ -109,14 +109,17 @@ impl Plan {
         if filter.matches_nothing() {
             return Ok(Self::default());
         }
+        // Ids are the most selective condition, so the others are only checked.
         if let Some(ids) = filter.ids() {
             budget.charge_rows(ids.len());
             return by_id(snapshot, filter, ids, viewer);
         }
+        // Gated events are not under the ordinary facets. They are reached only through what the
+        // viewer may read, so no plan can return or count them by accident.
         let mut gated = gated(snapshot, filter, viewer);
         gated.extend(group::cursors(snapshot, filter, budget)?);
         Ok(Self {
-            cold: offload::cursor::cursors(snapshot, filter, viewer),
+            offloaded: offload::cursor::cursors(snapshot, filter, viewer),
             open: open(snapshot, filter, budget)?,
             gated,
         })
@@ -140,7 +143,7 @@ impl Plan {
 
     pub(crate) fn cursors(self, snapshot: &Snapshot) -> Result<Vec<Cursor>, redb::Error> {
         let mut cursors = self.gated;
-        cursors.extend(self.cold);
+        cursors.extend(self.offloaded);
         for path in self.open {
             match path {
                 AccessPath::List(list) => cursors.push(Cursor::list(list)),
@@ -185,11 +188,15 @@ fn open(
     let mut kinds = kinds.to_vec();
     kinds.retain(|kind| !gate.covers(*kind));
     let mut paths = Vec::new();
+    // An author has one event of each replaceable kind. Two lookups find it, whereas the author's
+    // facet might have thousands of newer rows before it.
     if let Some(authors) = filter.authors() {
         let (replaceable, rest): (Vec<_>, Vec<_>) = kinds
             .iter()
             .partition(|kind| kind.class() == Class::Replaceable);
         let addresses = replaceable.len().saturating_mul(authors.len());
+        // The lookups all happen now, without yielding to other queries, so their number is
+        // bounded.
         if addresses <= limit::ADDRESSES_MAX {
             budget.charge_rows(2 * addresses);
             paths.push(by_address(snapshot, filter, authors, &replaceable)?);
@@ -228,7 +235,7 @@ fn by_id(
         }
     }
     Ok(Plan {
-        cold: offload::cursor::cursors(snapshot, filter, viewer),
+        offloaded: offload::cursor::cursors(snapshot, filter, viewer),
         open: vec![AccessPath::List(open)],
         gated: vec![Cursor::list(gated)],
     })
@@ -278,18 +285,25 @@ fn by_facet(
             kind: ConditionKind::Kinds,
         });
     }
+    // One condition drives the scan. Without any, only the time window is left.
     let Some(chosen) = choose(snapshot, dimensions, window, budget)? else {
         return Ok(AccessPath::Set(sets::ALL, window));
     };
-    let open_conditions = conditions - usize::from(chosen.kind != ConditionKind::Kinds);
+    // Every row carries its event's kind, so kinds never require loading the event. Each other
+    // condition does, unless it is the chosen one.
+    let is_by_kind = chosen.kind == ConditionKind::Kinds;
+    let unchecked_conditions = if is_by_kind {
+        conditions
+    } else {
+        conditions - 1
+    };
+    let kinds_to_check = if is_by_kind { None } else { kinds };
     let first = filter.tags().first().filter(|tag| tag.values().len() == 1);
     Ok(AccessPath::Facets(Facets {
         any: chosen.facets,
         window,
-        kinds: kinds
-            .filter(|_| chosen.kind != ConditionKind::Kinds)
-            .map(Into::into),
-        is_certain: open_conditions == 0,
+        kinds: kinds_to_check.map(Into::into),
+        is_certain: unchecked_conditions == 0,
         is_disjoint: chosen.is_disjoint,
         has_sketch: first.is_some_and(|tag| chosen.kind == ConditionKind::Tag(tag.letter())),
     }))
@@ -310,6 +324,7 @@ pub(crate) fn dimensions(filter: &Filter) -> Vec<Dimension> {
             .filter(|value| facet::is_queryable(letter, value));
         Dimension {
             facets: values.map(|value| key::tag(letter, value)).collect(),
+            // An event has one author and one kind, but can have several values of a tag.
             is_disjoint: condition.values().len() == 1,
             kind: ConditionKind::Tag(letter),
         }
@@ -324,6 +339,7 @@ fn choose(
     window: Window,
     budget: &mut WorkBudget,
 ) -> Result<Option<Dimension>, redb::Error> {
+    // There is no choice, so probing would be wasted.
     if dimensions.len() < 2 {
         return Ok(dimensions.pop());
     }
@@ -351,6 +367,7 @@ pub(crate) fn probe(
     window: Window,
     budget: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
+    // A filter can list thousands of values. The first few stand for the rest.
     let sampled = facets.len().min(limit::PROBE_VALUES_MAX);
     let mut events = 0;
     for facet in facets.iter().take(sampled) {
@@ -377,6 +394,8 @@ fn probe_one(
     if rows < limit::PROBE_ROWS_MAX {
         return Ok(rows as u64);
     }
+    // The cached count ignores the window, so it can overestimate. A facet without one is assumed
+    // to be of medium size. A wrong estimate costs time, but never changes the result.
     let cached = sketch::cached(&snapshot.tables.sketch, None, facet)?;
     Ok(cached.map_or(limit::CACHED_COUNT_MIN / 2, |row| row.count))
 }

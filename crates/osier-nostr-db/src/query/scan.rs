@@ -10,7 +10,9 @@ use osier_store::OffloadFault;
 
 use crate::{
     error::{Context, EventDbError},
-    query::{candidates::Search, context::QueryContext, view::EventView, work_budget::WorkBudget},
+    query::{
+        candidates::Candidates, context::QueryContext, view::EventView, work_budget::WorkBudget,
+    },
 };
 
 /// Limits for one call of [`Scan::next`].
@@ -81,13 +83,13 @@ pub struct Scan {
 #[derive(Debug)]
 struct PageScan {
     page: Page,
-    search: Search,
+    candidates: Candidates,
     returned: u64,
     /// The last event returned. All matches up to it have been returned.
     last_returned: Option<Version>,
     head: Head,
-    /// The search for the rest of the page's last second.
-    rest: Option<(Filter, Search)>,
+    /// The candidates for the rest of the page's last second.
+    rest: Option<(Filter, Candidates)>,
 }
 
 /// The next event of a page.
@@ -106,7 +108,7 @@ impl Scan {
     pub(crate) fn new(view: EventView, pages: Vec<Page>, viewer: &Viewer, now: Seconds) -> Self {
         let page = |page| PageScan {
             page,
-            search: Search::default(),
+            candidates: Candidates::default(),
             returned: 0,
             last_returned: None,
             head: Head::Unknown,
@@ -128,8 +130,10 @@ impl Scan {
     /// Reads the next chunk. Returns no events after the one with `end` set.
     pub fn next(&mut self, limits: Budget) -> Result<ScanChunk, EventDbError> {
         let mut chunk = ScanChunk::default();
-        let failure = self.failure.take();
-        match failure.map_or_else(|| self.read(limits, &mut chunk), Err) {
+        if let Some(error) = self.failure.take() {
+            return Err(error).context("scan");
+        }
+        match self.read(limits, &mut chunk) {
             Err(error) if !chunk.events.is_empty() => self.failure = Some(error),
             read => read.context("scan")?,
         }
@@ -212,7 +216,9 @@ impl PageScan {
         if self.returned >= self.page.events_max {
             return self.fill_from_last_second(context, budget);
         }
-        while let Some(candidate) = ready!(self.search.next(context, &self.page.filter, budget))? {
+        while let Some(candidate) =
+            ready!(self.candidates.next(context, &self.page.filter, budget))?
+        {
             if let Some(event) = context.load(&self.page.filter, &candidate, budget)? {
                 self.head = Head::Event(event);
                 return Poll::Ready(Ok(()));
@@ -222,21 +228,22 @@ impl PageScan {
         Poll::Ready(Ok(()))
     }
 
-    /// Fills `head` from the last second of a full page. This is a separate search because the next
-    /// match in an earlier second may be far away.
+    /// Fills `head` from the last second of a full page. That second gets a plan of its own, because
+    /// the next match in an earlier second may be far away.
     fn fill_from_last_second(
         &mut self,
         context: &QueryContext,
         budget: &mut WorkBudget,
     ) -> Poll<Result<(), redb::Error>> {
-        let last = self.last_returned.filter(|_| self.has_room_in_second());
-        if let Some(last) = last {
-            let (filter, search) = self.rest.get_or_insert_with(|| {
+        if let Some(last) = self.last_returned
+            && self.has_room_in_second()
+        {
+            let (filter, candidates) = self.rest.get_or_insert_with(|| {
                 let second = Some(last.created_at);
                 let filter = self.page.filter.clone().with_since(second);
-                (filter.with_until(second), Search::default())
+                (filter.with_until(second), Candidates::default())
             });
-            while let Some(candidate) = ready!(search.next(context, filter, budget))? {
+            while let Some(candidate) = ready!(candidates.next(context, filter, budget))? {
                 if candidate.version <= last {
                     continue;
                 }
@@ -257,7 +264,7 @@ impl PageScan {
         budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Event>, redb::Error>> {
         while matches!(self.head, Head::Full) {
-            let found = ready!(self.search.next(context, &self.page.filter, budget))?;
+            let found = ready!(self.candidates.next(context, &self.page.filter, budget))?;
             let Some(candidate) = found else {
                 self.head = Head::End;
                 break;

@@ -33,8 +33,15 @@ impl EventIndex {
 impl TopicView {
     pub fn contains(&self, id: &EventId) -> Result<bool, EventDbError> {
         let mut positions = self.view.snapshot().tables.positions(id).context(DOING)?;
-        positions.extend(self.view.snapshot().cold_positions(id).context(DOING)?);
-        Ok(positions.iter().any(|it| Some(it.topic) == self.topic))
+        positions.extend(
+            self.view
+                .snapshot()
+                .offloaded_positions(id)
+                .context(DOING)?,
+        );
+        Ok(positions
+            .iter()
+            .any(|position| Some(position.topic) == self.topic))
     }
 
     /// The ids in `records` that the topic lacks. Costs one lookup per record.

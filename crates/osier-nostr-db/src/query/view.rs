@@ -17,7 +17,7 @@ use crate::{
         meta,
         row::{EventRow, damaged},
     },
-    offload::ColdTables,
+    offload::OffloadTables,
     query::{collect::RecordCollector, count::Count, records::Records, scan::Scan},
     schema::ReadTables,
     write::{apply::read_event, deferred::Deferred},
@@ -35,7 +35,7 @@ pub(crate) struct Snapshot {
     pub(crate) txn: ReadTransaction,
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
-    pub(crate) cold: Option<ColdTables<ReadTransaction>>,
+    pub(crate) offloaded: Option<OffloadTables<ReadTransaction>>,
     pub(crate) commit: Commit,
     /// The time through which expired events have been purged.
     pub(crate) purged: Seconds,
@@ -83,7 +83,7 @@ impl EventView {
         let snapshot = Arc::new(Snapshot {
             db: Arc::clone(db),
             items: ItemReader::open(&txn)?.with_buckets(store),
-            cold: ColdTables::open(&txn)?,
+            offloaded: OffloadTables::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
             purged: meta::purged(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
@@ -117,12 +117,17 @@ impl EventView {
         if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
         }
-        let cold = self.snapshot.cold_positions(&event.id()).context(doing)?;
-        if !cold.is_empty() || self.snapshot.deferred.lock().ids.contains(&event.id()) {
+        let offloaded = self
+            .snapshot
+            .offloaded_positions(&event.id())
+            .context(doing)?;
+        if !offloaded.is_empty() || self.snapshot.deferred.lock().ids.contains(&event.id()) {
             return Ok(Admission::Duplicate);
         }
-        let row = self.snapshot.row(&event.id()).context(doing)?;
-        Ok(row.map_or(Admission::New, |_| Admission::Duplicate))
+        match self.snapshot.row(&event.id()).context(doing)? {
+            Some(_) => Ok(Admission::Duplicate),
+            None => Ok(Admission::New),
+        }
     }
 
     /// The event with this id, if it is indexed and visible to the viewer.
@@ -134,8 +139,8 @@ impl EventView {
     ) -> Result<Option<Event>, EventDbError> {
         let doing = "read an event of";
         let Some(row) = self.snapshot.row(id).context(doing)? else {
-            let cold = self.snapshot.load_cold(id, now).context(doing)?;
-            return Ok(cold.filter(|event| viewer.sees(event)));
+            let offloaded = self.snapshot.load_offloaded(id, now).context(doing)?;
+            return Ok(offloaded.filter(|event| viewer.sees(event)));
         };
         if row.expires.is_expired(now) {
             return Ok(None);

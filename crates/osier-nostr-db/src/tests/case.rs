@@ -32,7 +32,7 @@ fn case_nr_01_limit_zero_reads_no_stored_event() {
 
 /// `{}` gives everything, an empty list nothing.
 #[test]
-fn case_nr_02_and_nr_03_nothing_asked_is_everything_and_an_empty_list_is_nothing() {
+fn case_nr_02_and_nr_03_an_empty_filter_matches_everything_and_an_empty_list_nothing() {
     let mut fixture = Fixture::new();
     let note = event(1, 1, 1, &[&["e", &"ab".repeat(32)]], "");
     fixture.commit_one(&note);
@@ -382,7 +382,7 @@ fn case_ng_03_a_set_over_the_cap_is_refused_with_the_cap() {
 
 /// An event that is found twice counts once towards the cap.
 #[test]
-fn case_ng_03_what_is_found_twice_counts_once() {
+fn case_ng_03_an_event_found_twice_counts_once() {
     let mut fixture = Fixture::new();
     let tags: &[&[&str]] = &[&["t", "x"], &["t", "y"]];
     let events: Vec<_> = (0..8).map(|at| event(1, at, 1, tags, "")).collect();

@@ -129,13 +129,13 @@ fn entries(index: &EventIndex) -> usize {
 }
 
 #[test]
-fn at_every_sync_and_between_the_index_is_that_of_the_log() {
+fn the_index_matches_the_log_in_every_crash_image() {
     let disk = SimDisk::recording();
     let done = workload(&disk, settings());
     let first = done[0].syncs;
     for sync in first - 1..=disk.syncs() {
-        let acknowledged = done.iter().rev().find(|it| it.syncs <= sync);
-        let least = acknowledged.map_or(0, |it| it.entries);
+        let acknowledged = done.iter().rev().find(|step| step.syncs <= sync);
+        let least = acknowledged.map_or(0, |step| step.entries);
         examine(disk.image_at(sync), least);
         examine(disk.torn_image_at(sync, sync as u64), least);
     }
@@ -143,7 +143,7 @@ fn at_every_sync_and_between_the_index_is_that_of_the_log() {
 
 /// A crash in the middle of building anew: the next start goes on.
 #[test]
-fn a_crash_while_it_is_rebuilt_leaves_an_index_that_is_mended() {
+fn the_index_recovers_from_a_crash_during_a_rebuild() {
     let disk = SimDisk::recording();
     workload(&disk, settings());
     let before = disk.syncs();

@@ -19,7 +19,7 @@ fn admit(fixture: &Fixture, event: &Event) -> Admission {
 }
 
 #[test]
-fn they_are_admitted_and_delivered_without_a_transaction_and_survive_a_crash() {
+fn deferred_events_are_admitted_and_delivered_without_a_transaction_and_survive_a_crash() {
     let disk = SimDisk::new();
     let mut fixture = Fixture::on(&disk, Settings::default());
     fixture.commit_one(&testing::note(1, 1, ""));

@@ -190,7 +190,7 @@ proptest! {
     /// NOS-27: a node that drops, one that gets its log from it, and one that drops
     /// nothing show the same, also after everything has come again in another entry.
     #[test]
-    fn dropping_shows_nowhere(
+    fn dropping_bodies_changes_no_answer(
         events in history(24), at in any::<Index>(), a_few in 1_usize..5,
         again in prop::collection::vec(any::<Index>(), 0..12),
     ) {

@@ -179,7 +179,7 @@ fn reports_are_open_until_they_are_settled() {
     let report = |by, at, tags| testing::event(by, at, 1984, tags, "");
     let open = |fixture: &Fixture| {
         let open = fixture.view().reports().unwrap().open.into_iter();
-        open.map(|it| (it.subject, it.reporters.len()))
+        open.map(|reported| (reported.subject, reported.reporters.len()))
             .collect::<Vec<_>>()
     };
     fixture.commit(&[

@@ -323,7 +323,7 @@ proptest! {
 
     /// NOS-80: materialised and indexed sets both hold exactly the visible matches.
     #[test]
-    fn records_are_what_can_be_fetched(
+    fn records_list_the_events_that_can_be_fetched(
         events in history(MOST), arrival in arrival(MOST),
         requests in prop::collection::vec(
             (filter_draft(), 0_u8..6, prop::collection::vec(0_u8..4, 0..2), 4_u64..22,
@@ -375,7 +375,7 @@ proptest! {
 
     /// NOS-32: admission matches the oracle, and admitted events are visible.
     #[test]
-    fn admission_is_that_of_the_oracle(
+    fn admission_matches_the_oracle(
         events in history(MOST), arrival in arrival(MOST), now in 4_u64..22,
     ) {
         let mut fixture = Fixture::new();
@@ -389,7 +389,7 @@ proptest! {
         for event in asked.iter().flatten() {
             let answer = view.admit(event, seconds(now)).unwrap().answer();
             let right = oracle.clone().publish(event, seconds(now));
-            let expected = Some(right).filter(|it| *it != osier_nostr::Published::Stored);
+            let expected = Some(right).filter(|published| *published != osier_nostr::Published::Stored);
             prop_assert_eq!(answer, expected);
         }
     }

@@ -105,6 +105,9 @@ fn check_finds_lost_rows_of_the_purge_tables() {
         });
         assert!(damaged.unwrap());
         let findings = fixture.index.check(&mut |_, _| {}).unwrap().findings;
-        assert!(findings.iter().any(|it| it.table.ends_with(name)), "{name}");
+        assert!(
+            findings.iter().any(|finding| finding.table.ends_with(name)),
+            "{name}"
+        );
     }
 }

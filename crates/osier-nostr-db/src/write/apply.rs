@@ -40,7 +40,7 @@ type FacetPair = (FacetKey, [u8; FACET_BYTES]);
 type FacetTable<'txn> = Table<'txn, &'static FacetKey, &'static [u8; FACET_BYTES]>;
 
 /// The index within one write transaction.
-pub(crate) struct Writer<'a> {
+pub(crate) struct EventWriter<'a> {
     pub(crate) db: &'a EventDb,
     pub(crate) txn: &'a WriteTransaction,
     pub(crate) tables: Tables<'a>,
@@ -53,7 +53,7 @@ pub(crate) struct Writer<'a> {
     pub(crate) purged: Seconds,
 }
 
-impl<'a> Writer<'a> {
+impl<'a> EventWriter<'a> {
     pub(crate) fn new(
         db: &'a EventDb,
         txn: &'a WriteTransaction,
@@ -80,6 +80,8 @@ impl<'a> Writer<'a> {
         postdated: &[Event],
     ) -> Result<Vec<LoggedEvent>, redb::Error> {
         let settings = self.db.settings();
+        // 1. An event that is already indexed only gains copies. Its effects are in force, but this
+        // topic may not have held them yet.
         let mut unknown = Vec::new();
         for (id, mut copies) in by_id(batch) {
             copies.sort_unstable_by_key(|logged| logged.position);
@@ -91,6 +93,8 @@ impl<'a> Writer<'a> {
                 None => unknown.push(copies),
             }
         }
+        // 2. Store all effects before judging any event. A note and its deletion in one batch then
+        // give the same result in either order. An event that is hidden still has its effects.
         let mut affected = BTreeSet::new();
         for logged in unknown.iter().filter_map(|copies| copies.first()) {
             let event = &logged.event;
@@ -103,8 +107,11 @@ impl<'a> Writer<'a> {
                 &mut affected,
             )?;
         }
+        // 3. Remove the indexed events that those effects hide.
         self.remove_hidden(&affected)?;
+        // 4. Index the new events that nothing hides.
         let visible = self.insert_visible(unknown)?;
+        // 5. Hidden events that were kept in the log may be free to go now.
         self.review_retained()?;
         Ok(visible)
     }
@@ -118,9 +125,11 @@ impl<'a> Writer<'a> {
         positions: impl Iterator<Item = ItemLocation>,
     ) -> Result<(), redb::Error> {
         for position in positions {
+            // Catching up can index an entry a second time.
             if position == row.position {
                 continue;
             }
+            // The event row holds the lowest position, and the `copy` table all the others.
             self.tables
                 .copy
                 .insert(&key::copy(id, &row.position.max(position)), ())?;
@@ -184,6 +193,8 @@ impl<'a> Writer<'a> {
                 // An earlier request has already removed everything up to its own time.
                 let since = known.map_or(Seconds::ZERO, |known| known.after(1));
                 let window = Window { since, until };
+                // The request reaches the key's own events and the gift wraps sent to it. Gated
+                // events are found under `involved`.
                 let mentions = key::tag(Letter::P, &pubkey.to_string());
                 self.collect_ids(&key::author(&pubkey), window, None, affected)?;
                 self.collect_ids(&mentions, window, Some(EventKind::GIFT_WRAP), affected)?;
@@ -208,7 +219,7 @@ impl<'a> Writer<'a> {
                 found.insert(id);
             }
         }
-        self.collect_cold_ids(facet, window, kind, found)
+        self.collect_offloaded_ids(facet, window, kind, found)
     }
 
     /// Removes the given events if they are now permanently hidden.
@@ -218,10 +229,14 @@ impl<'a> Writer<'a> {
     ) -> Result<(), redb::Error> {
         let mut stale = Vec::new();
         for id in affected {
-            self.mark_cold(id)?;
+            // An offloaded copy cannot be judged here, because a commit must not wait for the
+            // bucket. It is marked for a later review.
+            self.mark_offloaded(id)?;
             let Some(event) = self.load(id)? else {
                 continue;
             };
+            // `affected` holds only candidates. For example, a deletion by another key hides
+            // nothing.
             if let Some(hidden) = self.hidden(&event)? {
                 self.purge_hidden(&event, hidden)?;
                 stale.push(event);
@@ -239,10 +254,11 @@ impl<'a> Writer<'a> {
     ) -> Result<Vec<LoggedEvent>, redb::Error> {
         let mut visible = Vec::new();
         for copies in unknown {
-            let positions: Vec<ItemLocation> = copies.iter().map(|it| it.position).collect();
+            let positions: Vec<ItemLocation> = copies.iter().map(|copy| copy.position).collect();
             let mut copies = copies.into_iter();
             let Some(first) = copies.next() else { continue };
             if let Some(hidden) = self.hidden(&first.event)? {
+                // It never enters the index, but its text is in the log.
                 self.purge_copies(&first.event, hidden, &positions)?;
                 continue;
             }
@@ -282,6 +298,7 @@ impl<'a> Writer<'a> {
             self.tables.copy.remove(&key::copy(&id, position))?;
             return Ok(());
         }
+        // The primary copy has left, so the next lowest takes its place.
         let Some(next) = self.first_copy(&id)? else {
             return self.change(&[], std::slice::from_ref(event));
         };
@@ -341,7 +358,12 @@ impl<'a> Writer<'a> {
         }
         let mut rows: Vec<_> = added
             .iter()
-            .map(|it| (it.event.id(), EventRow::new(&it.event, it.position)))
+            .map(|logged| {
+                (
+                    logged.event.id(),
+                    EventRow::new(&logged.event, logged.position),
+                )
+            })
             .collect();
         rows.sort_unstable_by_key(|(id, _)| *id);
         for (id, row) in rows {
@@ -420,6 +442,7 @@ impl<'a> Writer<'a> {
             self.db
                 .sets
                 .edit(self.txn, set, version, &added, &removed)?;
+            // Sets are cached in memory by version, so every edit needs a new one.
             self.tables.set.insert(&key, &(version + 1).to_be_bytes())?;
         }
         Ok(())
@@ -449,6 +472,7 @@ fn insert_run(table: &mut FacetTable<'_>, run: &[FacetPair]) -> Result<(), redb:
         for (key, row) in rest {
             match cursor.insert_before(key, row) {
                 Ok(()) => done += 1,
+                // A stored row lies in between, so the rest needs a new cursor.
                 Err(CursorError::UnorderedKey) if done > 0 => break,
                 Err(error) => return Err(error.into()),
             }

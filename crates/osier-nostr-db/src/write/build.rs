@@ -16,7 +16,7 @@ use crate::{
     schema::{
         Tables, {self},
     },
-    write::{apply::Writer, postdated},
+    write::{apply::EventWriter, postdated},
 };
 
 /// The tables that cannot be recomputed from a pruned log.
@@ -101,6 +101,8 @@ impl EventIndex {
     ) -> Result<(), Cause> {
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             if from_scratch || !meta::is_current(txn, &self.db.state)? {
+                // A pruned log may have lost a deletion whose target can arrive again. The stored
+                // effects are then the only record of it, and must survive the rebuild.
                 let mut pruned = meta::is_pruned(&txn.open_table(schema::meta)?)?;
                 for (_, number) in topics {
                     pruned |= items.log_end(*number)?.pruned > 0;
@@ -150,11 +152,13 @@ impl EventIndex {
     /// Indexes the next page of a topic's log, and returns its length.
     fn catch_up_step(&self, (topic, number): (TopicId, TopicNo)) -> Result<u64, Cause> {
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
+            // The page is read again, since the log may have changed after `verify_ahead`. The
+            // progress commits with the rows, so a crash neither skips nor loses a page.
             let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
             let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
             let entries = read_entries(&page)?;
             self.db.index_batch(txn, items, (topic, number), &entries)?;
-            Writer::new(&self.db, txn, items, None)?.demote(number, &entries)?;
+            EventWriter::new(&self.db, txn, items, None)?.demote(number, &entries)?;
             let last = match page.last() {
                 Some((last, _)) => *last,
                 None => items.log_end(number)?.last,

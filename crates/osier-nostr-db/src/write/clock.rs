@@ -11,7 +11,7 @@ use crate::{
     schema,
 };
 
-const DOING: &str = "keep the time in";
+const DOING: &str = "record the time in";
 
 impl EventIndex {
     /// The time that [`Self::believe`] was last given.

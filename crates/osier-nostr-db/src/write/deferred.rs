@@ -52,6 +52,8 @@ impl EventDb {
         store.apply_deferred()?;
         let deferred = self.epoch.lock().clone().unwrap_or_default().deferred;
         let view = EventView::read(self, store, Arc::clone(&deferred))?;
+        // A transaction may have begun since the view was read. Share it only within the same
+        // epoch.
         if let Some(epoch) = &mut *self.epoch.lock()
             && Arc::ptr_eq(&epoch.deferred, &deferred)
         {
@@ -77,6 +79,7 @@ impl EventDb {
         if events.is_empty() {
             return Some(events);
         }
+        // The transaction that indexes them later need not check the signatures again.
         for logged in &events {
             self.mark_verified(&logged.event);
         }

@@ -1,4 +1,4 @@
-//! Lets a secondary index follow this one from another thread (`NOS-50`).
+//! Lets the full-text index follow this one from another thread (`NOS-50`).
 //!
 //! The journal only names the events that may have entered or left. The follower looks each one up,
 //! so order, repeats and aborted transactions don't matter. The journal is kept in memory: after a
@@ -16,26 +16,26 @@ use crate::{
     layout::row::EventRow,
     query::view::EventView,
     write::{
-        apply::{Writer, read_event},
+        apply::{EventWriter, read_event},
         verify::LoggedEvent,
     },
 };
 
 /// The follower's end of the journal. Nothing is recorded once it is dropped.
 #[derive(Debug)]
-pub struct Journal(Arc<EventDb>);
+pub(crate) struct Journal(Arc<EventDb>);
 
 #[derive(Debug, Clone, Default)]
-pub struct Changes {
-    pub added: Vec<EventId>,
+pub(crate) struct Changes {
+    pub(crate) added: Vec<EventId>,
     /// Replaced, expired or pruned events.
-    pub outdated: Vec<EventId>,
+    pub(crate) outdated: Vec<EventId>,
     /// Events that their authors deleted.
-    pub deleted: Vec<EventId>,
+    pub(crate) deleted: Vec<EventId>,
     /// Events that moderators removed.
-    pub removed: Vec<EventId>,
+    pub(crate) removed: Vec<EventId>,
     /// Other events may have changed too.
-    pub has_gap: bool,
+    pub(crate) has_gap: bool,
 }
 
 /// The writer's end of the journal.
@@ -54,7 +54,7 @@ struct Recording {
 
 impl EventIndex {
     /// Starts recording changes to events of some kinds. An index has one journal at a time.
-    pub fn journal(&self, follows: fn(EventKind) -> bool) -> Result<Journal, EventDbError> {
+    pub(crate) fn journal(&self, follows: fn(EventKind) -> bool) -> Result<Journal, EventDbError> {
         // Within a transaction, so that no other is left half recorded.
         let started = self.store.project("follow the event index of", |_, _| {
             *self.db.journal.0.lock() = Some(Recording {
@@ -71,23 +71,25 @@ impl EventIndex {
 
 impl Journal {
     /// The unacknowledged changes of finished transactions. Later views reflect them.
-    pub fn take(&self) -> Changes {
-        self.0.journal.with(|it| {
-            it.taken.append(take(&mut it.ready));
-            it.taken.clone()
+    pub(crate) fn take(&self) -> Changes {
+        self.0.journal.with(|recording| {
+            recording.taken.append(take(&mut recording.ready));
+            recording.taken.clone()
         })
     }
 
     /// Forgets the changes that were taken.
-    pub fn acknowledge(&self) {
-        self.0.journal.with(|it| it.taken = Changes::default());
+    pub(crate) fn acknowledge(&self) {
+        self.0
+            .journal
+            .with(|recording| recording.taken = Changes::default());
     }
 
     /// The newest `max` unacknowledged additions, and whether there are no others. Includes the
     /// open transaction, whose commit a view can see before the journal hears of it.
-    pub fn backlog(&self, max: usize) -> (Vec<EventId>, bool) {
-        self.0.journal.with(|it| {
-            let stages = [&it.taken, &it.ready, &it.open];
+    pub(crate) fn backlog(&self, max: usize) -> (Vec<EventId>, bool) {
+        self.0.journal.with(|recording| {
+            let stages = [&recording.taken, &recording.ready, &recording.open];
             let mut added = stages.iter().flat_map(|stage| &stage.added).rev();
             let newest = added.by_ref().take(max).copied().collect();
             let has_gap = stages.iter().any(|stage| stage.has_gap);
@@ -120,12 +122,12 @@ impl Changes {
 
 impl Recorder {
     pub(crate) fn end_transaction(&self) {
-        self.with(|it| it.ready.append(take(&mut it.open)));
+        self.with(|recording| recording.ready.append(take(&mut recording.open)));
     }
 
     /// Records that the open transaction changes events without naming them.
     pub(crate) fn record_gap(&self) {
-        self.with(|it| it.open.has_gap = true);
+        self.with(|recording| recording.open.has_gap = true);
     }
 
     fn with<T: Default>(&self, run: impl FnOnce(&mut Recording) -> T) -> T {
@@ -133,18 +135,18 @@ impl Recorder {
     }
 }
 
-impl Writer<'_> {
+impl EventWriter<'_> {
     pub(crate) fn journal(
         &self,
         added: &[LoggedEvent],
         removed: &[Event],
     ) -> Result<(), redb::Error> {
-        let Some(follows) = self.db.journal.with(|it| Some(it.follows)) else {
+        let Some(follows) = self.db.journal.with(|recording| Some(recording.follows)) else {
             return Ok(());
         };
-        let added = added.iter().filter(|it| follows(it.event.kind()));
+        let added = added.iter().filter(|logged| follows(logged.event.kind()));
         let mut changes = Changes {
-            added: added.map(|it| it.event.id()).collect(),
+            added: added.map(|logged| logged.event.id()).collect(),
             ..Changes::default()
         };
         for event in removed.iter().filter(|event| follows(event.kind())) {
@@ -155,14 +157,16 @@ impl Writer<'_> {
             };
             list.push(event.id());
         }
-        self.db.journal.with(|it| it.open.append(changes));
+        self.db
+            .journal
+            .with(|recording| recording.open.append(changes));
         Ok(())
     }
 }
 
 impl EventView {
     /// The indexed events of some kinds whose ids start with this byte, whoever may see them.
-    pub fn ids_with_prefix(
+    pub(crate) fn ids_with_prefix(
         &self,
         prefix: u8,
         follows: fn(EventKind) -> bool,
@@ -184,7 +188,7 @@ impl EventView {
     }
 
     /// An indexed event, whoever may see it. Bypasses the cache, which a rebuild would flush.
-    pub fn get_ungated(&self, id: &EventId) -> Result<Option<Event>, EventDbError> {
+    pub(crate) fn get_ungated(&self, id: &EventId) -> Result<Option<Event>, EventDbError> {
         let doing = "read an event of";
         let row = self.snapshot().row(id).context(doing)?;
         let event = row.map(|row| read_event(&self.snapshot().items, row.position));

@@ -74,7 +74,7 @@ pub(crate) fn undo_effects(
                 match row {
                     LogRow::Local(entry) => page.push((lsn, entry)),
                     // A write cannot wait for it, so it counts like a pruned one.
-                    LogRow::Offloaded(it) => latest = latest.max(seconds_of(it.key.time)),
+                    LogRow::Offloaded(stub) => latest = latest.max(seconds_of(stub.key.time)),
                 }
             }
             for (lsn, entry) in read_entries(&page)? {

@@ -106,7 +106,11 @@ impl Slot {
         for row in tables.topic_effect.range::<&[u8; 21]>(&from..=&to)? {
             effects.push(row::decode_version(row?.1.value()));
         }
-        Ok(effects.into_iter().min().filter(hides).map(|it| it.id))
+        Ok(effects
+            .into_iter()
+            .min()
+            .filter(hides)
+            .map(|effect| effect.id))
     }
 }
 
@@ -117,7 +121,9 @@ pub(crate) struct TopicEffects<'a, 'txn> {
 
 impl TopicEffects<'_, '_> {
     fn until(&self, slot: Slot) -> Result<Option<Seconds>, StorageError> {
-        Ok(slot.get(self.tables, self.topic)?.map(|it| it.created_at))
+        Ok(slot
+            .get(self.tables, self.topic)?
+            .map(|effect| effect.created_at))
     }
 }
 

@@ -34,8 +34,14 @@ impl Verifier {
         known: Option<&EventCache>,
         items: &[(ItemLocation, Bytes)],
     ) -> Vec<LoggedEvent> {
-        let found: Vec<_> = items.iter().map(|it| self.known(known, &it.1)).collect();
-        let unknown = items.iter().zip(&found).filter(|it| it.1.is_none());
+        let found: Vec<_> = items
+            .iter()
+            .map(|(_, item)| self.known(known, item))
+            .collect();
+        let unknown = items
+            .iter()
+            .zip(&found)
+            .filter(|(_, event)| event.is_none());
         let unknown: Vec<&Bytes> = unknown.map(|((_, item), _)| item).collect();
         let mut verified = verify_in_parallel(&unknown, |item| read_item(item)).into_iter();
         let logged = items
@@ -68,7 +74,10 @@ pub fn verify_in_parallel<T: Sync, E: Send>(
         let events: Vec<_> = parsed.iter().flatten().cloned().collect();
         let mut outcomes = UnverifiedEvent::verify_all(&events).into_iter();
         let mut next = |_| outcomes.next().expect("every event has an outcome");
-        parsed.into_iter().map(|it| it.map(&mut next)).collect()
+        parsed
+            .into_iter()
+            .map(|result| result.map(&mut next))
+            .collect()
     };
     if items.len() < limit::PARALLEL_ITEMS_MIN {
         return verify(items);
@@ -110,7 +119,7 @@ mod tests {
 
     /// NOS-1: a vouched event is taken as it is; its id with other bytes is not.
     #[test]
-    fn only_what_is_verified_is_an_event() {
+    fn only_verified_items_become_events() {
         let verifier = Verifier::new();
         let known = EventCache::new(1 << 16);
         let signed = testing::note(1, 1, "signed");
@@ -131,7 +140,7 @@ mod tests {
         let found = verifier.events(Some(&known), &positions(items));
         let found: Vec<(u16, Event)> = found
             .into_iter()
-            .map(|it| (it.position.item, it.event))
+            .map(|logged| (logged.position.item, logged.event))
             .collect();
         assert_eq!(found, [(0, signed), (2, vouched.clone())]);
         let again = verifier.events(Some(&known), &positions(vec![vouched.to_bytes()]));
@@ -139,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn many_are_verified_like_one() {
+    fn bulk_verification_agrees_with_single_verification() {
         let verifier = Verifier::new();
         let known = EventCache::new(1 << 16);
         let events: Vec<Event> = (0..200).map(|n| testing::note(1, n, "")).collect();
@@ -147,6 +156,6 @@ mod tests {
             Some(&known),
             &positions(events.iter().map(Event::to_bytes).collect()),
         );
-        assert!(found.into_iter().map(|it| it.event).eq(events));
+        assert!(found.into_iter().map(|logged| logged.event).eq(events));
     }
 }

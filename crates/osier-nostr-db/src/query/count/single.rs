@@ -113,8 +113,10 @@ impl Remaining {
     ) -> Result<Self, Cause> {
         let snapshot = context.snapshot();
         let rule = snapshot.db.settings().hll_rule;
-        let offset = rule.offset(filter).filter(|_| !filter.tags().is_empty());
-        tally.sketch = offset.map(|offset| (rule, offset, Sketch::empty()));
+        tally.sketch = match rule.offset(filter) {
+            Some(offset) if !filter.tags().is_empty() => Some((rule, offset, Sketch::empty())),
+            _ => None,
+        };
         let cached = Cached::load(snapshot, filter, tally)?;
         let mut plan = Plan::new(snapshot, filter, &context.viewer, budget)?;
         if cached.is_some() {
@@ -220,9 +222,13 @@ impl Cached {
             }
             return Ok(Some(Self::Facet(facet)));
         }
-        let set =
-            sets::for_filter(snapshot.db.settings(), filter).filter(|_| tally.sketch.is_none());
-        let Some(set) = set else { return Ok(None) };
+        // A set can be counted, but it does not know who signed its events.
+        if tally.sketch.is_some() {
+            return Ok(None);
+        }
+        let Some(set) = sets::for_filter(snapshot.db.settings(), filter) else {
+            return Ok(None);
+        };
         let items = snapshot.set(set)?;
         let window = plan::window(filter);
         let rank = |second: u64| {

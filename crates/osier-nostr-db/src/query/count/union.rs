@@ -6,7 +6,7 @@ use osier_nostr::{CountAnswer, Filter, nip::nip01::Version};
 
 use crate::{
     error::Cause,
-    query::{candidates::Search, context::QueryContext, work_budget::WorkBudget},
+    query::{candidates::Candidates, context::QueryContext, work_budget::WorkBudget},
 };
 
 /// Merges the filters in order, so that an event matching several counts once.
@@ -20,7 +20,7 @@ pub(super) struct Union {
 #[derive(Debug)]
 struct Stream {
     filter: Filter,
-    search: Search,
+    candidates: Candidates,
     left: u64,
     /// The next match, once it has been read.
     head: Option<Version>,
@@ -29,7 +29,7 @@ struct Stream {
 impl Union {
     pub(super) fn new(filters: Vec<Filter>) -> Self {
         let stream = |filter: Filter| Stream {
-            search: Search::default(),
+            candidates: Candidates::default(),
             left: filter.limit().unwrap_or(u64::MAX),
             head: None,
             filter,
@@ -69,7 +69,7 @@ impl Stream {
         budget: &mut WorkBudget,
     ) -> Poll<Result<(), Cause>> {
         while self.head.is_none() && self.left > 0 {
-            match ready!(self.search.next(context, &self.filter, budget))? {
+            match ready!(self.candidates.next(context, &self.filter, budget))? {
                 Some(candidate) if context.matches(&self.filter, &candidate, budget)? => {
                     self.left -= 1;
                     self.head = Some(candidate.version);

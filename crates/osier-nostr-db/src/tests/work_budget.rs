@@ -42,7 +42,7 @@ fn of_all(view: &EventView, text: &str) -> [usize; 3] {
 
 /// Skipped rows of other kinds still use the budget.
 #[test]
-fn finding_nothing_takes_turns() {
+fn a_query_without_matches_yields() {
     let fixture = fixture();
     let view = fixture.view();
     let author = super::support::author(1);
@@ -54,7 +54,7 @@ fn finding_nothing_takes_turns() {
 
 /// Covers both index-only counts and counts that read events.
 #[test]
-fn finding_much_takes_turns() {
+fn a_query_with_many_matches_yields() {
     let fixture = fixture();
     let view = fixture.view();
     let [_, count, records] = of_all(&view, r##"{"#t":["x"]}"##);
@@ -77,7 +77,7 @@ fn finding_much_takes_turns() {
 
 /// A turn holds few large events: their texts are copied and parsed.
 #[test]
-fn large_events_take_turns() {
+fn a_query_over_large_events_yields() {
     let mut fixture = Fixture::new();
     let text = "x".repeat(100_000);
     let large = (0..40).map(|at| event(1, at, 1, &[&["t", "x"]], &text));
@@ -92,7 +92,7 @@ fn large_events_take_turns() {
 
 /// NOS-60: lookahead past a full page must not delay the end of the response.
 #[test]
-fn looking_ahead_takes_a_turn_at_most() {
+fn the_look_ahead_yields_at_most_once() {
     let mut fixture = fixture();
     let found = event(1, 2_000, 7, &[&["t", "y"]], "both");
     fixture.commit_one(&found);

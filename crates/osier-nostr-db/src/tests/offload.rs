@@ -24,7 +24,7 @@ use super::{
 use crate::{Budget, Settings, write::build::read_entries};
 
 /// Keeps one entry on disk.
-fn ring(settings: Settings) -> (Fixture, Arc<MemoryBucket>) {
+fn replay_node(settings: Settings) -> (Fixture, Arc<MemoryBucket>) {
     let fixture = Fixture::with(settings);
     set_retention(&fixture, Retention::Newest { entries: 1 });
     let bucket = MemoryBucket::of(fixture.store());
@@ -41,9 +41,9 @@ fn set_retention(fixture: &Fixture, retention: Retention) {
     fixture.store().set_topic(topic(), &record).unwrap();
 }
 
-/// Two cold notes and one on disk.
+/// Two offloaded notes and one on disk.
 fn three_notes(settings: Settings) -> (Fixture, Arc<MemoryBucket>, [Event; 3]) {
-    let (mut fixture, bucket) = ring(settings);
+    let (mut fixture, bucket) = replay_node(settings);
     let notes = [1, 2, 3].map(|at| event(1, at, 1, &[], "note"));
     for note in &notes {
         fixture.commit_one(note);
@@ -92,13 +92,13 @@ proptest! {
         drafts in prop::collection::vec(filter_draft(), 6),
         keys in prop::collection::vec(0_u8..4, 0..2),
     ) {
-        let (mut fixture, bucket) = ring(Settings { cached_count_min: 2, ..Settings::default() });
+        let (mut fixture, bucket) = replay_node(Settings { cached_count_min: 2, ..Settings::default() });
         for entry in arrange(&events, &arrival) {
             fixture.commit(&entry);
             bucket.archive(fixture.store(), topic());
         }
         let compare = || {
-            for filter in drafts.iter().map(|it| it.build(&events)).chain([Filter::default()]) {
+            for filter in drafts.iter().map(|draft| draft.build(&events)).chain([Filter::default()]) {
                 assert_answers(&fixture, &filter, &keys, now);
             }
             for event in &events {
@@ -192,7 +192,7 @@ fn a_count_that_would_fetch_too_much_is_refused() {
 
 /// TIE-2
 #[test]
-fn leaving_needs_no_bucket_and_takes_cold_events_along() {
+fn leaving_needs_no_bucket_and_takes_offloaded_events_along() {
     let (fixture, bucket, _) = three_notes(Settings::default());
     bucket.set_down(true);
     fixture.store().remove_topic(topic()).unwrap();
@@ -204,7 +204,7 @@ fn leaving_needs_no_bucket_and_takes_cold_events_along() {
 
 /// TIE-4
 #[test]
-fn moderation_reaches_cold_events() {
+fn moderation_reaches_offloaded_events() {
     let (mut fixture, _, notes) = three_notes(Settings::default());
     let id = notes[0].id().to_string();
     let key = author(1).to_string();
@@ -241,7 +241,12 @@ fn a_body_that_the_writer_dropped_leaves_the_counts() {
     let gone = vec![first.items()[0].gone(DropReason::Deleted)];
     let stripped = WireEntry::from_parts(first.header_bytes().clone(), &first.signature(), gone);
     entries[0].1 = SignedEntry::parse(stripped).unwrap().trust_stored();
-    bucket.fill(&entries.into_iter().map(|(_, it)| it).collect::<Vec<_>>());
+    bucket.fill(
+        &entries
+            .into_iter()
+            .map(|(_, entry)| entry)
+            .collect::<Vec<_>>(),
+    );
 
     let nobody = viewer(&[]);
     let lost = fixture.view().get(&notes[0].id(), &nobody, seconds(9));
