@@ -512,7 +512,7 @@ impl Session for ClientSession {
     fn stream_closed(&mut self, now: Instant) {
         match &mut self.state {
             ClientState::Asked | ClientState::Tail(_) | ClientState::Over => {
-                self.abort(ClientEnd::Lost)
+                self.abort(ClientEnd::Lost);
             }
             ClientState::Granted(granted) => {
                 granted.remote.closed = true;

@@ -181,11 +181,11 @@ fn a_later_checkpoint_of_the_same_history_is_covered_at_once() {
     ledger.learn(&signed(A, 5, 200));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
     ledger.learn(&signed_with(A, 5, 300, |checkpoint| {
-        checkpoint.state = state(77)
+        checkpoint.state = state(77);
     }));
     assert_eq!(account(&ledger, A), Account::Ahead);
     ledger.learn(&signed_with(A, 5, 400, |checkpoint| {
-        checkpoint.state = state(77)
+        checkpoint.state = state(77);
     }));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
 }
@@ -229,7 +229,7 @@ fn tips_cover_a_checkpoint_only_if_they_speak_for_all_that_is_uncovered() {
     let mut ledger = ledger();
     ledger.learn(&signed(A, 5, 100));
     ledger.learn(&signed_with(A, 8, 200, |checkpoint| {
-        checkpoint.tips.after = 5
+        checkpoint.tips.after = 5;
     }));
     assert_eq!(ledger.tips_to_check(4), [], "too few entries to hold it");
     for entries in [5, 8] {
@@ -335,7 +335,7 @@ fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
     let stores = 1..=u8::try_from(LEDGER_STORES_MAX).unwrap();
     let of_store = |n: u8| {
         signed_with(B, 5, 100 + u64::from(n), |checkpoint| {
-            checkpoint.store = store(n)
+            checkpoint.store = store(n);
         })
     };
     let heard: Vec<Heard> = stores.map(of_store).collect();
@@ -400,7 +400,7 @@ fn an_archive_that_has_gained_text_is_asked_again() {
     ledger.learn(&signed(A, 8, 200));
     assert_eq!(ledger.text_asked(id(A), TextSource::Node), 4);
     ledger.learn(&signed_with(A, 8, 300, |checkpoint| {
-        checkpoint.version.position = 9
+        checkpoint.version.position = 9;
     }));
     assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
 }

@@ -154,8 +154,8 @@ proptest! {
         assert_equal(&client, &provider);
     }
 
-    /// Replay nodes prune after every session. The client gets everything above the higher floor, and
-    /// transfers soon stop.
+    /// Replay nodes prune after every session. The client gets everything above the higher floor,
+    /// and transfers soon stop.
     #[test]
     fn replay_nodes_agree_above_the_higher_floor_and_send_nothing_twice(
         history in prop::collection::vec(made(), 1..80),
