@@ -164,7 +164,7 @@ impl Peers {
             AddressSource::Named => push_recent(&mut known.named, address, ADDRESSES_NAMED_MAX),
             AddressSource::Seen => push_recent(&mut known.seen, address, ADDRESSES_SEEN_MAX),
             AddressSource::Gossiped => {
-                push_recent(&mut known.gossiped, address, ADDRESSES_GOSSIPED_MAX)
+                push_recent(&mut known.gossiped, address, ADDRESSES_GOSSIPED_MAX);
             }
         }
         if self.order.back() != Some(&peer) {
