@@ -53,8 +53,8 @@ impl EventIndex {
         EventView::open(&self.db, &self.store).context("open")
     }
 
-    /// A cheaper snapshot for [`EventView::admit`]. It has all effects, but its queries may miss the
-    /// latest events that have none.
+    /// A cheaper snapshot for [`EventView::admit`]. It has all effects, but its queries may miss
+    /// the latest events that have none.
     pub fn admission_view(&self) -> Result<EventView, EventDbError> {
         self.db.shared_view(&self.store).context("open")
     }

@@ -86,8 +86,8 @@ pub(crate) const POSTDATED_AFTER_S_MIN: u64 = 86_400;
 /// event and writing its entry.
 pub(crate) const CLOCK_STEP_S: u64 = 3_600;
 
-/// Seconds that an entry gets to reach the topic's nodes before a hidden event with a lasting effect
-/// is dropped from it. Over it: a node that receives the entry does not learn that effect.
+/// Seconds that an entry gets to reach the topic's nodes before a hidden event with a lasting
+/// effect is dropped from it. Over it: a node that receives the entry does not learn that effect.
 pub(crate) const SPREAD_S: u64 = 3_600;
 
 /// The newest reports that are read for the queue. Over it: the queue says that it is truncated.
@@ -99,5 +99,6 @@ pub(crate) const REPORTED_MAX: usize = 200;
 /// Nodes listed as having shared records. Node ids are free to create. Over it: not listed.
 pub(crate) const UNFOLLOWED_NODES_MAX: usize = 100;
 
-/// Groups that are examined to find out whether an Osier node hosts them. The others may be mirrored.
+/// Groups that are examined to find out whether an Osier node hosts them. The others may be
+/// mirrored.
 pub const GROUPS_SAMPLED: u64 = 100;

@@ -199,7 +199,8 @@ impl Snapshot {
         Ok(self.offloaded.is_some() && self.row(id)?.is_none())
     }
 
-    /// Where the log holds an event as an offloaded copy. Rows outlive entries that were revoked or left.
+    /// Where the log holds an event as an offloaded copy. Rows outlive entries that were revoked or
+    /// left.
     pub(crate) fn offloaded_positions(
         &self,
         id: &EventId,

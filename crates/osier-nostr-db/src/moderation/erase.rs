@@ -1,6 +1,7 @@
 //! Erases the text of removed events from the log (`MOD-3`).
 //!
-//! Unlike [`crate::erase::purge`], this is not optional, and does not wait for the topic to hold the cause.
+//! Unlike [`crate::erase::purge`], this is not optional, and does not wait for the topic to hold
+//! the cause.
 
 use std::collections::BTreeSet;
 

@@ -167,8 +167,8 @@ impl<'a> Update<'a> {
         });
     }
 
-    /// Updates the lists and takes removed events out of the index. It comes last, so that a removal
-    /// which a later record of the same batch clears erases nothing.
+    /// Updates the lists and takes removed events out of the index. It comes last, so that a
+    /// removal which a later record of the same batch clears erases nothing.
     pub(super) fn enforce(mut self) -> Result<Moderated, redb::Error> {
         let mut candidates = BTreeSet::new();
         for subject in &self.changed {

@@ -1,4 +1,5 @@
-//! Removes offloaded copies that have become hidden, or that no longer stand for anything in a bucket.
+//! Removes offloaded copies that have become hidden, or that no longer stand for anything in a
+//! bucket.
 
 use std::{collections::BTreeSet, mem::take, ops::Bound};
 
@@ -45,7 +46,8 @@ impl<'a> EventWriter<'a> {
         Ok(())
     }
 
-    /// Marks the offloaded copies of an event that may have become hidden. Returns those not yet marked.
+    /// Marks the offloaded copies of an event that may have become hidden. Returns those not yet
+    /// marked.
     pub(crate) fn mark_offloaded(&self, id: &EventId) -> Result<Vec<OffloadedCopy>, redb::Error> {
         let mut marked = Vec::new();
         if let Some(mut offloaded) = self.existing_offload_tables()? {
@@ -62,7 +64,8 @@ impl<'a> EventWriter<'a> {
         Ok(marked)
     }
 
-    /// Marks a retained copy that is offloaded. It has no compact rows, so only its position counts.
+    /// Marks a retained copy that is offloaded. It has no compact rows, so only its position
+    /// counts.
     pub(crate) fn review_later(&self, position: &ItemLocation) -> Result<(), redb::Error> {
         let review = concat(&[&[0; 44], &key::position(position)]);
         OffloadTables::create(self.txn)?
@@ -137,8 +140,8 @@ impl<'a> EventWriter<'a> {
 }
 
 impl EventIndex {
-    /// Queues the bodies of hidden offloaded events for dropping. Queries already hide them. Blocks on
-    /// the bucket. Call it after [`Self::purge`].
+    /// Queues the bodies of hidden offloaded events for dropping. Queries already hide them. Blocks
+    /// on the bucket. Call it after [`Self::purge`].
     pub fn review_offloaded(&self, now: Seconds) -> Result<(), EventDbError> {
         self.mark_bodiless().context(DOING)?;
         while self.review_step(now).context(DOING)? {}
@@ -191,7 +194,8 @@ impl EventIndex {
         })
     }
 
-    /// A topic that has offloaded copies although it was left, or has recalled its entries (`TIE-3`).
+    /// A topic that has offloaded copies although it was left, or has recalled its entries
+    /// (`TIE-3`).
     fn former_offloaded_topic(&self) -> Result<Option<TopicNo>, Cause> {
         let view = EventView::open(&self.db, &self.store)?;
         for topic in offloaded_topics(&view.snapshot().tables.meta)? {
@@ -209,8 +213,8 @@ impl EventIndex {
         self.catch_up(false, &mut |_, _| {}).map(drop)
     }
 
-    /// Removes a topic's copies, then every posting that leads nowhere. Spares those of entries that
-    /// were offloaded again meanwhile.
+    /// Removes a topic's copies, then every posting that leads nowhere. Spares those of entries
+    /// that were offloaded again meanwhile.
     fn sweep(&self, topic: TopicNo) -> Result<(), Cause> {
         self.in_steps(|offloaded, items, after| {
             let keys = keys_after(&offloaded.copies, after)?;

@@ -228,8 +228,8 @@ impl PageScan {
         Poll::Ready(Ok(()))
     }
 
-    /// Fills `head` from the last second of a full page. That second gets a plan of its own, because
-    /// the next match in an earlier second may be far away.
+    /// Fills `head` from the last second of a full page. That second gets a plan of its own,
+    /// because the next match in an earlier second may be far away.
     fn fill_from_last_second(
         &mut self,
         context: &QueryContext,

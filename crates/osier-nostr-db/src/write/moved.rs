@@ -1,8 +1,8 @@
 //! Keeps live delivery exact when an entry gains missing text (`CMP-43`).
 //!
-//! The store then reports the entry as dropped, and as stored at a new position, in one transaction.
-//! The events that it already had must not be delivered again. But the fan-out may not have reached
-//! the old position yet, so what that position brought stays readable for a while.
+//! The store then reports the entry as dropped, and as stored at a new position, in one
+//! transaction. The events that it already had must not be delivered again. But the fan-out may not
+//! have reached the old position yet, so what that position brought stays readable for a while.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -165,7 +165,8 @@ fn move_to_end(
     topic.stats.last = Lsn::new(topic.stats.last.get() + 1);
     let to = topic.stats.last;
     append(topic, &[(to, entry)])?;
-    // A pruned topic's hole counts only the referrers from some position on, which now include this one.
+    // A pruned topic's hole counts only the referrers from some position on, which now include this
+    // one.
     let mut uncounted = Missing::default();
     for link in hole::links(header) {
         let row: Option<crate::schema::row::HoleRow> =

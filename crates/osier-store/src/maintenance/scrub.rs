@@ -57,7 +57,8 @@ impl Store {
         self.inner.scrub_flag.swap(false, Ordering::SeqCst)
     }
 
-    /// Runs when the store closes, because only then can no snapshot keep a page from being cleared.
+    /// Runs when the store closes, because only then can no snapshot keep a page from being
+    /// cleared.
     pub(crate) fn final_scrub(&self) -> Result<(), StoreError> {
         if !self.read(DOING, is_unscrubbed)? {
             return Ok(());

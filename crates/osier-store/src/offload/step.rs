@@ -224,7 +224,8 @@ fn confirmed(tables: &ReadTables, no: TopicNo, answers: &Answers) -> Result<Entr
             continue;
         };
         let entry = log::trusted(entry)?;
-        // A stub would hide the copy's text for good. The entry stays until it is filled (`CMP-43`).
+        // A stub would hide the copy's text for good. The entry stays until it is filled
+        // (`CMP-43`).
         let has_more_text = !entry.has_all_text() && {
             let missing = tables.missing_items(no, *lsn)?;
             missing.into_iter().any(|item| copy.has_text(item))

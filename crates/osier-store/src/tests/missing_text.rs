@@ -422,7 +422,8 @@ fn a_crash_loses_neither_the_list_nor_acknowledged_text() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
-    /// Filling moves entries in the log. Tips, forks, holes and a replay node's boundaries must not notice.
+    /// Filling moves entries in the log. Tips, forks, holes and a replay node's boundaries must not
+    /// notice.
     #[test]
     fn filling_any_history_changes_only_its_text(
         steps in steps(24),

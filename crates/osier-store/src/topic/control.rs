@@ -11,8 +11,8 @@ use crate::{
     topic::check_size,
 };
 
-/// Control entries that a replay node keeps below its floor, for nodes that join through it. Older ones
-/// are pruned. Only the owner can create them.
+/// Control entries that a replay node keeps below its floor, for nodes that join through it. Older
+/// ones are pruned. Only the owner can create them.
 pub const CONTROLS_KEPT_MAX: usize = 4096;
 
 /// A control record and the entry that carried it.

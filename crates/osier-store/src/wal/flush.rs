@@ -1,8 +1,8 @@
 //! Flushes that do not hold up a steady stream of small commits (`STO-26`).
 //!
 //! Each small commit changes a few random index pages. A flush of thousands takes a tenth of a
-//! second, nearly all of it for the disk. So it is queued, and the write-ahead log goes on meanwhile.
-//! Only a flush that has few commits left to cover is waited for, and rewinds the log.
+//! second, nearly all of it for the disk. So it is queued, and the write-ahead log goes on
+//! meanwhile. Only a flush that has few commits left to cover is waited for, and rewinds the log.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::{
 /// ten commits. Fewer would shorten that little, and write the same pages more often.
 const DUE_RECORDS: u32 = 1_024;
 
-/// The same once the log is half full. Fewer and larger records are a bulk load, which fills the log
-/// faster than a queue would be written.
+/// The same once the log is half full. Fewer and larger records are a bulk load, which fills the
+/// log faster than a queue would be written.
 const DUE_RECORDS_WHEN_HALF_FULL: u32 = 256;
 
 /// Records for whose pages it is acceptable to wait.

@@ -1,4 +1,5 @@
-//! A file that can queue the writes of one redb commit, so that nobody waits for the disk (`STO-26`).
+//! A file that can queue the writes of one redb commit, so that nobody waits for the disk
+//! (`STO-26`).
 //!
 //! Queued operations reach the file in their order, and before any later one. Whenever the power
 //! fails, the file is therefore in a state that redb itself would have left.
@@ -10,8 +11,8 @@ use redb::StorageBackend;
 
 use crate::file::forward_locks;
 
-/// Writes between two syncs of [`QueuedWrites::write_out`]. A sync of the write-ahead log may have to
-/// wait for this many.
+/// Writes between two syncs of [`QueuedWrites::write_out`]. A sync of the write-ahead log may have
+/// to wait for this many.
 const PACED_WRITES: usize = 64;
 
 #[derive(Debug)]
