@@ -14,7 +14,8 @@ pub(crate) struct Args {
     /// Rows to run; all of them when none is named.
     #[arg(value_enum, ignore_case = true)]
     rows: Vec<Row>,
-    /// Sizes in entries, for S1 in nodes, for B9 in kills; each row has its own by default.
+    /// Sizes to run at, in the row's own unit: entries, events, topics, subscribers, nodes or
+    /// kills. Each row has its own defaults.
     #[arg(long, value_delimiter = ',')]
     pub(crate) sizes: Vec<u64>,
     /// Where to write the figures as JSON.
@@ -26,69 +27,98 @@ pub(crate) struct Args {
     /// Fail if a row misses its target.
     #[arg(long)]
     pub(crate) strict: bool,
-    /// Interleaved rounds of P1 and the relay rows; the median is reported.
+    /// Interleaved rounds of `cold-join` and the relay rows; the median is reported.
     #[arg(long, default_value_t = 3)]
     pub(crate) rounds: u32,
-    /// Another relay for B1 to B7: `name=ws://address` if it is running and empty, or `name=PATH`
-    /// for another build of `osier`.
+    /// Another relay to compare with: `name=ws://address` if it is running and empty, or
+    /// `name=PATH` for another build of `osier`.
     #[arg(long)]
     peer: Vec<String>,
-    /// Leave out the peers that `cargo xtask bench` builds.
+    /// Leave out the other relays and sync libraries that `cargo xtask bench` builds.
     #[arg(long)]
     alone: bool,
-    /// Run as a child process of P1.
+    /// Run as a child process of `cold-join`.
     #[arg(long, hide = true, num_args = 2..=3)]
     pub(crate) cold_join: Vec<String>,
-    /// Run as the child process of P6.
+    /// Run as the child process of `idle-topics`.
     #[arg(long, hide = true)]
     pub(crate) idle: Option<String>,
-    /// Run as the child process of P8, with or without the bucket.
+    /// Run as the child process of `silent-bucket`, with or without the bucket.
     #[arg(long, hide = true)]
     pub(crate) silent_bucket: Option<bool>,
 }
 
+/// A benchmark. Its name in kebab case, such as `cold-join`, selects it and labels its figures.
+/// The short id is accepted too, on the command line and in a baseline file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Row {
-    /// Cold join: archive to empty client, two processes.
-    P1,
-    /// Near-equal: ten missing on each side.
-    P2,
-    /// Resume: the client lacks the last k.
-    P3,
-    /// Latency from the last entry to the synced event.
-    P4,
-    /// The order index.
-    P5,
-    /// An idle node with many topics and peers.
-    P6,
-    /// Restart after a kill.
-    P7,
-    /// Writes beside a bucket that never answers.
-    P8,
-    /// Two nodes that share many topics.
-    P9,
-    /// Relay: publishing.
-    B1,
-    /// Relay: pages of 500.
-    B2,
-    /// Relay: live fan-out.
-    B3,
-    /// Relay: idle connections.
-    B4,
-    /// Relay: counts.
-    B5,
-    /// Relay: NIP-77 reconciliation.
-    B6,
-    /// Relay: fan-out under subscription churn.
-    B7,
-    /// Relay: growth with the number of stored events.
-    B8,
-    /// Relay: kills under load.
-    B9,
-    /// Relay: the slowest deliveries in a minute of B3 on a filled store.
-    B10,
-    /// Traffic per node in a simulated swarm.
-    S1,
+    /// An empty node joins a topic and downloads its history from another process.
+    #[value(alias = "P1")]
+    ColdJoin,
+    /// Two large stores sync when each lacks ten entries.
+    #[value(alias = "P2")]
+    SmallDifference,
+    /// A client resumes a sync and lacks only the newest entries.
+    #[value(alias = "P3")]
+    Resume,
+    /// The delay between the last entry of a join and the synced event.
+    #[value(alias = "P4")]
+    SyncedLatency,
+    /// The cost of inserting into the store and of hashing a range of entries.
+    #[value(alias = "P5")]
+    OrderIndex,
+    /// The CPU and memory of an idle node with many topics and peers.
+    #[value(alias = "P6")]
+    IdleTopics,
+    /// Opening a store after its process was killed.
+    #[value(alias = "P7")]
+    OpenAfterKill,
+    /// Writing while a bucket never answers.
+    #[value(alias = "P8")]
+    SilentBucket,
+    /// Two nodes sync many topics.
+    #[value(alias = "P9")]
+    ManyTopics,
+    /// Publishing events, in bulk and one at a time.
+    #[value(alias = "B1")]
+    RelayIngest,
+    /// Reading pages of 500 events.
+    #[value(alias = "B2")]
+    RelayPages,
+    /// Delivering live events while many clients are subscribed.
+    #[value(alias = "B3")]
+    RelayFanOut,
+    /// The CPU and memory of idle connections.
+    #[value(alias = "B4")]
+    RelayIdle,
+    /// Counting events, and the disk space that they take.
+    #[value(alias = "B5")]
+    RelayCounts,
+    /// NIP-77 reconciliation with ten differences.
+    #[value(alias = "B6")]
+    RelayNegentropy,
+    /// Delivering live events while other clients keep replacing their subscriptions.
+    #[value(alias = "B7")]
+    RelayChurn,
+    /// How the relay slows down as its store grows.
+    #[value(alias = "B8")]
+    RelayGrowth,
+    /// Killing the relay under load, which must lose no acknowledged event.
+    #[value(alias = "B9")]
+    RelayKills,
+    /// The slowest live deliveries in a minute, on a filled store.
+    #[value(alias = "B10")]
+    RelayTailLatency,
+    /// The traffic of each node in a simulated swarm.
+    #[value(alias = "S1")]
+    SwarmTraffic,
+}
+
+impl Row {
+    pub(crate) fn name(self) -> String {
+        let value = self.to_possible_value().expect("no row is skipped");
+        value.get_name().to_owned()
+    }
 }
 
 impl Args {
@@ -124,15 +154,20 @@ impl Args {
         Ok(relays)
     }
 
-    /// A peer's program, if it is wanted and `cargo xtask bench` has installed it.
+    /// The path of a program to compare with, if it is wanted and `cargo xtask bench` has
+    /// installed it.
     pub(crate) fn installed(&self, program: &str) -> Result<Option<PathBuf>> {
+        if self.alone {
+            return Ok(None);
+        }
         let path = std::env::current_exe()?
             .with_file_name("../peers/bin")
             .join(program);
-        if !self.alone && !path.exists() {
+        if !path.exists() {
             eprintln!("leaving out {program}: it is not installed");
+            return Ok(None);
         }
-        Ok((!self.alone && path.exists()).then_some(path))
+        Ok(Some(path))
     }
 
     pub(crate) fn sizes(&self, default: &[u64]) -> Vec<u64> {
@@ -141,5 +176,17 @@ impl Args {
         } else {
             self.sizes.clone()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_are_selected_by_name_or_by_short_id() {
+        let args = Args::try_parse_from(["bench", "cold-join", "P1", "b10"]).unwrap();
+        let names: Vec<String> = args.rows().into_iter().map(Row::name).collect();
+        assert_eq!(names, ["cold-join", "cold-join", "relay-tail-latency"]);
     }
 }

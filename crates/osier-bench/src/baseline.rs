@@ -54,9 +54,9 @@ pub(crate) fn redb_rows(batches: &[Vec<Verified<Entry>>]) -> Result<f64> {
     Ok(entries as f64 / start.elapsed().as_secs_f64())
 }
 
-/// Microseconds to verify each event on one core, one by one and as a batch: the floor for ingest.
+/// Microseconds to verify each event on one core, one by one and as a batch.
 pub(crate) fn verify(events: &[Event]) -> Result<[f64; 2]> {
-    let events: Vec<UnverifiedEvent> = events.iter().map(|it| it.clone().into()).collect();
+    let events: Vec<UnverifiedEvent> = events.iter().map(|event| event.clone().into()).collect();
     let time = |batch: usize| {
         let start = Instant::now();
         for outcome in events.chunks(batch).flat_map(UnverifiedEvent::verify_all) {
@@ -67,15 +67,17 @@ pub(crate) fn verify(events: &[Event]) -> Result<[f64; 2]> {
     Ok([time(1)?, time(events.len())?])
 }
 
-/// The floor for a live event: one thread that reads it from a socket, verifies it, writes and syncs
-/// one block, and sends to the subscriber and the publisher. Returns the milliseconds of each event,
-/// and that thread's microseconds of CPU per event.
+/// The least work for a live event: one thread reads it from a socket, verifies it, writes and
+/// syncs one block, and sends to the subscriber and the publisher. Returns the milliseconds of each
+/// event, and that thread's microseconds of CPU per event.
 pub(crate) fn bare_relay(pause: Duration) -> Result<(Vec<f64>, f64)> {
     const EVENTS: u64 = 1_000;
     const BLOCK: [u8; 4096] = [1; 4096];
     let mut file = tempfile::tempfile()?;
     // Allocated in advance, so that no sync has to write metadata.
-    (0..EVENTS).try_for_each(|_| file.write_all(&BLOCK))?;
+    for _ in 0..EVENTS {
+        file.write_all(&BLOCK)?;
+    }
     file.sync_all()?;
     file.rewind()?;
     let (mut publisher, from_publisher) = socket_pair()?;
@@ -105,7 +107,8 @@ pub(crate) fn bare_relay(pause: Duration) -> Result<(Vec<f64>, f64)> {
     Ok((times, cpu.as_secs_f64() * 1e6 / EVENTS as f64))
 }
 
-/// The floor for any request: the milliseconds of each round trip to a thread that only echoes.
+/// The least work for any request: a thread that only echoes. Returns the milliseconds of each
+/// round trip.
 pub(crate) fn echo() -> Result<Vec<f64>> {
     const ROUND_TRIPS: usize = 5_000;
     let (mut client, mut server) = socket_pair()?;

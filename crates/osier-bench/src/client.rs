@@ -37,6 +37,8 @@ impl Client {
                 sent += 1;
             }
             self.0.flush().await?;
+            // Waits for one answer, then takes all that have already arrived, so that the window is
+            // refilled with one write.
             let mut next = Some(self.until(OK).await);
             while let Some(answer) = next.transpose()? {
                 ensure!(
@@ -72,7 +74,7 @@ impl Client {
             }
         };
         let text = tokio::time::timeout(TIMEOUT, text).await;
-        text.context("the relay has said nothing for a minute")?
+        text.context("the relay sent no message for a minute")?
     }
 
     /// Skips to the next frame with the given prefix.

@@ -10,7 +10,7 @@ use std::{
 use osier_nostr::{Event, EventKey, PublicKey, testing};
 
 const AUTHORS: u64 = 1_000;
-/// Every such note is by the prolific author.
+/// One note in this many is by the prolific author.
 pub(crate) const PROLIFIC_EVERY: u64 = 10;
 /// The number of notes with the `t` tag `rare`.
 pub(crate) const RARE: u64 = 13;
@@ -20,7 +20,8 @@ const YEAR_S: u64 = 365 * 86_400;
 pub(crate) struct Corpus {
     /// None of them writes live events.
     authors: Vec<EventKey>,
-    /// Also makes corpora differ, since a relay that the user started keeps earlier ones.
+    /// When the corpus was created. This is part of each note, because a relay that the user
+    /// started still holds the notes of earlier rounds, and would drop equal ones as duplicates.
     begun: Duration,
 }
 
@@ -41,14 +42,14 @@ impl Corpus {
     pub(crate) fn notes(&self, numbers: Range<u64>) -> Vec<Event> {
         let mut notes: Vec<Event> = Vec::new();
         for n in numbers {
-            let parent = notes.last().filter(|_| n % 3 == 0);
+            let parent = if n % 3 == 0 { notes.last() } else { None };
             notes.push(self.note(n, parent));
         }
         notes
     }
 
     fn note(&self, n: u64, parent: Option<&Event>) -> Event {
-        let parent = parent.map(|it| (it.id().to_string(), it.pubkey().to_string()));
+        let parent = parent.map(|event| (event.id().to_string(), event.pubkey().to_string()));
         let tags: &[&[&str]] = match &parent {
             _ if n < RARE => &[&["t", "rare"]],
             Some((id, author)) => &[&["e", id], &["p", author]],

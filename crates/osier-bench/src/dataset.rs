@@ -21,14 +21,15 @@ pub(crate) fn secret(n: u64) -> NodeSecret {
     NodeSecret::from_bytes(&bytes)
 }
 
+/// Generates the entries. Each author has a key and, once it has written, the end of its chain.
 #[derive(Debug)]
-pub(crate) struct Writer {
+pub(crate) struct EntryGenerator {
     topic: TopicId,
     authors: Vec<(NodeSecret, Option<(Seq, EntryHash)>)>,
     written: u64,
 }
 
-impl Writer {
+impl EntryGenerator {
     pub(crate) fn new(authors: u64) -> Self {
         let authors = (0..authors).map(|n| (secret(n), None)).collect();
         Self {

@@ -1,7 +1,18 @@
 //! The benchmarks of `docs/performance.md`: `cargo xtask bench [ROW...]`.
 //!
-//! Each row runs at several sizes, checks its own result and is compared with a baseline from the
-//! same run.
+//! A *row* is one benchmark, such as `cold-join`. Each row checks its own result, and is compared
+//! with other programs or with a baseline from the same run.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`args`] | the command line, and the names of the rows |
+//! | [`row`] | the workloads and their targets |
+//! | [`report`] | collects the samples, prints them and checks the targets |
+//! | [`baseline`] | the least work that a task needs, such as plain redb inserts |
+//! | [`dataset`], [`corpus`] | generated entries, and generated Nostr events |
+//! | [`pair`] | a sync session between two stores, without a network |
+//! | [`relay`], [`client`] | the relays under test, and the WebSocket client that loads them |
+//! | [`process`] | child processes and their resource usage |
 #![expect(clippy::print_stdout, reason = "the table is the product")]
 #![expect(clippy::print_stderr, reason = "progress goes beside the table")]
 #![expect(
@@ -39,14 +50,14 @@ fn main() -> Result<()> {
         return Runtime::new()?.block_on(row::cold_join::child(&args.cold_join));
     }
     if let Some(argument) = &args.idle {
-        return row::idle::child(argument);
+        return row::idle_topics::child(argument);
     }
     if let Some(has_bucket) = args.silent_bucket {
         return Runtime::new()?.block_on(row::silent_bucket::child(has_bucket));
     }
     let mut report = Report::default();
     for row in args.rows() {
-        report.row = format!("{row:?}");
+        report.row = row.name();
         row.run(&args, &mut report)?;
     }
     report.print();
@@ -56,5 +67,5 @@ fn main() -> Result<()> {
     if let Some(path) = &args.baseline {
         report.compare(path)?;
     }
-    report.verdict(args.strict)
+    report.check_targets(args.strict)
 }

@@ -34,8 +34,8 @@ pub(crate) struct Cost {
 
 /// Runs one session to its end and checks that it drained.
 pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) -> Result<Cost> {
-    let me = secret(1_000_001);
-    let them = secret(0);
+    let client_key = secret(1_000_001);
+    let provider_key = secret(0);
     let keys = ticket().keys();
     let topic = keys.topic();
     let request = RequestId::from_bytes([1; 16]);
@@ -44,8 +44,8 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
     let config = ClientConfig {
         checkpoints: None,
         text: osier_session::TextRequest::default(),
-        me: me.node_id(),
-        provider: them.node_id(),
+        me: client_key.node_id(),
+        provider: provider_key.node_id(),
         topic,
         keys: keys.clone(),
         binding: [0; 32],
@@ -55,17 +55,18 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
         peers: Vec::new(),
         source: Arc::new(client.clone()),
     };
-    let mut client_end = End::new(client, Wall::now(), SessionDriver::connect(config, now())?);
+    let mut client_side =
+        SessionSide::new(client, Wall::now(), SessionDriver::connect(config, now())?);
     let mut cost = Cost::default();
-    let mut to_provider = client_end.exchange(Vec::new(), &mut cost, now())?;
+    let mut to_provider = client_side.exchange(Vec::new(), &mut cost, now())?;
     let Some(Message::Hello(hello)) = to_provider.pop() else {
         bail!("a client session begins with its Hello");
     };
     let config = ProviderConfig {
         checkpoints: None,
-        seal: TokenSeal::new(&them),
-        me: them.clone(),
-        client: me.node_id(),
+        seal: TokenSeal::new(&provider_key),
+        me: provider_key.clone(),
+        client: client_key.node_id(),
         topic,
         keys: keys.clone(),
         binding: [0; 32],
@@ -78,36 +79,37 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
     let accepting = Wall::now();
     let accepted = SessionDriver::accept(config, hello, now())
         .map_err(|refuse| anyhow!("refused: {refuse:?}"))?;
-    let mut provider_end = End::new(provider, accepting, accepted);
+    let mut provider_side = SessionSide::new(provider, accepting, accepted);
     // Uploads follow the verdict, so continue until both ends are silent.
     let mut silent = 0;
     while silent < 2 {
-        let to_client = provider_end.exchange(to_provider, &mut cost, now())?;
+        let to_client = provider_side.exchange(to_provider, &mut cost, now())?;
         cost.round_trips += u32::from(cost.end.is_none());
-        to_provider = client_end.exchange(to_client, &mut cost, now())?;
+        to_provider = client_side.exchange(to_client, &mut cost, now())?;
         let quiet = to_provider.is_empty() && cost.end.is_some();
         silent = if quiet { silent + 1 } else { 0 };
         if cost.round_trips > 100_000 {
             bail!("the session makes no progress");
         }
     }
-    cost.received = client_end.received;
-    cost.client = client_end.spent;
-    cost.provider = provider_end.spent;
+    cost.received = client_side.received;
+    cost.client = client_side.spent;
+    cost.provider = provider_side.spent;
     match cost.end {
         Some(ClientEnd::Drained(_)) => Ok(cost),
         other => bail!("the session did not drain: {other:?}"),
     }
 }
 
-struct End<'a> {
+/// One side of the session, with the time that it has spent.
+struct SessionSide<'a> {
     session: SessionDriver,
     store: &'a Store,
     spent: Duration,
     received: u64,
 }
 
-impl<'a> End<'a> {
+impl<'a> SessionSide<'a> {
     /// Creating the session, which began at `begun`, counts as time spent.
     fn new(store: &'a Store, begun: Wall, session: SessionDriver) -> Self {
         Self {
@@ -139,6 +141,7 @@ impl<'a> End<'a> {
                         entries,
                         token,
                     } => {
+                        // The clock stops for the commit: the figure is the session's own work.
                         self.spent += begun.elapsed();
                         let mut rows = Batch::new();
                         rows.extend(entries);

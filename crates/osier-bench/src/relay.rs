@@ -14,9 +14,7 @@ use tempfile::TempDir;
 
 use crate::{
     client::Client,
-    process::{
-        Server, {self},
-    },
+    process::{self, Server},
     report::OSIER,
 };
 
@@ -143,10 +141,12 @@ fn start_osier(path: &Path, folder: &Path) -> Result<(String, Server)> {
     command
         .current_dir(folder)
         .args(["run", "--json", "--data-dir", "data"]);
-    command.args(["p2p", "api", "relay"].map(|it| format!("--listen-{it}=127.0.0.1:0")));
+    command.args(["p2p", "api", "relay"].map(|service| format!("--listen-{service}=127.0.0.1:0")));
     let server = Server::start(command.stderr(Stdio::null()))?;
     let banner: serde_json::Value = serde_json::from_str(&server.address)?;
-    let url = banner["relay"].as_str().context("osier named no relay")?;
+    let url = banner["relay"]
+        .as_str()
+        .context("osier printed no relay URL")?;
     Ok((url.to_owned(), server))
 }
 

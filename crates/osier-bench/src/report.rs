@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
+
+use crate::args::Row;
 
 /// The program that thresholds apply to.
 pub(crate) const OSIER: &str = "osier";
@@ -42,14 +45,19 @@ impl Measurement {
     }
 
     fn is_missed(&self) -> bool {
+        let Some(threshold) = self.threshold else {
+            return false;
+        };
+        // The value is NaN if Osier has no sample. NaN fails each comparison, so that is a miss.
         let value = self.value();
-        !self.threshold.is_none_or(|threshold| match threshold {
+        let is_met = match threshold {
             Threshold::AtLeast(bound) => value >= bound,
             Threshold::AtMost(bound) => value <= bound,
             Threshold::TimesBestPeer(factor) => {
                 self.peers().all(|(_, peer)| value >= factor * peer)
             }
-        })
+        };
+        !is_met
     }
 
     fn print(&self) {
@@ -68,7 +76,7 @@ impl Measurement {
         } = self;
         let mark = if self.is_missed() { "MISSED" } else { "" };
         let value = number(self.value());
-        print!("{row:<4} {size:>8}  {what:<48} {value:>9} {unit:<9} {target:<11} {mark:<6}");
+        print!("{row:<18} {size:>8}  {what:<48} {value:>9} {unit:<9} {target:<11} {mark:<6}");
         for (name, peer) in self.peers() {
             print!("  {name} {}", number(peer));
             if peer > 0.0 {
@@ -122,7 +130,7 @@ impl Report {
     ) -> &mut Measurement {
         let row = self.row.clone();
         eprintln!("{row} {size} {name}: {what} {} {unit}", number(value));
-        let same = |line: &Measurement| (&line.row, line.size, &line.what) == (&row, size, &what);
+        let same = |line: &Measurement| line.row == row && line.size == size && line.what == what;
         let at = self.lines.iter().position(same).unwrap_or(self.lines.len());
         if at == self.lines.len() {
             self.lines.push(Measurement {
@@ -141,8 +149,8 @@ impl Report {
 
     pub(crate) fn print(&self) {
         println!(
-            "row      size  {:<48} {OSIER:>9} unit      {:<18}  peers (Osier / peer)",
-            "what", "target"
+            "{:<18}     size  {:<48} {OSIER:>9} unit      {:<18}  peers (Osier / peer)",
+            "row", "what", "target"
         );
         self.lines.iter().for_each(Measurement::print);
         self.print_growth();
@@ -165,7 +173,7 @@ impl Report {
             };
             if last.0 > first.0 && first.1 > 0.0 && last.1 > 0.0 {
                 let slope = (last.1 / first.1).ln() / (last.0 / first.0).ln();
-                println!("{row:<4} {what:<64} {slope:>6.2}");
+                println!("{row:<18} {what:<64} {slope:>6.2}");
             }
         }
     }
@@ -188,23 +196,41 @@ impl Report {
     pub(crate) fn compare(&self, path: &Path) -> Result<()> {
         let text = fs::read_to_string(path)
             .with_context(|| format!("cannot read the baseline {}", path.display()))?;
-        let saved: Saved = serde_json::from_str(&text).context("the baseline is not ours")?;
+        let saved: Saved =
+            serde_json::from_str(&text).context("the baseline was not written by --write")?;
+        let saved: BTreeMap<String, f64> = saved
+            .figures
+            .into_iter()
+            .map(|(key, value)| (with_row_name(&key), value))
+            .collect();
         println!("\nagainst {}", path.display());
         for (name, value) in self.by_name() {
-            if let Some(old) = saved.figures.get(&name).filter(|old| **old != 0.0) {
+            if let Some(old) = saved.get(&name).filter(|old| **old != 0.0) {
                 println!("{name:<80} x{:.2}", value / old);
             }
         }
         Ok(())
     }
 
-    pub(crate) fn verdict(&self, strict: bool) -> Result<()> {
+    /// Fails if `strict` is set and a figure misses its target.
+    pub(crate) fn check_targets(&self, strict: bool) -> Result<()> {
         let missed = self.lines.iter().filter(|line| line.is_missed()).count();
         ensure!(
             !strict || missed == 0,
             "{missed} figures miss their targets; they are marked MISSED above"
         );
         Ok(())
+    }
+}
+
+/// Replaces a row's short id at the start of a saved figure's key by the row's name.
+fn with_row_name(key: &str) -> String {
+    let Some((row, rest)) = key.split_once(' ') else {
+        return key.to_owned();
+    };
+    match Row::from_str(row, true) {
+        Ok(row) => format!("{} {rest}", row.name()),
+        Err(_) => key.to_owned(),
     }
 }
 
@@ -261,8 +287,17 @@ mod tests {
                 .add("rate", rate, "1/s")
                 .require(Threshold::TimesBestPeer(2.0));
         }
-        assert!(report.verdict(true).is_ok());
+        assert!(report.check_targets(true).is_ok());
         report.column("fast", 1).add("rate", 11.0, "1/s");
-        assert!(report.verdict(true).is_err());
+        assert!(report.check_targets(true).is_err());
+    }
+
+    #[test]
+    fn a_baseline_may_label_its_rows_by_short_id() {
+        assert_eq!(
+            with_row_name("P3 100 round trips"),
+            "resume 100 round trips"
+        );
+        assert_eq!(with_row_name("resume 100 rate"), "resume 100 rate");
     }
 }

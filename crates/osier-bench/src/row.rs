@@ -1,15 +1,15 @@
-//! The benchmark rows.
+//! The benchmark rows. Each module is named after its row, and [`relay`] has all `relay-*` rows.
 
 pub(crate) mod cold_join;
-mod cold_open;
-pub(crate) mod idle;
+pub(crate) mod idle_topics;
 mod many_topics;
+mod open_after_kill;
 mod order_index;
 mod relay;
 mod resume;
 pub(crate) mod silent_bucket;
 mod small_difference;
-mod swarm;
+mod swarm_traffic;
 mod synced_latency;
 
 use std::path::Path;
@@ -27,30 +27,47 @@ use crate::{
 impl Row {
     pub(crate) fn run(self, args: &Args, report: &mut Report) -> Result<()> {
         match self {
-            Self::P1 => cold_join::run(&[2_000, 20_000, 200_000, 1_000_000], args, report),
-            Self::P2 => small_difference::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
-            Self::P3 => resume::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
-            Self::P4 => synced_latency::run(report),
-            Self::P5 => order_index::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
-            Self::P6 => idle::run(&args.sizes(&[1_000]), report),
-            Self::P8 => silent_bucket::run(report),
-            Self::P9 => block_on(many_topics::run(&args.sizes(&[1_100, 10_000]), report)),
-            Self::B1 => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),
-            Self::B2 => block_on(relay::on_filled(&[100_000], args, report, relay::pages)),
-            Self::B3 => block_on(relay::on_empty(&[100, 5_000], args, report, relay::fan_out)),
-            Self::B10 => block_on(relay::on_filled(&[100_000], args, report, relay::sustained)),
-            Self::B4 => block_on(relay::on_empty(&[5_000], args, report, relay::idle)),
-            Self::B5 => block_on(relay::on_filled(&[100_000], args, report, relay::counts)),
-            Self::B6 => block_on(relay::on_filled(&[100_000], args, report, relay::reconcile)),
-            Self::B7 => block_on(relay::on_empty(&[1_000], args, report, relay::churn)),
-            Self::B8 => block_on(relay::growth(
+            Self::ColdJoin => cold_join::run(&[2_000, 20_000, 200_000, 1_000_000], args, report),
+            Self::SmallDifference => {
+                small_difference::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report)
+            }
+            Self::Resume => resume::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
+            Self::SyncedLatency => synced_latency::run(report),
+            Self::OrderIndex => {
+                order_index::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report)
+            }
+            Self::IdleTopics => idle_topics::run(&args.sizes(&[1_000]), report),
+            Self::OpenAfterKill => {
+                open_after_kill::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report)
+            }
+            Self::SilentBucket => silent_bucket::run(report),
+            Self::ManyTopics => block_on(many_topics::run(&args.sizes(&[1_100, 10_000]), report)),
+            Self::RelayIngest => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),
+            Self::RelayPages => block_on(relay::on_filled(&[100_000], args, report, relay::pages)),
+            Self::RelayFanOut => {
+                block_on(relay::on_empty(&[100, 5_000], args, report, relay::fan_out))
+            }
+            Self::RelayIdle => block_on(relay::on_empty(&[5_000], args, report, relay::idle)),
+            Self::RelayCounts => {
+                block_on(relay::on_filled(&[100_000], args, report, relay::counts))
+            }
+            Self::RelayNegentropy => {
+                block_on(relay::on_filled(&[100_000], args, report, relay::reconcile))
+            }
+            Self::RelayChurn => block_on(relay::on_empty(&[1_000], args, report, relay::churn)),
+            Self::RelayGrowth => block_on(relay::growth(
                 &[100_000, 1_000_000, 10_000_000],
                 args,
                 report,
             )),
-            Self::B9 => block_on(relay::kills(&[1_000], args, report)),
-            Self::S1 => swarm::run(&args.sizes(&[1_000]), report),
-            Self::P7 => cold_open::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
+            Self::RelayKills => block_on(relay::kills(&[1_000], args, report)),
+            Self::RelayTailLatency => block_on(relay::on_filled(
+                &[100_000],
+                args,
+                report,
+                relay::tail_latency,
+            )),
+            Self::SwarmTraffic => swarm_traffic::run(&args.sizes(&[1_000]), report),
         }
     }
 }

@@ -11,7 +11,7 @@ use std::{fmt::Display, path::Path};
 use anyhow::{Result, bail};
 use tokio::io::AsyncReadExt;
 
-// The workload of row P1 in `crates/osier-bench`.
+// The workload of row `cold-join` in `crates/osier-bench`.
 const AUTHORS: usize = 1_000;
 const BODY_BYTES: usize = 300;
 

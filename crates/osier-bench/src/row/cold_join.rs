@@ -1,4 +1,4 @@
-//! P1: an empty client syncs, verifies and stores an archive's history over loopback.
+//! `cold-join`: an empty client syncs, verifies and stores an archive's history over loopback.
 
 use std::{
     io::Write,
@@ -16,26 +16,24 @@ use super::put;
 use crate::{
     args::Args,
     baseline,
-    dataset::{Writer, secret, ticket},
-    process::{
-        Server, {self},
-    },
+    dataset::{EntryGenerator, secret, ticket},
+    process::{self, Server},
     report::{Column, OSIER, Report, Threshold},
 };
 
 const AUTHORS: u64 = 1_000;
 const TIMEOUT: Duration = Duration::from_mins(10);
 
-/// The libraries in `tests/peers`, and the largest size for each. Of 20,000 entries, p2panda's joiner
-/// gets no more than its session's queue holds.
+/// The libraries in `tests/peers`, and the largest size for each. Of 20,000 entries, p2panda's
+/// joiner gets no more than its session's queue holds.
 const PEERS: [(&str, u64); 2] = [("iroh-docs", 20_000), ("p2panda", 2_000)];
 
-/// Below this, the handshake and one signature per author outweigh the entries.
+/// Smaller joins have no target: the handshake and one signature check per author dominate them.
 const JUDGED_SIZE_MIN: u64 = 200_000;
 
 pub(super) fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
-        let batches: Vec<_> = Writer::new(AUTHORS).batches(size).collect();
+        let batches: Vec<_> = EntryGenerator::new(AUTHORS).batches(size).collect();
         let ours = Provider::osier(&batches)?;
         let mut peers = Vec::new();
         for (name, _) in PEERS.into_iter().filter(|(_, most)| size <= *most) {
@@ -90,9 +88,9 @@ impl Provider {
         let home = Home::at(folder.path());
         write_key(&home)?;
         let store = store_in(&home)?;
-        batches
-            .iter()
-            .try_for_each(|batch| put(&store, batch.clone()))?;
+        for batch in batches {
+            put(&store, batch.clone())?;
+        }
         drop(store);
         let size = batches.iter().map(|batch| batch.len() as u64).sum();
         Self::start(std::env::current_exe()?, "--cold-join", folder, size)
@@ -178,7 +176,7 @@ pub(super) async fn join(folder: &Path, address: &str, size: u64) -> Result<Join
     };
     let total = begun.elapsed();
     let latency = last.elapsed();
-    ensure!(synced.coverage.is_complete(), "the archive is complete");
+    ensure!(synced.coverage.is_complete(), "the history is not complete");
     ensure!(entries == size, "{entries} of {size} entries arrived");
     node.shutdown().await;
     Ok(Joined { total, latency })

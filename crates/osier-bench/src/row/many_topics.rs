@@ -1,4 +1,4 @@
-//! P9: two nodes share many topics, and all of them become and stay complete.
+//! `many-topics`: two nodes share many topics, and all of them become and stay complete.
 
 use std::time::{Duration, Instant};
 
@@ -6,10 +6,10 @@ use anyhow::{Result, ensure};
 use osier::{Topic, TopicPhase};
 use tokio::time::sleep;
 
-use super::idle::open;
+use super::idle_topics::open;
 use crate::report::{Report, Threshold};
 
-const PATIENCE: Duration = Duration::from_mins(10);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Samples of the state after the join, and the pause before each.
 const SAMPLES: usize = 5;
@@ -65,7 +65,7 @@ async fn measure(size: u64, report: &mut Report) -> Result<()> {
 }
 
 async fn until_complete(topics: &[Topic]) -> Result<()> {
-    let limit = Instant::now() + PATIENCE;
+    let limit = Instant::now() + TIMEOUT;
     loop {
         let left = incomplete(topics).await?;
         if left == 0 {
@@ -81,7 +81,8 @@ async fn incomplete(topics: &[Topic]) -> Result<usize> {
     let mut count = 0;
     for topic in topics {
         let state = topic.info().await?.state;
-        let is_complete = state.is_some_and(|it| it.phase == TopicPhase::Synced && it.entries == 1);
+        let is_complete =
+            state.is_some_and(|state| state.phase == TopicPhase::Synced && state.entries == 1);
         count += usize::from(!is_complete);
     }
     Ok(count)

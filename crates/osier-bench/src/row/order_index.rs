@@ -1,4 +1,4 @@
-//! P5: the order index's insert overhead and range fingerprint time.
+//! `order-index`: the order index's insert overhead and range fingerprint time.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use osier_session::View;
 use super::{put, store};
 use crate::{
     baseline,
-    dataset::{Writer, ticket},
+    dataset::{EntryGenerator, ticket},
     report::{Report, Threshold},
 };
 
@@ -18,11 +18,11 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
     for &size in sizes {
         let folder = tempfile::tempdir()?;
         let store = store(folder.path(), 1)?;
-        let mut writer = Writer::new(1_000);
+        let mut generator = EntryGenerator::new(1_000);
         let mut spent = 0.0;
         // The baseline inserts the first batches of the same entries.
         let mut sample = Vec::new();
-        for batch in writer.batches(size) {
+        for batch in generator.batches(size) {
             if sample.len() < 10 {
                 sample.push(batch.clone());
             }
@@ -68,7 +68,7 @@ fn fingerprints(store: &osier_store::Store, size: u64, report: &mut Report) -> R
         let expected = span.end - span.start;
         anyhow::ensure!(
             order.summary(span)?.count == expected,
-            "a span's count is its length"
+            "the index miscounts the entries of a span"
         );
     }
     let each = begun.elapsed().as_secs_f64() * 1e6 / SPANS as f64;

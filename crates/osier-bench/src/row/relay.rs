@@ -1,5 +1,8 @@
-//! B1 to B10: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
-//! depends on the machine's load.
+//! The `relay-*` rows: Nostr relays over real sockets. CPU time accompanies each rate, because wall
+//! time depends on the machine's load.
+//!
+//! [`mod@ingest`], [`query`], [`negentropy`], [`mod@fan_out`] and [`mod@kills`] have the workloads.
+//! [`history`] remembers what was published, and [`live`] times the delivery of live events.
 
 mod fan_out;
 mod history;
@@ -14,7 +17,7 @@ use std::time::Instant;
 use anyhow::Result;
 
 pub(super) use self::{
-    fan_out::{churn, fan_out, idle, sustained},
+    fan_out::{churn, fan_out, idle, tail_latency},
     ingest::ingest,
     negentropy::reconcile,
     query::{counts, pages},
@@ -31,7 +34,7 @@ use crate::{
 
 /// Other relays ingest too slowly for larger sizes.
 const PEER_SIZE_MAX: u64 = 200_000;
-/// Events in each sample of the ingest rate in B8.
+/// Events in each sample of the ingest rate in `relay-growth`.
 const GROWTH_SAMPLE: u64 = 20_000;
 
 /// Measures each relay in turn, started empty for every round.
@@ -77,7 +80,7 @@ pub(super) async fn on_filled(
     Ok(())
 }
 
-/// B8: the same measurements as one store grows.
+/// `relay-growth`: the same measurements as one store grows.
 pub(super) async fn growth(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     let mut relay = Relay::start(args.relays()?.swap_remove(0))?;
     let mut history = History::new();
@@ -112,7 +115,7 @@ pub(super) async fn growth(sizes: &[u64], args: &Args, report: &mut Report) -> R
     Ok(())
 }
 
-/// B9: one store that is killed again and again.
+/// `relay-kills`: one store that is killed again and again.
 pub(super) async fn kills(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
         let mut relay = Relay::start(args.relays()?.swap_remove(0))?;

@@ -1,11 +1,11 @@
-//! P3: the client resumes by token and lacks the last k of n entries. The cost must follow k.
+//! `resume`: the client resumes by token and lacks the last k of n entries. The cost must follow k.
 
 use anyhow::{Context, Result, ensure};
 use osier_session::Mode;
 
 use super::{put, store};
 use crate::{
-    dataset::{Writer, secret, ticket},
+    dataset::{EntryGenerator, secret, ticket},
     pair,
     report::{Report, Threshold},
 };
@@ -17,19 +17,19 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let folder = tempfile::tempdir()?;
         let client = store(folder.path(), 1)?;
         let provider = store(folder.path(), 2)?;
-        let mut writer = Writer::new(1_000);
-        for batch in writer.batches(size) {
+        let mut generator = EntryGenerator::new(1_000);
+        for batch in generator.batches(size) {
             put(&provider, batch)?;
         }
         // The first join leaves the token.
         pair::session(&client, &provider, None)?;
         for lacks in LACKS {
             if lacks > 0 {
-                put(&provider, writer.batch(usize::try_from(lacks)?))?;
+                put(&provider, generator.batch(usize::try_from(lacks)?))?;
             }
             let token = client
                 .token(ticket().topic(), secret(0).node_id())?
-                .context("a drained session leaves a token")?;
+                .context("the session left no resume token")?;
             let cost = pair::session(&client, &provider, Some(token))?;
             ensure!(
                 cost.received == lacks,

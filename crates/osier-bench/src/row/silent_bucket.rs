@@ -1,4 +1,5 @@
-//! P8: what a bucket that never answers costs the writes to another topic, and the disk.
+//! `silent-bucket`: what a bucket that never answers costs the writes to another topic, and the
+//! disk.
 //!
 //! The node follows a busy topic as a replay node, and uploads its own topic. The control has no
 //! bucket, and keeps the busy topic whole, as a replay node must while its bucket is silent.
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use osier::{BucketSettings, BucketUrl, Destination, Osier, Role};
 use tokio::time::sleep;
 
-use super::idle::open;
+use super::idle_topics::open;
 use crate::report::{Report, Threshold};
 
 const WRITES: u64 = 5_000;
@@ -35,8 +36,8 @@ pub(super) fn run(report: &mut Report) -> Result<()> {
     for _ in 0..PAIRS {
         let with = measure(&endpoint, true)?;
         let without = measure(&endpoint, false)?;
-        times.push(with.0 / without.0);
-        sizes.push(with.1 / without.1);
+        times.push(with.writing_s / without.writing_s);
+        sizes.push(with.disk_kib / without.disk_kib);
     }
     service.set_nonblocking(true)?;
     ensure!(service.accept().is_ok(), "the bucket was never asked");
@@ -48,8 +49,13 @@ pub(super) fn run(report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// Seconds and KiB. A child process, because the environment names the service.
-fn measure(endpoint: &str, has_bucket: bool) -> Result<(f64, f64)> {
+struct WriteCost {
+    writing_s: f64,
+    disk_kib: f64,
+}
+
+/// Runs in a child process, because the S3 endpoint is read from the environment.
+fn measure(endpoint: &str, has_bucket: bool) -> Result<WriteCost> {
     let output = Command::new(std::env::current_exe()?)
         .args(["--silent-bucket", &has_bucket.to_string()])
         .env("AWS_ENDPOINT_URL_S3", endpoint)
@@ -57,10 +63,13 @@ fn measure(endpoint: &str, has_bucket: bool) -> Result<(f64, f64)> {
         .env("AWS_SECRET_ACCESS_KEY", "bench")
         .env("NO_PROXY", "127.0.0.1")
         .output()?;
-    let said = String::from_utf8(output.stdout)?;
-    let complaint = String::from_utf8(output.stderr)?;
-    let (seconds, kib) = said.trim().split_once(' ').context(complaint)?;
-    Ok((seconds.parse()?, kib.parse()?))
+    let stdout = String::from_utf8(output.stdout)?;
+    let stderr = String::from_utf8(output.stderr)?;
+    let (seconds, kib) = stdout.trim().split_once(' ').context(stderr)?;
+    Ok(WriteCost {
+        writing_s: seconds.parse()?,
+        disk_kib: kib.parse()?,
+    })
 }
 
 pub(crate) async fn child(has_bucket: bool) -> Result<()> {
@@ -106,7 +115,10 @@ pub(crate) async fn child(has_bucket: bool) -> Result<()> {
     }
     let limit = Instant::now() + Duration::from_mins(2);
     while followed.info().await?.entries < WRITES / BATCH_EVERY * BATCH_ENTRIES {
-        ensure!(Instant::now() < limit, "the busy topic does not arrive");
+        ensure!(
+            Instant::now() < limit,
+            "the busy topic did not sync in time"
+        );
         sleep(Duration::from_millis(100)).await;
     }
     println!("{} {}", writing.as_secs_f64(), disk_kib(&data)?);
@@ -116,10 +128,10 @@ pub(crate) async fn child(has_bucket: bool) -> Result<()> {
 }
 
 fn disk_kib(dir: &Path) -> Result<u64> {
-    let said = String::from_utf8(Command::new("du").arg("-sk").arg(dir).output()?.stdout)?;
-    Ok(said
+    let stdout = String::from_utf8(Command::new("du").arg("-sk").arg(dir).output()?.stdout)?;
+    Ok(stdout
         .split_whitespace()
         .next()
-        .context("du prints a size")?
+        .context("du printed no size")?
         .parse()?)
 }

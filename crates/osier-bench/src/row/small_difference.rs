@@ -1,11 +1,11 @@
-//! P2: each side lacks ten of n entries. The cost must not grow with n.
+//! `small-difference`: each side lacks ten of n entries. The cost must not grow with n.
 
 use anyhow::{Result, ensure};
 use osier_session::View;
 
 use super::{put, store};
 use crate::{
-    dataset::{BATCH, Writer, ticket},
+    dataset::{BATCH, EntryGenerator, ticket},
     pair, process,
     report::{Report, Threshold},
 };
@@ -25,10 +25,10 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ours = store(folder.path(), 1)?;
     let theirs = store(folder.path(), 2)?;
-    let mut writer = Writer::new(AUTHORS);
+    let mut generator = EntryGenerator::new(AUTHORS);
     // The gaps are evenly spread and alternate between the sides.
     let each = size / (2 * MISSING);
-    for (batch, first) in writer.batches(size).zip((0..).step_by(BATCH)) {
+    for (batch, first) in generator.batches(size).zip((0..).step_by(BATCH)) {
         for (store, gap) in [(&ours, 0), (&theirs, each)] {
             let kept = (first..)
                 .zip(&batch)

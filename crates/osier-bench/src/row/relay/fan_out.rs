@@ -1,4 +1,4 @@
-//! B3, B4, B7 and B10: many subscribers.
+//! `relay-fan-out`, `relay-idle`, `relay-churn` and `relay-tail-latency`: many subscribers.
 
 use std::{
     sync::{
@@ -36,8 +36,8 @@ const CHURNERS: u64 = 10;
 const CHURN_PER_SECOND: u64 = 1_000;
 const CHURN_TICK: Duration = Duration::from_millis(5);
 
-/// B3: each event matches one subscriber. Measured paced, in a burst, and with extra subscribers to
-/// all events.
+/// `relay-fan-out`: each event matches one subscriber. Measured at a steady pace, in a burst, and
+/// with extra subscribers to all events.
 pub(crate) async fn fan_out(relay: &Relay, size: u64, column: &mut Column<'_>) -> Result<()> {
     let paced = publish_to(relay, Audience::of(size), Pace::Steady).await?;
     let [p50, p99] = percentiles(paced.delays, [50, 99]);
@@ -77,8 +77,13 @@ pub(crate) async fn fan_out(relay: &Relay, size: u64, column: &mut Column<'_>) -
     Ok(())
 }
 
-/// B10: B3 for a minute on a filled store, which is long enough to meet its periodic work.
-pub(crate) async fn sustained(relay: &Relay, _: &History, column: &mut Column<'_>) -> Result<()> {
+/// `relay-tail-latency`: live delivery on a filled store for a minute, which is long enough to
+/// include the store's periodic work.
+pub(crate) async fn tail_latency(
+    relay: &Relay,
+    _: &History,
+    column: &mut Column<'_>,
+) -> Result<()> {
     let audience = Audience {
         events: 12 * LIVE,
         ..Audience::of(1_000)
@@ -101,7 +106,7 @@ pub(crate) async fn sustained(relay: &Relay, _: &History, column: &mut Column<'_
     Ok(())
 }
 
-/// B4: the cost of idle subscribers.
+/// `relay-idle`: the cost of idle subscribers.
 pub(crate) async fn idle(relay: &Relay, size: u64, column: &mut Column<'_>) -> Result<()> {
     let before = relay.usage();
     let mut readers = JoinSet::new();
@@ -136,12 +141,13 @@ pub(crate) async fn idle(relay: &Relay, size: u64, column: &mut Column<'_>) -> R
     Ok(())
 }
 
-/// B7: B3 with and without 10,000 subscription replacements per second.
+/// `relay-churn`: live delivery with and without 10,000 subscription replacements per second.
 pub(crate) async fn churn(relay: &Relay, size: u64, column: &mut Column<'_>) -> Result<()> {
     let alone = publish_to(relay, Audience::of(size), Pace::Steady).await?;
     let before = relay.usage();
     let (beside, churned) = live_beside_churn(relay, size).await?;
-    let [[quiet], [busy]] = [alone.delays, beside].map(|delays| percentiles(delays, [99]));
+    let [quiet] = percentiles(alone.delays, [99]);
+    let [busy] = percentiles(beside, [99]);
     column.add("live p99", quiet, "ms");
     column.add("live p99 under churn", busy, "ms");
     column

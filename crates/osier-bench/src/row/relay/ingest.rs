@@ -1,4 +1,4 @@
-//! B1: durable publishing, in bulk and one event at a time.
+//! `relay-ingest`: durable publishing, in bulk and one event at a time.
 
 use std::{
     slice,

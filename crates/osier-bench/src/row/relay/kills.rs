@@ -1,4 +1,4 @@
-//! B9: `kill -9` under load loses no acknowledged event.
+//! `relay-kills`: `kill -9` under load loses no acknowledged event.
 
 use std::{cell::RefCell, collections::BTreeSet, time::Duration};
 

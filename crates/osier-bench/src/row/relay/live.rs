@@ -92,7 +92,7 @@ pub(super) async fn publish_to(
     let events = (0..audience.events).map(|n| event(n, audience.author_of(n), begun));
     let events: Vec<Event> = events.collect();
     let clients = subscribe(relay, audience).await?;
-    let clock = Arc::new(Clock::start(audience.events));
+    let clock = Arc::new(SendTimes::start(audience.events));
     let mut tasks = JoinSet::new();
     for (client, wanted) in clients.into_iter().zip(wanted) {
         tasks.spawn(listen(client, wanted, Arc::clone(&clock)));
@@ -120,7 +120,7 @@ pub(super) async fn publish_to(
     let expected = audience.deliveries();
     ensure!(
         delays.len() as u64 == expected,
-        "{} of {expected} came",
+        "{} of {expected} deliveries arrived",
         delays.len()
     );
     let usage = relay.usage_each(before, audience.events);
@@ -156,12 +156,12 @@ fn event(n: u64, author_of: u64, begun: Duration) -> Event {
 
 /// The send time of each event.
 #[derive(Debug)]
-struct Clock {
+struct SendTimes {
     origin: Instant,
     sent: Vec<AtomicU64>,
 }
 
-impl Clock {
+impl SendTimes {
     fn start(events: u64) -> Self {
         Self {
             origin: Instant::now(),
@@ -179,7 +179,7 @@ impl Clock {
     }
 }
 
-async fn publish_paced(client: &mut Client, events: &[Event], clock: &Clock) -> Result<()> {
+async fn publish_paced(client: &mut Client, events: &[Event], clock: &SendTimes) -> Result<()> {
     let mut ticks = interval(PACE);
     for (sent, event) in clock.sent.iter().zip(events) {
         // Discards each `OK`: a refused event fails its listener.
@@ -201,7 +201,7 @@ async fn publish_paced(client: &mut Client, events: &[Event], clock: &Clock) -> 
 async fn listen(
     mut client: Client,
     mut wanted: BTreeSet<u64>,
-    clock: Arc<Clock>,
+    clock: Arc<SendTimes>,
 ) -> Result<(Client, Vec<f64>)> {
     let mut delays = Vec::with_capacity(wanted.len());
     while !wanted.is_empty() {
@@ -209,7 +209,7 @@ async fn listen(
         let event: serde_json::Value = serde_json::from_str(frame.to_text()?)?;
         let content = event[2]["content"].as_str().unwrap_or_default();
         let number = content.split(' ').next().and_then(|n| n.parse().ok());
-        let number: u64 = number.context("an event that was not published")?;
+        let number: u64 = number.context("received an event that was not published")?;
         ensure!(
             wanted.remove(&number),
             "event {number} came twice, or to a wrong client"

@@ -1,4 +1,4 @@
-//! B6: NIP-77 reconciliation with five events missing on each side.
+//! `relay-negentropy`: NIP-77 reconciliation with five events missing on each side.
 
 use std::time::{Duration, Instant};
 
@@ -113,7 +113,12 @@ async fn run(client: &mut Client, filter: &str, own: &ClientSet) -> Result<RunCo
         done.rounds += 1;
         let answer: serde_json::Value = serde_json::from_str(answer)?;
         ensure!(answer[0] == "NEG-MSG", "the relay refuses: {answer}");
-        let reply = HEX.decode(answer[2].as_str().context("a frame")?.as_bytes())?;
+        let reply = HEX.decode(
+            answer[2]
+                .as_str()
+                .context("NEG-MSG has no frame")?
+                .as_bytes(),
+        )?;
         let progress = initiator.reconcile(&reply)?;
         have.extend(progress.have);
         need.extend(progress.need);
@@ -125,7 +130,11 @@ async fn run(client: &mut Client, filter: &str, own: &ClientSet) -> Result<RunCo
         ids.sort_unstable();
         ids.dedup();
     }
-    let right = have == own.have && need == own.need;
-    ensure!(right, "{} and {} differ", have.len(), need.len());
+    ensure!(
+        have == own.have && need == own.need,
+        "wrong difference: {} events only at the client, {} only at the relay",
+        have.len(),
+        need.len()
+    );
     Ok(done)
 }

@@ -1,4 +1,4 @@
-//! B2 and B5: repeated `REQ` and `COUNT` over stored events.
+//! `relay-pages` and `relay-counts`: repeated `REQ` and `COUNT` over stored events.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! S1: the traffic that completion tracking adds to a swarm, and the cost of joining it.
+//! `swarm-traffic`: the traffic that completion tracking adds to a swarm, and the cost of joining
+//! it.
 //!
 //! Runs real engines in virtual time, so the figures are the same on every machine. 10,000 nodes
 //! take minutes and gigabytes.
@@ -11,7 +12,10 @@ use crate::report::{Report, Threshold};
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
     for &size in sizes {
         let nodes = usize::try_from(size)?;
-        ensure!(nodes > 10 * ARCHIVES, "S1 needs over ten nodes per archive");
+        ensure!(
+            nodes > 10 * ARCHIVES,
+            "swarm-traffic needs over ten nodes per archive"
+        );
         let cost = measure(nodes, 1);
         let hops = f64::from(cost.hops_max);
         let hops_max = 2.0 * (size as f64).log2();

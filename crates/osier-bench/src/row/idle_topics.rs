@@ -1,4 +1,4 @@
-//! P6: what a node with many topics and peers costs while nothing is written.
+//! `idle-topics`: what a node with many topics and peers costs while nothing is written.
 
 use std::{path::Path, process::Command, time::Duration};
 
@@ -7,16 +7,15 @@ use osier::{Osier, Role, Ticket, Topic, TopicPhase};
 use tokio::{runtime::Runtime, time::sleep};
 
 use crate::{
-    process::{
-        Server, {self},
-    },
+    process::{self, Server},
     report::{Report, Threshold},
 };
 
 /// Each peer joins this many topics, so 1,000 topics have 100 peers.
 const TOPICS_PER_PEER: usize = 10;
 
-/// The slowest period of watermarks. They take as long to slow down to it after the last join.
+/// The longest period between watermarks. After the last join, the nodes need as long again to
+/// slow down to it.
 const PERIOD: Duration = Duration::from_secs(256);
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
@@ -67,7 +66,11 @@ async fn measure(size: u64, report: &mut Report) -> Result<()> {
 /// A peer is synced only while it is connected, so the archive cannot have saved by dropping it.
 async fn ensure_synced(topics: &[Topic]) -> Result<()> {
     for topic in topics {
-        let state = topic.info().await?.state.context("the peer runs")?;
+        let state = topic
+            .info()
+            .await?
+            .state
+            .context("the peer is not running")?;
         ensure!(
             state.phase == TopicPhase::Synced && state.entries == 1,
             "topic {} is {:?} with {} entries",

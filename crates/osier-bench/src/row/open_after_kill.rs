@@ -1,4 +1,4 @@
-//! P7: opening a store after a kill must take constant time.
+//! `open-after-kill`: opening a store after a kill must take constant time.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use osier_store::Store;
 
 use super::{put, store};
 use crate::{
-    dataset::{Writer, ticket},
+    dataset::{EntryGenerator, ticket},
     report::{Report, Threshold},
 };
 
@@ -17,8 +17,8 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let folder = tempfile::tempdir()?;
         let made = store(folder.path(), 1)?;
         let path = made.path().to_owned();
-        let mut writer = Writer::new(1_000);
-        for batch in writer.batches(size) {
+        let mut generator = EntryGenerator::new(1_000);
+        for batch in generator.batches(size) {
             put(&made, batch)?;
         }
         // A copy of the file while it is open is what a kill leaves behind.
@@ -35,7 +35,10 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let view = store.snapshot(ticket().topic())?;
         let summary = view.summary();
         let ms = begun.elapsed().as_secs_f64() * 1e3;
-        anyhow::ensure!(summary.set.count() == size, "everything durable is there");
+        anyhow::ensure!(
+            summary.set.count() == size,
+            "the reopened store lacks entries"
+        );
         report
             .add(size, "open after a kill, and a summary", ms, "ms")
             .require(Threshold::AtMost(50.0));
