@@ -14,7 +14,7 @@ use crate::{
     limit::{INDEX_SEARCH_BYTES, REQUESTS_MAX},
     location::Listed,
     manifest::{
-        Manifest, {self},
+        Manifest, self,
     },
     seal::{Hash, NEWER_FORMAT, Purpose},
     segment::{Block, Extent, Segment},

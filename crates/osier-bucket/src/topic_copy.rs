@@ -22,7 +22,7 @@ use crate::{
         BLOCK_ENTRIES_MAX, DAMAGED_MAX, MANIFEST_BYTES_MAX, PROGRESS_EVERY, REQUESTS_MAX, Sizes,
     },
     manifest::{
-        HEAD, Head, Manifest, list_path, {self},
+        HEAD, Head, Manifest, list_path, self,
     },
     seal::{Corrupt, Hash, Keys, Purpose},
     segment::{Block, Extent, Segment},

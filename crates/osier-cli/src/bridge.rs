@@ -26,7 +26,7 @@ pub(crate) use self::{mirror::mirrors, settings::settings};
 use crate::{
     config::{Config, RelayConfig},
     destination::{
-        FIRST_TOPIC, {self},
+        FIRST_TOPIC, self,
     },
     exit::Exit,
     failure::{Failure, Result},

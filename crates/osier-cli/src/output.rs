@@ -3,7 +3,7 @@
 use std::{
     fmt::Display,
     io::{
-        IsTerminal, Write, {self},
+        IsTerminal, Write, self,
     },
     process,
 };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{
     Router,
     body::{
-        Body, {self},
+        Body, self,
     },
     extract::DefaultBodyLimit,
     http::{Request, Response},

@@ -11,7 +11,7 @@ use utoipa::{
         ContentBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
         path::{Operation, ParameterBuilder, ParameterIn},
         security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme},
-        {self},
+        self,
     },
 };
 

@@ -7,7 +7,7 @@ use axum::{
     extract::{DefaultBodyLimit, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
     middleware::{
-        Next, {self},
+        Next, self,
     },
     response::Response,
 };
@@ -28,7 +28,7 @@ use tower_http::cors::CorsLayer;
 use crate::{
     Control, Moderation, api,
     auth::{
-        Guard, Origins, {self},
+        Guard, Origins, self,
     },
     limit,
     login_link::LoginLinks,

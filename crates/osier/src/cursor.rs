@@ -10,7 +10,7 @@ use osier_store::Store;
 use crate::{
     error::{Error, Result},
     page::{
-        blocking, {self},
+        blocking, self,
     },
     position::Position,
     topic::Topic,

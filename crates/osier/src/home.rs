@@ -2,10 +2,10 @@
 
 use std::{
     fs::{
-        File, {self},
+        File, self,
     },
     io::{
-        Read, Write, {self},
+        Read, Write, self,
     },
     net::SocketAddr,
     path::{Path, PathBuf},

@@ -5,7 +5,7 @@
 
 use std::{
     fs::{
-        File, {self},
+        File, self,
     },
     io,
     path::PathBuf,

@@ -12,13 +12,13 @@ use tokio::sync::{OnceCell, watch};
 
 use crate::{
     bucket::{
-        Buckets, {self},
+        Buckets, self,
     },
     builder::Builder,
     error::{Error, Result},
     home::Home,
     page::{
-        blocking, {self},
+        blocking, self,
     },
     problem::Problems,
     record,

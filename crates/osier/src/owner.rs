@@ -8,7 +8,7 @@ use osier_store::ControlRow;
 use crate::{
     error::{Error, Result},
     page::{
-        blocking, {self},
+        blocking, self,
     },
     topic::Topic,
 };

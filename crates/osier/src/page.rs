@@ -9,7 +9,7 @@ use osier_store::Store;
 use crate::{
     bucket::Buckets,
     causal::{
-        CausalMark, {self},
+        CausalMark, self,
     },
     error::{Error, Result},
     node::Inner,

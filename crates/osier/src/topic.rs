@@ -18,7 +18,7 @@ use crate::{
     error::{Error, Result},
     node::Inner,
     page::{
-        LogReader, Order, Page, blocking, {self},
+        LogReader, Order, Page, blocking, self,
     },
     position::Position,
     record,

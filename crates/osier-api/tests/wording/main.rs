@@ -9,11 +9,11 @@ use fixture::{context, every_event, floor, node, provider as drained, state};
 use osier::{
     BehindCause, BehindState, Convergence, Position,
     ProviderOutcome::{
-        Lost, Refused, Silent, Streaming, Unasked, {self},
+        Lost, Refused, Silent, Streaming, Unasked, self,
     },
     ProviderState, Role,
     SessionPhase::{
-        Hello, Sending, {self},
+        Hello, Sending, self,
     },
     StateHash, TopicId, TopicInfo, TopicPhase, TopicState,
 };

@@ -8,7 +8,7 @@ use crate::{
     bucket::UpdateVersion,
     error::{BucketError, Result},
     manifest::{
-        HEAD, Head, Manifest, list_path, {self},
+        HEAD, Head, Manifest, list_path, self,
     },
     rebuild::{is_lost_head, without_overlaps},
     seal::{Hash, Purpose},

@@ -10,10 +10,10 @@ use ureq::http::Request;
 use super::Response;
 use crate::{
     bridge::{
-        Intake, {self},
+        Intake, self,
     },
     command::{
-        Context, {self},
+        Context, self,
     },
     failure::Result,
 };

@@ -1,7 +1,7 @@
 //! Reads the `data` field of server-sent events.
 
 use std::io::{
-    BufRead, Read, {self},
+    BufRead, Read, self,
 };
 
 /// Fits a 1 MiB entry in which every byte needs a six-character JSON escape.

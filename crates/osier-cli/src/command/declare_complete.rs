@@ -1,7 +1,7 @@
 //! `osier topic declare-complete`, with its confirmation prompt.
 
 use std::io::{
-    IsTerminal, {self},
+    IsTerminal, self,
 };
 
 use osier_api::{Role, Topic};

@@ -16,7 +16,7 @@ mod zstd;
 
 use std::{
     io::{
-        Read, {self},
+        Read, self,
     },
     path::Path,
 };

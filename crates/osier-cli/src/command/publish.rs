@@ -5,7 +5,7 @@ mod source;
 use std::{
     fs::File,
     io::{
-        BufRead, BufReader, IsTerminal, Read, {self},
+        BufRead, BufReader, IsTerminal, Read, self,
     },
     path::Path,
 };

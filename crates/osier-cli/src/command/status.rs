@@ -10,7 +10,7 @@ use crate::{
     output::{Output, Tone},
     table,
     text::{
-        one_line, or_dash, {self},
+        one_line, or_dash, self,
     },
 };
 

@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{
-        Write, {self},
+        Write, self,
     },
     path::{Path, PathBuf},
 };

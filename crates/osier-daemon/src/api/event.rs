@@ -8,7 +8,7 @@ use axum::{
     response::{
         IntoResponse, Response,
         sse::{
-            KeepAlive, Sse, {self},
+            KeepAlive, Sse, self,
         },
     },
 };

@@ -14,7 +14,7 @@ use super::Body;
 use crate::{
     error::{ApiError, ApiResult},
     metric::{
-        Scrape, {self},
+        Scrape, self,
     },
     server::{RelayFigures, Shared},
 };

@@ -1,7 +1,7 @@
 //! Undoes compression and text encoding. Both are recognised by content, so pipes work like files.
 
 use std::io::{
-    Cursor, Read, {self},
+    Cursor, Read, self,
 };
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};

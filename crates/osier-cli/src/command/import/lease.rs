@@ -4,10 +4,10 @@
 
 use std::{
     sync::mpsc::{
-        RecvTimeoutError, SyncSender, {self},
+        RecvTimeoutError, SyncSender, self,
     },
     thread::{
-        JoinHandle, {self},
+        JoinHandle, self,
     },
 };
 

@@ -2,7 +2,7 @@
 //! counts only if the event's signature then verifies.
 
 use std::io::{
-    Read, {self},
+    Read, self,
 };
 
 use serde_json::{Deserializer, Value};

@@ -3,7 +3,7 @@
 use std::{
     fs, io,
     path::{
-        Path, PathBuf, {self},
+        Path, PathBuf, self,
     },
 };
 

@@ -6,13 +6,13 @@
 use std::{
     collections::VecDeque,
     io::{
-        Read, {self},
+        Read, self,
     },
     mem,
 };
 
 use super::record::{
-    Content, ITEM_BYTES_MAX, Record, {self},
+    Content, ITEM_BYTES_MAX, Record, self,
 };
 
 /// Bytes that one JSON object may span. An exported entry holds 1 MiB, and an escape takes up to

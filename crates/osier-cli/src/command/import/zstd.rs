@@ -1,7 +1,7 @@
 //! Reads a zstd file, and names the format in errors, which libzstd does not.
 
 use std::io::{
-    BufReader, Read, {self},
+    BufReader, Read, self,
 };
 
 pub(super) struct ZstdReader<R: Read>(zstd::Decoder<'static, BufReader<R>>);

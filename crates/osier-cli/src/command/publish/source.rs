@@ -3,7 +3,7 @@
 use std::{
     fmt,
     io::{
-        Cursor, Read, {self},
+        Cursor, Read, self,
     },
     path::Path,
 };

@@ -15,7 +15,7 @@ use tokio::task::{JoinSet, block_in_place};
 
 use crate::{
     bridge::{
-        Intake, {self},
+        Intake, self,
     },
     command::reload::describe,
     config::{Config, Layers, NOT_A_KEY},

@@ -15,7 +15,7 @@ use crate::{
     builder::Builder,
     error::{Error, Result},
     home::{
-        Home, {self},
+        Home, self,
     },
     node::Osier,
     page::blocking,

@@ -5,10 +5,10 @@
 use std::{
     fmt,
     fs::{
-        File, {self},
+        File, self,
     },
     io::{
-        Write, {self},
+        Write, self,
     },
     path::{Path, PathBuf},
     str::FromStr,
