@@ -76,7 +76,7 @@ impl BucketError {
             Self::Unreachable(_) => "check the endpoint and try again; finished segments are kept",
             Self::Denied(_) => "a running node uses the credentials that it was started with",
             Self::Missing(_) | Self::Corrupt(..) => {
-                "check the URL, or see \"Repair\" in docs/guide/bucket.md"
+                "check the URL, or repair the bucket from a node that has the whole history"
             }
             Self::Conflict => "make sure that no other node runs with this key, and try again",
             Self::ConditionRefused => {
@@ -84,13 +84,13 @@ impl BucketError {
                  AWS_CONDITIONAL_PUT=disabled"
             }
             Self::Vanished(_) => {
-                "mount its drive again, and uploads go on; if it is gone for good, `osier archive TOPIC URL` \
-                 starts a new copy"
+                "mount its drive again, and uploads continue; if it is gone for good, archive the \
+                 topic again to start a new copy"
             }
             Self::Changed => "try again; finished segments are kept",
-            Self::Incomplete => "let it sync first; `osier status` says what it waits for",
+            Self::Incomplete => "let it sync first",
             Self::Ahead(_) => {
-                "a running node fetches it from the bucket; `osier status` shows how far it is"
+                "a running node fetches it from the bucket"
             }
         }
     }

@@ -2,15 +2,16 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | `archive` | reads one writer's copy of one topic: **start here** |
+//! | `topic_copy` | reads one writer's copy of one topic: **start here** |
 //! | `upload`, `merge` | keep that copy up to date, audit it and collect its garbage |
 //! | `rebuild` | finds its segments without the head |
-//! | `tier`, `lookup`, `cache` | fetch single entries that a store has offloaded |
+//! | `offload` | fetches single entries that a store has offloaded |
 //! | `checkpoint` | the writer's checkpoint beside it |
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
 //! | `manifest`, `segment`, `seal` | the format, without I/O |
 //! | `bucket`, `location`, `credentials` | bounded requests to a storage service |
+//! | `service` | connects all this to a running node, and runs the background tasks |
 //!
 //! Entries that are read here are the ones that the writer listed. The engine authenticates them
 //! and decides whether they are complete.
@@ -35,6 +36,8 @@ mod rebuild;
 mod recovery;
 mod seal;
 mod segment;
+#[cfg(feature = "service")]
+pub mod service;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod topic_copy;

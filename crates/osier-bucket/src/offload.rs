@@ -158,7 +158,7 @@ impl OffloadSources {
     }
 
     fn no_archive(&self) -> BucketError {
-        let unnamed = "none is named any more; run `osier topic join TICKET --bucket URL`";
+        let unnamed = "no bucket is named any more; join the topic again with the bucket's URL";
         let unopened = self.unopened.lock().clone();
         BucketError::Invalid(unopened.unwrap_or_else(|| unnamed.to_owned()))
     }

@@ -191,7 +191,7 @@ impl SegmentBuilder {
         let mut prefixes = Vec::new();
         for (lsn, wire) in rows {
             let entry = SignedEntry::parse(wire.clone())
-                .map_err(|error| BucketError::Local(format!("{error}; run `osier check`")))?;
+                .map_err(|error| BucketError::Local(format!("{error}; check the store")))?;
             self.predecessors.extend(entry.claimed_prev());
             let key = entry.trust_stored().order_key();
             self.hashes.push(key.hash);

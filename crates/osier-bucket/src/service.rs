@@ -1,158 +1,183 @@
-//! Object storage: which buckets this node uses, and with which credentials.
+//! The buckets of a running node: which it uses, with which credentials, and the tasks that upload
+//! and offload history.
 //!
 //! A URL from the operator is trusted. One from a ticket or a grant is not (`BKT-6`).
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `settings`, `choice` | the operator's settings, and the URLs chosen for single topics |
+//! | `topic` | [`TopicBuckets`], the handle for one topic |
+//! | `archive`, `upload`, `schedule` | uploads on request and in the background |
+//! | `offload`, `lookups` | moving a replay node's old entries out, and reading them back |
+//! | `reader` | reading a bucket for the engine |
+//! | `restore`, `members` | rebuilding a lost node |
+//! | `rounds`, `advice`, `error` | recurring jobs, and how their failures are worded |
 
+mod advice;
 mod archive;
 mod choice;
-pub(crate) mod lookups;
+mod error;
+mod lookups;
 mod members;
 mod offload;
+mod reader;
 mod restore;
 mod rounds;
 mod schedule;
+mod settings;
+mod topic;
 mod upload;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-
-use futures_util::{FutureExt, StreamExt, TryStreamExt, future::BoxFuture};
-use osier_bucket::{
-    Bucket, BucketError, Credentials, Location, OffloadSources, Segment, TopicCopy,
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, Weak},
 };
+
+use futures_util::future::BoxFuture;
 use osier_core::{NodeId, NodeSecret, Role, Ticket, TopicId};
-use osier_runtime::{BucketContents, BucketSource, wall_clock};
-use osier_session::{BucketFault, ReadGoal};
+use osier_runtime::{Node, Problems};
+use osier_store::Store;
 use parking_lot::Mutex;
 use tokio::{sync::Notify, task::JoinHandle};
 
+use self::error::Result;
 pub use self::{
+    advice::Advice,
     archive::ArchiveReport,
-    choice::{BucketUrl, Destination},
-    restore::RestoredTopic,
+    choice::{BucketUrl, Choices, Destination},
+    error::ServiceError,
+    restore::{Restore, RestoredTopic},
+    settings::BucketSettings,
+    topic::TopicBuckets,
 };
-use crate::{error::Result, home::Home};
+use crate::{Bucket, BucketError, Credentials, Location, OffloadSources, TopicCopy};
 
-/// Archives kept open: more than a node has topics. A topic's owner can name ever
-/// new URLs, so a full cache is cleared.
-const ARCHIVES_MAX: usize = 32_768;
+/// Copies kept open: more than a node has topics. A topic's owner can keep naming new URLs, so a
+/// full cache is cleared.
+const COPIES_MAX: usize = 32_768;
 
 /// Clients kept open. Each has its own connections.
 const CLIENTS_MAX: usize = 1024;
 
-/// How a node uses object storage. Credentials and endpoints come from the environment variables
-/// of each service, such as `AWS_ACCESS_KEY_ID`.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct BucketSettings {
-    /// Where to keep every topic that has the archive role and no destination of its own.
-    pub destination: Option<Destination>,
-    /// How often new history is uploaded. Default: every minute.
-    pub interval: Duration,
-    /// Tickets and grants may name anything below these URLs, and it is read with credentials.
-    /// Other URLs are read anonymously, and other directories and plain HTTP not at all.
-    pub allow: Vec<BucketUrl>,
-    /// Whether to ask the cloud's metadata service for credentials. Default: no.
-    pub instance_credentials: bool,
-    /// Disk space for what a replay node has read from buckets. Default: 8 MiB.
-    pub cache_bytes: u64,
+/// What the service needs from the node that it works for.
+pub trait Host: Send + Sync {
+    /// Fails after the node's shutdown.
+    fn store(&self) -> Result<Store>;
+
+    /// Starts the node if it was opened offline.
+    fn node(&self) -> BoxFuture<'_, Result<Node>>;
+
+    /// Closes a topic and opens it again, so that it fetches what it has pruned.
+    fn rejoin(self: Arc<Self>, ticket: Ticket) -> BoxFuture<'static, Result<()>>;
 }
 
-impl Default for BucketSettings {
-    fn default() -> Self {
-        Self {
-            destination: None,
-            interval: Duration::from_mins(1),
-            allow: Vec::new(),
-            instance_credentials: false,
-            cache_bytes: 8 << 20,
-        }
-    }
-}
-
-impl BucketSettings {
-    pub(crate) fn check_environment(&self) -> Result<()> {
-        let own = self.destination.iter().map(|it| &it.url);
-        for url in own.chain(&self.allow) {
-            Bucket::check_environment(&url.0)?;
-        }
-        Ok(())
-    }
-
-    fn credentials(&self) -> Credentials {
-        if self.instance_credentials {
-            Credentials::Instance
-        } else {
-            Credentials::Environment
-        }
-    }
+/// What [`Buckets::new`] needs besides the host.
+#[derive(Debug)]
+pub struct Setup {
+    pub data_dir: PathBuf,
+    pub secret: NodeSecret,
+    pub settings: BucketSettings,
+    pub advice: Advice,
+    /// Where the background tasks report their failures.
+    pub problems: Problems,
+    /// An offline node uploads only when told to.
+    pub is_online: bool,
 }
 
 type Access = (Location, Credentials);
 
 /// Holds no client and no task until a bucket is used.
 #[derive(Debug)]
-pub(crate) struct Buckets {
-    home: Home,
+pub struct Buckets {
+    /// Weak, so that no task keeps the node running or its store open.
+    host: Weak<dyn Host>,
+    data_dir: PathBuf,
+    choices: Choices,
     me: NodeId,
     secret: NodeSecret,
     settings: BucketSettings,
-    /// An offline node uploads only when told to.
+    advice: Advice,
+    problems: Problems,
     is_online: bool,
     clients: Mutex<BTreeMap<Access, Bucket>>,
-    archives: Mutex<BTreeMap<(TopicId, NodeId, Access), TopicCopy>>,
+    copies: Mutex<BTreeMap<(TopicId, NodeId, Access), TopicCopy>>,
     uploads: Mutex<BTreeMap<TopicId, Arc<upload::Uploads>>>,
     /// Where each topic that offloads has its older entries.
-    tiers: Mutex<BTreeMap<TopicId, Arc<OffloadSources>>>,
+    sources: Mutex<BTreeMap<TopicId, Arc<OffloadSources>>>,
     /// Locked while offloading uses the store.
-    pub(crate) offloading: Arc<tokio::sync::Mutex<()>>,
+    offloading: Arc<tokio::sync::Mutex<()>>,
     /// Signalled when a topic has many entries to offload.
-    backlog: Arc<Notify>,
-    offloader: Mutex<Option<JoinHandle<()>>>,
-    schedule: Mutex<Option<JoinHandle<()>>>,
+    backlog: Notify,
+    offload_task: Mutex<Option<JoinHandle<()>>>,
+    upload_task: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Buckets {
-    pub(crate) fn new(
-        home: Home,
-        secret: NodeSecret,
-        settings: BucketSettings,
-        is_online: bool,
-    ) -> Self {
+    pub fn new(host: Weak<dyn Host>, setup: Setup) -> Self {
         Self {
-            home,
-            me: secret.node_id(),
-            secret,
-            settings,
-            is_online,
+            host,
+            choices: Choices::in_data_dir(&setup.data_dir),
+            data_dir: setup.data_dir,
+            me: setup.secret.node_id(),
+            secret: setup.secret,
+            settings: setup.settings,
+            advice: setup.advice,
+            problems: setup.problems,
+            is_online: setup.is_online,
             clients: Mutex::default(),
-            archives: Mutex::default(),
+            copies: Mutex::default(),
             uploads: Mutex::default(),
-            tiers: Mutex::default(),
+            sources: Mutex::default(),
             offloading: Arc::default(),
-            backlog: Arc::default(),
-            offloader: Mutex::default(),
-            schedule: Mutex::default(),
+            backlog: Notify::new(),
+            offload_task: Mutex::default(),
+            upload_task: Mutex::default(),
         }
     }
 
+    /// Ends the background tasks, after one last upload. The node must still be running.
+    pub async fn stop(self: &Arc<Self>) {
+        self.stop_offloading().await;
+        self.finish_uploads().await;
+    }
+
+    /// Waits until offloading has let go of the store. A call on a blocking thread outlives the
+    /// task that made it.
+    pub async fn store_released(&self) {
+        drop(self.offloading.lock().await);
+    }
+
+    fn host(&self) -> Result<Arc<dyn Host>> {
+        self.host.upgrade().ok_or(ServiceError::Stopped)
+    }
+
+    fn store(&self) -> Result<Store> {
+        self.host()?.store()
+    }
+
+    async fn node(&self) -> Result<Node> {
+        self.host()?.node().await
+    }
+
     /// Forgets a topic that is being left.
-    pub(crate) fn forget(&self, topic: TopicId) -> Result<()> {
+    pub fn forget(&self, topic: TopicId) -> Result<()> {
         self.uploads.lock().remove(&topic);
-        self.tiers.lock().remove(&topic);
-        self.home.forget_buckets(topic)
+        self.sources.lock().remove(&topic);
+        self.choices.forget(topic)
     }
 
     /// Where this node keeps a topic.
-    pub(crate) fn destination(&self, topic: TopicId, role: Role) -> Result<Option<Destination>> {
-        let default = self
-            .settings
-            .destination
-            .as_ref()
-            .filter(|_| role == Role::Archive);
-        Ok(self.home.destination(topic)?.or(default.cloned()))
+    fn destination(&self, topic: TopicId, role: Role) -> Result<Option<Destination>> {
+        let chosen = self.choices.destination(topic)?;
+        if chosen.is_none() && role == Role::Archive {
+            return Ok(self.settings.destination.clone());
+        }
+        Ok(chosen)
     }
 
-    /// Opens the archive that a ticket or grant places at `url`, or the operator's replacement.
-    pub(crate) fn open_named(
+    /// Opens the copy that a ticket or grant places at `url`, or the operator's replacement.
+    fn open_named(
         &self,
         ticket: &Ticket,
         writer: NodeId,
@@ -163,11 +188,8 @@ impl Buckets {
             return self.open_trusted(ticket, writer, &url);
         }
         let url: BucketUrl = url.parse()?;
-        let own = self.settings.destination.iter().map(|it| &it.url);
-        if own
-            .chain(&self.settings.allow)
-            .any(|it| it.0.contains(&url.0))
-        {
+        let mut trusted = self.settings.trusted_urls();
+        if trusted.any(|prefix| prefix.0.contains(&url.0)) {
             self.open_trusted(ticket, writer, &url)
         } else if url.0.is_public() {
             self.open(ticket, writer, &(url.0, Credentials::Anonymous))
@@ -184,8 +206,8 @@ impl Buckets {
         {
             return Ok(Some(destination.url));
         }
-        let source = self.home.source(topic)?;
-        Ok(source.filter(|it| it.writer == writer).map(|it| it.url))
+        let source = self.choices.source(topic)?;
+        Ok(source.filter(|source| source.writer == writer).map(|source| source.url))
     }
 
     fn open_trusted(
@@ -208,21 +230,22 @@ impl Buckets {
         access: &Access,
     ) -> Result<TopicCopy, BucketError> {
         cached(
-            (&self.archives, ARCHIVES_MAX),
+            &self.copies, COPIES_MAX,
             (ticket.topic(), writer, access.clone()),
             || Ok(TopicCopy::new(&self.client(access)?, ticket, writer)),
         )
     }
 
     fn client(&self, access: &Access) -> Result<Bucket, BucketError> {
-        cached((&self.clients, CLIENTS_MAX), access.clone(), || {
+        cached(&self.clients, CLIENTS_MAX, access.clone(), || {
             Bucket::open(&access.0, access.1)
         })
     }
 }
 
 fn cached<K: Ord, V: Clone>(
-    (cache, max): (&Mutex<BTreeMap<K, V>>, usize),
+    cache: &Mutex<BTreeMap<K, V>>,
+    max: usize,
     key: K,
     open: impl FnOnce() -> Result<V, BucketError>,
 ) -> Result<V, BucketError> {
@@ -234,74 +257,4 @@ fn cached<K: Ord, V: Clone>(
         cache.clear();
     }
     Ok(cache.entry(key).or_insert(open()?).clone())
-}
-
-/// Reads buckets for the engine.
-#[derive(Debug)]
-pub(crate) struct Reader(pub(crate) Arc<Buckets>);
-
-impl BucketSource for Reader {
-    fn open(
-        &self,
-        ticket: &Ticket,
-        writer: NodeId,
-        url: &str,
-        goal: &ReadGoal,
-    ) -> BoxFuture<'static, Result<BucketContents, BucketFault>> {
-        let buckets = Arc::clone(&self.0);
-        let ticket = ticket.clone();
-        let url = url.to_owned();
-        let is_own = writer == buckets.me && matches!(goal, ReadGoal::Entries { .. });
-        let secret = is_own.then(|| buckets.secret.clone());
-        async move {
-            let open = move || buckets.open_named(&ticket, writer, &url);
-            contents(tokio::task::spawn_blocking(open).await??, secret).await
-        }
-        .map(|opened| opened.map_err(with_advice))
-        .boxed()
-    }
-
-    fn destination(&self, topic: TopicId, role: Role) -> Option<String> {
-        // The next upload reports a choice that cannot be read.
-        let destination = self.0.destination(topic, role).ok()??;
-        Some(destination.announced().to_owned())
-    }
-}
-
-/// With the writer's `secret`, it also finds the segments that no head lists.
-async fn contents(
-    archive: TopicCopy,
-    secret: Option<NodeSecret>,
-) -> Result<BucketContents, BucketError> {
-    let listing = async {
-        if let Some(secret) = &secret {
-            return archive.own_contents(secret, wall_clock()).await;
-        }
-        let manifest = archive.manifest().await?;
-        Ok((manifest.signed_marker().clone(), manifest.segments))
-    };
-    let (listing, checkpoint) = futures_util::join!(listing, archive.checkpoint());
-    let (marker, segments) = listing?;
-    Ok(BucketContents {
-        checkpoint: checkpoint?,
-        marker,
-        parts: segments.iter().map(Segment::part).collect(),
-        read: Box::new(move |wanted| {
-            let segments = wanted.iter().filter_map(|at| segments.get(*at));
-            archive
-                .entries(segments.cloned().collect())
-                .err_into()
-                .boxed()
-        }),
-    })
-}
-
-fn with_advice(error: BucketError) -> BucketFault {
-    match error {
-        BucketError::Denied(why) => BucketFault::Denied(format!(
-            "{why}; `osier topic join TICKET --bucket URL` lets this node use its files and \
-             credentials for it"
-        )),
-        other => other.into(),
-    }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use osier_core::{NodeId, Role};
 
-use crate::limit;
+use crate::{access_list::AccessList, limit};
 
 /// The trusted nodes of one topic (`POL-6`). Answers do not depend on the order of edits.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +26,31 @@ impl TrustList {
             grants: BTreeMap::new(),
             owner: (owner != NodeId::NOBODY).then_some(owner),
         }
+    }
+
+    /// Builds the list from what a store holds. In `own`, `None` distrusts the node.
+    pub fn read(
+        owner: NodeId,
+        own: impl IntoIterator<Item = (NodeId, Option<(Rank, Role)>)>,
+        access: &AccessList,
+    ) -> Self {
+        let mut trust = Self::new(owner);
+        for (node, entry) in own {
+            // Cannot overflow: the limit was enforced when the list was stored.
+            let _ = trust.mark(node, entry.into());
+        }
+        trust.set_grants(access.grants());
+        trust
+    }
+
+    /// Every node that the list names, trusted or not, with the source that decides about it.
+    pub fn sources(&self) -> Vec<(NodeId, TrustSource)> {
+        let own = self.own.keys().map(|node| (*node, TrustSource::Own));
+        let grants = self.grants.keys().map(|node| (*node, TrustSource::Grant));
+        let owner = self.owner.map(|node| (node, TrustSource::Owner));
+        let mut seen = BTreeSet::new();
+        let all = own.chain(grants).chain(owner);
+        all.filter(|(node, _)| seen.insert(*node)).collect()
     }
 
     /// Returns `None` if `node` is not trusted (`POL-2`).
@@ -103,6 +128,26 @@ impl TrustList {
 pub enum LocalTrust {
     Trust(Standing),
     Distrust,
+}
+
+impl From<Option<(Rank, Role)>> for LocalTrust {
+    fn from(entry: Option<(Rank, Role)>) -> Self {
+        match entry {
+            Some((rank, role)) => Self::Trust(Standing { rank, role }),
+            None => Self::Distrust,
+        }
+    }
+}
+
+/// What decides whether a node is trusted, in order of precedence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TrustSource {
+    /// This node's own list.
+    Own,
+    /// A grant by the topic's owner.
+    Grant,
+    /// The node owns the topic.
+    Owner,
 }
 
 /// A trusted node's rank and role (`POL-17`). Smaller is better, comparing rank first.

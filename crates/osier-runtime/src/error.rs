@@ -1,35 +1,66 @@
 //! Errors from starting or calling a node.
 
-use std::net::SocketAddr;
+use std::{mem::discriminant, net::SocketAddr, sync::Arc};
 
 use osier_core::TopicId;
 use osier_status::CommandError;
+use osier_store::StoreError;
 
-/// Why a call on a node failed. Causes are text so that the error is `Clone` and `Eq`: every caller
-/// of a failed node gets a copy.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+/// Why starting a node, or a call on a running one, failed.
+///
+/// It is `Clone` because every caller of a node that has failed gets the same error.
+#[derive(Debug, Clone, thiserror::Error)]
+#[non_exhaustive]
+#[deny(missing_docs)]
 pub enum NodeError {
     /// The socket could not be bound.
     #[error(
         "cannot listen on {listen}: {cause}; if another node uses the port, stop it or listen on \
          another one (port 0 takes a free one)"
     )]
-    Bind { listen: SocketAddr, cause: String },
+    Bind {
+        /// The address that was asked for.
+        listen: SocketAddr,
+        /// What the operating system said.
+        cause: String,
+    },
     /// A configured address is invalid.
     #[error("{text:?} is not an address: write ip:port, as 192.0.2.7:4400, or a relay's https URL")]
-    Address { text: String },
+    Address {
+        /// The text that was given.
+        text: String,
+    },
     /// A configured relay URL is invalid.
     #[error("{text:?} is not the URL of a relay ({cause}); write it as https://relay.example/")]
-    Relay { text: String, cause: String },
+    Relay {
+        /// The text that was given.
+        text: String,
+        /// What is wrong with it.
+        cause: String,
+    },
     /// Multicast DNS could not be started.
     #[error(
         "cannot ask the local network for peers: {0}; switch mDNS off, or check that a network \
          interface with multicast is up"
     )]
     Mdns(String),
-    /// The store could not be read or written.
+    /// A call on the store failed.
     #[error("the store failed while {doing}: {cause}")]
-    Store { doing: &'static str, cause: String },
+    Store {
+        /// What the node was doing.
+        doing: &'static str,
+        /// The store's error.
+        #[source]
+        cause: Arc<StoreError>,
+    },
+    /// The store holds something that cannot be read, or an earlier failure has closed it.
+    #[error("the store failed while {doing}: {cause}")]
+    StoreUnusable {
+        /// What the node was doing.
+        doing: &'static str,
+        /// What is wrong.
+        cause: String,
+    },
     /// The thread that writes to disk could not be started.
     #[error("cannot start the disk thread: {0}; check the limit of processes (ulimit -u)")]
     Thread(String),
@@ -55,3 +86,12 @@ pub enum NodeError {
     #[error("the node has failed and stopped; start it again, and report it with its log")]
     Failed,
 }
+
+/// Errors are equal if they are of the same variant and say the same.
+impl PartialEq for NodeError {
+    fn eq(&self, other: &Self) -> bool {
+        discriminant(self) == discriminant(other) && self.to_string() == other.to_string()
+    }
+}
+
+impl Eq for NodeError {}

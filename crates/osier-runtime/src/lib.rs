@@ -14,7 +14,7 @@
 //! | `gossip` | one swarm per topic |
 //! | `watch`, `ephemeral` | delivery to local subscribers |
 //! | `clock`, `entropy` | time and randomness |
-//! | `limit`, `metric`, `log_throttle`, `error` | limits and diagnostics |
+//! | `limit`, `metric`, `log_throttle`, `problem`, `error` | limits and diagnostics |
 
 mod clock;
 mod config;
@@ -30,6 +30,7 @@ mod limit;
 mod log_throttle;
 mod metric;
 mod net;
+mod problem;
 mod shutdown;
 mod start;
 mod store_writer;
@@ -45,6 +46,7 @@ pub use handle::{BucketSnapshot, Node};
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
 pub use net::{BucketContents, BucketSource, EntryStream};
+pub use problem::{Health, Problem, Problems};
 pub use topic::{
     create_topic, is_space, keep_rule, mark_space, topic_record, topic_rule, topic_ticket,
     trust_entry,

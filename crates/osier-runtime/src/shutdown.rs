@@ -106,7 +106,7 @@ async fn close(
 async fn join(thread: Option<DiskThread>) -> Option<NodeError> {
     let thread = thread?;
     match spawn_blocking(move || thread.join()).await {
-        Ok(Ok(failure)) => failure.map(|cause| NodeError::Store {
+        Ok(Ok(failure)) => failure.map(|cause| NodeError::StoreUnusable {
             doing: "writing",
             cause,
         }),

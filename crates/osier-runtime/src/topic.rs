@@ -1,5 +1,7 @@
 //! Stored topic records, and loading a topic's initial state without scanning its log.
 
+use std::sync::Arc;
+
 use osier_core::{
     Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
 };
@@ -67,7 +69,7 @@ fn read_settings(record: &TopicRecord) -> Option<(Rule, bool)> {
 }
 
 fn damaged(cause: impl std::fmt::Display) -> NodeError {
-    NodeError::Store {
+    NodeError::StoreUnusable {
         doing: "reading a topic's record",
         cause: cause.to_string(),
     }
@@ -201,12 +203,12 @@ pub(crate) fn trust_row(node: NodeId, entry: Option<(Rank, Role)>) -> TrustRow {
 pub(crate) fn failed(doing: &'static str) -> impl Fn(StoreError) -> NodeError {
     move |error| NodeError::Store {
         doing,
-        cause: error.to_string(),
+        cause: Arc::new(error),
     }
 }
 
 fn unreadable(error: ViewError) -> NodeError {
-    NodeError::Store {
+    NodeError::StoreUnusable {
         doing: error.doing,
         cause: error.cause,
     }

@@ -50,7 +50,7 @@ pub enum StoreFault {
         known: u32,
     },
     /// The file is corrupt.
-    #[error("it is damaged ({0}); restore a backup, or see docs/operating.md if there is none")]
+    #[error("it is damaged ({0}); restore a backup, or sync the history again from other nodes")]
     Damaged(String),
     /// A write ran out of disk space.
     #[error("the disk is full ({0}); free some space, then open the store again")]
@@ -76,7 +76,7 @@ pub enum StoreFault {
     #[error("an earlier failure closed it: {0}")]
     Closed(String),
     /// A write panicked and was rolled back.
-    #[error("internal error or damaged file; run `osier check` to find out which")]
+    #[error("internal error or damaged file; check the store to find out which")]
     Panicked,
     /// An offloaded entry cannot be read.
     #[error("{0}")]

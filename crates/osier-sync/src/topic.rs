@@ -151,7 +151,7 @@ impl Topic {
     pub(crate) fn new(setup: TopicSetup, me: NodeId, now: Now, random: &mut ChaCha20Rng) -> Self {
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
-        let trust = access::trust_list(owner, setup.trust, &setup.access);
+        let trust = TrustList::read(owner, setup.trust, &setup.access);
         // Older stores have no completeness record. Assume that the owner's is the original.
         let made_here = owner == me && setup.role == Role::Archive;
         let completeness = setup

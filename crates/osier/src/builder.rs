@@ -2,27 +2,41 @@
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
-use osier_runtime::{Discovery, NodeConfig, new_secret, random_bytes};
+use osier_bucket::service::{Advice, BucketSettings, Setup};
+use osier_runtime::{Discovery, NodeConfig, Problems, new_secret, random_bytes};
 use osier_session::StoreId;
 use osier_store::{Projection, StoreOptions};
 
-use crate::{
-    bucket::{BucketSettings, Buckets, lookups::Lookups},
-    error::Result,
-    feature,
-    home::Home,
-    node::Osier,
-    page, port,
-};
+use crate::{error::Result, feature, home::Home, key::NodeKey, node::Osier, page, port};
 
 /// A replay node's default retention, per topic.
 const REPLAY_ENTRIES: u64 = 100_000;
 
-/// Node settings. With the defaults, the node is reachable only from this machine.
+/// The settings of a node. Get one from [`Osier::builder`], and finish with [`Builder::open`].
+///
+/// With the defaults, the node is reachable only from this machine. To reach other machines, listen
+/// on all interfaces and keep the port, so that the addresses in tickets stay valid:
+///
+/// ```no_run
+/// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+/// let node = osier::Osier::builder()
+///     .data_dir("my-app/osier")
+///     .listen("0.0.0.0:0".parse()?)
+///     .keep_port(true)
+///     .open()
+///     .await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// Nodes behind different NATs also need [`Builder::relays`], or an address that one of them can be
+/// reached at ([`Builder::announce`]).
 #[derive(Debug, Clone)]
 pub struct Builder {
     pub(crate) data_dir: PathBuf,
     pub(crate) buckets: BucketSettings,
+    pub(crate) key: Option<NodeKey>,
+    advice: Advice,
     store: StoreOptions,
     listen: SocketAddr,
     keeps_port: bool,
@@ -38,6 +52,8 @@ impl Default for Builder {
         Self {
             data_dir: PathBuf::from("osier-data"),
             buckets: BucketSettings::default(),
+            key: None,
+            advice: Advice::default(),
             store: StoreOptions::new(),
             listen: ([127, 0, 0, 1], 0).into(),
             keeps_port: false,
@@ -58,9 +74,49 @@ impl Builder {
         self
     }
 
+    /// Uses a key that the application keeps, for example in the system's keychain. Default: a key is
+    /// generated on first use, and stored in the data directory.
+    ///
+    /// The key is not written to the disk. The directory remembers the node's id, and from then on
+    /// cannot be opened without this key.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// use osier::{NodeKey, Osier};
+    ///
+    /// let key = NodeKey::generate()?;
+    /// let secret: [u8; 32] = key.to_bytes(); // Store these bytes safely.
+    ///
+    /// let node = Osier::builder()
+    ///     .data_dir(dir.path())
+    ///     .key(NodeKey::from_bytes(&secret))
+    ///     .open()
+    ///     .await?;
+    /// assert_eq!(node.id(), key.node_id());
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn key(mut self, key: NodeKey) -> Self {
+        self.key = Some(key);
+        self
+    }
+
+    /// Lets the `osier` command name its own commands in reports of background failures.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn advice(mut self, advice: Advice) -> Self {
+        self.advice = advice;
+        self
+    }
+
     /// Registers an index that is updated in the log's transactions. It falls behind whenever the
     /// store is opened without it.
     #[must_use]
+    #[doc(hidden)]
     pub fn projection(mut self, projection: Arc<dyn Projection>) -> Self {
         self.store = self.store.projection(projection);
         self
@@ -146,8 +202,27 @@ impl Builder {
         self.offline()
     }
 
-    /// Creates directory, key and store if necessary, and resumes all known topics. Needs a
-    /// multi-threaded tokio runtime.
+    /// Opens the node and starts to sync. Needs a multi-threaded tokio runtime.
+    ///
+    /// The first call creates the directory, the key and the store. Later calls find the same node, with
+    /// all the topics that it has joined, so an application creates a topic only if it has none:
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// use osier::Osier;
+    ///
+    /// let node = Osier::builder().data_dir(dir.path()).open().await?;
+    /// let topic = match node.topics()?.into_iter().next() {
+    ///     Some(known) => known,
+    ///     None => node.create_topic("notes").await?,
+    /// };
+    /// println!("node {} has the topic {}", node.id(), topic.name());
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// If the directory is unusable, the store is damaged, in use or without its key, the
@@ -163,7 +238,13 @@ impl Builder {
         let options = self.store;
         let (secret, store) = page::blocking(move || {
             opened.create()?;
-            let secret = opened.key(|| Ok(new_secret()?))?;
+            let secret = match self.key {
+                Some(key) => {
+                    opened.check_supplied_key(key.node_id())?;
+                    key.0
+                }
+                None => opened.key(|| Ok(new_secret()?))?,
+            };
             let fresh = StoreId::from_bytes(random_bytes()?);
             let store = options.open(&opened.store_path(), fresh)?;
             // Without its bucket, such a store could not read its own history.
@@ -176,7 +257,14 @@ impl Builder {
             Ok((secret, store))
         })
         .await?;
-        let buckets = Buckets::new(home.clone(), secret.clone(), self.buckets, !self.offline);
+        let buckets = Setup {
+            data_dir: self.data_dir,
+            secret: secret.clone(),
+            settings: self.buckets,
+            advice: self.advice,
+            problems: Problems::default(),
+            is_online: !self.offline,
+        };
         let mut listen = self.listen;
         if self.keeps_port {
             listen = port::with_last(listen, &home, &store)?;
@@ -186,15 +274,16 @@ impl Builder {
             .announce(self.announce)
             .discovery(self.discovery)
             .isolated(self.is_isolated);
-        let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
-        Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
+        let osier = Osier::new(home, config, store, buckets, self.replay_entries);
+        let buckets = &osier.inner.buckets;
+        buckets.attach_to_store().await?;
         if !self.offline {
             osier.inner.node().await?;
-            if let Some(bound) = osier.listens_on().filter(|_| self.keeps_port) {
+            if self.keeps_port && let Some(bound) = osier.listens_on() {
                 port::remember(bound.port(), osier.home(), &osier.store()?);
             }
-            osier.inner.start_uploads();
-            osier.start_offloading();
+            buckets.start_uploads();
+            buckets.start_offloading(osier.topic_changes());
         }
         Ok(osier)
     }

@@ -1,20 +1,45 @@
 //! The crate's error type.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-};
+mod hint;
+mod kind;
 
-use osier_bucket::BucketError;
+use std::{io, path::{Path, PathBuf}};
+
+use osier_bucket::{BucketError, service::ServiceError};
 use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};
 use osier_runtime::NodeError;
 use osier_status::CommandError;
 use osier_store::StoreError;
 
+pub use self::kind::ErrorKind;
+
 /// Not exported: with a second parameter, `osier::Result::Ok(())` would not imply the error type.
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a call failed. [`Error::fault`] says who can fix it, and [`Error::hint`] how.
+/// Why a call failed.
+///
+/// [`Error::kind`] gives the cause in a form that is easy to match, [`Error::fault`] says who can fix
+/// it, and [`Error::hint`] says how. The variants have the details.
+///
+/// ```
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+/// use osier::ErrorKind;
+///
+/// match node.create_topic("").await {
+///     Ok(topic) => println!("created {}", topic.id()),
+///     Err(error) => match error.kind() {
+///         ErrorKind::InvalidInput => println!("choose another name: {}", error.hint()),
+///         ErrorKind::DiskFull => println!("free some disk space"),
+///         _ => return Err(error.into()),
+///     },
+/// }
+/// # node.shutdown().await;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -84,7 +109,7 @@ pub enum Error {
         entry: EntryHash,
     },
     /// The topic is not the control topic of a joined space.
-    #[error("topic {0} is not a joined space; `space join` takes a space's ticket")]
+    #[error("topic {0} is not a joined space")]
     NoSpace(TopicId),
     /// A topic cannot be left while a space of this node lists it.
     #[error("the space {space:?} lists topic {topic}, and would join it again")]
@@ -125,10 +150,10 @@ pub enum Error {
         /// What is wrong with the bucket.
         why: String,
     },
-    /// A restore would replace another node's key.
+    /// The data directory belongs to a node with another key.
     #[error("{} is the key of another node", path.display())]
     OtherKey {
-        /// The key file.
+        /// The file that holds the other key.
         path: PathBuf,
     },
     /// The node was shut down while the call ran.
@@ -240,7 +265,7 @@ impl Error {
                 | Self::KeyMissing { .. }
                 | Self::Store(_)
                 | Self::Read(_)
-                | Self::Node(NodeError::Store { .. })
+                | Self::Node(NodeError::Store { .. } | NodeError::StoreUnusable { .. })
         )
     }
 
@@ -263,45 +288,23 @@ impl Error {
     pub fn is_locked(&self) -> bool {
         matches!(self, Self::Store(error) if error.is_locked())
     }
+}
 
-    /// What to do next, where the error itself does not say.
-    pub fn hint(&self) -> &'static str {
-        match self {
-            Self::File { .. } => "check the path, its permissions and the free disk space",
-            Self::KeyInvalid { .. } => "restore the key from a copy, or start a new node elsewhere",
-            Self::KeyMissing { .. } => {
-                "copy the key back, or move store.redb away to start fresh. To keep the history \
-                 under a new identity that owns none of it, run \
-                 `(umask 077; openssl rand -hex 32 > key)` in the data directory"
-            }
-            Self::Read(_) => "`osier check` reports what is damaged",
-            Self::UnknownTopic(_) => "`osier topic ls` lists the topics",
-            Self::Offline => "start the node with `osier run`",
-            // The other faults of a ticket say what to do themselves.
-            Self::Ticket(TicketInvalid::Malformed(_)) => "a topic's name has 1 to 128 bytes",
-            Self::PositionBeyond { .. } => "it comes from another store; begin at the start",
-            Self::OtherLog(_) => "begin at the start, and skip the hashes that you have",
-            Self::TooManyTopics { .. } => "leave another topic first, or run a second node",
-            Self::NotOwner { .. } => {
-                "ask its owner, or use this node's own list: `osier trust add`"
-            }
-            Self::NotItsEntry { .. } => "`osier log TOPIC --json` shows entries with their hashes",
-            Self::Listed { .. } => {
-                "leave the space first (`osier topic leave SPACE`), or take the topic off its list \
-                 at its owner (`osier space rm SPACE TOPIC`)"
-            }
-            Self::NoSpace(_) => "`osier space ls` lists the spaces",
-            Self::Manifest(_) => "make a second space for more topics",
-            Self::Bucket(error) => error.hint(),
-            Self::NoBucket(_) => "`osier archive TOPIC URL` sets one",
-            Self::OtherKey { .. } => "restore into an empty data directory",
-            Self::Node(NodeError::Command(CommandError::Recovering)) => {
-                "run the node and follow the next step in `osier status`; `osier publish --force` \
-                 accepts the risk"
-            }
-            Self::Stopped => "start it again",
-            Self::FeatureMissing { .. } => "use a build with that feature, which is on by default",
-            _ => "",
+#[doc(hidden)]
+impl From<ServiceError> for Error {
+    fn from(error: ServiceError) -> Self {
+        match error {
+            ServiceError::Bucket(error) => Self::Bucket(error),
+            ServiceError::Store(error) => Self::Store(error),
+            ServiceError::Node(error) => Self::Node(error),
+            ServiceError::Ticket(error) => Self::Ticket(error),
+            ServiceError::File { doing, path, cause } => Self::File { doing, path, cause },
+            ServiceError::Read(cause) => Self::Read(cause),
+            ServiceError::UnknownTopic(topic) => Self::UnknownTopic(topic),
+            ServiceError::NoBucket(topic) => Self::NoBucket(topic),
+            ServiceError::NotRestored { name, why } => Self::NotRestored { name, why },
+            ServiceError::Rejoin(cause) => Self::Read(cause.to_string()),
+            ServiceError::Stopped => Self::Stopped,
         }
     }
 }

@@ -24,7 +24,7 @@ const SMALL_FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The permission bits of users outside a file's group.
 const OTHERS: u32 = 0o007;
 
-/// A directory that belongs to one node.
+/// A node's data directory, and what can be done with it while the node is closed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
     dir: PathBuf,
@@ -32,6 +32,7 @@ pub struct Home {
 
 /// What a running node writes to `run.json` once it listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct RunFile {
     /// The process id.
     pub pid: u32,
@@ -69,18 +70,20 @@ impl Home {
     }
 
     /// The token of the local API, readable by its owner only.
+    #[doc(hidden)]
     pub fn token_path(&self) -> PathBuf {
         self.dir.join("api.token")
     }
 
     /// The [`RunFile`].
+    #[doc(hidden)]
     pub fn run_path(&self) -> PathBuf {
         self.dir.join("run.json")
     }
 
     /// Whether a node was ever started here.
     pub fn is_initialised(&self) -> bool {
-        self.key_path().exists()
+        self.key_path().exists() || self.public_key_path().exists()
     }
 
     /// Creates the directory for its owner only, unless it exists.
@@ -95,7 +98,8 @@ impl Home {
         let is_empty = fs::metadata(&path).is_ok_and(|found| found.len() == 0);
         // The key is written before the store, so a store proves that there was one.
         let had_key = self.store_path().exists() && !self.keyless_restore_path().exists();
-        if (is_empty || !path.exists()) && had_key {
+        let key_is_elsewhere = self.public_key_path().exists();
+        if (is_empty || !path.exists()) && (had_key || key_is_elsewhere) {
             return Err(Error::KeyMissing { path });
         }
         // An empty file is left by a crash during creation, so that key was never used.
@@ -124,6 +128,32 @@ impl Home {
         })
     }
 
+    /// Checks that a key which the application keeps is this directory's, without storing it.
+    pub(crate) fn check_supplied_key(&self, node: NodeId) -> Result<()> {
+        if self.key_path().exists() {
+            let path = self.key_path();
+            if parse_key(&path, &read_private(&path)?)?.node_id() != node {
+                return Err(Error::OtherKey { path });
+            }
+        }
+        let path = self.public_key_path();
+        match read_small(&path) {
+            Ok(known) if known.trim() == node.to_string() => Ok(()),
+            // The file is empty after a crash during its creation, before there was a store.
+            Ok(known) if !known.is_empty() => Err(Error::OtherKey { path }),
+            Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
+                Err(Error::file("read", &path, cause))
+            }
+            _ => write_durably(&path, node.to_string().as_bytes())
+                .map_err(|cause| Error::file("write", &path, cause)),
+        }
+    }
+
+    /// Holds the node's id if the application keeps the key, so that another key is noticed.
+    fn public_key_path(&self) -> PathBuf {
+        self.dir.join("key.pub")
+    }
+
     /// Marks a store that was restored without a key, and so may be given a new one.
     fn keyless_restore_path(&self) -> PathBuf {
         self.dir.join("restored-without-key")
@@ -133,6 +163,7 @@ impl Home {
     ///
     /// # Errors
     /// If the file cannot be written.
+    #[doc(hidden)]
     pub fn write_token(&self, token: &str) -> Result<()> {
         let path = self.token_path();
         match fs::remove_file(&path) {
@@ -147,6 +178,7 @@ impl Home {
     ///
     /// # Errors
     /// If there is none, or others can read it.
+    #[doc(hidden)]
     pub fn read_token(&self) -> Result<String> {
         Ok(read_private(&self.token_path())?.trim().to_owned())
     }
@@ -155,6 +187,7 @@ impl Home {
     ///
     /// # Errors
     /// If the file cannot be written.
+    #[doc(hidden)]
     pub fn write_run(&self, run: &RunFile) -> Result<()> {
         let path = self.run_path();
         let fresh = self.dir.join("run.json.new");
@@ -165,6 +198,7 @@ impl Home {
     }
 
     /// Reads the run file, which may be stale. `None` if it is missing or invalid.
+    #[doc(hidden)]
     pub fn read_run(&self) -> Option<RunFile> {
         let text = read_small(&self.run_path()).ok()?;
         serde_json::from_str(&text).ok()
@@ -196,6 +230,7 @@ impl Home {
     }
 
     /// Removes the run file.
+    #[doc(hidden)]
     pub fn remove_run(&self) {
         // A node that cannot remove it leaves a stale one, which readers must expect anyway.
         drop(fs::remove_file(self.run_path()));
@@ -220,6 +255,13 @@ fn read_small(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?.take(SMALL_FILE_BYTES_MAX);
     file.read_to_string(&mut text)?;
     Ok(text)
+}
+
+fn write_durably(path: &Path, content: &[u8]) -> io::Result<()> {
+    let mut file = File::create(path)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    osier_fs::sync_parent(path)
 }
 
 /// Creates a new file that only its owner can read.

@@ -1,36 +1,91 @@
-//! A peer-to-peer node for apps that show a topic's history.
+//! Peer-to-peer history for applications, with an honest answer to "do I have all of it?"
 //!
-//! An app gets one stream: past entries, a verdict on whether they are complete, then live entries.
+//! An application embeds a *node*. Nodes that share a *topic* write signed *entries* to it, and each
+//! ends up with the same set. They connect directly over QUIC, store everything on disk, keep working
+//! offline, and catch up when they meet again. A node says that a history is complete only after it
+//! has verified a signed statement from a node that it trusts. Until then it says what it is waiting
+//! for.
+//!
+//! # Example
+//!
+//! Two nodes in one process. The second joins the first one's topic, and reads its history:
 //!
 //! ```
-//! # async fn example() -> osier::Result<()> {
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let dir = tempfile::tempdir()?;
 //! use osier::{Event, Osier, Position, SyncEvent};
 //!
-//! let dir = tempfile::tempdir().expect("a directory");
-//! let node = Osier::builder().data_dir(dir.path()).open().await?;
-//! let topic = node.create_topic("lobby").await?;
-//! topic.publish("hello").await?;
+//! let owner = Osier::builder().data_dir(dir.path().join("owner")).open().await?;
+//! let notes = owner.create_topic("notes").await?;
+//! notes.publish("hello").await?;
 //!
-//! let mut watch = topic.watch(Position::START).await?;
+//! let member = Osier::builder().data_dir(dir.path().join("member")).open().await?;
+//! let joined = member.join(&notes.ticket()?).await?;
+//!
+//! let mut watch = joined.watch(Position::START).await?;
 //! while let Some(event) = watch.next().await {
 //!     match event {
 //!         Event::Entry { entry, .. } => {
-//!             assert_eq!(entry.items()[0].bytes().map(|it| &it[..]), Some(&b"hello"[..]));
+//!             assert_eq!(entry.items()[0].bytes().unwrap(), "hello");
 //!             break;
 //!         }
-//!         Event::Sync(SyncEvent::State(state)) => println!("{:?}", state.phase),
-//!         Event::Sync(SyncEvent::HistorySynced(synced)) => println!("{:?}", synced.coverage),
-//!         other => println!("{other:?}"),
+//!         Event::Sync(SyncEvent::HistorySynced(synced)) => {
+//!             println!("all {} entries are here", synced.entries);
+//!         }
+//!         _ => {}
 //!     }
 //! }
-//! node.shutdown().await;
+//!
+//! member.shutdown().await;
+//! owner.shutdown().await;
 //! # Ok(())
 //! # }
-//! # tokio::runtime::Runtime::new().unwrap().block_on(example()).unwrap();
 //! ```
 //!
-//! Start with [`Builder`], which opens an [`Osier`] in a [`Home`] directory. A [`Topic`] is read as
-//! a [`Watch`] or a [`Page`] at a time, and a [`Space`] groups topics.
+//! The node runs on [tokio](https://tokio.rs)'s multi-threaded runtime, which `#[tokio::main]` starts.
+//! Enable tokio's features `macros` and `rt-multi-thread` for that.
+//!
+//! # Tasks
+//!
+//! Each of these has an example.
+//!
+//! | to | use |
+//! | --- | --- |
+//! | open a node, also one that other machines can reach | [`Builder::open`], [`Builder`] |
+//! | keep the node's key yourself | [`Builder::key`] |
+//! | invite somebody to a topic, and join it | [`Osier::join`] |
+//! | write | [`Topic::publish`] |
+//! | show history and new entries, and whether they are complete | [`Topic::watch`] |
+//! | read stored history in pages | [`Topic::page`] |
+//! | decide who may write, and whom members trust | [`Topic::grant`] |
+//! | group topics, like the channels of a server | [`Space`] |
+//! | keep history in object storage | [`Topic::archive`] |
+//! | handle errors | [`Error`] |
+//! | shut down | [`Osier::shutdown`] |
+//!
+//! # Concepts
+//!
+//! **A node** ([`Osier`]) has a key pair and a data directory. Its public key is its [`NodeId`].
+//!
+//! **A topic** ([`Topic`]) is a set of entries. The node that creates it is its *owner*. A [`Ticket`]
+//! is a text with the topic's secret and some addresses, and whoever has one can join and read.
+//!
+//! **An entry** ([`Entry`]) has an author, a time, a [`Kind`] and one or more *items* of bytes. It is
+//! signed, and linked by hash to its author's previous entry, so it cannot be forged or changed. It
+//! reaches an application as a [`Verified<Entry>`], which dereferences to the entry. An application's
+//! own entries have the kind [`Kind::APPLICATION`]. Skip the other kinds when you show messages.
+//!
+//! **A role** ([`Role`]) says how much of a topic a node keeps. An *archive* keeps everything, and can
+//! confirm to others that their history is complete. A *peer* keeps everything too, but does not
+//! confirm that it is all. A *replay node* keeps only the newest entries. The owner is an archive, and
+//! other nodes join as peers unless they choose otherwise ([`Osier::join_as`]).
+//!
+//! **Complete** means that a trusted archive has signed a summary of what it holds, and that this node
+//! has verified that it holds the same. Members trust the owner and the nodes that the owner has
+//! granted. While none of them can be reached, members still exchange entries, but the topic's
+//! [`TopicPhase`] is `Failed` and [`Topic::completion`] names the step that would help. A [`Rule`]
+//! says how many of them must agree.
 //!
 //! # Cargo features
 //!
@@ -53,51 +108,62 @@ mod error;
 mod event;
 mod feature;
 mod home;
+#[doc(hidden)]
+pub mod internal;
+mod key;
 mod left;
 mod node;
 mod owner;
 mod page;
 mod port;
 mod position;
-mod problem;
 mod record;
 mod resolve;
 mod space;
 mod stream;
 mod topic;
 
-pub use osier_bucket::BucketError;
+pub use bytes::Bytes;
+pub use osier_bucket::{
+    BucketError,
+    service::{ArchiveReport, BucketSettings, BucketUrl, Destination, RestoredTopic},
+};
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
-    IdTextInvalid, Instant, Item, Kind, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
+    IdTextInvalid, Instant, Item, Kind, Malformed, Manifest, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
     TicketKind, Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_policy::{
     Phase as SessionPhase, Rank, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
     TopicState as SpaceStanding, WithdrawReason,
 };
-pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
+pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeError, NodeMetrics, Problem};
 pub use osier_session::{Lsn, Mode};
 pub use osier_status::{
-    BehindCause, BehindState, BucketOutcome, BucketState, CompletionDetail, Convergence,
-    DegradedReason, EntryPhase, NextStep, PassedOn, ProviderOutcome, ProviderState, SyncEvent,
+    BehindCause, BehindState, BucketOutcome, BucketState, CommandError, CompletionDetail, Convergence,
+    DegradedReason, EntryPhase, NextStep, NotGranted, NotGrantedBecause, PassedOn, ProviderOutcome, ProviderState, SyncEvent,
     Synced, TopicPhase, TopicState,
 };
-pub use osier_store::{Compacted, Projection, Restored, Store};
+pub use osier_store::{Compacted, OffloadFault, Restored, StoreError, StoreFault};
 
+// These serve the `osier` command. Releases have exported them here, so they stay.
+#[doc(hidden)]
 pub use self::{
-    bucket::{ArchiveReport, BucketSettings, BucketUrl, Destination, RestoredTopic},
+    home::RunFile,
+    internal::{Health, random_bytes, store::{Projection, Store}},
+    resolve::{TopicLabel, Unresolved},
+};
+pub use self::{
     builder::Builder,
     causal::{CausalMark, CausalMarkTextInvalid},
     cursor::{Cursor, CursorTextInvalid},
-    error::{Error, Fault},
+    error::{Error, ErrorKind, Fault},
     event::Event,
-    home::{Home, RunFile},
+    home::Home,
+    key::NodeKey,
     node::{CheckReport, Osier, TOPICS_MAX},
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
-    problem::{Health, Problem},
-    resolve::{TopicLabel, Unresolved},
     space::{
         IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceState, SpaceWatch,
     },

@@ -1,38 +1,24 @@
 //! An open node.
 
-use std::{net::SocketAddr, path::Path, sync::Arc};
+use std::{net::SocketAddr, path::Path, sync::{Arc, Weak}};
 
-use osier_core::{NodeId, NodeSecret, Role, Ticket, TopicId, TopicSecret, Writing};
-use osier_runtime::{
-    Node, NodeConfig, NodeMetrics, create_topic, is_space, mark_space, random_bytes, topic_rule,
-};
+use osier_bucket::service::{Buckets, Setup};
+use osier_core::{NodeId, Role, Ticket, TopicId, TopicSecret, Writing};
+use osier_runtime::{Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, is_space, mark_space, random_bytes, topic_rule};
 use osier_store::{Store, TopicRecord};
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
-use crate::{
-    bucket::{
-        Buckets, self,
-    },
-    builder::Builder,
-    error::{Error, Result},
-    home::Home,
-    page::{
-        blocking, self,
-    },
-    problem::Problems,
-    record,
-    resolve::LabelCache,
-    topic::Topic,
-};
+use crate::{builder::Builder, error::{Error, Result}, home::Home, page::{self, blocking}, record, resolve::LabelCache, topic::Topic};
 
 /// The most topics that a node has: 10,000, and the one that it makes at its first start. Each costs
 /// some memory and traffic even while it is idle.
 pub const TOPICS_MAX: u64 = 10_001;
 
-/// A handle to an open node, cheap to clone.
+/// An open node: one identity, one data directory, and any number of topics.
 ///
-/// Close it with [`Osier::shutdown`], which notifies peers and releases the store.
+/// The handle is cheap to clone. Open a node with [`Osier::builder`], get topics with
+/// [`Osier::create_topic`] and [`Osier::join`], and close it with [`Osier::shutdown`].
 #[derive(Debug, Clone)]
 pub struct Osier {
     pub(crate) inner: Arc<Inner>,
@@ -98,26 +84,25 @@ impl Osier {
         home: Home,
         config: NodeConfig,
         store: Store,
-        buckets: Arc<Buckets>,
+        buckets: Setup,
         replay_entries: u64,
     ) -> Self {
-        let inner = Inner {
+        let problems = buckets.problems.clone();
+        let inner = Arc::new_cyclic(|host: &Weak<Inner>| Inner {
             home,
             config,
             store: Mutex::new(Some(store)),
-            buckets,
+            buckets: Arc::new(Buckets::new(host.clone(), buckets)),
             replay_entries,
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
             labels: LabelCache::default(),
-            problems: Problems::default(),
+            problems,
             checks: Mutex::default(),
             manifest_lock: tokio::sync::Mutex::default(),
             topic_locks: Default::default(),
-        };
-        Self {
-            inner: Arc::new(inner),
-        }
+        });
+        Self { inner }
     }
 
     /// The node's public key.
@@ -148,7 +133,8 @@ impl Osier {
         &self.inner.home
     }
 
-    /// Creates a topic that this node owns and archives.
+    /// Creates a topic that this node owns and archives. Everybody who has its [`Topic::ticket`]
+    /// may read and write. Each call makes a new topic, also with a name that is in use.
     ///
     /// # Errors
     /// If the name is empty or longer than 128 bytes, or the store cannot be written.
@@ -170,7 +156,32 @@ impl Osier {
         Ok(Ticket::of(writing, self.id(), secret, name)?)
     }
 
-    /// Joins a topic as a peer. A known topic keeps its role and takes the new addresses.
+    /// Joins a topic as a peer, which keeps all entries. A known topic keeps its role and takes the
+    /// ticket's addresses.
+    ///
+    /// This returns at once, without reaching any other node. The history then arrives in the
+    /// background, and [`Topic::watch`] reports how far it is. The node stays a member after a restart.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
+    /// use osier::Ticket;
+    ///
+    /// // On the owner's node. The text contains the topic's secret, so send it privately.
+    /// let invitation: String = node.create_topic("lobby").await?.ticket()?.to_string();
+    ///
+    /// // On the member's node.
+    /// let ticket: Ticket = invitation.parse()?;
+    /// let topic = member.join(&ticket).await?;
+    /// assert_eq!(topic.name(), "lobby");
+    /// # node.shutdown().await;
+    /// # member.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// If the store cannot be written, or the node has [`TOPICS_MAX`] topics.
@@ -226,12 +237,12 @@ impl Osier {
             };
             blocking(save).await?;
         }
-        if let Some(node) = running.filter(|_| known.is_some()) {
+        if known.is_some() && let Some(node) = running {
             // An open topic keeps its role and addresses until it is closed.
             node.close(id).await?;
         }
         let mut saved = Ok(());
-        if running.is_none() || known.is_some_and(|it| it.role == Role::Replay) {
+        if running.is_none() || known.is_some_and(|known| known.role == Role::Replay) {
             let store = self.inner.store()?;
             let record = record.clone();
             let save = move || {
@@ -255,15 +266,16 @@ impl Osier {
         options: JoinOptions,
         known: Option<&TopicRecord>,
     ) -> Result<TopicRecord> {
-        let kept = known.filter(|_| options.role.is_none());
-        let role = options
-            .role
-            .or(kept.map(|it| it.role))
-            .unwrap_or(Role::Peer);
-        let rule = known.and_then(|it| topic_rule(it).ok()).unwrap_or_default();
+        let role = match (options.role, known) {
+            (Some(role), _) => role,
+            (None, Some(known)) => known.role,
+            (None, None) => Role::Peer,
+        };
+        let rule = known.and_then(|known| topic_rule(known).ok()).unwrap_or_default();
         let mut record = record::encode(ticket, role, rule, self.inner.replay_entries);
-        if let Some(kept) = kept {
-            record.retention = kept.retention;
+        // A replay node keeps its size unless the role is asked for again.
+        if options.role.is_none() && let Some(known) = known {
+            record.retention = known.retention;
         }
         if options.is_space || known.is_some_and(is_space) {
             mark_space(&mut record)?;
@@ -337,16 +349,18 @@ impl Osier {
         self.inner.topic_changes.subscribe()
     }
 
-    /// The store, for reading an index registered with [`Builder::projection`]. A clone keeps the
-    /// file open after [`Osier::shutdown`].
+    /// The store, for an index registered with [`Builder::projection`]. Writes bypass the engine, so
+    /// they must not change the log. A clone keeps the file open after [`Osier::shutdown`].
     ///
     /// # Errors
     /// After a shutdown.
+    #[doc(hidden)]
     pub fn store(&self) -> Result<Store> {
         self.inner.store()
     }
 
     /// Adds a step to [`Osier::check`]. It returns one sentence per fault, or a read error.
+    #[doc(hidden)]
     pub fn check_also(
         &self,
         check: impl Fn() -> std::result::Result<Vec<String>, String> + Send + Sync + 'static,
@@ -365,7 +379,7 @@ impl Osier {
             let report = store.check(&mut |_, _| {})?;
             let listed = report.findings.into_iter();
             let mut faults: Vec<String> = listed
-                .map(|it| format!("topic {}: {}; {}", it.topic, it.what, it.advice))
+                .map(|finding| format!("topic {}: {}; {}", finding.topic, finding.what, finding.advice))
                 .collect();
             if report.more > 0 {
                 faults.push(format!("and {} more", report.more));
@@ -394,6 +408,18 @@ impl Osier {
         Ok(report)
     }
 
+    /// What keeps failing in the background, such as uploads to a bucket. Each is retried, and
+    /// leaves the list when it works again.
+    pub fn problems(&self) -> Vec<Problem> {
+        self.inner.problems.list()
+    }
+
+    /// Lets a program's own background job report to [`Osier::problems`].
+    #[doc(hidden)]
+    pub fn health(&self, part: &'static str, job: &str) -> Health {
+        self.inner.problems.health(part, None, job)
+    }
+
     /// Counters since the node started. `None` while offline.
     pub fn metrics(&self) -> Option<NodeMetrics> {
         self.inner.running().map(Node::metrics)
@@ -420,6 +446,7 @@ impl Osier {
     ///
     /// # Errors
     /// If the file cannot be written.
+    #[doc(hidden)]
     pub fn new_token(&self) -> Result<String> {
         let token = Self::random_text()?;
         self.inner.home.write_token(&token)?;
@@ -430,6 +457,7 @@ impl Osier {
     ///
     /// # Errors
     /// If the operating system gives no randomness.
+    #[doc(hidden)]
     pub fn random_text() -> Result<String> {
         Ok(data_encoding::HEXLOWER.encode(&random_bytes::<32>()?))
     }
@@ -443,28 +471,53 @@ impl Osier {
         }
     }
 
-    /// Notifies peers, flushes pending writes and stops, within a few seconds. The data directory
-    /// is then free, unless a check or backup is running. Later calls fail with [`Error::Stopped`].
+    /// Notifies peers, finishes pending writes and stops, within a few seconds.
+    ///
+    /// Every [`Watch`](crate::Watch) then ends, and later calls on any handle fail with
+    /// [`ErrorKind::Stopped`](crate::ErrorKind::Stopped). The data directory is free again, unless a check
+    /// or a backup is still running. A process that ends without this call loses no entry that
+    /// [`Topic::publish`] has acknowledged.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// use osier::{ErrorKind, Osier};
+    ///
+    /// let node = Osier::builder().data_dir(dir.path()).open().await?;
+    /// let topic = node.create_topic("notes").await?;
+    /// node.shutdown().await;
+    /// assert_eq!(topic.publish("too late").await.unwrap_err().kind(), ErrorKind::Stopped);
+    ///
+    /// let node = Osier::builder().data_dir(dir.path()).open().await?;
+    /// assert_eq!(node.topics()?[0].name(), "notes");
+    /// node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn shutdown(&self) {
         if let Some(node) = self.inner.running() {
-            self.stop_offloading().await;
-            self.finish_uploads().await;
+            self.inner.buckets.stop().await;
             node.shutdown().await;
         }
         // Indexes hold the store too.
         self.inner.checks.lock().clear();
         *self.inner.store.lock() = None;
-        drop(self.inner.buckets.offloading.lock().await);
+        self.inner.buckets.store_released().await;
     }
 }
 
 impl Inner {
     /// Returns the node, starting it if necessary.
     pub(crate) async fn node(&self) -> Result<&Node> {
-        let start = async || {
-            let buckets = Arc::new(bucket::Reader(Arc::clone(&self.buckets)));
-            Ok(Node::start_with_buckets(self.config.clone(), self.store()?, buckets).await?)
-        };
+        match self.running() {
+            Some(node) => Ok(node),
+            None => Ok(self.start_once(self.store()?).await?),
+        }
+    }
+
+    pub(crate) async fn start_once(&self, store: Store) -> Result<&Node, NodeError> {
+        let start = || Node::start_with_buckets(self.config.clone(), store, self.buckets.reader());
         self.node.get_or_try_init(start).await
     }
 
@@ -483,10 +536,6 @@ impl Inner {
     async fn lock_topic(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
         let at = usize::from(id.as_bytes()[0]) % self.topic_locks.len();
         self.topic_locks[at].lock().await
-    }
-
-    pub(crate) fn secret(&self) -> &NodeSecret {
-        &self.config.secret
     }
 
     pub(crate) fn id(&self) -> NodeId {

@@ -14,7 +14,40 @@ use crate::{
 };
 
 impl Topic {
-    /// Makes all members trust a node, and lets it write. Durable when this returns.
+    /// Makes all members trust a node, and lets it write. Only the topic's owner can grant.
+    ///
+    /// The grant is an entry of the topic, so it takes effect on each member when it arrives there.
+    /// `role` says what the node is trusted to keep: a [`Role::Archive`] can confirm that the history is
+    /// complete while the owner is away. Members ask nodes of a lower `rank` first.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
+    /// use osier::{ErrorKind, Event, Position, Rank, Role, Writing};
+    ///
+    /// // In this topic, only the owner and the nodes that it grants may write.
+    /// let topic = node.create_topic_for(Writing::Granted, "news").await?;
+    /// let joined = member.join(&topic.ticket()?).await?;
+    /// let refused = joined.publish("first!").await.unwrap_err();
+    /// assert_eq!(refused.kind(), ErrorKind::NotPermitted);
+    ///
+    /// let grant = topic.grant(member.id(), Rank::DEFAULT, Role::Peer).await?;
+    ///
+    /// let mut watch = joined.watch(Position::START).await?;
+    /// while let Some(event) = watch.next().await {
+    ///     if matches!(event, Event::Entry { entry, .. } if entry.hash() == grant) {
+    ///         break;
+    ///     }
+    /// }
+    /// joined.publish("thank you").await?;
+    /// # node.shutdown().await;
+    /// # member.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// If this node does not own the topic, or the disk fails.

@@ -2,12 +2,12 @@
 
 use std::{fmt, str::FromStr, sync::Arc};
 
+use osier_bucket::service::Buckets;
 use osier_core::{Entry, EntryHash, NodeId, Seq, SignedEntry, TopicId, Verified, WireEntry};
 use osier_session::{LogRow, Offloaded, RowPage, Source, View};
 use osier_store::Store;
 
 use crate::{
-    bucket::Buckets,
     causal::{
         CausalMark, self,
     },
@@ -123,7 +123,7 @@ impl LogReader {
         let (entries, done) = self.arrival(after, limit).await?;
         let after = entries.last().map_or(after, |(position, _)| *position);
         Ok(Page {
-            entries: entries.into_iter().map(|(at, it)| (Some(at), it)).collect(),
+            entries: entries.into_iter().map(|(at, entry)| (Some(at), entry)).collect(),
             next: Order::Arrival { after },
             done,
         })
@@ -151,7 +151,7 @@ impl LogReader {
             .await?;
         let after = entries.last().map_or(after, |(mark, _)| *mark);
         Ok(Page {
-            entries: entries.into_iter().map(|(_, it)| (None, it)).collect(),
+            entries: entries.into_iter().map(|(_, entry)| (None, entry)).collect(),
             next: Order::Time { after },
             done,
         })

@@ -3,7 +3,7 @@
 use osier_core::{Role, Ticket};
 use osier_runtime::{topic_record, topic_rule, topic_ticket};
 use osier_store::{Retention, TopicRecord};
-use osier_sync::Rule;
+use osier_policy::Rule;
 
 use crate::error::Result;
 

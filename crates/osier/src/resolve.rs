@@ -8,6 +8,7 @@ use crate::{error::Result, node::Osier, page};
 
 /// What a topic can be named by.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct TopicLabel {
     /// Matched whole or by its start.
     pub id: TopicId,
@@ -22,6 +23,7 @@ pub struct TopicLabel {
 
 /// Why a name means no single topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Unresolved<'a> {
     /// No topic fits.
     Unknown,
@@ -78,6 +80,7 @@ impl Osier {
     ///
     /// # Errors
     /// If the store cannot be read.
+    #[doc(hidden)]
     pub fn topic_labels(&self) -> Result<Vec<TopicLabel>> {
         let store = self.store()?;
         let mut labels = self.cached_labels(store.topics_version())?;

@@ -18,7 +18,43 @@ use crate::{
     topic::Topic,
 };
 
-/// A handle to a joined space, cheap to clone.
+/// Several topics that are joined with one ticket, like the channels of a server. The handle is cheap
+/// to clone.
+///
+/// A space is a topic of its own, the *control topic*, in which the owner lists the others. Members
+/// join each listed topic while [`Space::watch`] or [`Space::follow`] runs. Call one of them again
+/// after a restart, for each of [`Osier::spaces`].
+///
+/// ```
+/// # #[tokio::main]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+/// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
+/// use osier::SpaceEvent;
+///
+/// let space = node.create_space("our club").await?;
+/// for name in ["general", "random"] {
+///     space.add(&node.create_topic(name).await?).await?;
+/// }
+///
+/// let joined = member.join_space(&space.ticket()?).await?;
+/// let mut watch = joined.watch().await?;
+/// while let Some(event) = watch.next().await {
+///     if let SpaceEvent::Synced { topics, degraded, .. } = event {
+///         assert_eq!((topics, degraded.len()), (2, 0));
+///         break;
+///     }
+/// }
+/// for listed in joined.state().await?.topics {
+///     let topic = member.topic(listed.id)?;
+///     topic.publish(format!("hello, {}", listed.name)).await?;
+/// }
+/// # node.shutdown().await;
+/// # member.shutdown().await;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Debug, Clone)]
 pub struct Space {
     node: Osier,

@@ -7,12 +7,11 @@ use osier_core::{
     Coverage, DropReason, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId,
     Writing, limit::TICKET_ADDRESSES_MAX,
 };
-use osier_policy::{Rank, Standing};
+use osier_policy::{Rank, Rule, TrustList, TrustSource};
 use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_session::{Lsn, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
-use osier_store::{Store, TopicRecord};
-use osier_sync::{AccessList, Rule};
+use osier_store::TopicRecord;
 
 use crate::{
     error::{Error, Result},
@@ -25,7 +24,10 @@ use crate::{
     stream::Watch,
 };
 
-/// A handle to a joined topic, cheap to clone.
+/// A topic that this node has joined. The handle is cheap to clone.
+///
+/// Write with [`Topic::publish`]. Read with [`Topic::watch`], which goes on as entries arrive, or with
+/// [`Topic::page`]. Invite others with [`Topic::ticket`].
 #[derive(Debug, Clone)]
 pub struct Topic {
     pub(crate) inner: Arc<Inner>,
@@ -164,17 +166,17 @@ impl Topic {
 
     /// Addresses of the other archives, most recently reached first.
     fn archives(&self) -> Result<Vec<(NodeId, String)>> {
-        let trusted = self.trust_list()?;
+        let trust = self.read_trust()?;
         let is_archive = |node: NodeId| {
-            let mut trusted = trusted.iter();
-            trusted.any(|it| it.node == node && it.role == Some(Role::Archive))
+            let standing = trust.trusted(node);
+            standing.is_some_and(|standing| standing.role == Role::Archive)
         };
         let mut peers = self.inner.store()?.notes(self.id)?.peers;
         peers.retain(|peer| is_archive(peer.node));
         peers.sort_by_key(|peer| Reverse(peer.reached));
         let mut addresses = Vec::new();
         for peer in peers {
-            addresses.extend(peer.addresses.into_iter().map(|it| (peer.node, it)));
+            addresses.extend(peer.addresses.into_iter().map(|address| (peer.node, address)));
         }
         Ok(addresses)
     }
@@ -198,7 +200,7 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub async fn info_with_completion(&self) -> Result<(TopicInfo, Option<CompletionDetail>)> {
-        let (state, completion) = match self.inner.running() {
+        let (mut state, completion) = match self.inner.running() {
             Some(node) => node.state_in_detail(self.id).await.unzip(),
             None => (None, None),
         };
@@ -211,6 +213,9 @@ impl Topic {
             Ok((view.summary(), view.point(), view.hole_count(), own_seq))
         })
         .await?;
+        if let Some(state) = &mut state {
+            self.inner.buckets.add_upload_failure(self.id, state);
+        }
         let info = TopicInfo {
             id: self.id,
             name: self.name().to_owned(),
@@ -227,12 +232,35 @@ impl Topic {
             coverage: summary.coverage,
             end: Position::new(point.last),
             own_seq,
-            state: state.map(|state| self.with_upload_failure(state)),
+            state,
         };
         Ok((info, completion))
     }
 
-    /// Writes an entry of one item under the node's key. Durable when this returns.
+    /// Writes an entry of one item, signed with the node's key, and returns the entry's hash.
+    ///
+    /// The entry is on this node's disk when the call returns. It reaches the other members at once if
+    /// they are connected, and otherwise when they next sync. The content is any bytes that the
+    /// application likes. The entry's kind is [`Kind::APPLICATION`].
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// use osier::Bytes;
+    ///
+    /// let topic = node.create_topic("notes").await?;
+    /// let hash = topic.publish("some text").await?;
+    /// topic.publish(vec![0xff, 0x00]).await?;
+    ///
+    /// // One write for both: either both are stored, or neither is.
+    /// topic.publish_many(vec![Bytes::from("one"), Bytes::from("two")]).await?;
+    /// assert_eq!(topic.info().await?.entries, 4);
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// If it exceeds 1 MiB, this node may not write, or the disk fails. A node that has lost entries
@@ -288,7 +316,68 @@ impl Topic {
         Ok(node.ephemeral(self.id).await?)
     }
 
-    /// Streams the current state, then all entries after `from` and sync events, in order.
+    /// Streams the topic: first its current state, then all entries after `from` mixed with the events
+    /// that say how complete the history is. The stream goes on as new entries arrive.
+    ///
+    /// The confirmation comes in one of two ways. If the topic is synced already, it is in the first
+    /// event, [`SyncEvent::State`](crate::SyncEvent::State), and the stored entries follow it. Otherwise
+    /// [`SyncEvent::HistorySynced`](crate::SyncEvent::HistorySynced) comes later, after the entries that
+    /// it covers.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
+    /// use osier::{Event, Item, Kind, Position, SyncEvent};
+    ///
+    /// # let owners = node.create_topic("lobby").await?;
+    /// # owners.publish("hello").await?;
+    /// # let topic = member.join(&owners.ticket()?).await?;
+    /// let mut watch = topic.watch(Position::START).await?;
+    /// let mut messages = Vec::new();
+    /// let mut is_complete = false;
+    /// while let Some(event) = watch.next().await {
+    ///     match event {
+    ///         // Other kinds are the node's own records, such as grants.
+    ///         Event::Entry { entry, .. } if entry.header().kind() == Kind::APPLICATION => {
+    ///             // An item has no bytes if it was deleted.
+    ///             for bytes in entry.items().iter().filter_map(Item::bytes) {
+    ///                 messages.push(String::from_utf8_lossy(bytes).into_owned());
+    ///             }
+    ///         }
+    ///         Event::Sync(SyncEvent::State(state)) => {
+    ///             is_complete = state.synced.is_some_and(|synced| synced.coverage.is_complete());
+    ///         }
+    ///         Event::Sync(SyncEvent::HistorySynced(synced)) => {
+    ///             is_complete = synced.coverage.is_complete();
+    ///         }
+    ///         // The node keeps trying, and sends `HistorySynced` again when it succeeds.
+    ///         Event::Sync(
+    ///             SyncEvent::Behind { .. }
+    ///             | SyncEvent::Diverged { .. }
+    ///             | SyncEvent::HistorySyncFailed { .. },
+    ///         ) => is_complete = false,
+    ///         Event::Broken(error) => return Err(error.into()),
+    ///         _ => {}
+    ///     }
+    ///     // An application would redraw here, and go on.
+    ///     if is_complete && !messages.is_empty() {
+    ///         break;
+    ///     }
+    /// }
+    /// assert_eq!(messages, ["hello"]);
+    ///
+    /// // To go on after a restart without repeating an entry, save the cursor as text.
+    /// let saved = watch.cursor().to_string();
+    /// let from = topic.resume(saved.parse()?).await?;
+    /// let watch = topic.watch(from).await?;
+    /// # node.shutdown().await;
+    /// # member.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// If the node is offline, the position is beyond the log, or there are too many watchers.
@@ -320,7 +409,7 @@ impl Topic {
     }
 
     /// The raw sync events with their log positions, for indexers. Unlike [`Topic::watch`], this
-    /// includes an [`osier_status::SyncEvent::Appended`] for every durable range of entries.
+    /// includes an [`SyncEvent::Appended`](crate::SyncEvent::Appended) for every durable range of entries.
     ///
     /// # Errors
     /// If the node is offline, or there are too many watchers.
@@ -329,7 +418,37 @@ impl Topic {
         Ok(node.events(self.id).await?)
     }
 
-    /// Reads a page of at most `limit` entries.
+    /// Reads up to `limit` of the entries that this node holds now. A page of large entries may be
+    /// shorter, so [`Page::done`] says whether it is the last.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// use osier::{Order, TimeMark};
+    ///
+    /// # let topic = node.create_topic("notes").await?;
+    /// # for n in 0..5 { topic.publish(format!("note {n}")).await?; }
+    /// // By the authors' clocks, which gives the same order on every node.
+    /// let mut order = Order::Time { after: TimeMark::START };
+    /// let mut count = 0;
+    /// loop {
+    ///     let page = topic.page(order, 2).await?;
+    ///     for (_, entry) in &page.entries {
+    ///         println!("{} wrote {:?}", entry.header().author(), entry.items()[0].bytes());
+    ///         count += 1;
+    ///     }
+    ///     if page.done {
+    ///         break;
+    ///     }
+    ///     order = page.next;
+    /// }
+    /// assert_eq!(count, 5);
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
     /// If the cursor is beyond the log, or the store cannot be read.
@@ -343,7 +462,27 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub fn trust_list(&self) -> Result<Vec<Trusted>> {
-        trust_list(&self.inner.store()?, &self.ticket, &self.access_list()?)
+        let trust = self.read_trust()?;
+        let mut rows = Vec::new();
+        for (node, source) in trust.sources() {
+            let standing = trust.trusted(node);
+            rows.push(Trusted {
+                node,
+                rank: standing.map(|standing| standing.rank),
+                role: standing.map(|standing| standing.role),
+                source: match source {
+                    TrustSource::Own => "own",
+                    TrustSource::Grant => "grant",
+                    TrustSource::Owner => "owner",
+                },
+            });
+        }
+        Ok(rows)
+    }
+
+    fn read_trust(&self) -> Result<TrustList> {
+        let own = self.inner.store()?.trust(self.id)?.into_iter().map(trust_entry);
+        Ok(TrustList::read(self.owner(), own, &self.access_list()?))
     }
 
     /// Trusts a provider, on this node only. Durable when this returns.
@@ -426,38 +565,6 @@ fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
     best.fold(bare, |ticket, (_, (node, address))| {
         ticket.with_address(*node, address)
     })
-}
-
-pub(crate) fn trust_list(
-    store: &Store,
-    ticket: &Ticket,
-    access: &AccessList,
-) -> Result<Vec<Trusted>> {
-    let mut list: Vec<Trusted> = Vec::new();
-    let mut add = |node, standing: Option<(Rank, Role)>, source| {
-        // The first row for a node wins.
-        if list.iter().all(|it| it.node != node) {
-            let (rank, role) = standing.unzip();
-            list.push(Trusted {
-                node,
-                rank,
-                role,
-                source,
-            });
-        }
-    };
-    for row in store.trust(ticket.topic())? {
-        let (node, standing) = trust_entry(row);
-        add(node, standing, "own");
-    }
-    for (node, standing) in access.grants() {
-        add(node, Some((standing.rank, standing.role)), "grant");
-    }
-    if ticket.owner() != NodeId::NOBODY {
-        let owner = Standing::OWNER;
-        add(ticket.owner(), Some((owner.rank, owner.role)), "owner");
-    }
-    Ok(list)
 }
 
 #[cfg(test)]

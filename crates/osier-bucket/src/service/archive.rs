@@ -2,16 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use osier_bucket::{BucketError, Manifest, Uploaded};
-use osier_core::{Control, NodeId, Role, Ticket, Timestamp, limit::TICKET_BUCKETS_MAX};
+use osier_core::{NodeId, Role, Ticket, Timestamp, limit::TICKET_BUCKETS_MAX};
 use osier_runtime::{random_bytes, wall_clock};
 use tokio::time::timeout;
 
-use super::{BucketUrl, Destination, upload::Sent};
-use crate::{
-    error::{Error, Result},
-    topic::Topic,
-};
+use super::{BucketUrl, Destination, ServiceError, TopicBuckets, error::Result, upload::Sent};
+use crate::{BucketError, Manifest, Uploaded};
 
 /// How long a move waits for the bucket that it leaves.
 const MOVE_TIME_MAX: Duration = Duration::from_secs(10);
@@ -46,7 +42,7 @@ impl ArchiveReport {
         if manifest.marker.time.is_far_ahead_of(wall_clock()) {
             faults.push(
                 "its head is dated in the future, so other nodes refuse it; check this clock and \
-                 its writer's, and run `osier archive` there"
+                 its writer's, and archive the topic again there"
                     .to_owned(),
             );
         }
@@ -67,29 +63,25 @@ impl ArchiveReport {
     }
 }
 
-impl Topic {
-    /// Uploads the history to a bucket, and keeps it up to date whenever this node runs. Tickets
-    /// then name the bucket. `None` means the present destination.
-    ///
-    /// # Errors
-    /// If this node lacks part of the history, or the bucket fails. The next call resumes.
+impl TopicBuckets {
+    /// Uploads the history now, and makes `to` the destination. `None` means the present one.
     pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
-        let buckets = &self.inner.buckets;
+        let buckets = &self.buckets;
         let uploads = self.uploads();
         let mut sent = uploads.sent.lock().await;
         let former = self.destination();
         let destination = if let Some(to) = &to {
             to.clone()
         } else {
-            let present = self.destination()?.ok_or(Error::NoBucket(self.id()))?;
+            let present = self.destination()?.ok_or(ServiceError::NoBucket(self.id()))?;
             self.require_present(&present)?;
             present
         };
         let uploaded = self.upload_now(&destination, &mut sent).await;
         // A bucket that is ahead is this node's own, and the node now reads it there.
-        if to.is_some() && matches!(uploaded, Ok(_) | Err(Error::Bucket(BucketError::Ahead(_)))) {
-            buckets.home.set_destination(self.id(), to.as_ref())?;
-            self.inner.start_uploads();
+        if to.is_some() && matches!(uploaded, Ok(_) | Err(ServiceError::Bucket(BucketError::Ahead(_)))) {
+            buckets.choices.set_destination(self.id(), to.as_ref())?;
+            buckets.start_uploads();
             self.record_move(former.ok().flatten(), &destination).await;
         }
         let Uploaded {
@@ -113,13 +105,13 @@ impl Topic {
             if present.load_successor(self.id()).await != Ok(None) {
                 present.save_successor(self.id(), None).await?;
             }
-            if let Some(former) = former.filter(|it| it.url != to.url) {
+            if let Some(former) = former.filter(|former| former.url != to.url) {
                 self.require_present(&former)?;
                 let left = self.recovery(&former)?;
                 let url = to.url.to_string();
                 left.save_successor(self.id(), Some(&url)).await?;
             }
-            Ok::<_, Error>(())
+            Ok::<_, ServiceError>(())
         });
         // The former bucket's failure is often the reason for the move.
         if !matches!(recorded.await, Ok(Ok(()))) {
@@ -127,12 +119,9 @@ impl Topic {
         }
     }
 
-    /// Undoes [`Topic::archive`], and returns the former destination. Its objects stay.
-    ///
-    /// # Errors
-    /// If there is none, the node's settings require one, or the disk fails.
+    /// Undoes [`Self::archive`], and returns the former destination.
     pub async fn stop_archiving(&self) -> Result<Destination> {
-        let buckets = &self.inner.buckets;
+        let buckets = &self.buckets;
         let uploads = self.uploads();
         let mut sent = uploads.sent.lock().await;
         if buckets.settings.destination.is_some() && self.role() == Role::Archive {
@@ -140,7 +129,6 @@ impl Topic {
             return Err(BucketError::Invalid(why.to_owned()).into());
         }
         if self
-            .inner
             .store()?
             .offloading_topics()?
             .contains(&self.id())
@@ -156,57 +144,42 @@ impl Topic {
                 url: url.parse()?,
                 read_url: None,
             },
-            (None, None) => return Err(Error::NoBucket(self.id())),
+            (None, None) => return Err(ServiceError::NoBucket(self.id())),
         };
         if self.owner() == buckets.me && named.is_some() {
-            self.name_bucket(buckets.me, None).await?;
+            self.announce(None).await?;
         }
         *sent = Sent::default();
         self.forget_upload_failures();
-        buckets.home.set_destination(self.id(), None)?;
+        buckets.choices.set_destination(self.id(), None)?;
         Ok(former)
     }
 
-    /// Tells all members where `writer` keeps the history, or with `None` that it no longer does.
-    ///
-    /// # Errors
-    /// As [`Topic::grant`].
-    pub async fn name_bucket(&self, writer: NodeId, url: Option<&BucketUrl>) -> Result<()> {
-        let url = url.map(BucketUrl::to_string);
-        self.publish_control(&Control::Bucket { writer, url })
-            .await?;
-        Ok(())
-    }
-
-    /// Verifies this node's copy, or else the owner's, or else another writer's, optionally at
-    /// another `url`. Unless `full` is set, it downloads one random block of each segment.
-    ///
-    /// # Errors
-    /// If there is no bucket, it fails, or its manifest is missing or corrupt.
+    /// Verifies this node's copy, or else the owner's, or else another writer's.
     pub async fn check_archive(
         &self,
         url: Option<&BucketUrl>,
         full: bool,
     ) -> Result<ArchiveReport> {
-        let buckets = &self.inner.buckets;
-        let known = self.buckets()?;
-        let preference = |it: &NodeId| (*it == buckets.me, *it == self.owner());
+        let buckets = &self.buckets;
+        let known = self.urls()?;
+        let preference = |writer: &NodeId| (*writer == buckets.me, *writer == self.owner());
         let writer = known
             .keys()
             .copied()
             .max_by_key(preference)
             .unwrap_or(self.owner());
         let chosen = url.cloned().or(buckets.chosen(self.id(), writer)?);
-        let (url, archive) = match (chosen, known.get(&writer)) {
+        let (url, copy) = match (chosen, known.get(&writer)) {
             (Some(url), _) => (
                 url.to_string(),
                 buckets.open_trusted(&self.ticket, writer, &url)?,
             ),
             (None, Some(url)) => (url.clone(), buckets.open_named(&self.ticket, writer, url)?),
-            (None, None) => return Err(Error::NoBucket(self.id())),
+            (None, None) => return Err(ServiceError::NoBucket(self.id())),
         };
         let sample = usize::from_le_bytes(random_bytes()?);
-        let checked = archive.check((!full).then_some(sample)).await?;
+        let checked = copy.check((!full).then_some(sample)).await?;
         let mut report = ArchiveReport::new(url, writer, &checked.manifest, checked.read_bytes);
         report
             .faults
@@ -215,10 +188,10 @@ impl Topic {
     }
 
     /// Names this topic's buckets in a ticket, as far as they fit.
-    pub(crate) fn with_buckets(&self, mut ticket: Ticket) -> Result<Ticket> {
-        let mut buckets = Vec::from_iter(self.buckets()?);
+    pub fn name_in(&self, mut ticket: Ticket) -> Result<Ticket> {
+        let mut buckets = Vec::from_iter(self.urls()?);
         // A new member trusts only the owner at first.
-        buckets.sort_by_key(|(writer, _)| (*writer != self.owner(), *writer != self.inner.id()));
+        buckets.sort_by_key(|(writer, _)| (*writer != self.owner(), *writer != self.buckets.me));
         for (writer, url) in buckets.iter().take(TICKET_BUCKETS_MAX) {
             ticket = ticket.with_bucket(*writer, url)?;
         }
@@ -226,15 +199,15 @@ impl Topic {
     }
 
     /// Each writer's URL for readers, this node's included.
-    fn buckets(&self) -> Result<BTreeMap<NodeId, String>> {
+    fn urls(&self) -> Result<BTreeMap<NodeId, String>> {
         let mut buckets = self.named_buckets()?;
-        if self.owner() != self.inner.id() {
+        if self.owner() != self.buckets.me {
             // Only the owner can withdraw a bucket, so this one may be abandoned.
-            buckets.remove(&self.inner.id());
+            buckets.remove(&self.buckets.me);
         }
         buckets.extend(
             self.destination()?
-                .map(|it| (self.inner.id(), it.announced().to_owned())),
+                .map(|own| (self.buckets.me, own.announced().to_owned())),
         );
         Ok(buckets)
     }
@@ -244,6 +217,6 @@ impl Topic {
     }
 
     pub(super) fn destination(&self) -> Result<Option<Destination>> {
-        self.inner.buckets.destination(self.id(), self.role())
+        self.buckets.destination(self.id(), self.role())
     }
 }

@@ -2,28 +2,14 @@
 //!
 //! They are kept outside the store, so that no ticket or backup can bring consent with it.
 
-use std::{
-    fmt,
-    fs::{
-        File, self,
-    },
-    io::{
-        Write, self,
-    },
-    path::{Path, PathBuf},
-    str::FromStr,
-};
+use std::{fmt, fs::{self, File}, io::{self, Write}, path::{Path, PathBuf}, str::FromStr};
 
-use osier_bucket::{BucketError, Location};
 use osier_core::{NodeId, Ticket, TopicId, check_bucket_url};
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::DeserializeOwned};
 
-use crate::{
-    error::{Error, Result},
-    feature,
-    home::Home,
-};
+use super::{ServiceError, error::Result};
+use crate::{BucketError, Location};
 
 const DESTINATION: &str = "destination";
 const SOURCE: &str = "source";
@@ -40,7 +26,7 @@ impl FromStr for BucketUrl {
 
     fn from_str(text: &str) -> Result<Self, BucketError> {
         let location: Location = text.parse()?;
-        check_bucket_url(location.as_str()).map_err(|it| BucketError::Invalid(it.to_string()))?;
+        check_bucket_url(location.as_str()).map_err(|error| BucketError::Invalid(error.to_string()))?;
         Ok(Self(location))
     }
 }
@@ -76,7 +62,7 @@ pub struct Destination {
 
 impl Destination {
     /// The URL for tickets and grants.
-    pub(crate) fn announced(&self) -> &str {
+    pub(super) fn announced(&self) -> &str {
         self.read_url.as_ref().unwrap_or(&self.url).0.as_str()
     }
 }
@@ -88,34 +74,40 @@ pub(super) struct Source {
     pub(super) url: BucketUrl,
 }
 
-impl Home {
-    /// Lets the node read a topic at `url`, with its own files and credentials, and returns the
-    /// ticket to join with. Unless the ticket names `url`, it stands for the ticket's only bucket,
-    /// or else for the owner's.
-    ///
-    /// # Errors
-    /// If the data directory cannot be written, or this build lacks the feature `object-storage`.
-    pub fn allow_bucket(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
-        feature::OBJECT_STORAGE.require("using a bucket")?;
+/// The directory that holds one node's choices.
+#[derive(Debug)]
+pub struct Choices {
+    dir: PathBuf,
+}
+
+impl Choices {
+    pub fn in_data_dir(data_dir: &Path) -> Self {
+        Self {
+            dir: data_dir.join("buckets"),
+        }
+    }
+
+    /// Records the operator's consent to read a topic at `url`, and returns a ticket that names
+    /// the bucket.
+    pub fn allow(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
         let named: Vec<_> = ticket.buckets().collect();
-        let meant = named
-            .iter()
-            .find(|it| it.1 == url.0.as_str() || named.len() == 1);
-        let writer = meant.map_or(ticket.owner(), |it| it.0);
+        let same_url = named.iter().find(|(_, named)| *named == url.0.as_str());
+        let writer = match (same_url, &named[..]) {
+            (Some((writer, _)), _) | (None, [(writer, _)]) => *writer,
+            (None, _) => ticket.owner(),
+        };
         let source = Source {
             writer,
             url: url.clone(),
         };
-        self.create()?;
         write(&self.choice_path(ticket.topic(), SOURCE), &source)?;
-        if named.iter().any(|it| it.0 == writer) {
+        if named.iter().any(|(named, _)| *named == writer) {
             return Ok(ticket.clone());
         }
         Ok(ticket.clone().with_bucket(writer, url.0.as_str())?)
     }
 
-    /// Whether [`Topic::archive`](crate::Topic::archive) has given the topic a bucket.
-    pub fn has_bucket(&self, topic: TopicId) -> bool {
+    pub fn has_destination(&self, topic: TopicId) -> bool {
         matches!(self.destination(topic), Ok(Some(_)))
     }
 
@@ -129,15 +121,18 @@ impl Home {
 
     pub(super) fn set_destination(&self, topic: TopicId, to: Option<&Destination>) -> Result<()> {
         let path = self.choice_path(topic, DESTINATION);
-        to.map_or_else(|| remove(&path), |to| write(&path, to))
+        match to {
+ Some(to) => write(&path, to),
+ None => remove(&path),
+ }
     }
 
     pub(super) fn has_destinations(&self) -> bool {
-        let mut files = fs::read_dir(self.choices_dir())
+        let mut files = fs::read_dir(&self.dir)
             .into_iter()
             .flatten()
             .flatten();
-        files.any(|file| file.path().extension().is_some_and(|it| it == DESTINATION))
+        files.any(|file| file.path().extension().is_some_and(|extension| extension == DESTINATION))
     }
 
     /// A list that cannot be read counts as naming every directory, which is the careful reading.
@@ -154,31 +149,27 @@ impl Home {
             return Ok(());
         }
         urls.push(url.clone());
-        write(&self.choices_dir().join(WRITTEN), &urls)
+        write(&self.dir.join(WRITTEN), &urls)
     }
 
     fn written(&self) -> Result<Vec<BucketUrl>> {
-        Ok(read(&self.choices_dir().join(WRITTEN))?.unwrap_or_default())
+        Ok(read(&self.dir.join(WRITTEN))?.unwrap_or_default())
     }
 
-    pub(super) fn forget_buckets(&self, topic: TopicId) -> Result<()> {
+    pub(super) fn forget(&self, topic: TopicId) -> Result<()> {
         self.set_destination(topic, None)?;
         remove(&self.choice_path(topic, SOURCE))
     }
 
     fn choice_path(&self, topic: TopicId, extension: &str) -> PathBuf {
-        self.choices_dir().join(format!("{topic}.{extension}"))
-    }
-
-    fn choices_dir(&self) -> PathBuf {
-        self.dir().join("buckets")
+        self.dir.join(format!("{topic}.{extension}"))
     }
 }
 
 fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     match fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
-        read => read.map_err(|cause| Error::file("read", path, cause)),
+        read => read.map_err(|cause| ServiceError::file("read", path, cause)),
     }
 }
 
@@ -193,12 +184,12 @@ fn write(path: &Path, value: &impl Serialize) -> Result<()> {
         fs::rename(fresh, path)?;
         osier_fs::sync_parent(path)
     };
-    replace().map_err(|cause| Error::file("write", path, cause))
+    replace().map_err(|cause| ServiceError::file("write", path, cause))
 }
 
 fn remove(path: &Path) -> Result<()> {
     match fs::remove_file(path) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.map_err(|cause| Error::file("remove", path, cause)),
+        removed => removed.map_err(|cause| ServiceError::file("remove", path, cause)),
     }
 }

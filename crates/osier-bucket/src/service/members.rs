@@ -6,7 +6,7 @@ use osier_core::{KnownPeer, NodeId, Note, Timestamp, TopicId};
 use osier_store::{Batch, Store};
 use serde::{Deserialize, Serialize};
 
-use crate::error::Result;
+use super::error::Result;
 
 /// The most recently reached members are kept. The others find the node at its old port.
 const MEMBERS_MAX: usize = 64;

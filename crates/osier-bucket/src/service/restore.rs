@@ -1,30 +1,20 @@
 //! Rebuilds a lost node from its key and its bucket (`BKT-7`).
 
-use std::{path::Path, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use osier_bucket::{Bucket, BucketError, Recovery};
-use osier_core::{NodeId, Role, Timestamp, TopicId};
+use osier_core::{NodeId, NodeSecret, Role, Timestamp, TopicId};
 use osier_runtime::{NodeError, topic_ticket};
 use osier_status::{BucketOutcome, CommandError, TopicPhase};
 use osier_store::{TopicRecord, TrustRow};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{BucketUrl, Destination, members::Members};
-use crate::{
-    builder::Builder,
-    error::{Error, Result},
-    home::{
-        Home, self,
-    },
-    node::Osier,
-    page::blocking,
-    topic::Topic,
-};
+use super::{BucketSettings, BucketUrl, Buckets, Destination, ServiceError, TopicBuckets, error::{Result, blocking}, members::Members};
+use crate::{Bucket, BucketError, Recovery};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// One result of [`Builder::restore`].
+/// A topic that was restored from a bucket.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct RestoredTopic {
@@ -53,32 +43,32 @@ pub(super) struct RecoveryRecord {
 }
 
 impl RecoveryRecord {
-    pub(super) fn of(topic: &Topic, destination: &Destination) -> Result<Self> {
-        let store = topic.inner.store()?;
+    pub(super) fn of(topic: &TopicBuckets, destination: &Destination) -> Result<Self> {
+        let store = topic.store()?;
         let id = topic.id();
         Ok(Self {
-            topic: store.topic(id)?.ok_or(Error::UnknownTopic(id))?,
+            topic: store.topic(id)?.ok_or(ServiceError::UnknownTopic(id))?,
             trust: store
                 .trust(id)?
                 .iter()
-                .map(|it| (it.node, it.rank, it.role))
+                .map(|row| (row.node, row.rank, row.role))
                 .collect(),
             read_url: destination.read_url.clone(),
         })
     }
 
     /// Joins the topic with a ticket that names the node's own bucket.
-    fn install(self, osier: &Osier, url: BucketUrl, members: Members) -> Result<Topic> {
+    fn install(self, buckets: &Arc<Buckets>, url: BucketUrl, members: Members) -> Result<TopicBuckets> {
         let Self {
             mut topic,
             trust,
             read_url,
         } = self;
-        let store = osier.store()?;
+        let store = buckets.store()?;
         let destination = Destination { url, read_url };
-        let ticket = topic_ticket(&topic)?.with_bucket(osier.id(), destination.announced())?;
+        let ticket = topic_ticket(&topic)?.with_bucket(buckets.me, destination.announced())?;
         let id = ticket.topic();
-        osier.home().set_destination(id, Some(&destination))?;
+        buckets.choices.set_destination(id, Some(&destination))?;
         match store.topic(id)? {
             // An existing store's settings may be newer than the bucket's, but its history older.
             Some(known) => topic = known,
@@ -92,71 +82,55 @@ impl RecoveryRecord {
         store.set_topic(id, &topic)?;
         members.install(&store, id)?;
         store.lose_completeness(&[id].into())?;
-        osier.topic(id)
+        buckets.stored_topic(&topic)
     }
 }
 
-impl Builder {
-    /// Restores every topic that a node archived at `url`, with its settings, and returns the
-    /// result of each. `key` is a copy of the node's key file, unless the data directory has it.
-    /// The bucket is only read, and a second call resumes the first.
-    ///
-    /// # Errors
-    /// If the bucket fails or has nothing of this node, or the directory belongs to another node.
-    pub async fn restore(
-        self,
-        url: &BucketUrl,
-        key: Option<&Path>,
-    ) -> Result<Vec<Result<RestoredTopic>>> {
-        let home = Home::at(&self.data_dir);
-        let secret = home::read_key_copy(key.unwrap_or(&home.key_path()))?;
-        let bucket = Bucket::open(&url.0, self.buckets.credentials())?;
-        let records = load_records(&Recovery::new(&bucket, &secret)?).await?;
+/// The topics that a node has archived at one URL, ready to be restored.
+#[derive(Debug)]
+pub struct Restore {
+    url: BucketUrl,
+    /// One topic that cannot be read does not hide the others.
+    records: Vec<Result<(RecoveryRecord, Members)>>,
+}
+
+impl Restore {
+    /// Reads the node's recovery records. Fails if there are none.
+    pub async fn find(url: &BucketUrl, settings: &BucketSettings, secret: &NodeSecret) -> Result<Self> {
+        let bucket = Bucket::open(&url.0, settings.credentials())?;
+        let recovery = Recovery::new(&bucket, secret)?;
+        let mut records = Vec::new();
+        for record in recovery.load::<RecoveryRecord>().await? {
+            let with_members = async {
+                let record = record?;
+                let topic = topic_ticket(&record.topic)?.topic();
+                let members = recovery.load_members(topic).await?;
+                Ok((record, members.unwrap_or_default()))
+            };
+            records.push(with_members.await);
+        }
         if records.is_empty() {
-            let why = format!(
-                "node {} has archived nothing at {url}",
-                secret.node_id().short()
-            );
+            let node = secret.node_id().short();
+            let why = format!("node {node} has archived nothing at {url}");
             return Err(BucketError::Invalid(why).into());
         }
-        home.adopt_key(&secret)?;
-        let osier = self.isolated().open().await?;
-        let restored = osier.restore_topics(url, records).await;
-        osier.shutdown().await;
-        restored
+        Ok(Self {
+            url: url.clone(),
+            records,
+        })
     }
-}
 
-/// One topic that cannot be read does not hide the others.
-async fn load_records(recovery: &Recovery) -> Result<Vec<Result<(RecoveryRecord, Members)>>> {
-    let mut loaded = Vec::new();
-    for record in recovery.load::<RecoveryRecord>().await? {
-        let with_members = async {
-            let record = record?;
-            let members = recovery
-                .load_members(topic_ticket(&record.topic)?.topic())
-                .await?;
-            Ok((record, members.unwrap_or_default()))
-        };
-        loaded.push(with_members.await);
-    }
-    Ok(loaded)
-}
-
-impl Osier {
-    async fn restore_topics(
-        &self,
-        url: &BucketUrl,
-        records: Vec<Result<(RecoveryRecord, Members)>>,
-    ) -> Result<Vec<Result<RestoredTopic>>> {
+    /// Restores each topic into a node that was opened offline.
+    pub async fn run(self, buckets: &Arc<Buckets>) -> Vec<Result<RestoredTopic>> {
         let mut topics = Vec::new();
         let mut results = Vec::new();
-        for record in records {
-            let osier = self.clone();
-            let url = url.clone();
+        // All topics are stored before the node starts, because it opens only those that it finds.
+        for record in self.records {
+            let buckets = Arc::clone(buckets);
+            let url = self.url.clone();
             let install = move || {
                 let (record, members) = record?;
-                record.install(&osier, url, members)
+                record.install(&buckets, url, members)
             };
             match blocking(install).await {
                 Ok(topic) => topics.push(topic),
@@ -164,41 +138,41 @@ impl Osier {
             }
         }
         for topic in topics {
-            results.push(topic.until_restored(url).await);
+            results.push(topic.until_restored(&self.url).await);
         }
-        Ok(results)
+        results
     }
 }
 
-impl Topic {
+impl TopicBuckets {
     /// Where uploads went after they left this bucket, unless it has been copied to that place.
     async fn successor_of(&self, url: &BucketUrl) -> Result<Option<String>> {
         let url = url.clone();
         let read_url = None;
         let here = Destination { url, read_url };
         let successor = self.recovery(&here)?.load_successor(self.id()).await?;
-        Ok(successor.filter(|it| *it != here.url.to_string()))
+        Ok(successor.filter(|successor| *successor != here.url.to_string()))
     }
 
     async fn until_restored(&self, url: &BucketUrl) -> Result<RestoredTopic> {
-        let node = self.inner.node().await?;
-        let name = self.name().to_owned();
+        let node = self.node().await?;
+        let name = self.ticket.name().to_owned();
         let (entries, verified) = loop {
-            let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
-            let own = state.buckets.into_iter().find(|it| it.writer == node.id());
+            let state = node.state(self.id()).await.ok_or(ServiceError::Stopped)?;
+            let own = state.buckets.into_iter().find(|bucket| bucket.writer == node.id());
             let by_peer = state.phase == TopicPhase::Diverged
                 || state
                     .synced
-                    .is_some_and(|it| it.as_of.is_none() && it.coverage.reaches(&state.coverage));
+                    .is_some_and(|synced| synced.as_of.is_none() && synced.coverage.reaches(&state.coverage));
             // A slow read is reported as failed while it goes on.
-            let is_trying = own.as_ref().is_some_and(|it| it.retry_ms == Some(0));
-            match own.as_ref().map(|it| it.outcome) {
+            let is_trying = own.as_ref().is_some_and(|bucket| bucket.retry_ms == Some(0));
+            match own.as_ref().map(|bucket| bucket.outcome) {
                 _ if state.has_everything || by_peer => break (state.entries, None),
                 Some(BucketOutcome::Verified) => break (state.entries, own),
                 Some(BucketOutcome::Unread | BucketOutcome::Reading) => sleep(POLL_INTERVAL).await,
                 Some(BucketOutcome::Failed) if is_trying => sleep(POLL_INTERVAL).await,
                 Some(BucketOutcome::Failed) | None => {
-                    let problem = own.and_then(|it| it.problem);
+                    let problem = own.and_then(|bucket| bucket.problem);
                     let mut why =
                         problem.unwrap_or_else(|| "the owner has withdrawn its bucket".to_owned());
                     if state.entries > 0 {
@@ -207,7 +181,7 @@ impl Topic {
                             state.entries
                         );
                     }
-                    return Err(Error::NotRestored { name, why });
+                    return Err(ServiceError::NotRestored { name, why });
                 }
             }
         };
@@ -216,7 +190,7 @@ impl Topic {
                 "its uploads have moved to {successor}, so restore from there; the {entries} entries \
                  from here are kept"
             );
-            return Err(Error::NotRestored { name, why });
+            return Err(ServiceError::NotRestored { name, why });
         }
         // A bucket speaks of the past. If no other archive can speak of the present, restoring is
         // the operator's decision that the bucket and the members have all there is.
@@ -228,12 +202,12 @@ impl Topic {
                 Err(error) => return Err(error.into()),
             }
         }
-        let completion = self.completion().await.ok_or(Error::Stopped)?;
+        let completion = self.completion().await?.ok_or(ServiceError::Stopped)?;
         Ok(RestoredTopic {
             id: self.id(),
             name,
             entries,
-            as_of: verified.and_then(|it| it.as_of),
+            as_of: verified.and_then(|bucket| bucket.as_of),
             declared,
             recovering: completion.is_recovering,
         })

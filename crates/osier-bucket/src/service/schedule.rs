@@ -2,17 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use osier_bucket::Audit;
-use tokio::{
-    sync::Semaphore,
-    time::{sleep, timeout},
-};
+use tokio::{sync::Semaphore, time::{sleep, timeout}};
 
-use super::rounds::Rounds;
-use crate::{
-    node::{Inner, Osier},
-    topic::Topic,
-};
+use super::{Buckets, TopicBuckets, error::Result, rounds::Rounds};
+use crate::Audit;
 
 /// How long a shutdown waits for its upload. The next start sends the rest.
 const LAST_UPLOAD_MAX: Duration = Duration::from_secs(5);
@@ -20,35 +13,29 @@ const LAST_UPLOAD_MAX: Duration = Duration::from_secs(5);
 /// Topics that upload at once. Each may hold a few segments in memory.
 const UPLOADS_MAX: usize = 4;
 
-impl Inner {
+impl Buckets {
     /// Does nothing unless the node is online and some topic has a destination.
-    pub(crate) fn start_uploads(self: &Arc<Self>) {
-        let buckets = &self.buckets;
-        let node = Arc::downgrade(self);
-        if !buckets.is_online
-            || buckets.settings.destination.is_none() && !buckets.home.has_destinations()
-        {
+    pub fn start_uploads(self: &Arc<Self>) {
+        let has_destination = self.settings.destination.is_some() || self.choices.has_destinations();
+        if !self.is_online || !has_destination {
             return;
         }
-        let interval = buckets.settings.interval;
+        let buckets = Arc::clone(self);
         let repeat = async move {
             let mut rounds = Rounds::default();
             let turns = Arc::new(Semaphore::new(UPLOADS_MAX));
-            while let Some(inner) = node.upgrade() {
-                Osier { inner }.start_round(&mut rounds, &turns, Audit::Daily);
-                rounds.run_until(sleep(interval)).await;
+            // An application may drop the node without shutting it down.
+            while buckets.host().is_ok() {
+                buckets.start_round(&mut rounds, &turns, Audit::Daily);
+                rounds.run_until(sleep(buckets.settings.interval)).await;
             }
         };
-        buckets
-            .schedule
-            .lock()
-            .get_or_insert_with(|| tokio::spawn(repeat));
+        let mut task = self.upload_task.lock();
+        task.get_or_insert_with(|| tokio::spawn(repeat));
     }
-}
 
-impl Osier {
-    pub(crate) async fn finish_uploads(&self) {
-        let Some(task) = self.inner.buckets.schedule.lock().take() else {
+    pub(super) async fn finish_uploads(self: &Arc<Self>) {
+        let Some(task) = self.upload_task.lock().take() else {
             return;
         };
         task.abort();
@@ -61,17 +48,24 @@ impl Osier {
         }
     }
 
-    fn start_round(&self, rounds: &mut Rounds, turns: &Arc<Semaphore>, audit: Audit) {
+    fn start_round(self: &Arc<Self>, rounds: &mut Rounds, turns: &Arc<Semaphore>, audit: Audit) {
         let topics = self.topics();
-        self.health("upload", "").record("cannot upload", &topics);
+        let health = self.problems.health("upload", None, "");
+        health.record("cannot upload", &topics);
         for topic in topics.unwrap_or_default() {
             rounds.start(topic.id(), upload(topic, Arc::clone(turns), audit));
         }
     }
+
+    fn topics(self: &Arc<Self>) -> Result<Vec<TopicBuckets>> {
+        let records = self.store()?.topics()?;
+        let topics = records.iter().map(|(_, record)| self.stored_topic(record));
+        topics.collect()
+    }
 }
 
 /// Between the steps of an audit, other topics get their turn.
-async fn upload(topic: Topic, turns: Arc<Semaphore>, audit: Audit) {
+async fn upload(topic: TopicBuckets, turns: Arc<Semaphore>, audit: Audit) {
     loop {
         let _turn = turns.acquire().await;
         if !topic.refresh_archive(audit).await {

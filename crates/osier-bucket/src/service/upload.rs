@@ -1,31 +1,18 @@
-//! Carries out a topic's uploads. `osier_bucket` decides what to send.
+//! Carries out a topic's uploads. [`Uploader`] decides what to send.
 
-use std::{
-    collections::BTreeMap,
-    pin::pin,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
-use osier_bucket::{
-    Audit, BucketError, Log, Recovery, Revocation, Statement, Upload, Uploaded, Uploader,
-};
 use osier_core::{Completeness, Control, TopicId, Writing};
-use osier_runtime::BucketSnapshot;
+use osier_runtime::{BucketSnapshot, Health};
 use osier_session::{Source, View, ViewError};
 use osier_status::{BucketOutcome, BucketState, TopicPhase, TopicState};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Destination, members::Members, restore::RecoveryRecord};
-use crate::{
-    error::{Error, Result},
-    node::Inner,
-    problem::{guarded, with_hint},
-    topic::Topic,
-};
+use super::{Buckets, Destination, ServiceError, TopicBuckets, error::{Result, catching_panics}, members::Members, restore::RecoveryRecord};
+use crate::{Audit, BucketError, Log, Recovery, Revocation, Statement, Upload, Uploaded, Uploader};
 
-/// How long an explicit upload waits for the other archives to answer: their search, and a moment.
+/// How long an explicit upload waits for the other archives to answer: the wait for providers, and a moment.
 const VERDICT_WAIT_MAX: Duration = Duration::from_secs(6);
 
 const VERDICT_POLL: Duration = Duration::from_millis(100);
@@ -61,22 +48,34 @@ struct Records {
     members: Option<Members>,
 }
 
-/// The node's store, without keeping it open while a request hangs.
-struct WeakStore(Weak<Inner>);
-
-impl Source for WeakStore {
+/// Takes the store anew for each snapshot, so that a request that hangs does not keep it open.
+impl Source for Buckets {
     fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError> {
-        let node = self.0.upgrade().ok_or(Error::Stopped);
-        let store = node.and_then(|node| node.store());
-        let stopped = |error: Error| ViewError {
+        let stopped = |error: ServiceError| ViewError {
             doing: "taking a snapshot",
             cause: error.to_string(),
         };
-        store.map_err(stopped)?.view(topic)
+        self.store().map_err(stopped)?.view(topic)
     }
 }
 
-impl Topic {
+impl Buckets {
+    /// Adds a failing upload to the engine's state, which knows only of reads.
+    pub fn add_upload_failure(&self, topic: TopicId, state: &mut TopicState) {
+        let Some(uploads) = self.uploads.lock().get(&topic).cloned() else {
+            return;
+        };
+        let Some(failure) = uploads.failure.lock().clone() else {
+            return;
+        };
+        state.buckets.retain(|bucket| {
+            bucket.writer != failure.writer || bucket.outcome != BucketOutcome::Unread
+        });
+        state.buckets.push(failure);
+    }
+}
+
+impl TopicBuckets {
     /// Uploads and audits everything, as a person has asked.
     pub(super) async fn upload_now(&self, to: &Destination, sent: &mut Sent) -> Result<Uploaded> {
         // A failure below may leave the topic announced elsewhere, which the schedule then undoes.
@@ -101,7 +100,7 @@ impl Topic {
             Ok(None) => return false,
             Ok(Some(destination)) => destination,
             Err(error) => {
-                self.upload_health("").fail(with_hint(&error));
+                self.upload_health("").fail(self.buckets.explain(&error));
                 return false;
             }
         };
@@ -110,22 +109,22 @@ impl Topic {
         let Ok(mut sent) = uploads.sent.try_lock() else {
             return false;
         };
-        let result = guarded(self.upload_changes(&destination, &mut sent, audit)).await;
+        let result = catching_panics(self.upload_changes(&destination, &mut sent, audit)).await;
         self.report_upload(&destination, result.as_ref().err());
         let stranded = sent.uploader.as_ref().and_then(Uploader::stranded);
         match stranded {
             None => self.upload_health("stranded").succeed(),
             Some(path) => self.upload_health("stranded").warn(format_args!(
-                "{path} in the bucket has entries that this node lacks, and no head lists it; see \
-                 \"Repair\" in docs/guide/bucket.md"
+                "{path} in the bucket has entries that this node lacks, and no head lists it; {}",
+ self.buckets.advice.repair_bucket
             )),
         }
         result.unwrap_or(false)
     }
 
-    pub(super) fn report_upload(&self, to: &Destination, error: Option<&Error>) {
+    pub(super) fn report_upload(&self, to: &Destination, error: Option<&ServiceError>) {
         *self.uploads().failure.lock() = error.map(|error| BucketState {
-            writer: self.inner.id(),
+            writer: self.buckets.me,
             url: to.url.to_string(),
             outcome: BucketOutcome::Failed,
             as_of: None,
@@ -138,10 +137,10 @@ impl Topic {
         let Some(error) = error else {
             return health.succeed();
         };
-        let text = format!("cannot upload to {}: {}", to.url, with_hint(error));
+        let text = format!("cannot upload to {}: {}", to.url, self.buckets.explain(error));
         match error {
             // The topic's own status says what these wait for.
-            Error::Bucket(BucketError::Incomplete | BucketError::Changed) => health.warn(text),
+            ServiceError::Bucket(BucketError::Incomplete | BucketError::Changed) => health.warn(text),
             _ => health.fail(text),
         }
     }
@@ -149,23 +148,11 @@ impl Topic {
     /// Forgets the failures of a destination that is given up.
     pub(super) fn forget_upload_failures(&self) {
         *self.uploads().failure.lock() = None;
-        self.inner.problems.forget(self.id(), Some(PART));
-    }
-
-    /// Adds a failing upload to the engine's state, which knows only of reads.
-    pub(crate) fn with_upload_failure(&self, mut state: TopicState) -> TopicState {
-        let uploads = self.inner.buckets.uploads.lock().get(&self.id()).cloned();
-        if let Some(failure) = uploads.and_then(|it| it.failure.lock().clone()) {
-            state
-                .buckets
-                .retain(|it| it.writer != failure.writer || it.outcome != BucketOutcome::Unread);
-            state.buckets.push(failure);
-        }
-        state
+        self.buckets.problems.forget(self.id(), Some(PART));
     }
 
     pub(super) fn uploads(&self) -> Arc<Uploads> {
-        let mut uploads = self.inner.buckets.uploads.lock();
+        let mut uploads = self.buckets.uploads.lock();
         Arc::clone(uploads.entry(self.id()).or_default())
     }
 
@@ -181,14 +168,14 @@ impl Topic {
         let uploader = self.uploader(to, sent)?;
         let marker = self.statement().await?.marker;
         let is_current = uploader.is_current(&marker, audit);
-        let archive = uploader.archive().clone();
+        let copy = uploader.archive().clone();
         let has_records = sent.records.as_ref() == Some(&records);
         if is_current && has_records {
             return Ok(false);
         }
         let small_requests = async {
             // A bucket that has lost its objects has lost these too.
-            if !has_records || archive.checkpoint().await?.is_none() {
+            if !has_records || copy.checkpoint().await?.is_none() {
                 self.save_records(to, &records).await?;
             }
             Ok(())
@@ -198,7 +185,7 @@ impl Topic {
         let is_announced = sent
             .records
             .as_ref()
-            .is_some_and(|it| it.topic == records.topic);
+            .is_some_and(|saved| saved.topic == records.topic);
         let mut is_auditing = false;
         if !is_announced || !is_current {
             let uploaded = self.upload_and_announce(to, sent, audit).await;
@@ -226,7 +213,7 @@ impl Topic {
     /// A node that has just started may need an answer from the other archives. Without it, the
     /// copy would confirm nothing.
     async fn wait_for_verdict(&self) -> Result<()> {
-        let node = self.inner.node().await?;
+        let node = self.node().await?;
         let deadline = Instant::now() + VERDICT_WAIT_MAX;
         while Instant::now() < deadline {
             let marker = node.bucket_snapshot(self.id()).await?.marker;
@@ -246,8 +233,8 @@ impl Topic {
         to: &Destination,
         result: Result<Uploaded>,
     ) -> Result<Uploaded> {
-        if let Err(Error::Bucket(BucketError::Ahead(_))) = &result {
-            let node = self.inner.node().await?;
+        if let Err(ServiceError::Bucket(BucketError::Ahead(_))) = &result {
+            let node = self.node().await?;
             node.bucket_ahead(self.id(), to.announced().to_owned())
                 .await?;
         }
@@ -261,7 +248,7 @@ impl Topic {
         sent: &mut Sent,
         audit: Audit,
     ) -> Result<Uploaded> {
-        let writer = self.inner.id();
+        let writer = self.buckets.me;
         let url = Some(to.announced().to_owned());
         let uploader = self.uploader(to, sent)?;
         let history = self.upload(uploader, audit).await?;
@@ -272,7 +259,7 @@ impl Topic {
         {
             return Ok(history);
         }
-        self.publish_control(&Control::Bucket { writer, url })
+        self.announce(url)
             .await?;
         let mut all = self.upload(uploader, Audit::Later).await?;
         all.sent_bytes += history.sent_bytes;
@@ -281,14 +268,14 @@ impl Topic {
 
     async fn upload(&self, uploader: &mut Uploader, audit: Audit) -> Result<Uploaded> {
         for _ in 0..ATTEMPTS_MAX {
-            let source = Arc::new(WeakStore(Arc::downgrade(&self.inner)));
+            let source = Arc::clone(&self.buckets);
             let upload = Upload {
-                log: Log::new(source, self.id(), self.inner.buckets.tier(self.id())),
+                log: Log::new(source, self.id(), self.buckets.sources(self.id())),
                 statement: self.statement().await?,
                 revocations: self.revocations()?,
                 audit,
             };
-            match uploader.upload(self.inner.secret(), upload).await {
+            match uploader.upload(&self.buckets.secret, upload).await {
                 Err(BucketError::Changed) => {}
                 result => return Ok(result?),
             }
@@ -297,14 +284,14 @@ impl Topic {
     }
 
     fn uploader<'a>(&self, to: &Destination, sent: &'a mut Sent) -> Result<&'a mut Uploader> {
-        let buckets = &self.inner.buckets;
-        let archive = buckets.open_trusted(&self.ticket, buckets.me, &to.url)?;
-        sent.uploader.take_if(|known| !known.writes(&archive));
-        Ok(sent.uploader.get_or_insert_with(|| Uploader::new(archive)))
+        let buckets = &self.buckets;
+        let copy = buckets.open_trusted(&self.ticket, buckets.me, &to.url)?;
+        sent.uploader.take_if(|known| !known.writes(&copy));
+        Ok(sent.uploader.get_or_insert_with(|| Uploader::new(copy)))
     }
 
     async fn statement(&self) -> Result<Statement> {
-        let node = self.inner.node().await?;
+        let node = self.node().await?;
         let BucketSnapshot {
             point,
             marker,
@@ -321,7 +308,7 @@ impl Topic {
     fn revocations(&self) -> Result<Arc<[Revocation]>> {
         let mut in_force = BTreeMap::new();
         if self.ticket.writing() == Writing::Granted {
-            for row in self.inner.store()?.control(self.id())? {
+            for row in self.store()?.control(self.id())? {
                 match Control::parse(&row.bytes) {
                     Ok(Control::Revoke { node, last }) => {
                         let last = last.map(|(_, hash)| hash);
@@ -337,8 +324,8 @@ impl Topic {
 
     async fn records(&self, to: &Destination) -> Result<Records> {
         // A node that has lost entries may have forgotten members too, and the bucket has not.
-        let is_recovering = self.completion().await.is_some_and(|it| it.is_recovering);
-        let members = Members::of(&self.inner.store()?, self.id())?;
+        let is_recovering = self.completion().await?.is_some_and(|detail| detail.is_recovering);
+        let members = Members::of(&self.store()?, self.id())?;
         Ok(Records {
             topic: RecoveryRecord::of(self, to)?,
             members: (!is_recovering).then_some(members),
@@ -352,26 +339,26 @@ impl Topic {
             recovery.save_members(self.id(), members).await?;
         }
         if to.url.0.is_directory() {
-            self.inner.buckets.home.remember_written(&to.url)?;
+            self.buckets.choices.remember_written(&to.url)?;
         }
         Ok(())
     }
 
     /// Fails if a directory that was written to has vanished, as with its drive.
     pub(super) fn require_present(&self, to: &Destination) -> Result<()> {
-        if to.url.0.is_directory() && self.inner.buckets.home.has_written_to(&to.url) {
+        if to.url.0.is_directory() && self.buckets.choices.has_written_to(&to.url) {
             self.recovery(to)?.require_present()?;
         }
         Ok(())
     }
 
     pub(super) fn recovery(&self, to: &Destination) -> Result<Recovery> {
-        let buckets = &self.inner.buckets;
+        let buckets = &self.buckets;
         let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
-        Ok(Recovery::new(&bucket, self.inner.secret())?)
+        Ok(Recovery::new(&bucket, &self.buckets.secret)?)
     }
 
-    fn upload_health(&self, job: &str) -> crate::Health {
-        self.inner.problems.health(PART, Some(self.id()), job)
+    fn upload_health(&self, job: &str) -> Health {
+        self.buckets.problems.health(PART, Some(self.id()), job)
     }
 }

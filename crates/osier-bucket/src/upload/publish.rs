@@ -175,7 +175,7 @@ impl Job<'_> {
         if point != self.statement.point {
             return Err(BucketError::Changed);
         }
-        let why = "the log does not match its sum; run `osier check`";
+        let why = "the log does not match its sum; check the store";
         Err(BucketError::Local(why.to_owned()))
     }
 

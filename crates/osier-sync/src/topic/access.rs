@@ -1,7 +1,7 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
-use osier_policy::{AccessList, LocalTrust, Rank, Standing, TrustList, TrustListFull};
+use osier_policy::{Rank, TrustList};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause};
 
 use super::{Topic, ingest::Origin};
@@ -15,24 +15,6 @@ use crate::{
 type OwnEntry = Option<(Rank, Role)>;
 
 pub(super) type TrustChange = (NodeId, OwnEntry);
-
-pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, access: &AccessList) -> TrustList {
-    let mut trust = TrustList::new(owner);
-    for (node, entry) in own {
-        // Cannot overflow: the limit was enforced when the list was stored.
-        let _ = set_trust(&mut trust, node, entry);
-    }
-    trust.set_grants(access.grants());
-    trust
-}
-
-fn set_trust(trust: &mut TrustList, node: NodeId, entry: OwnEntry) -> Result<(), TrustListFull> {
-    let mark = match entry {
-        Some((rank, role)) => LocalTrust::Trust(Standing { rank, role }),
-        None => LocalTrust::Distrust,
-    };
-    trust.mark(node, mark)
-}
 
 pub(super) fn is_archive(trust: &TrustList, node: NodeId) -> bool {
     let standing = trust.trusted(node);
@@ -80,7 +62,7 @@ impl Topic {
 
     pub(super) fn trust_stored(&mut self, id: CommandId, edit: TrustChange, cx: &mut Context<'_>) {
         let before = self.trust.clone();
-        let changed = set_trust(&mut self.trust, edit.0, edit.1);
+        let changed = self.trust.mark(edit.0, edit.1.into());
         self.trust_changed(&before, cx);
         cx.reply(
             id,

@@ -22,7 +22,6 @@ use super::{
 use crate::{
     error::{Error, Result},
     event::Event,
-    problem::with_hint,
     stream::Watch,
     topic::Topic,
 };

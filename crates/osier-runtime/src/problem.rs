@@ -1,17 +1,11 @@
 //! Faults in the background, which no caller is there to receive.
 
-use std::{collections::BTreeMap, fmt::Display, panic::AssertUnwindSafe, sync::Arc};
+use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
-use futures_util::FutureExt;
-use osier_bucket::BucketError;
 use osier_core::{Timestamp, TopicId};
-use osier_runtime::wall_clock;
 use parking_lot::Mutex;
 
-use crate::{
-    error::{Error, Result},
-    node::Osier,
-};
+use crate::clock::wall_clock;
 
 /// Something that keeps failing while the node runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +26,7 @@ pub struct Problem {
 
 /// The present problems of one node.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Problems(Arc<Mutex<BTreeMap<Key, Problem>>>);
+pub struct Problems(Arc<Mutex<BTreeMap<Key, Problem>>>);
 
 /// The part, the topic, and which of the part's jobs it is.
 type Key = (&'static str, Option<TopicId>, String);
@@ -44,21 +38,12 @@ pub struct Health {
     key: Key,
 }
 
-impl Osier {
-    /// What keeps failing in the background, such as uploads to a bucket. Each is retried, and
-    /// leaves the list when it works again.
-    pub fn problems(&self) -> Vec<Problem> {
-        self.inner.problems.0.lock().values().cloned().collect()
-    }
-
-    /// Lets a program's own background job report to [`Osier::problems`].
-    pub fn health(&self, part: &'static str, job: &str) -> Health {
-        self.inner.problems.health(part, None, job)
-    }
-}
-
 impl Problems {
-    pub(crate) fn health(&self, part: &'static str, topic: Option<TopicId>, job: &str) -> Health {
+    pub fn list(&self) -> Vec<Problem> {
+        self.0.lock().values().cloned().collect()
+    }
+
+    pub fn health(&self, part: &'static str, topic: Option<TopicId>, job: &str) -> Health {
         Health {
             problems: self.clone(),
             key: (part, topic, job.to_owned()),
@@ -66,9 +51,9 @@ impl Problems {
     }
 
     /// Forgets a topic's problems, or only those of one part.
-    pub(crate) fn forget(&self, topic: TopicId, part: Option<&str>) {
+    pub fn forget(&self, topic: TopicId, part: Option<&str>) {
         let is_meant =
-            |it: &Problem| it.topic == Some(topic) && part.is_none_or(|part| part == it.part);
+            |problem: &Problem| problem.topic == Some(topic) && part.is_none_or(|part| part == problem.part);
         self.0.lock().retain(|_, problem| !is_meant(problem));
     }
 }
@@ -92,7 +77,7 @@ impl Health {
     }
 
     /// Calls [`Health::succeed`], or [`Health::fail`] with `what` failed and why.
-    pub fn record<T>(&self, what: &str, result: &std::result::Result<T, impl Display>) {
+    pub fn record<T>(&self, what: &str, result: &Result<T, impl Display>) {
         match result {
             Ok(_) => self.succeed(),
             Err(error) => self.fail(format_args!("{what}: {error}")),
@@ -117,41 +102,24 @@ impl Health {
     }
 }
 
-/// An error with its hint, as one text.
-pub(crate) fn with_hint(error: &Error) -> String {
-    match error.hint() {
-        "" => error.to_string(),
-        hint => format!("{error}; {hint}"),
-    }
-}
-
-/// Turns a panic in one attempt of a bucket's job into its error, so that the next attempt follows.
-pub(crate) fn guarded<T>(
-    attempt: impl Future<Output = Result<T>>,
-) -> impl Future<Output = Result<T>> {
-    // Boxed, because an attempt's state is large, and every topic has one.
-    let attempt = AssertUnwindSafe(Box::pin(attempt)).catch_unwind();
-    let why = "an internal error has occurred; please report it with the node's log";
-    attempt.map(|caught| caught.unwrap_or_else(|_| Err(BucketError::Local(why.to_owned()).into())))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn a_failure_is_serious_from_the_second_time_until_the_job_works() {
+    #[test]
+    fn a_failure_is_serious_from_the_second_time_until_the_job_works() {
         let problems = Problems::default();
         let health = problems.health("upload", None, "");
-        let serious = || -> Vec<_> { problems.0.lock().values().map(|it| it.is_serious).collect() };
-        let panicked: Result<()> = guarded(async { panic!("a bug") }).await;
-        health.record("cannot upload", &panicked);
+        let serious = || -> Vec<_> { problems.list().iter().map(|problem| problem.is_serious).collect() };
+        let failed: Result<(), &str> = Err("no answer");
+        health.record("cannot upload", &failed);
         assert_eq!(serious(), [false]);
-        health.record("cannot upload", &panicked);
+        health.record("cannot upload", &failed);
         assert_eq!(serious(), [true]);
         health.succeed();
         assert_eq!(serious(), [false; 0]);
-        (0..2).for_each(|_| health.warn("it is private"));
+        health.warn("the bucket is private");
+        health.warn("the bucket is private");
         assert_eq!(serious(), [false]);
     }
 }

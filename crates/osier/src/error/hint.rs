@@ -1,0 +1,47 @@
+//! Remedies, in words that an application can show to its users.
+
+use osier_core::TicketInvalid;
+use osier_runtime::NodeError;
+use osier_status::CommandError;
+
+use super::Error;
+
+impl Error {
+    /// What to do next, where the error itself does not say. May be empty.
+    pub fn hint(&self) -> &'static str {
+        match self {
+            Self::File { .. } => "check the path, its permissions and the free disk space",
+            Self::KeyInvalid { .. } => "restore the key from a copy, or start a new node elsewhere",
+            Self::KeyMissing { .. } => {
+                "supply the node's key or copy it back, or start a new node in another directory"
+            }
+            Self::OtherKey { .. } => "use that node's key, or an empty data directory",
+            Self::Read(_) => "check the store to find out what is damaged",
+            Self::UnknownTopic(_) => "join the topic with a ticket first",
+            Self::Offline => "open the node online",
+            // The other faults of a ticket say what to do themselves.
+            Self::Ticket(TicketInvalid::Malformed(_)) => "a topic's name has 1 to 128 bytes",
+            Self::PositionBeyond { .. } => "it comes from another store; begin at the start",
+            Self::OtherLog(_) => "begin at the start, and skip the hashes that you have",
+            Self::TooManyTopics { .. } => "leave another topic first, or run a second node",
+            Self::NotOwner { .. } => "ask the topic's owner",
+            Self::NotItsEntry { .. } => "name an entry that the node has written in this topic",
+            Self::Listed { .. } => {
+                "leave the space first, or ask its owner to take the topic off the list"
+            }
+            Self::NoSpace(_) => "join the space with its ticket first",
+            Self::Manifest(_) => "make a second space for more topics",
+            Self::Bucket(error) => error.hint(),
+            Self::NoBucket(_) => "archive the topic to a bucket first",
+            Self::Node(NodeError::Command(CommandError::MayNotWrite(_))) => {
+                "ask the topic's owner for a grant"
+            }
+            Self::Node(NodeError::Command(CommandError::Recovering)) => {
+                "keep the node online until it has its entries back"
+            }
+            Self::Stopped => "start it again",
+            Self::FeatureMissing { .. } => "use a build with that feature, which is on by default",
+            _ => "",
+        }
+    }
+}
