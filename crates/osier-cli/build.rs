@@ -1,6 +1,7 @@
 //! Records the commit for `osier --version`.
 
-use std::{path::Path, process::Command};
+use std::path::Path;
+use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

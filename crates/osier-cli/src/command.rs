@@ -28,13 +28,14 @@ pub(crate) mod watch;
 use osier::Home;
 use tokio::runtime::Runtime;
 
-use crate::{
-    client::{Client, EmbeddedNode, RemoteNode},
-    config::Config,
-    exit::Exit,
-    failure::{Failure, Result},
-    output::Output,
-};
+use crate::client::Client;
+use crate::client::EmbeddedNode;
+use crate::client::RemoteNode;
+use crate::config::Config;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::failure::Result;
+use crate::output::Output;
 
 #[derive(Debug)]
 pub(crate) struct Context {

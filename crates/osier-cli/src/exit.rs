@@ -2,7 +2,9 @@
 
 use std::process::ExitCode;
 
-use strum::{EnumIter, EnumMessage, IntoEnumIterator};
+use strum::EnumIter;
+use strum::EnumMessage;
+use strum::IntoEnumIterator;
 
 /// The doc comments of the variants are printed by `--help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumMessage)]

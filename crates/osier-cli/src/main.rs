@@ -32,22 +32,25 @@ mod table;
 mod tests;
 mod text;
 
-use std::{
-    io,
-    process::ExitCode,
-    time::{Duration, SystemTime},
-};
+use std::io;
+use std::process::ExitCode;
+use std::time::Duration;
+use std::time::SystemTime;
 
-use clap::{CommandFactory, FromArgMatches};
+use clap::CommandFactory;
+use clap::FromArgMatches;
 
-use crate::{
-    args::{Cli, Command, RunArgs, Task},
-    command::Context,
-    config::{Config, Flags, Layers},
-    exit::Exit,
-    failure::Result,
-    output::Output,
-};
+use crate::args::Cli;
+use crate::args::Command;
+use crate::args::RunArgs;
+use crate::args::Task;
+use crate::command::Context;
+use crate::config::Config;
+use crate::config::Flags;
+use crate::config::Layers;
+use crate::exit::Exit;
+use crate::failure::Result;
+use crate::output::Output;
 
 fn main() -> ExitCode {
     allocator::configure();

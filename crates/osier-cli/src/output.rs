@@ -1,16 +1,15 @@
 //! All printing: data on standard output, everything else on standard error.
 
-use std::{
-    fmt::Display,
-    io::{
-        IsTerminal, Write, self,
-    },
-    process,
-};
+use std::fmt::Display;
+use std::io::IsTerminal;
+use std::io::Write;
+use std::io::{self};
+use std::process;
 
 use serde::Serialize;
 
-use crate::failure::{Failure, Result};
+use crate::failure::Failure;
+use crate::failure::Result;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Output {

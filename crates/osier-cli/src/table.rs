@@ -1,11 +1,11 @@
 //! Borderless tables.
 
-use comfy_table::{Table, presets};
+use comfy_table::Table;
+use comfy_table::presets;
 
-use crate::{
-    output::{Output, Tone},
-    text,
-};
+use crate::output::Output;
+use crate::output::Tone;
+use crate::text;
 
 pub(crate) fn render<const N: usize>(
     out: Output,

@@ -3,19 +3,14 @@
 //! [`Console`] serves the routes of `api` on loopback, behind the checks of `auth`. [`InProcess`]
 //! runs them without a socket. `page/` is the dashboard, and `osier_api` has the JSON types.
 
-mod api;
-mod auth;
-mod error;
-mod in_process;
-pub mod limit;
-mod login_link;
-mod metric;
-mod openapi;
-mod server;
+mod http;
 
-pub use api::{
-    control::Control,
-    moderation::{Moderation, ModerationError},
-};
-pub use in_process::InProcess;
-pub use server::{Console, ConsoleError, Nostr, RelayFigures, Settings};
+pub use self::http::api::control::Control;
+pub use self::http::api::moderation::Moderation;
+pub use self::http::api::moderation::ModerationError;
+pub use self::http::in_process::InProcess;
+pub use self::http::server::Console;
+pub use self::http::server::ConsoleError;
+pub use self::http::server::Nostr;
+pub use self::http::server::RelayFigures;
+pub use self::http::server::Settings;

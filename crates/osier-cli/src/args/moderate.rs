@@ -1,6 +1,8 @@
 //! Arguments of `osier moderate`.
 
-use clap::{Arg, Args, Subcommand};
+use clap::Arg;
+use clap::Args;
+use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ModerateCommand {

@@ -1,6 +1,7 @@
 //! Arguments of `osier nostr`.
 
-use clap::{Args, Subcommand};
+use clap::Args;
+use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NostrCommand {

@@ -1,6 +1,7 @@
 //! Arguments of `osier space` and `osier grant`.
 
-use clap::{Args, Subcommand};
+use clap::Args;
+use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SpaceCommand {

@@ -8,15 +8,11 @@ use tokio::runtime::Runtime;
 use ureq::http::Request;
 
 use super::Response;
-use crate::{
-    bridge::{
-        Intake, self,
-    },
-    command::{
-        Context, self,
-    },
-    failure::Result,
-};
+use crate::bridge::Intake;
+use crate::bridge::{self};
+use crate::command::Context;
+use crate::command::{self};
+use crate::failure::Result;
 
 pub(crate) struct EmbeddedNode {
     runtime: Runtime,

@@ -3,21 +3,29 @@
 use std::path::Path;
 
 use indicatif::HumanBytes;
-use osier::{BucketUrl, Osier, RestoredTopic};
-use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, entries, time};
+use osier::BucketUrl;
+use osier::Osier;
+use osier::RestoredTopic;
+use osier_api::ArchiveDestination;
+use osier_api::ArchiveReport;
+use osier_api::CheckArchive;
+use osier_api::entries;
+use osier_api::time;
 use serde_json::json;
 
-use super::{Context, store::recovery_note};
-use crate::{
-    args::ArchiveArgs,
-    bridge,
-    client::{Client, topic_path},
-    exit::Exit,
-    failure::{Failure, Result},
-    output::Output,
-    progress,
-    text::{one_line, or_dash},
-};
+use super::Context;
+use super::store::recovery_note;
+use crate::args::ArchiveArgs;
+use crate::bridge;
+use crate::client::Client;
+use crate::client::topic_path;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::failure::Result;
+use crate::output::Output;
+use crate::progress;
+use crate::text::one_line;
+use crate::text::or_dash;
 
 pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
     let node = context.connect()?;

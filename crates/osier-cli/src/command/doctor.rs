@@ -8,11 +8,10 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::Context;
-use crate::{
-    failure::{Failure, Result},
-    output::Tone,
-    table,
-};
+use crate::failure::Failure;
+use crate::failure::Result;
+use crate::output::Tone;
+use crate::table;
 
 pub(crate) fn run(context: &Context) -> Result {
     let dir = &context.config.data_dir;

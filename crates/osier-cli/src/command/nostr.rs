@@ -1,28 +1,37 @@
 //! `osier nostr`: events from and to other relays.
 
-use std::{
-    env, thread,
-    time::{Duration, Instant},
-};
+use std::env;
+use std::thread;
+use std::time::Duration;
+use std::time::Instant;
 
-use osier_api::{MirrorDirection, MirrorReport, MirrorRequest};
-use osier_relay::{Counted, EventKey, Filter, RelayUrl};
+use osier_api::MirrorDirection;
+use osier_api::MirrorReport;
+use osier_api::MirrorRequest;
+use osier_relay::Counted;
+use osier_relay::EventKey;
+use osier_relay::Filter;
+use osier_relay::RelayUrl;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 use super::Context;
-use crate::{
-    args::{CountArgs, MirrorArgs, NostrCommand},
-    bridge::mirror::{parse_key, reconnect_delay, with_hex_keys},
-    client::{Client, topic_path},
-    config::RelayConfig,
-    destination,
-    exit::Exit,
-    failure::{Failure, Result},
-    interrupt,
-    output::Output,
-    progress,
-};
+use crate::args::CountArgs;
+use crate::args::MirrorArgs;
+use crate::args::NostrCommand;
+use crate::bridge::mirror::parse_key;
+use crate::bridge::mirror::reconnect_delay;
+use crate::bridge::mirror::with_hex_keys;
+use crate::client::Client;
+use crate::client::topic_path;
+use crate::config::RelayConfig;
+use crate::destination;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::failure::Result;
+use crate::interrupt;
+use crate::output::Output;
+use crate::progress;
 
 /// The environment variable with the key for NIP-42 authentication.
 const KEY: &str = "OSIER_NOSTR_KEY";

@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use super::Context;
-use crate::{config::Layers, failure::Result};
+use crate::config::Layers;
+use crate::failure::Result;
 
 pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
     let mut json = json!({});

@@ -4,23 +4,33 @@ mod banner;
 mod report;
 mod running;
 
-use std::{future::pending, process, sync::Arc};
+use std::future::pending;
+use std::process;
+use std::sync::Arc;
 
-use osier::{Osier, RunFile};
-use osier_api::{Refused, RelayNumbers};
-use osier_daemon::{Console, ConsoleError, RelayFigures, Settings};
-use osier_relay::{Bridge, Refusals, Server};
+use osier::Osier;
+use osier::RunFile;
+use osier_api::Refused;
+use osier_api::RelayNumbers;
+use osier_daemon::Console;
+use osier_daemon::ConsoleError;
+use osier_daemon::RelayFigures;
+use osier_daemon::Settings;
+use osier_relay::Bridge;
+use osier_relay::Refusals;
+use osier_relay::Server;
 use tokio::task::JoinSet;
 
 use self::running::Running;
 use super::Context;
-use crate::{
-    bridge,
-    config::{Config, Layers, Mdns},
-    destination::FIRST_TOPIC,
-    exit::Exit,
-    failure::{Failure, Result},
-};
+use crate::bridge;
+use crate::config::Config;
+use crate::config::Layers;
+use crate::config::Mdns;
+use crate::destination::FIRST_TOPIC;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::failure::Result;
 
 pub(crate) fn run(context: &Context, layers: Layers) -> Result {
     let context = &Context {
@@ -220,10 +230,12 @@ async fn start_console(
 /// Handles SIGHUP from now on. Ends if the signal came from a terminal that was closed.
 #[cfg(unix)]
 fn reload_on_hangup(running: &Running) -> impl Future<Output = ()> {
-    use std::io::{IsTerminal, stderr};
+    use std::io::IsTerminal;
+    use std::io::stderr;
 
     use osier_daemon::Control;
-    use tokio::signal::unix::{SignalKind, signal};
+    use tokio::signal::unix::SignalKind;
+    use tokio::signal::unix::signal;
 
     let had_terminal = stderr().is_terminal();
     let hangups = signal(SignalKind::hangup());
@@ -246,7 +258,8 @@ fn reload_on_hangup(_: &Running) -> impl Future<Output = ()> {
 /// Waits for Ctrl-C or SIGTERM. They are caught from the call on, not only once it is awaited.
 #[cfg(unix)]
 fn interrupted() -> impl Future<Output = ()> {
-    use tokio::signal::unix::{SignalKind, signal};
+    use tokio::signal::unix::SignalKind;
+    use tokio::signal::unix::signal;
     let handlers = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
     async {
         let [Ok(mut interrupt), Ok(mut terminate)] = handlers else {

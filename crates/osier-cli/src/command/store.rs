@@ -2,16 +2,18 @@
 
 use std::path::Path;
 
-use osier_api::{Backup, BackupMade, CheckReport};
+use osier_api::Backup;
+use osier_api::BackupMade;
+use osier_api::CheckReport;
 use serde_json::json;
 
-use super::{Context, archive};
-use crate::{
-    config::RELAY_KEY_FILE,
-    exit::Exit,
-    failure::{Failure, Result},
-    progress,
-};
+use super::Context;
+use super::archive;
+use crate::config::RELAY_KEY_FILE;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::failure::Result;
+use crate::progress;
 
 pub(crate) fn check(context: &Context) -> Result {
     let node = context.connect()?;

@@ -1,17 +1,25 @@
 //! `osier topic`: create, join, inspect and leave topics.
 
-use osier::{Ticket, TopicLabel, Writing};
-use osier_api::{AddTopic, Left, SetRule, Topic, TopicTicket, hex};
+use osier::Ticket;
+use osier::TopicLabel;
+use osier::Writing;
+use osier_api::AddTopic;
+use osier_api::Left;
+use osier_api::SetRule;
+use osier_api::Topic;
+use osier_api::TopicTicket;
+use osier_api::hex;
 
-use super::{Context, declare_complete, status};
-use crate::{
-    args::TopicCommand,
-    client::{Client, topic_path},
-    destination,
-    failure::Result,
-    output::Output,
-    text,
-};
+use super::Context;
+use super::declare_complete;
+use super::status;
+use crate::args::TopicCommand;
+use crate::client::Client;
+use crate::client::topic_path;
+use crate::destination;
+use crate::failure::Result;
+use crate::output::Output;
+use crate::text;
 
 pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
     let out = context.out;

@@ -1,6 +1,7 @@
 //! Snapshots of printed lines.
 
-use serde_json::{Value, json};
+use serde_json::Value;
+use serde_json::json;
 
 use super::*;
 

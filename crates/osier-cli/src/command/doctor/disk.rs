@@ -4,7 +4,9 @@ use std::path::Path;
 
 use osier::Home;
 
-use super::{Check, Finding, Verdict};
+use super::Check;
+use super::Finding;
+use super::Verdict;
 use crate::config::RELAY_KEY_FILE;
 
 /// The store grows by doubling, so it needs generous headroom.
@@ -96,7 +98,8 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn an_open_key_is_bad() {
-        use std::{fs, os::unix::fs::PermissionsExt};
+        use std::fs;
+        use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(secrets(dir.path()).verdict, Verdict::Ok);
         let key = dir.path().join("key");
@@ -110,7 +113,8 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn an_open_store_or_relay_key_is_bad_in_an_open_directory() {
-        use std::{fs, os::unix::fs::PermissionsExt};
+        use std::fs;
+        use std::os::unix::fs::PermissionsExt;
         let chmod = |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
         for name in ["store.redb", "relay.key"] {
             let dir = tempfile::tempdir().unwrap();

@@ -1,11 +1,12 @@
 //! Checks of the clock and of process limits.
 
-use std::{
-    fs,
-    time::{Duration, SystemTime},
-};
+use std::fs;
+use std::time::Duration;
+use std::time::SystemTime;
 
-use super::{Check, Finding, Verdict};
+use super::Check;
+use super::Finding;
+use super::Verdict;
 
 /// 2026-01-01. A clock that predates this program is wrong.
 const EARLIEST: Duration = Duration::from_hours(490_896);

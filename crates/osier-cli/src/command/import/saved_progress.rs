@@ -1,15 +1,16 @@
 //! The progress of a text import, saved in `DATA/import/`.
 
-use std::{
-    fs, io,
-    path::{
-        Path, PathBuf, self,
-    },
-};
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::path::PathBuf;
+use std::path::{self};
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde::Serialize;
 
-use crate::failure::{Failure, Result};
+use crate::failure::Failure;
+use crate::failure::Result;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Checkpoint {

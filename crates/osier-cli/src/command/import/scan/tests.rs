@@ -1,5 +1,7 @@
-use proptest::{prelude::*, test_runner::RngSeed};
-use serde_json::{Value, json};
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use serde_json::Value;
+use serde_json::json;
 
 use super::*;
 

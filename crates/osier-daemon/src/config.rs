@@ -1,0 +1,170 @@
+//! The settings. `docs/reference/osier.toml` documents each one and supplies its default.
+
+mod bucket;
+mod feature;
+mod layer;
+mod log;
+mod relay;
+mod relay_key;
+mod reload;
+
+use std::net::SocketAddr;
+use std::num::NonZeroU64;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use osier::Role;
+use osier_relay::nostr_limit as limit;
+use serde::Deserialize;
+use serde::Deserializer;
+use serde::de::Error;
+
+pub(crate) use self::layer::Flags;
+pub(crate) use self::layer::Layers;
+pub(crate) use self::log::filter as log_filter;
+pub(crate) use self::relay::NOT_A_KEY;
+pub(crate) use self::relay::RelayConfig;
+pub(crate) use self::relay_key::RELAY_KEY_FILE;
+use crate::build_info;
+use crate::failure::Result;
+
+const REQUEST_BYTES_MIN: usize = 64 * 1024;
+
+/// Settings that can only be lowered: all nodes must agree on what an event is, and buffers are sized
+/// for these values.
+const MAXIMA: [(&str, u64); 8] = [
+    ("relay.message_bytes_max", limit::MESSAGE_BYTES_MAX as u64),
+    ("relay.event_bytes_max", limit::EVENT_JSON_BYTES_MAX as u64),
+    ("relay.content_chars_max", limit::CONTENT_CHARS_MAX as u64),
+    ("relay.event_tags_max", limit::EVENT_TAGS_MAX as u64),
+    (
+        "relay.subscription_id_chars_max",
+        limit::SUBSCRIPTION_ID_CHARS_MAX as u64,
+    ),
+    ("relay.filter_values_max", limit::FILTER_VALUES_MAX as u64),
+    (
+        "relay.extended_page_events_max",
+        limit::PAGE_EVENTS_HARD_MAX,
+    ),
+    ("relay.negentropy_events_max", limit::NEG_ITEMS_MAX),
+];
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Config {
+    pub(crate) data_dir: PathBuf,
+    pub(crate) listen_p2p: SocketAddr,
+    #[serde(deserialize_with = "dialable")]
+    pub(crate) announce_p2p: Vec<SocketAddr>,
+    pub(crate) listen_api: SocketAddr,
+    pub(crate) api_origins: Vec<String>,
+    #[serde(deserialize_with = "optional_address")]
+    pub(crate) listen_relay: Option<SocketAddr>,
+    pub(crate) role: Role,
+    pub(crate) log: String,
+    pub(crate) discovery: Discovery,
+    pub(crate) bucket: bucket::BucketConfig,
+    pub(crate) limits: Limits,
+    pub(crate) relay: RelayConfig,
+    /// A default port that is busy falls back to a free one. A configured port does not.
+    #[serde(skip)]
+    pub(crate) listen_api_is_default: bool,
+    #[serde(skip)]
+    pub(crate) listen_relay_is_default: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Discovery {
+    pub(crate) mdns: Mdns,
+    pub(crate) relays: Vec<String>,
+    pub(crate) dns: bool,
+    pub(crate) port_mapping: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Mdns {
+    Auto,
+    On,
+    Off,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Limits {
+    pub(crate) replay_entries: NonZeroU64,
+    pub(crate) request_bytes_max: usize,
+    pub(crate) streams_max: NonZeroUsize,
+}
+
+impl Config {
+    pub(crate) fn from_layers(layers: &Layers) -> Result<Self> {
+        let mut config = Self {
+            listen_api_is_default: layers.is_default("listen_api"),
+            listen_relay_is_default: layers.is_default("listen_relay"),
+            ..layers.extract()?
+        };
+        config.validate(layers)?;
+        config.fit_to_features(layers, &build_info::features())?;
+        config.read_relay_key(layers)?;
+        Ok(config)
+    }
+
+    /// Checks the constraints that the field types do not express.
+    fn validate(&self, layers: &Layers) -> Result {
+        if !self.listen_api.ip().is_loopback() {
+            let why = "the local API is not encrypted, so it listens on loopback only";
+            let hint = "Use 127.0.0.1 or [::1], and a reverse proxy for other machines";
+            return Err(layers.invalid("listen_api", why).hint(hint));
+        }
+        if log_filter(&self.log).is_none() {
+            let why = "expected levels such as \"info\" or \"warn,osier_runtime=debug\"";
+            return Err(layers.invalid("log", why));
+        }
+        if self.limits.request_bytes_max < REQUEST_BYTES_MIN {
+            let why = format!("expected at least {REQUEST_BYTES_MIN}");
+            return Err(layers.invalid("limits.request_bytes_max", &why));
+        }
+        if self.relay.min_pow > 256 {
+            return Err(layers.invalid("relay.min_pow", "an id has 256 bits"));
+        }
+        for (key, max) in MAXIMA {
+            if layers
+                .get(key)
+                .value
+                .as_integer()
+                .is_some_and(|it| it.unsigned_abs() > max)
+            {
+                return Err(layers.invalid(key, &format!("expected at most {max}")));
+            }
+        }
+        if self
+            .relay
+            .proxy_header
+            .parse::<ureq::http::HeaderName>()
+            .is_err()
+        {
+            return Err(layers.invalid("relay.proxy_header", "expected the name of an HTTP header"));
+        }
+        Ok(())
+    }
+}
+
+fn dialable<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<SocketAddr>, D::Error> {
+    let can_dial = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified();
+    match Vec::deserialize(input) {
+        Ok(addresses) if addresses.iter().all(can_dial) => Ok(addresses),
+        _ => Err(Error::custom("expected addresses such as 203.0.113.5:7779")),
+    }
+}
+
+fn optional_address<'de, D: Deserializer<'de>>(input: D) -> Result<Option<SocketAddr>, D::Error> {
+    match String::deserialize(input)?.as_str() {
+        "" | "off" => Ok(None),
+        address => address.parse().map(Some).map_err(Error::custom),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,51 @@
+//! Finds the changes that a running node can apply (`ACC-4`).
+
+use osier_api::Reloaded;
+use osier_api::SettingChange;
+
+use super::Config;
+use super::Layers;
+use crate::failure::Result;
+
+/// Keys of `[relay]` that the event index or a worker takes over at the start.
+const NEEDS_RESTART: &[&str] = &[
+    "topics",
+    "urls",
+    "self",
+    "key_file",
+    "gate_messages",
+    "drop_hidden",
+    "hll_rule",
+    "newest_s",
+    "negentropy_events_max",
+    "search",
+    "groups",
+];
+
+impl Layers {
+    /// Reads the settings again. Those that need a restart keep their running values.
+    pub(crate) fn reload(&self) -> Result<(Self, Reloaded)> {
+        let mut layers = Self::load(&self.flags)?;
+        // Report now what would stop the next start.
+        Config::from_layers(&layers)?;
+        let mut report = Reloaded::default();
+        for (old, new) in self.settings.iter().zip(&mut layers.settings) {
+            if old.value == new.value {
+                continue;
+            }
+            let key = old.key.clone();
+            if key
+                .strip_prefix("relay.")
+                .is_none_or(|it| NEEDS_RESTART.contains(&it))
+            {
+                new.value.clone_from(&old.value);
+                report.needs_restart.push(key);
+            } else {
+                let old = old.value.to_string();
+                let new = new.value.to_string();
+                report.applied.push(SettingChange { key, old, new });
+            }
+        }
+        Ok((layers, report))
+    }
+}

@@ -1,0 +1,257 @@
+//! `/v1/topics/{t}/entries`: read pages, append.
+
+mod lines;
+
+use axum::Json;
+use axum::RequestExt;
+use axum::body;
+use axum::extract::FromRequest;
+use axum::extract::Request;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::http::header;
+use bytes::Bytes;
+use osier::CausalMark;
+use osier::Order;
+use osier::TimeMark;
+use osier::Topic;
+use osier_api::Draft;
+use osier_api::Entry;
+use osier_api::EntryPage;
+use osier_api::PageQuery;
+use osier_api::Publish;
+use osier_api::PublishQuery;
+use osier_api::Written;
+use osier_api::hex;
+use tokio::sync::RwLock;
+use tokio::sync::RwLockReadGuard;
+use tokio::task::block_in_place;
+
+use super::Body;
+use super::Params;
+use super::TopicParam;
+use super::event;
+use crate::http::error::ApiError;
+use crate::http::error::ApiResult;
+use crate::http::error::invalid;
+use crate::http::limit;
+use crate::http::server::Shared;
+
+fn decode(draft: Draft) -> ApiResult<Bytes> {
+    match draft {
+        Draft::Plain(text) | Draft::Text { text } => Ok(text.into()),
+        Draft::Base64 { base64 } => data_encoding::BASE64
+            .decode(base64.as_bytes())
+            .map(Bytes::from)
+            .map_err(|error| {
+                ApiError::bad(format!("an entry is not base64: {error}"), "use `text`")
+            }),
+    }
+}
+
+/// A page of history.
+#[utoipa::path(get, path = "/v1/topics/{t}/entries", tag = "entries",
+    params(PageQuery),
+    responses((status = 200, body = EntryPage)))]
+pub(crate) async fn page(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    Params(page): Params<PageQuery>,
+) -> ApiResult<Json<EntryPage>> {
+    let order = order(&topic, page.order.as_deref(), page.after.as_deref()).await?;
+    let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
+    let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
+    let found = topic.page(order, limit).await?;
+    let mut entries = Vec::with_capacity(found.entries.len());
+    for (at, entry) in &found.entries {
+        let mut shown = Entry::new(entry, *at);
+        if let (Some(true), Some(nostr)) = (page.visible, &shared.nostr) {
+            block_in_place(|| nostr.redact(entry, &mut shown)).map_err(|error| {
+                ApiError::new(
+                    StatusCode::INTERNAL_SERVER_ERROR,
+                    error,
+                    "run `osier check`",
+                )
+            })?;
+        }
+        entries.push(shown);
+    }
+    let next = match found.next {
+        Order::Arrival { after } => after.to_string(),
+        Order::Time { after } => after.to_string(),
+        Order::Causal { after } => after.to_string(),
+    };
+    let cursor = match found.next {
+        Order::Arrival { after } => Some(topic.cursor(after).await?.to_string()),
+        Order::Time { .. } | Order::Causal { .. } => None,
+    };
+    Ok(Json(EntryPage {
+        entries,
+        next,
+        cursor,
+        done: found.done,
+    }))
+}
+
+const AFTER_HINT: &str = "use the `next` of the page before, or leave it out";
+
+async fn order(topic: &Topic, order: Option<&str>, after: Option<&str>) -> ApiResult<Order> {
+    match order.unwrap_or("arrival") {
+        "arrival" => Ok(Order::Arrival {
+            after: event::resume(topic, after.unwrap_or("start"), AFTER_HINT).await?,
+        }),
+        "time" => Ok(Order::Time {
+            after: mark(after, TimeMark::START)?,
+        }),
+        "causal" => Ok(Order::Causal {
+            after: mark(after, CausalMark::START)?,
+        }),
+        other => Err(ApiError::bad(
+            format!("{other:?} is not an order"),
+            "use order=arrival, order=time or order=causal",
+        )),
+    }
+}
+
+fn mark<T>(text: Option<&str>, start: T) -> ApiResult<T>
+where
+    T: std::str::FromStr<Err: std::fmt::Display>,
+{
+    let parsed = text.map_or(Ok(start), str::parse);
+    parsed.map_err(invalid(AFTER_HINT))
+}
+
+/// Appends entries, and responds once they are durable.
+///
+/// `own_seq` makes the write conditional, and therefore safe to retry. A node that is recovering
+/// lost entries waits up to ten seconds, and then answers 503 with the code `recovering`.
+#[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
+    params(PublishQuery),
+    request_body(content((Publish = "application/json"), (String = "application/x-ndjson"),
+        (String = "text/plain"), (Binary = "application/octet-stream"))),
+    responses((status = 201, body = Written)))]
+pub(crate) async fn publish(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    Params(query): Params<PublishQuery>,
+    request: Request,
+) -> ApiResult<(StatusCode, Json<Written>)> {
+    // Spawned so that the lock is held until the write is durable, even if the client
+    // disconnects.
+    let writing = tokio::spawn(write(shared, topic, query, request));
+    let written = writing.await.unwrap_or_else(|_| {
+        let error = "the write was interrupted";
+        let hint = "read the topic's entries to see what was written";
+        Err(ApiError::new(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            error,
+            hint,
+        ))
+    });
+    Ok((StatusCode::CREATED, Json(written?)))
+}
+
+async fn write(
+    shared: Shared,
+    topic: Topic,
+    query: PublishQuery,
+    request: Request,
+) -> ApiResult<Written> {
+    // Read the body before locking, so that a slow client cannot block other writers.
+    let content = Content::of(request).await?;
+    if query.force == Some(true) {
+        topic.allow_writes().await?;
+    }
+    let Some(expected) = query.own_seq else {
+        return append(&topic, content, Some(&shared.writes)).await;
+    };
+    let content = content.buffered().await?;
+    let _writing = shared.writes.write().await;
+    let found = topic.info().await?.own_seq;
+    if found == expected {
+        return append(&topic, content, None).await;
+    }
+    let error = format!("this node has written {found} entries to the topic, not {expected}");
+    let hint = "read what it wrote since, and send what is missing";
+    Err(ApiError::new(StatusCode::CONFLICT, error, hint))
+}
+
+/// `writes` is `None` if the caller already holds the lock.
+async fn append(
+    topic: &Topic,
+    content: Content,
+    writes: Option<&RwLock<()>>,
+) -> ApiResult<Written> {
+    let entries = match content {
+        Content::Lines(body) => return lines::append(topic, body, writes).await,
+        Content::Entries(entries) => entries,
+    };
+    let _writing = read_lock(writes).await;
+    let hashes = topic.publish_many(entries).await?.iter().map(hex).collect();
+    Ok(Written::Hashes { hashes })
+}
+
+async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
+    match writes {
+        Some(writes) => Some(writes.read().await),
+        None => None,
+    }
+}
+
+/// Raw bytes.
+#[derive(utoipa::ToSchema)]
+#[schema(value_type = String, format = Binary)]
+#[expect(dead_code, reason = "only describes a request body")]
+struct Binary(Bytes);
+
+enum Content {
+    /// One entry per line, streamed.
+    Lines(body::Body),
+    Entries(Vec<Bytes>),
+}
+
+impl Content {
+    async fn of(request: Request) -> ApiResult<Self> {
+        match content_type(&request).as_str() {
+            "application/x-ndjson" | "text/plain" => Ok(Self::Lines(request.into_limited_body())),
+            "application/octet-stream" => {
+                let body = Bytes::from_request(request, &()).await;
+                let body = body.map_err(|rejection| {
+                    let hint = "an entry holds at most 1 MiB";
+                    ApiError::new(rejection.status(), rejection.body_text(), hint)
+                })?;
+                Ok(Self::Entries(vec![body]))
+            }
+            _ => {
+                let Body(Publish { entries }) = Body::from_request(request, &()).await?;
+                let entries = entries.into_iter().map(decode);
+                Ok(Self::Entries(entries.collect::<ApiResult<_>>()?))
+            }
+        }
+    }
+
+    async fn buffered(self) -> ApiResult<Self> {
+        match self {
+            Self::Lines(body) => {
+                // The body is already limited.
+                let all = body::to_bytes(body, usize::MAX).await;
+                let all = all.map_err(|error| lines::truncated_body(0, &error))?;
+                Ok(Self::Lines(all.into()))
+            }
+            entries @ Self::Entries(_) => Ok(entries),
+        }
+    }
+}
+
+/// The media type without its parameters, in lower case.
+fn content_type(request: &Request) -> String {
+    let value = request.headers().get(header::CONTENT_TYPE);
+    let text = value
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
+    text.split(';')
+        .next()
+        .unwrap_or_default()
+        .trim()
+        .to_lowercase()
+}

@@ -1,0 +1,101 @@
+//! Server-sent event streams.
+
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use axum::response::Response;
+use axum::response::sse::KeepAlive;
+use axum::response::sse::Sse;
+use axum::response::sse::{self};
+use futures_util::Stream;
+use futures_util::StreamExt;
+use futures_util::stream::unfold;
+use osier::Position;
+use osier::Topic;
+use osier_api::Message;
+use osier_api::StreamQuery;
+
+use super::Params;
+use super::TopicParam;
+use crate::http::error::ApiError;
+use crate::http::error::ApiResult;
+use crate::http::error::invalid;
+use crate::http::limit;
+use crate::http::server::Shared;
+
+/// Streams the current state, then entries and sync events.
+///
+/// Each `data:` is one message and each `id:` its position. Send the last message's `cursor` as
+/// `Last-Event-ID` to resume without gaps or duplicates, or to learn that you must start over.
+#[utoipa::path(get, path = "/v1/topics/{t}/events", tag = "entries",
+    params(StreamQuery,
+        ("Last-Event-ID" = Option<String>, Header, description = "The last cursor or position seen")),
+    responses((status = 200, body = Message, content_type = "text/event-stream")))]
+pub(crate) async fn stream(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    Params(from): Params<StreamQuery>,
+    headers: HeaderMap,
+) -> ApiResult<Response> {
+    let last = headers
+        .get("last-event-id")
+        .and_then(|value| value.to_str().ok());
+    let from = position(&topic, last, &from).await?;
+    let watch = topic.watch(from).await?;
+    let me = shared.osier.id();
+    let events = unfold((topic, watch), move |(topic, mut watch)| async move {
+        let event = watch.next().await?;
+        let at = watch.cursor();
+        let detail = watch.completion();
+        let message = Message::read(&topic, me, at, detail, &event).await;
+        let event = sse::Event::default().id(&message.position);
+        Some((event.json_data(message), (topic, watch)))
+    });
+    respond(&shared, events)
+}
+
+/// Serves `events` until the server shuts down.
+pub(super) fn respond(
+    shared: &Shared,
+    events: impl Stream<Item = Result<sse::Event, axum::Error>> + Send + 'static,
+) -> ApiResult<Response> {
+    let permit = shared.streams.clone().try_acquire_owned().map_err(|_| {
+        let error = "too many event streams are open";
+        let hint = "close one, or raise limits.streams_max in osier.toml";
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, error, hint)
+    })?;
+    let shutdown = shared.shutdown.clone();
+    let events = events.take_until(async move {
+        // Also released when the client disconnects and the stream is dropped.
+        let _permit = permit;
+        shutdown.cancelled().await;
+    });
+    let keep_alive = KeepAlive::new().interval(Duration::from_secs(limit::KEEP_ALIVE_S));
+    Ok(Sse::new(events).keep_alive(keep_alive).into_response())
+}
+
+async fn position(topic: &Topic, last: Option<&str>, from: &StreamQuery) -> ApiResult<Position> {
+    if let (None, Some(entries)) = (last, from.tail) {
+        if from.from.is_some() {
+            let hint = "use one of them";
+            return Err(ApiError::bad("`from` and `tail` are both given", hint));
+        }
+        return Ok(topic.before_last(entries).await?);
+    }
+    match last.or(from.from.as_deref()) {
+        None => Ok(Position::START),
+        Some("now") => Ok(topic.info().await?.end),
+        Some(text) => resume(topic, text, "leave it out to begin at the first entry").await,
+    }
+}
+
+/// Reads a cursor, or a bare position, which is taken on trust.
+pub(super) async fn resume(topic: &Topic, text: &str, hint: &'static str) -> ApiResult<Position> {
+    match text.parse() {
+        Ok(cursor) => Ok(topic.resume(cursor).await?),
+        Err(_) => text.parse().map_err(invalid(hint)),
+    }
+}

@@ -1,0 +1,85 @@
+//! Extractors that reject with an [`ApiError`].
+
+use std::collections::HashMap;
+
+use axum::Json;
+use axum::extract::FromRequest;
+use axum::extract::FromRequestParts;
+use axum::extract::Path;
+use axum::extract::Query;
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use osier::NodeId;
+use osier::Topic;
+use serde::de::DeserializeOwned;
+
+use super::resolve;
+use crate::http::error::ApiError;
+use crate::http::error::ApiResult;
+use crate::http::error::invalid;
+use crate::http::server::Shared;
+
+/// The topic that `{t}` names.
+pub(crate) struct TopicParam(pub(crate) Topic);
+
+impl FromRequestParts<Shared> for TopicParam {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> ApiResult<Self> {
+        resolve::topic(&shared.osier, &segment(parts, "t").await?).map(Self)
+    }
+}
+
+/// The id in `{node}`.
+pub(crate) struct NodeParam(pub(crate) NodeId);
+
+impl<S: Sync> FromRequestParts<S> for NodeParam {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
+        let hint = "a node id is 64 hex digits; `osier status` at that node prints it";
+        let node = segment(parts, "node").await?;
+        node.parse().map(Self).map_err(invalid(hint))
+    }
+}
+
+async fn segment(parts: &mut Parts, name: &str) -> ApiResult<String> {
+    let mut path = Path::<HashMap<String, String>>::from_request_parts(parts, &())
+        .await
+        .map_err(invalid("percent-encode the path as UTF-8"))?;
+    Ok(path.remove(name).expect("the route has this parameter"))
+}
+
+/// Query parameters.
+pub(crate) struct Params<T>(pub(crate) T);
+
+impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
+        Query::try_from_uri(&parts.uri)
+            .map(|Query(value)| Self(value))
+            .map_err(|it| ApiError::bad(it.body_text(), "/openapi.json lists the parameters"))
+    }
+}
+
+/// A JSON body.
+pub(crate) struct Body<T>(pub(crate) T);
+
+impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Body<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _: &S) -> ApiResult<Self> {
+        let Json(value) = Json::from_request(request, &()).await.map_err(|error| {
+            let hint = match error.status() {
+                StatusCode::UNSUPPORTED_MEDIA_TYPE => "send `Content-Type: application/json`",
+                StatusCode::UNPROCESSABLE_ENTITY => "/openapi.json lists this request's fields",
+                StatusCode::PAYLOAD_TOO_LARGE => "send less, or raise limits.request_bytes_max",
+                _ => "send one valid JSON value",
+            };
+            ApiError::new(error.status(), error.body_text(), hint)
+        })?;
+        Ok(Self(value))
+    }
+}

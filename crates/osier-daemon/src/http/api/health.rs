@@ -1,0 +1,122 @@
+//! The node itself: health, metrics, check and backup.
+
+use std::collections::BTreeSet;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::http::header;
+use axum::response::IntoResponse;
+use osier_api::Backup;
+use osier_api::BackupMade;
+use osier_api::CheckReport;
+use osier_api::Node;
+use osier_api::Relay;
+use osier_api::hex;
+
+use super::Body;
+use crate::http::error::ApiError;
+use crate::http::error::ApiResult;
+use crate::http::metric::Scrape;
+use crate::http::metric::{self};
+use crate::http::server::RelayFigures;
+use crate::http::server::Shared;
+
+/// Liveness probe.
+#[utoipa::path(get, path = "/healthz", tag = "health", security(()),
+    responses((status = 200, body = String, content_type = "text/plain")))]
+pub(crate) async fn alive() -> &'static str {
+    "ok\n"
+}
+
+/// The store is open, the listeners are bound, the topics' states are loaded, and the node has no
+/// serious problem.
+#[utoipa::path(get, path = "/readyz", tag = "health", security(()),
+    responses((status = 200, body = String, content_type = "text/plain")))]
+pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static str> {
+    shared.topics().await?;
+    // This route needs no token, so it names no topic, path or URL.
+    let serious = shared
+        .osier
+        .problems()
+        .into_iter()
+        .filter(|it| it.is_serious);
+    let parts: BTreeSet<&str> = serious.map(|it| it.part).collect();
+    if parts.is_empty() {
+        return Ok("ready\n");
+    }
+    let error = format!("this keeps failing: {}", Vec::from_iter(parts).join(", "));
+    let hint = "`osier status` says why";
+    Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, error, hint))
+}
+
+/// The node behind this API.
+#[utoipa::path(get, path = "/v1/node", tag = "node", responses((status = 200, body = Node)))]
+pub(crate) async fn node(State(shared): State<Shared>) -> Json<Node> {
+    Json(Node {
+        node: hex(shared.osier.id()),
+        addresses: shared.osier.addresses(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        pid: std::process::id(),
+        data_dir: shared.osier.home().dir().display().to_string(),
+        problems: shared
+            .osier
+            .problems()
+            .into_iter()
+            .map(Into::into)
+            .collect(),
+    })
+}
+
+/// Verifies the whole store: every signature, every derived table.
+#[utoipa::path(post, path = "/v1/check", tag = "node",
+    responses((status = 200, body = CheckReport)))]
+pub(crate) async fn check(State(shared): State<Shared>) -> ApiResult<Json<CheckReport>> {
+    let report = shared.osier.check().await?;
+    Ok(Json(CheckReport {
+        entries: report.entries,
+        topics: report.topics,
+        faults: report.faults,
+    }))
+}
+
+/// Copies the store to a new file, as of now.
+#[utoipa::path(post, path = "/v1/backup", tag = "node", request_body = Backup,
+    responses((status = 200, body = BackupMade)))]
+pub(crate) async fn backup(
+    State(shared): State<Shared>,
+    Body(backup): Body<Backup>,
+) -> ApiResult<Json<BackupMade>> {
+    if !backup.path.is_absolute() {
+        let error = format!("{} is not an absolute path", backup.path.display());
+        let hint = "the node has its own working directory";
+        return Err(ApiError::bad(error, hint));
+    }
+    let bytes = shared.osier.backup(&backup.path).await?;
+    let path = backup.path.display().to_string();
+    Ok(Json(BackupMade { path, bytes }))
+}
+
+/// The Nostr relay's counters; null if it is off.
+#[utoipa::path(get, path = "/v1/relay", tag = "node", responses((status = 200, body = Relay)))]
+pub(crate) async fn relay(State(shared): State<Shared>) -> Json<Relay> {
+    let relay = shared.relay.as_ref().map(RelayFigures::read);
+    Json(Relay { relay })
+}
+
+/// Prometheus metrics.
+#[utoipa::path(get, path = "/metrics", tag = "health",
+    responses((status = 200, body = String, content_type = "application/openmetrics-text")))]
+pub(crate) async fn metrics(State(shared): State<Shared>) -> ApiResult<impl IntoResponse> {
+    let scrape = Scrape {
+        topics: &shared.topics().await?,
+        problems: &shared.osier.problems(),
+        streams: shared
+            .streams_max
+            .saturating_sub(shared.streams.available_permits()),
+        node: shared.osier.metrics(),
+        relay: shared.relay.as_ref().map(RelayFigures::read),
+    };
+    let page = shared.metrics.render(&scrape);
+    Ok(([(header::CONTENT_TYPE, metric::TEXT)], page))
+}

@@ -1,0 +1,79 @@
+//! `{t}`: the topic that a request names, or an error that says how to name one.
+
+use osier::Osier;
+use osier::Topic;
+use osier::TopicId;
+use osier::TopicLabel;
+use osier::Unresolved;
+
+use crate::http::error::ApiError;
+use crate::http::error::ApiResult;
+
+/// Shorter id prefixes are more likely mistyped names.
+const PREFIX_DIGITS_MIN: usize = 4;
+
+pub(crate) fn topic(osier: &Osier, named: &str) -> ApiResult<Topic> {
+    Ok(osier.topic(among(&osier.topic_labels()?, named)?)?)
+}
+
+pub(crate) fn among(topics: &[TopicLabel], named: &str) -> ApiResult<TopicId> {
+    match TopicLabel::resolve(topics, named, PREFIX_DIGITS_MIN) {
+        Ok(topic) => Ok(topic.id),
+        Err(Unresolved::Unknown) => Err(unknown(topics, named)),
+        Err(Unresolved::Ambiguous(several)) => {
+            let start = |topic: &&TopicLabel| format!("{:.12}", topic.id.to_string());
+            let ids: Vec<String> = several.iter().map(start).collect();
+            let error = format!("{named:?} names {} topics", several.len());
+            let hint = format!("use the start of the id of one: {}", ids.join(", "));
+            Err(ApiError::bad(error, hint))
+        }
+    }
+}
+
+fn unknown(topics: &[TopicLabel], named: &str) -> ApiError {
+    let scored = topics
+        .iter()
+        .map(|topic| (strsim::jaro_winkler(named, &topic.name), &topic.name));
+    let near = scored
+        .max_by(|a, b| a.0.total_cmp(&b.0))
+        .filter(|(score, _)| *score > 0.7);
+    let hint = match near {
+        Some((_, name)) => format!("did you mean {name:?}? `osier topic ls` lists the topics"),
+        None if topics.is_empty() => "make one with `osier topic new NAME`, or join one with \
+                                      `osier topic join TICKET`"
+            .to_owned(),
+        None => "`osier topic ls` lists the topics".to_owned(),
+    };
+    ApiError::not_found(format!("this node has no topic {named:?}"), hint)
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::response::IntoResponse;
+
+    use super::*;
+
+    fn lobbies() -> [TopicLabel; 2] {
+        [1, 2].map(|n| TopicLabel {
+            id: TopicId::from_bytes([n; 32]),
+            name: "lobby".to_owned(),
+            owned: false,
+            yields: false,
+        })
+    }
+
+    #[test]
+    fn several_are_told_apart() {
+        let error = among(&lobbies(), "lobby").unwrap_err();
+        assert!(format!("{error:?}").contains("010101010101, 020202020202"));
+        assert_eq!(error.into_response().status(), 400);
+    }
+
+    #[test]
+    fn a_wrong_name_is_answered_with_the_nearest() {
+        let error = format!("{:?}", among(&lobbies(), "loby").unwrap_err());
+        assert!(error.contains("did you mean \\\"lobby\\\"?"), "{error}");
+        let error = format!("{:?}", among(&[], "x").unwrap_err());
+        assert!(error.contains("osier topic new"), "{error}");
+    }
+}

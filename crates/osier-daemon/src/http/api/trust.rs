@@ -1,0 +1,123 @@
+//! This node's own trust list, and the owner's grants.
+
+use axum::Json;
+use osier::Rank;
+use osier::Role;
+use osier_api::Distrusted;
+use osier_api::RevokeQuery;
+use osier_api::SetTrust;
+use osier_api::Trust;
+use osier_api::Trusted;
+use osier_api::hex;
+
+use super::Body;
+use super::NodeParam;
+use super::Params;
+use super::TopicParam;
+use super::topic::parse_role;
+use crate::http::error::ApiError;
+use crate::http::error::ApiResult;
+use crate::http::error::invalid;
+
+/// A topic's trust list.
+#[utoipa::path(get, path = "/v1/topics/{t}/trust", tag = "trust",
+    responses((status = 200, body = Trust)))]
+pub(crate) async fn list(TopicParam(topic): TopicParam) -> ApiResult<Json<Trust>> {
+    let trust = topic.trust_list()?.iter().map(Trusted::new).collect();
+    let topic = hex(topic.id());
+    Ok(Json(Trust { topic, trust }))
+}
+
+/// One row of the trust list.
+#[utoipa::path(get, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
+    responses((status = 200, body = Trusted)))]
+pub(crate) async fn show(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+) -> ApiResult<Json<Trusted>> {
+    let found = topic.trust_list()?.into_iter().find(|it| it.node == node);
+    let absent = || ApiError::not_found("this node is not on the trust list", "PUT it there");
+    Ok(Json(Trusted::new(&found.ok_or_else(absent)?)))
+}
+
+/// Trusts a provider, on this node only.
+#[utoipa::path(put, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
+    request_body = SetTrust, responses((status = 200, body = Trusted)))]
+pub(crate) async fn add(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Body(request): Body<SetTrust>,
+) -> ApiResult<Json<Trusted>> {
+    let (rank, role) = rank_and_role(&request)?;
+    topic.trust(node, rank, role).await?;
+    Ok(Json(Trusted::new(&osier::Trusted {
+        node,
+        rank: Some(rank),
+        role: Some(role),
+        source: "own",
+    })))
+}
+
+/// Distrusts a provider, on this node only.
+#[utoipa::path(delete, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
+    responses((status = 200, body = Distrusted)))]
+pub(crate) async fn remove(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+) -> ApiResult<Json<Distrusted>> {
+    topic.distrust(node).await?;
+    let node = hex(node);
+    Ok(Json(Distrusted {
+        node,
+        trusted: false,
+    }))
+}
+
+/// As the owner, makes all members trust a node, and lets it write.
+#[utoipa::path(put, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
+    request_body = SetTrust, responses((status = 200, body = Trusted)))]
+pub(crate) async fn grant(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Body(request): Body<SetTrust>,
+) -> ApiResult<Json<Trusted>> {
+    let (rank, role) = rank_and_role(&request)?;
+    topic.grant(node, rank, role).await?;
+    Ok(Json(Trusted::new(&osier::Trusted {
+        node,
+        rank: Some(rank),
+        role: Some(role),
+        source: "grant",
+    })))
+}
+
+/// Revokes a grant. In a granted topic, the node's entries past `after` leave the history.
+#[utoipa::path(delete, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
+    params(RevokeQuery),
+    responses((status = 200, body = Distrusted)))]
+pub(crate) async fn revoke(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Params(query): Params<RevokeQuery>,
+) -> ApiResult<Json<Distrusted>> {
+    match query.after.as_deref() {
+        None => topic.revoke(node).await?,
+        Some("none") => topic.revoke_after(node, None).await?,
+        Some(hash) => {
+            let hash = hash
+                .parse()
+                .map_err(invalid("`osier log TOPIC --json` shows hashes"))?;
+            topic.revoke_after(node, Some(hash)).await?
+        }
+    };
+    Ok(Json(Distrusted {
+        node: hex(node),
+        trusted: false,
+    }))
+}
+
+fn rank_and_role(request: &SetTrust) -> ApiResult<(Rank, Role)> {
+    let rank = request.rank.map_or(Rank::DEFAULT, Rank::new);
+    let role = request.role.as_deref().map(parse_role).transpose()?;
+    Ok((rank, role.unwrap_or(Role::Archive)))
+}

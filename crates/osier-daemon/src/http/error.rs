@@ -1,0 +1,76 @@
+//! Error responses: a status, what failed, and what to do.
+
+use axum::Json;
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use axum::response::Response;
+use osier_api::ErrorBody;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ApiError {
+    status: StatusCode,
+    error: String,
+    hint: String,
+    code: Option<&'static str>,
+}
+
+pub(crate) type ApiResult<T> = Result<T, ApiError>;
+
+impl ApiError {
+    pub(crate) fn new(
+        status: StatusCode,
+        error: impl Into<String>,
+        hint: impl Into<String>,
+    ) -> Self {
+        Self {
+            status,
+            error: error.into(),
+            hint: hint.into(),
+            code: None,
+        }
+    }
+
+    pub(crate) fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, error, hint)
+    }
+
+    pub(crate) fn not_found(error: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, error, hint)
+    }
+}
+
+/// Maps a parse error to status 400.
+pub(crate) fn invalid<E: ToString>(hint: &'static str) -> impl Fn(E) -> ApiError {
+    move |error| ApiError::bad(error.to_string(), hint)
+}
+
+impl From<osier::Error> for ApiError {
+    fn from(error: osier::Error) -> Self {
+        let status = match error.fault() {
+            osier::Fault::Caller => StatusCode::BAD_REQUEST,
+            osier::Fault::Unknown => StatusCode::NOT_FOUND,
+            osier::Fault::Busy => StatusCode::SERVICE_UNAVAILABLE,
+            osier::Fault::Local => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        let code = if error.is_recovering() {
+            Some(ErrorBody::RECOVERING)
+        } else {
+            error.must_start_over().then_some(ErrorBody::START_OVER)
+        };
+        Self {
+            code,
+            ..Self::new(status, error.to_string(), error.hint())
+        }
+    }
+}
+
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Response {
+        let body = ErrorBody {
+            error: self.error,
+            hint: self.hint,
+            code: self.code.map(str::to_owned),
+        };
+        (self.status, Json(body)).into_response()
+    }
+}

@@ -1,0 +1,74 @@
+//! The API as a function call, for commands that open the store themselves.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::body::{self};
+use axum::extract::DefaultBodyLimit;
+use axum::http::Request;
+use axum::http::Response;
+use bytes::Bytes;
+use osier::Osier;
+use tower::ServiceExt;
+
+use crate::http::api;
+use crate::http::server::Nostr;
+use crate::http::server::Settings;
+use crate::http::server::Shared;
+
+/// Runs the API's handlers without a listener or a token.
+#[derive(Debug, Clone)]
+pub struct InProcess(Router);
+
+impl InProcess {
+    pub fn new(osier: Osier, nostr: Option<Arc<dyn Nostr>>, request_bytes_max: usize) -> Self {
+        let settings = Settings {
+            nostr,
+            // `call` collects the whole response, and a stream never ends.
+            streams_max: 0,
+            ..Settings::new(([127, 0, 0, 1], 0).into(), String::new())
+        };
+        let router = Router::from(api::guarded())
+            .fallback(api::not_found)
+            .layer(DefaultBodyLimit::max(request_bytes_max));
+        Self(router.with_state(Shared::new(osier, &settings)))
+    }
+
+    pub async fn call(&self, request: Request<Vec<u8>>) -> Response<Bytes> {
+        let Ok(response) = self.0.clone().oneshot(request.map(Body::from)).await;
+        let (parts, body) = response.into_parts();
+        let body = body::to_bytes(body, usize::MAX).await;
+        Response::from_parts(parts, body.expect("the body is already in memory"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_api::Phase;
+    use osier_api::Topic;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn serves_an_offline_store_without_a_token() {
+        let dir = tempfile::tempdir().unwrap();
+        let osier = Osier::builder().data_dir(dir.path()).offline();
+        let api = InProcess::new(osier.open().await.unwrap(), None, 1024);
+        let request = Request::post("/v1/topics").header("content-type", "application/json");
+        let response = api
+            .call(request.body(r#"{"name":"a"}"#.into()).unwrap())
+            .await;
+        let topic: Topic = serde_json::from_slice(response.body()).unwrap();
+        assert_eq!((topic.name.as_str(), topic.phase), ("a", Phase::Offline));
+
+        // A write starts the node, so only the limit can refuse the stream.
+        let write = Request::post("/v1/topics/a/entries").header("content-type", "text/plain");
+        assert_eq!(
+            api.call(write.body("x".into()).unwrap()).await.status(),
+            201
+        );
+        let stream = Request::get("/v1/topics/a/events").body(Vec::new());
+        assert_eq!(api.call(stream.unwrap()).await.status(), 503);
+    }
+}

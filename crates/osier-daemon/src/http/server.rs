@@ -1,0 +1,294 @@
+//! The HTTP server.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::extract::Request;
+use axum::extract::State;
+use axum::http::HeaderName;
+use axum::http::HeaderValue;
+use axum::http::Method;
+use axum::http::header;
+use axum::middleware::Next;
+use axum::middleware::{self};
+use axum::response::Response;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use osier::Osier;
+use osier::Topic;
+use osier_api::RelayNumbers;
+use serde_json::Value;
+use tokio::net::TcpListener;
+use tokio::sync::RwLock;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tower_http::cors::CorsLayer;
+
+use crate::Control;
+use crate::Moderation;
+use crate::http::api;
+use crate::http::auth::Guard;
+use crate::http::auth::Origins;
+use crate::http::auth::{self};
+use crate::http::limit;
+use crate::http::login_link::LoginLinks;
+use crate::http::metric::Metrics;
+use crate::http::openapi;
+
+#[derive(Clone)]
+pub struct Settings {
+    /// Must be a loopback address.
+    pub listen: SocketAddr,
+    /// The bearer token.
+    pub token: String,
+    /// See [`limit::REQUEST_BYTES_MAX`].
+    pub request_bytes_max: usize,
+    /// See [`limit::STREAMS_MAX`].
+    pub streams_max: usize,
+    /// Additional web origins to allow, such as `http://localhost:5173`.
+    pub origins: Vec<String>,
+    pub relay: Option<RelayFigures>,
+    /// Without a bridge, the Nostr routes return 501.
+    pub nostr: Option<Arc<dyn Nostr>>,
+    /// Without it, the routes for reloading and members return 501.
+    pub control: Option<Arc<dyn Control>>,
+}
+
+/// Reads the relay's counters. Called on each request, so it must not block.
+#[derive(Clone)]
+pub struct RelayFigures(Arc<dyn Fn() -> RelayNumbers + Send + Sync>);
+
+impl RelayFigures {
+    pub fn new(read: impl Fn() -> RelayNumbers + Send + Sync + 'static) -> Self {
+        Self(Arc::new(read))
+    }
+
+    pub(crate) fn read(&self) -> RelayNumbers {
+        self.0()
+    }
+}
+
+impl std::fmt::Debug for RelayFigures {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("RelayFigures(..)")
+    }
+}
+
+/// The Nostr operations, supplied by the binary. Errors are shown to the user.
+pub trait Nostr: Send + Sync {
+    /// Verifies one event per line and durably stores the new ones.
+    fn import(
+        &self,
+        topic: Topic,
+        lines: Bytes,
+    ) -> BoxFuture<'static, Result<osier_api::Imported, String>>;
+
+    /// Announces an import of many requests, or renews the announcement. Returns how long it lasts.
+    fn renew_import(&self, topic: &Topic, name: &str) -> Result<Duration, String>;
+
+    fn end_import(&self, topic: &Topic, name: &str);
+
+    /// Drops from `shown` the items of `entry` that the relay hides. Blocks on the disk.
+    fn redact(&self, entry: &osier::Entry, shown: &mut osier_api::Entry) -> Result<(), String>;
+
+    /// Exchanges events with another relay.
+    fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>>;
+
+    fn moderation(&self) -> &(dyn Moderation + 'static);
+}
+
+impl std::fmt::Debug for Settings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Settings")
+            .field("listen", &self.listen)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Settings {
+    pub fn new(listen: SocketAddr, token: String) -> Self {
+        Self {
+            listen,
+            token,
+            request_bytes_max: limit::REQUEST_BYTES_MAX,
+            streams_max: limit::STREAMS_MAX,
+            origins: Vec::new(),
+            relay: None,
+            nostr: None,
+            control: None,
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ConsoleError {
+    #[error("the local API listens on loopback only, not on {0}; use 127.0.0.1 or [::1]")]
+    NotLoopback(SocketAddr),
+    #[error("{0:?} is not an origin; write one as http://localhost:5173, without a path")]
+    OriginInvalid(String),
+    #[error("{0} origins are too many; {max} can be set", max = limit::ORIGINS_MAX)]
+    TooManyOrigins(usize),
+    #[error("cannot listen on {listen}: {cause}; stop what uses it, or choose another port")]
+    Bind {
+        listen: SocketAddr,
+        cause: std::io::Error,
+    },
+}
+
+/// The handlers' state.
+#[derive(Clone)]
+pub(crate) struct Shared {
+    pub(crate) osier: Osier,
+    /// A permit for each event stream.
+    pub(crate) streams: Arc<Semaphore>,
+    pub(crate) streams_max: usize,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) relay: Option<RelayFigures>,
+    pub(crate) login_links: LoginLinks,
+    pub(crate) description: Arc<Value>,
+    /// Shared by ordinary writes, and exclusive for those that check `own_seq`.
+    pub(crate) writes: Arc<RwLock<()>>,
+    pub(crate) nostr: Option<Arc<dyn Nostr>>,
+    pub(crate) control: Option<Arc<dyn Control>>,
+    /// Cancelled when the server ends, so that streams end too.
+    pub(crate) shutdown: CancellationToken,
+}
+
+impl Shared {
+    pub(crate) fn new(osier: Osier, settings: &Settings) -> Self {
+        Self {
+            osier,
+            streams: Arc::new(Semaphore::new(settings.streams_max)),
+            streams_max: settings.streams_max,
+            metrics: Arc::default(),
+            relay: settings.relay.clone(),
+            login_links: LoginLinks::new(settings.listen, &settings.token),
+            description: Arc::default(),
+            writes: Arc::default(),
+            nostr: settings.nostr.clone(),
+            control: settings.control.clone(),
+            shutdown: CancellationToken::new(),
+        }
+    }
+
+    pub(crate) async fn topics(&self) -> osier::Result<Vec<osier_api::Topic>> {
+        let mut topics = Vec::new();
+        for topic in self.osier.topics()? {
+            topics.push(osier_api::Topic::read(&topic, self.osier.id()).await?);
+        }
+        Ok(topics)
+    }
+}
+
+/// A running local API.
+#[derive(Debug)]
+pub struct Console {
+    address: SocketAddr,
+    login_links: LoginLinks,
+    shutdown: CancellationToken,
+    task: JoinSet<std::io::Result<()>>,
+}
+
+impl Console {
+    /// Serves until [`Console::shutdown`].
+    pub async fn start(osier: Osier, mut settings: Settings) -> Result<Self, ConsoleError> {
+        let listen = settings.listen;
+        if !listen.ip().is_loopback() {
+            return Err(ConsoleError::NotLoopback(listen));
+        }
+        let origins = Origins::parse(&settings.origins)?;
+        let bind = |cause| ConsoleError::Bind { listen, cause };
+        let listener = TcpListener::bind(listen).await.map_err(bind)?;
+        let address = listener.local_addr().map_err(bind)?;
+        settings.listen = address;
+        let guard = Guard::new(&settings.token, address.port(), origins);
+        let shared = Shared::new(osier, &settings);
+        let shutdown = shared.shutdown.clone();
+        let login_links = shared.login_links.clone();
+        let app = router(shared, guard, &settings);
+        let stop = shutdown.clone().cancelled_owned();
+        let serve = axum::serve(listener, app).with_graceful_shutdown(stop);
+        let mut task = JoinSet::new();
+        task.spawn(serve.into_future());
+        Ok(Self {
+            address,
+            login_links,
+            shutdown,
+            task,
+        })
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Creates a single-use dashboard link.
+    pub fn link(&self) -> osier::Result<String> {
+        self.login_links.link()
+    }
+
+    /// Waits until the server ends by itself, and says why. Cancel-safe.
+    pub async fn failed(&mut self) -> String {
+        match self.task.join_next().await {
+            Some(Ok(Err(error))) => error.to_string(),
+            Some(Err(error)) => error.to_string(),
+            Some(Ok(Ok(()))) | None => "its listener has closed".to_owned(),
+        }
+    }
+
+    /// Ends the streams, and gives other requests [`limit::SHUTDOWN_GRACE_S`] to finish.
+    pub async fn shutdown(mut self) {
+        self.shutdown.cancel();
+        let grace = Duration::from_secs(limit::SHUTDOWN_GRACE_S);
+        match timeout(grace, self.task.join_next()).await {
+            Ok(Some(Ok(Err(error)))) => tracing::warn!(%error, "the local API ended with an error"),
+            Ok(_) => {}
+            Err(_) => tracing::warn!("requests to the local API were left unfinished"),
+        }
+    }
+}
+
+fn router(mut shared: Shared, guard: Guard, settings: &Settings) -> Router {
+    let (guarded, mut description) = api::guarded().split_for_parts();
+    let (open, without_token) = api::open().split_for_parts();
+    description.merge(without_token);
+    shared.description = Arc::new(openapi::describe(description));
+    let guarded = guarded
+        .layer(DefaultBodyLimit::max(settings.request_bytes_max))
+        .layer(middleware::from_fn_with_state(guard.clone(), auth::token));
+    let open = open.layer(DefaultBodyLimit::max(limit::OPEN_REQUEST_BYTES_MAX));
+    open.merge(guarded)
+        .fallback(api::not_found)
+        .method_not_allowed_fallback(api::wrong_method)
+        .layer(cors(guard.origins()))
+        .layer(middleware::from_fn_with_state(guard, auth::origin))
+        .layer(middleware::from_fn_with_state(shared.clone(), count))
+        .with_state(shared)
+}
+
+/// CORS for the configured origins. `auth` has already refused all others.
+fn cors(origins: &Origins) -> CorsLayer {
+    let origins: Vec<HeaderValue> = origins.headers().collect();
+    CorsLayer::new()
+        .allow_origin(origins)
+        .allow_methods([Method::GET, Method::POST, Method::PUT, Method::DELETE])
+        .allow_headers([
+            header::AUTHORIZATION,
+            header::CONTENT_TYPE,
+            HeaderName::from_static("last-event-id"),
+        ])
+}
+
+async fn count(State(shared): State<Shared>, request: Request, next: Next) -> Response {
+    let response = next.run(request).await;
+    shared.metrics.count_response(response.status().as_u16());
+    response
+}
+
+#[cfg(test)]
+mod tests;

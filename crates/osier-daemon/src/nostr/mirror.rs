@@ -1,0 +1,182 @@
+//! Runs transfers with other relays, for the local API and for `relay.mirrors`.
+
+use std::pin::pin;
+use std::time::Duration;
+use std::time::Instant;
+
+use osier::Health;
+use osier_api::MirrorDirection;
+use osier_api::MirrorReport;
+use osier_api::MirrorRequest;
+use osier_relay::Attached;
+use osier_relay::Direction;
+use osier_relay::EventKey;
+use osier_relay::Extent;
+use osier_relay::Filter;
+use osier_relay::Mirror;
+use osier_relay::PublicKey;
+use osier_relay::Target;
+use osier_relay::TransferOptions;
+use osier_relay::TransferReport;
+use osier_relay::limit;
+use serde_json::Value;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::config::Config;
+
+/// A connection that outlasts the time to connect counts as working.
+const WORKS_AFTER: Duration = limit::MIRROR_CONNECT_TIMEOUT.saturating_mul(2);
+
+pub(super) async fn run(
+    mirror: &Mirror,
+    target: &Target,
+    request: MirrorRequest,
+) -> Result<MirrorReport, String> {
+    let follow = request.follow == Some(true);
+    let options = options(request)?;
+    if follow {
+        let Err(error) = mirror.follow(target, &options).await;
+        return Err(error.to_string());
+    }
+    let result = mirror.run(target, &options).await;
+    result.map(api_report).map_err(|error| error.to_string())
+}
+
+/// Follows the relays in `relay.mirrors` until dropped, provided that some topic takes events.
+pub(crate) fn mirrors(config: &Config, attached: &Attached, target: &Target) -> JoinSet<()> {
+    let mut tasks = JoinSet::new();
+    if target.topics().next().is_none() {
+        return tasks;
+    }
+    for url in &config.relay.mirrors {
+        let options = TransferOptions {
+            url: url.as_str().to_owned(),
+            filter: Filter::default(),
+            direction: Direction::Pull,
+            key: None,
+            again: false,
+            private_groups: false,
+            patience: limit::MIRROR_TIMEOUT,
+        };
+        let health = attached.health("mirror", &options.url);
+        tasks.spawn(keep_following(
+            attached.mirror(),
+            target.clone(),
+            options,
+            health,
+        ));
+    }
+    tasks
+}
+
+async fn keep_following(mirror: Mirror, target: Target, options: TransferOptions, health: Health) {
+    let health = ClearedOnDrop(health);
+    let mut delay = Duration::ZERO;
+    loop {
+        let started = Instant::now();
+        let mut following = pin!(mirror.follow(&target, &options));
+        let Err(error) = tokio::select! {
+            ended = &mut following => ended,
+            () = sleep(WORKS_AFTER) => {
+                health.0.succeed();
+                following.await
+            }
+        };
+        health.0.warn(format_args!("{error}; reconnecting"));
+        delay = reconnect_delay(delay, started.elapsed());
+        sleep(delay).await;
+    }
+}
+
+/// A mirror that a reload has removed is no longer a problem.
+struct ClearedOnDrop(Health);
+
+impl Drop for ClearedOnDrop {
+    fn drop(&mut self) {
+        self.0.succeed();
+    }
+}
+
+/// Exponential backoff, which a long-lived connection resets.
+pub(crate) fn reconnect_delay(previous: Duration, uptime: Duration) -> Duration {
+    const MIN: Duration = Duration::from_secs(1);
+    const MAX: Duration = Duration::from_mins(1);
+    if uptime > MAX {
+        MIN
+    } else {
+        (previous * 2).clamp(MIN, MAX)
+    }
+}
+
+pub(crate) fn parse_key(hex: &str) -> Option<EventKey> {
+    let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(hex.trim().as_bytes());
+    EventKey::from_bytes(&bytes.ok()?.try_into().ok()?)
+}
+
+/// Writes the npubs in a filter's `authors` and `#p` in hex, as relays expect them.
+pub(crate) fn with_hex_keys(filter: &str) -> String {
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(filter) else {
+        return filter.to_owned();
+    };
+    let mut is_changed = false;
+    for name in ["authors", "#p"] {
+        let keys = fields.get_mut(name).and_then(Value::as_array_mut);
+        for key in keys.into_iter().flatten() {
+            let npub = key.as_str().filter(|it| it.starts_with("npub1"));
+            if let Some(parsed) = npub.and_then(PublicKey::parse) {
+                *key = parsed.to_string().into();
+                is_changed = true;
+            }
+        }
+    }
+    if is_changed {
+        Value::Object(fields).to_string()
+    } else {
+        filter.to_owned()
+    }
+}
+
+fn options(request: MirrorRequest) -> Result<TransferOptions, String> {
+    let filter = Filter::parse(&with_hex_keys(request.filter.as_deref().unwrap_or("{}")));
+    let key = request
+        .key
+        .map(|hex| parse_key(&hex).ok_or("the key is not 64 hex digits"));
+    Ok(TransferOptions {
+        url: request.url,
+        filter: filter.map_err(|error| format!("in the filter, {error}"))?,
+        direction: match request.direction {
+            MirrorDirection::Pull => Direction::Pull,
+            MirrorDirection::Push => Direction::Push,
+            MirrorDirection::Sync => Direction::Sync,
+        },
+        key: key.transpose()?,
+        again: request.again == Some(true),
+        private_groups: request.private_groups == Some(true),
+        patience: request
+            .patience_s
+            .map_or(limit::MIRROR_TIMEOUT, Duration::from_secs),
+    })
+}
+
+fn api_report(report: TransferReport) -> MirrorReport {
+    MirrorReport {
+        paged_because: report.paged_because,
+        complete: report.extent == Extent::Everything,
+        incomplete_because: match report.extent {
+            Extent::Part(why) => Some(why.to_owned()),
+            Extent::Nothing | Extent::Everything | Extent::AllServed => None,
+        },
+        resumed: report.resumed,
+        received: report.received,
+        stored: report.stored,
+        held: report.held,
+        refused: report.refused,
+        withheld: report.withheld,
+        sent: report.sent,
+        taken: report.taken,
+        rejected: report.rejected,
+        protected: report.protected,
+        reasons: report.reasons,
+    }
+}
