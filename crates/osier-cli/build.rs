@@ -1,7 +1,6 @@
 //! Records the commit for `osier --version`.
 
-use std::path::Path;
-use std::process::Command;
+use std::{path::Path, process::Command};
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

@@ -61,3 +61,20 @@ pub struct RemovedGroup {
     /// False if it was deleted before.
     pub changed: bool,
 }
+
+/// One line for each setting that has changed.
+impl std::fmt::Display for Reloaded {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let mut lines = Vec::new();
+        for SettingChange { key, old, new } in &self.applied {
+            lines.push(format!("{key}: {old} -> {new}"));
+        }
+        for key in &self.needs_restart {
+            lines.push(format!("{key}: not applied, needs a restart"));
+        }
+        if lines.is_empty() {
+            return f.write_str("no setting has changed");
+        }
+        f.write_str(&lines.join("\n"))
+    }
+}

@@ -1,5 +1,9 @@
 //! Request and response types of the local HTTP API, shared by the server and the CLI.
 //!
+//! With one crate for both ends, the compiler checks that they agree. The sentences that describe a
+//! state are here too, so that all front ends describe it alike. Sentences may change between
+//! releases, so programs read the typed fields.
+//!
 //! `/openapi.json` is derived from these types, doc comments included. Generated clients depend on
 //! schema names, so `#[schema(as = ..)]` pins them. A new response field needs a serde default,
 //! because the CLI may talk to an older node.
@@ -51,7 +55,7 @@ pub use self::{
     status::*,
     topic::*,
     trust::*,
-    wording::{completion::DUPLICATE_KEY, entries, time},
+    wording::{completion::DUPLICATE_KEY, entries, error::paragraph, time},
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

@@ -4,6 +4,7 @@
 //! would be stale on arrival.
 
 pub(crate) mod completion;
+pub(crate) mod error;
 mod event;
 mod network;
 pub(crate) mod provider;

@@ -89,9 +89,7 @@ impl BucketError {
             }
             Self::Changed => "try again; finished segments are kept",
             Self::Incomplete => "let it sync first",
-            Self::Ahead(_) => {
-                "a running node fetches it from the bucket"
-            }
+            Self::Ahead(_) => "a running node fetches it from the bucket",
         }
     }
 }

@@ -13,9 +13,7 @@ use crate::{
     error::{BucketError, Result},
     limit::{INDEX_SEARCH_BYTES, REQUESTS_MAX},
     location::Listed,
-    manifest::{
-        Manifest, self,
-    },
+    manifest::{self, Manifest},
     seal::{Hash, NEWER_FORMAT, Purpose},
     segment::{Block, Extent, Segment},
     topic_copy::TopicCopy,

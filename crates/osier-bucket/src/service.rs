@@ -207,7 +207,9 @@ impl Buckets {
             return Ok(Some(destination.url));
         }
         let source = self.choices.source(topic)?;
-        Ok(source.filter(|source| source.writer == writer).map(|source| source.url))
+        Ok(source
+            .filter(|source| source.writer == writer)
+            .map(|source| source.url))
     }
 
     fn open_trusted(
@@ -230,7 +232,8 @@ impl Buckets {
         access: &Access,
     ) -> Result<TopicCopy, BucketError> {
         cached(
-            &self.copies, COPIES_MAX,
+            &self.copies,
+            COPIES_MAX,
             (ticket.topic(), writer, access.clone()),
             || Ok(TopicCopy::new(&self.client(access)?, ticket, writer)),
         )

@@ -21,9 +21,7 @@ use crate::{
     limit::{
         BLOCK_ENTRIES_MAX, DAMAGED_MAX, MANIFEST_BYTES_MAX, PROGRESS_EVERY, REQUESTS_MAX, Sizes,
     },
-    manifest::{
-        HEAD, Head, Manifest, list_path, self,
-    },
+    manifest::{self, HEAD, Head, Manifest, list_path},
     seal::{Corrupt, Hash, Keys, Purpose},
     segment::{Block, Extent, Segment},
 };

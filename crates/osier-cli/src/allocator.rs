@@ -5,8 +5,7 @@
 
 use std::ffi::c_long;
 
-use mimalloc::MiMalloc;
-use mimalloc::sys::mi_option_purge_delay;
+use mimalloc::{MiMalloc, sys::mi_option_purge_delay};
 
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;

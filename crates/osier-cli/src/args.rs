@@ -8,27 +8,20 @@ mod nostr;
 mod space;
 mod topic;
 
-use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::{net::SocketAddr, path::PathBuf};
 
-use clap::Args;
-use clap::Parser;
-use clap::Subcommand;
-use clap::ValueEnum;
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
-pub(crate) use self::archive::ArchiveArgs;
-pub(crate) use self::group::GroupCommand;
-pub(crate) use self::member::MemberCommand;
-pub(crate) use self::moderate::ActionArgs;
-pub(crate) use self::moderate::ModerateCommand;
-pub(crate) use self::nostr::CountArgs;
-pub(crate) use self::nostr::MirrorArgs;
-pub(crate) use self::nostr::NostrCommand;
-pub(crate) use self::space::GrantArgs;
-pub(crate) use self::space::SpaceCommand;
-pub(crate) use self::topic::TopicCommand;
-pub(crate) use self::topic::TrustCommand;
+pub(crate) use self::{
+    archive::ArchiveArgs,
+    group::GroupCommand,
+    member::MemberCommand,
+    moderate::{ActionArgs, ModerateCommand},
+    nostr::{CountArgs, MirrorArgs, NostrCommand},
+    space::{GrantArgs, SpaceCommand},
+    topic::{TopicCommand, TrustCommand},
+};
 
 /// A peer-to-peer node that keeps a topic's signed history and says truthfully when it has all.
 #[derive(Debug, Parser)]

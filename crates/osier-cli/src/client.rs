@@ -4,32 +4,22 @@ mod embedded;
 mod remote;
 mod sse;
 
-use std::io::BufReader;
-use std::io::Read;
-use std::iter;
-use std::time::Duration;
+use std::{
+    io::{BufReader, Read},
+    iter,
+    time::Duration,
+};
 
-use osier_api::Entry;
-use osier_api::EntryPage;
-use osier_api::ErrorBody;
-use osier_api::Node;
-use osier_api::Topic;
-use osier_api::Topics;
-use percent_encoding::NON_ALPHANUMERIC;
-use percent_encoding::PercentEncode;
-use percent_encoding::utf8_percent_encode;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use ureq::http::Request;
-use ureq::http::StatusCode;
-use ureq::http::header::CONTENT_TYPE;
-use ureq::http::request::Builder;
+use osier_api::{Entry, EntryPage, ErrorBody, Node, Topic, Topics};
+use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use serde::{Serialize, de::DeserializeOwned};
+use ureq::http::{Request, StatusCode, header::CONTENT_TYPE, request::Builder};
 
-pub(crate) use self::embedded::EmbeddedNode;
-pub(crate) use self::remote::RemoteNode;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
+pub(crate) use self::{embedded::EmbeddedNode, remote::RemoteNode};
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+};
 
 /// For requests that the node answers without scanning its store.
 const TIMEOUT: Option<Duration> = Some(Duration::from_mins(1));

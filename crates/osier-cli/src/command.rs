@@ -26,16 +26,15 @@ pub(crate) mod trust;
 pub(crate) mod watch;
 
 use osier::Home;
+use osier_daemon::config::Config;
 use tokio::runtime::Runtime;
 
-use crate::client::Client;
-use crate::client::EmbeddedNode;
-use crate::client::RemoteNode;
-use crate::config::Config;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{
+    client::{Client, EmbeddedNode, RemoteNode},
+    exit::Exit,
+    failure::{Failure, Result},
+    output::Output,
+};
 
 #[derive(Debug)]
 pub(crate) struct Context {

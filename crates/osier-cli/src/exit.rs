@@ -2,9 +2,7 @@
 
 use std::process::ExitCode;
 
-use strum::EnumIter;
-use strum::EnumMessage;
-use strum::IntoEnumIterator;
+use strum::{EnumIter, EnumMessage, IntoEnumIterator};
 
 /// The doc comments of the variants are printed by `--help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumIter, EnumMessage)]

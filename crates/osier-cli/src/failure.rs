@@ -3,6 +3,7 @@
 use std::fmt;
 
 use osier::Fault;
+use osier_daemon::{DaemonError, advice, config::ConfigError};
 
 use crate::exit::Exit;
 
@@ -42,10 +43,6 @@ impl Failure {
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = hint.into();
-        // The node's hints are lowercase fragments, but here they start a sentence.
-        if let Some(first) = self.hint.get_mut(..1) {
-            first.make_ascii_uppercase();
-        }
         self
     }
 }
@@ -59,36 +56,37 @@ impl From<osier::Error> for Failure {
             Fault::Unknown => Exit::NotFound,
             Fault::Busy | Fault::Local => Exit::Failure,
         };
+        Self::new(exit, error.to_string()).hint(advice::for_error(&error))
+    }
+}
+
+impl From<ConfigError> for Failure {
+    fn from(error: ConfigError) -> Self {
+        DaemonError::from(error).into()
+    }
+}
+
+impl From<DaemonError> for Failure {
+    fn from(error: DaemonError) -> Self {
+        let exit = match error {
+            DaemonError::Node(error) => return error.into(),
+            DaemonError::Config(_) | DaemonError::TopicNotServed { .. } => Exit::Usage,
+            DaemonError::NoTopic { .. } => Exit::NotFound,
+            DaemonError::EventIndex(_) => Exit::Store,
+            DaemonError::RelayKey { .. }
+            | DaemonError::Relay(_)
+            | DaemonError::Members(_)
+            | DaemonError::Api(_)
+            | DaemonError::Stopped { .. } => Exit::Failure,
+        };
         Self::new(exit, error.to_string()).hint(error.hint())
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{}.",
-            without_secrets(&self.message).trim_end_matches('.')
-        )?;
-        match self.hint.trim_end_matches('.') {
-            "" => Ok(()),
-            question if question.ends_with('?') => write!(f, " {question}"),
-            hint => write!(f, " {hint}."),
-        }
+        f.write_str(&osier_api::paragraph(&self.message, &self.hint))
     }
-}
-
-/// Errors quote what was typed, and are pasted into reports. A Nostr secret key must not be.
-fn without_secrets(text: &str) -> String {
-    const PREFIX: &str = "nsec1";
-    let mut shown = String::new();
-    let mut rest = text;
-    while let Some(at) = rest.to_ascii_lowercase().find(PREFIX) {
-        shown.push_str(&rest[..at]);
-        shown.push_str("nsec1...");
-        rest = rest[at..].trim_start_matches(|it: char| it.is_ascii_alphanumeric());
-    }
-    shown + rest
 }
 
 #[cfg(test)]

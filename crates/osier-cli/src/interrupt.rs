@@ -1,10 +1,8 @@
 //! Ctrl-C for commands that follow an endless stream.
 
-use std::process;
-use std::thread;
+use std::{process, thread};
 
-use tokio::runtime::Builder;
-use tokio::signal;
+use tokio::{runtime::Builder, signal};
 
 /// Makes Ctrl-C exit with 0. Such commands have no store open, so there is nothing to clean up.
 pub(crate) fn exit_on_ctrl_c() {

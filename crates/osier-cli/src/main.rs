@@ -1,4 +1,4 @@
-//! The `osier` command.
+//! The `osier` command: arguments and output. The crate `osier_daemon` runs the node.
 //!
 //! Commands call the local API of a data directory's node: over HTTP if the node is running, and
 //! otherwise in-process, on a node opened offline.
@@ -8,23 +8,19 @@
 //! | `args` | the command line |
 //! | `build_info` | the version and features of this build |
 //! | `command` | one file per command |
-//! | `config` | settings and their origins |
-//! | `bridge`, `destination` | the Nostr relay, and the topics that receive its events |
-//! | `client` | the typed API client |
+//! | `client`, `label` | the typed API client, and topic names in its responses |
 //! | `output`, `table`, `text`, `progress` | printing |
 //! | `exit`, `failure`, `interrupt` | how a command ends |
 
 mod allocator;
 mod args;
-mod bridge;
 mod build_info;
 mod client;
 mod command;
-mod config;
-mod destination;
 mod exit;
 mod failure;
 mod interrupt;
+mod label;
 mod output;
 mod progress;
 mod table;
@@ -32,25 +28,22 @@ mod table;
 mod tests;
 mod text;
 
-use std::io;
-use std::process::ExitCode;
-use std::time::Duration;
-use std::time::SystemTime;
+use std::{
+    io,
+    process::ExitCode,
+    time::{Duration, SystemTime},
+};
 
-use clap::CommandFactory;
-use clap::FromArgMatches;
+use clap::{CommandFactory, FromArgMatches};
+use osier_daemon::config::{Config, Flags, Layers};
 
-use crate::args::Cli;
-use crate::args::Command;
-use crate::args::RunArgs;
-use crate::args::Task;
-use crate::command::Context;
-use crate::config::Config;
-use crate::config::Flags;
-use crate::config::Layers;
-use crate::exit::Exit;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{
+    args::{Cli, Command, RunArgs, Task},
+    command::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+    output::Output,
+};
 
 fn main() -> ExitCode {
     allocator::configure();
@@ -88,7 +81,7 @@ fn run(out: Output, cli: Cli) -> Result {
     };
     let layers = Layers::load(&flags(&cli.global, &command))?;
     for warning in layers.unknown_variables() {
-        out.note(format!("osier: {warning}"));
+        out.note(format!("osier: {}", Failure::from(warning)));
     }
     let config = Config::from_layers(&layers)?;
     log_to_stderr(out, &command, &config.log, cli.global.verbose);
@@ -160,7 +153,7 @@ fn log_to_stderr(out: Output, command: &Command, setting: &str, verbose: u8) {
         1 => "info",
         _ => "debug",
     };
-    let filter = config::log_filter(level).expect("the settings have been checked");
+    let filter = osier_daemon::config::log_filter(level).expect("the settings have been checked");
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)

@@ -1,15 +1,16 @@
 //! All printing: data on standard output, everything else on standard error.
 
-use std::fmt::Display;
-use std::io::IsTerminal;
-use std::io::Write;
-use std::io::{self};
-use std::process;
+use std::{
+    fmt::Display,
+    io::{
+        IsTerminal, Write, self,
+    },
+    process,
+};
 
 use serde::Serialize;
 
-use crate::failure::Failure;
-use crate::failure::Result;
+use crate::failure::{Failure, Result};
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Output {

@@ -1,16 +1,40 @@
 //! Progress bars. They are drawn on a terminal only, and cleared when dropped.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use indicatif::ProgressBar;
-use indicatif::ProgressDrawTarget;
-use indicatif::ProgressStyle;
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use osier_daemon::Reporter;
 
 use crate::output::Output;
 
 const COUNT: &str = "{prefix} {wide_bar:.green} {human_pos}/{human_len} {per_sec} {eta}";
 const BYTES: &str = "{prefix} {wide_bar:.green} {bytes}/{total_bytes} {binary_bytes_per_sec} {eta}";
 const SPINNER: &str = "{prefix} {spinner} {human_pos} {per_sec}";
+
+/// The time between two lines about the event index, when there is no terminal.
+const INDEX_REPORT_INTERVAL: Duration = Duration::from_secs(2);
+
+impl Reporter for Output {
+    fn note(&self, message: &str) {
+        Output::note(*self, message);
+    }
+
+    fn index_progress(&self) -> Box<dyn FnMut(u64, u64)> {
+        let out = *self;
+        let bar = spinner(out, "event index");
+        let mut reported = Instant::now();
+        Box::new(move |done, total| {
+            bar.set_length(total);
+            bar.set_position(done);
+            if !out.shows_progress() && reported.elapsed() >= INDEX_REPORT_INTERVAL {
+                reported = Instant::now();
+                out.note(format!(
+                    "building the event index: {done} of {total} entries"
+                ));
+            }
+        })
+    }
+}
 
 pub(crate) fn count(out: Output, prefix: &str, len: u64) -> ProgressBar {
     bar(out, prefix, Some(len), COUNT)

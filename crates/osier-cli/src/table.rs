@@ -1,11 +1,11 @@
 //! Borderless tables.
 
-use comfy_table::Table;
-use comfy_table::presets;
+use comfy_table::{Table, presets};
 
-use crate::output::Output;
-use crate::output::Tone;
-use crate::text;
+use crate::{
+    output::{Output, Tone},
+    text,
+};
 
 pub(crate) fn render<const N: usize>(
     out: Output,

@@ -1,8 +1,7 @@
 //! API responses for unit tests.
 
 use serde::de::DeserializeOwned;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// Builds a response from the fields that a test cares about. The others get placeholders.
 pub(crate) fn response<T: DeserializeOwned>(fields: &Value) -> T {

@@ -3,13 +3,9 @@
 use std::fmt::Display;
 
 use osier::Kind;
-use osier_api::Entry;
-use osier_api::Event;
-use osier_api::Item;
-use osier_api::Message;
+use osier_api::{Entry, Event, Item, Message};
 
-use crate::output::Output;
-use crate::output::Tone;
+use crate::output::{Output, Tone};
 
 const PREVIEW_CHARS_MAX: usize = 100;
 

@@ -1,6 +1,7 @@
 //! The settings. `docs/reference/osier.toml` documents each one and supplies its default.
 
 mod bucket;
+mod error;
 mod feature;
 mod layer;
 mod log;
@@ -8,25 +9,26 @@ mod relay;
 mod relay_key;
 mod reload;
 
-use std::net::SocketAddr;
-use std::num::NonZeroU64;
-use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::{
+    net::SocketAddr,
+    num::{NonZeroU64, NonZeroUsize},
+    path::PathBuf,
+};
 
 use osier::Role;
 use osier_relay::nostr_limit as limit;
-use serde::Deserialize;
-use serde::Deserializer;
-use serde::de::Error;
+use serde::{Deserialize, Deserializer, de::Error};
 
-pub(crate) use self::layer::Flags;
-pub(crate) use self::layer::Layers;
-pub(crate) use self::log::filter as log_filter;
-pub(crate) use self::relay::NOT_A_KEY;
-pub(crate) use self::relay::RelayConfig;
-pub(crate) use self::relay_key::RELAY_KEY_FILE;
-use crate::build_info;
-use crate::failure::Result;
+pub use self::{
+    bucket::BucketConfig,
+    error::ConfigError,
+    feature::features,
+    layer::{Flags, Layers, Origin, Setting},
+    log::filter as log_filter,
+    relay::{Fee, NOT_A_KEY, RelayConfig, Route},
+    relay_key::RELAY_KEY_FILE,
+};
+use crate::config::error::Result;
 
 const REQUEST_BYTES_MIN: usize = 64 * 1024;
 
@@ -51,40 +53,40 @@ const MAXIMA: [(&str, u64); 8] = [
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Config {
-    pub(crate) data_dir: PathBuf,
-    pub(crate) listen_p2p: SocketAddr,
+pub struct Config {
+    pub data_dir: PathBuf,
+    pub listen_p2p: SocketAddr,
     #[serde(deserialize_with = "dialable")]
-    pub(crate) announce_p2p: Vec<SocketAddr>,
-    pub(crate) listen_api: SocketAddr,
-    pub(crate) api_origins: Vec<String>,
+    pub announce_p2p: Vec<SocketAddr>,
+    pub listen_api: SocketAddr,
+    pub api_origins: Vec<String>,
     #[serde(deserialize_with = "optional_address")]
-    pub(crate) listen_relay: Option<SocketAddr>,
-    pub(crate) role: Role,
-    pub(crate) log: String,
-    pub(crate) discovery: Discovery,
-    pub(crate) bucket: bucket::BucketConfig,
-    pub(crate) limits: Limits,
-    pub(crate) relay: RelayConfig,
+    pub listen_relay: Option<SocketAddr>,
+    pub role: Role,
+    pub log: String,
+    pub discovery: Discovery,
+    pub bucket: BucketConfig,
+    pub limits: Limits,
+    pub relay: RelayConfig,
     /// A default port that is busy falls back to a free one. A configured port does not.
     #[serde(skip)]
-    pub(crate) listen_api_is_default: bool,
+    pub listen_api_is_default: bool,
     #[serde(skip)]
-    pub(crate) listen_relay_is_default: bool,
+    pub listen_relay_is_default: bool,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Discovery {
-    pub(crate) mdns: Mdns,
-    pub(crate) relays: Vec<String>,
-    pub(crate) dns: bool,
-    pub(crate) port_mapping: bool,
+pub struct Discovery {
+    pub mdns: Mdns,
+    pub relays: Vec<String>,
+    pub dns: bool,
+    pub port_mapping: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Mdns {
+pub enum Mdns {
     Auto,
     On,
     Off,
@@ -92,21 +94,21 @@ pub(crate) enum Mdns {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Limits {
-    pub(crate) replay_entries: NonZeroU64,
-    pub(crate) request_bytes_max: usize,
-    pub(crate) streams_max: NonZeroUsize,
+pub struct Limits {
+    pub replay_entries: NonZeroU64,
+    pub request_bytes_max: usize,
+    pub streams_max: NonZeroUsize,
 }
 
 impl Config {
-    pub(crate) fn from_layers(layers: &Layers) -> Result<Self> {
+    pub fn from_layers(layers: &Layers) -> Result<Self> {
         let mut config = Self {
             listen_api_is_default: layers.is_default("listen_api"),
             listen_relay_is_default: layers.is_default("listen_relay"),
             ..layers.extract()?
         };
         config.validate(layers)?;
-        config.fit_to_features(layers, &build_info::features())?;
+        config.fit_to_features(layers, &features())?;
         config.read_relay_key(layers)?;
         Ok(config)
     }
@@ -116,7 +118,7 @@ impl Config {
         if !self.listen_api.ip().is_loopback() {
             let why = "the local API is not encrypted, so it listens on loopback only";
             let hint = "Use 127.0.0.1 or [::1], and a reverse proxy for other machines";
-            return Err(layers.invalid("listen_api", why).hint(hint));
+            return Err(layers.invalid("listen_api", why).with_hint(hint));
         }
         if log_filter(&self.log).is_none() {
             let why = "expected levels such as \"info\" or \"warn,osier_runtime=debug\"";
@@ -134,7 +136,7 @@ impl Config {
                 .get(key)
                 .value
                 .as_integer()
-                .is_some_and(|it| it.unsigned_abs() > max)
+                .is_some_and(|value| value.unsigned_abs() > max)
             {
                 return Err(layers.invalid(key, &format!("expected at most {max}")));
             }
@@ -142,7 +144,7 @@ impl Config {
         if self
             .relay
             .proxy_header
-            .parse::<ureq::http::HeaderName>()
+            .parse::<axum::http::HeaderName>()
             .is_err()
         {
             return Err(layers.invalid("relay.proxy_header", "expected the name of an HTTP header"));

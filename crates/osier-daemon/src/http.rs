@@ -1,12 +1,14 @@
-//! X
+//! The local HTTP API: topics, entries, events, status, health, metrics, and the dashboard.
+//!
+//! `server` serves the routes of `api` on loopback, behind the checks of `auth`. `in_process` runs
+//! them without a socket. The crate `osier_api` has the JSON types.
 
-pub(crate) mod server;
-pub(crate) mod openapi;
-pub(crate) mod metric;
-pub(crate) mod login_link;
-pub mod limit;
+mod api;
+mod auth;
+mod error;
 pub(crate) mod in_process;
-pub(crate) mod error;
-pub(crate) mod auth;
-pub(crate) mod api;
-
+mod limit;
+mod login_link;
+mod metric;
+mod openapi;
+pub(crate) mod server;

@@ -1,16 +1,33 @@
-//! The local HTTP API: topics, entries, events, status, health, metrics, and the dashboard.
+//! A node as a service: its settings, its Nostr relay, its local HTTP API and the dashboard.
 //!
-//! [`Console`] serves the routes of `api` on loopback, behind the checks of `auth`. [`InProcess`]
-//! runs them without a socket. `page/` is the dashboard, and `osier_api` has the JSON types.
+//! `osier run` starts a [`Daemon`]. The other commands call that daemon's API, or, if none is
+//! running, the same handlers in an [`OfflineNode`]. So each command has one implementation.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `daemon` | starts and stops the parts: **start here** |
+//! | [`config`] | the settings, and where each value comes from |
+//! | `running` | applies changed settings to a running node |
+//! | [`nostr`] | turns the settings into a relay, its topics and its mirrors |
+//! | `http` | the local API; `../dashboard` has the page that it serves |
+//! | `offline` | the API without a listener or a network |
+//! | `error`, [`advice`], `reporter` | what the operator is told |
 
+pub mod advice;
+pub mod config;
+mod daemon;
+mod error;
 mod http;
+pub mod nostr;
+mod offline;
+mod reporter;
+mod running;
 
-pub use self::http::api::control::Control;
-pub use self::http::api::moderation::Moderation;
-pub use self::http::api::moderation::ModerationError;
-pub use self::http::in_process::InProcess;
-pub use self::http::server::Console;
-pub use self::http::server::ConsoleError;
-pub use self::http::server::Nostr;
-pub use self::http::server::RelayFigures;
-pub use self::http::server::Settings;
+pub use self::{
+    daemon::Daemon,
+    error::DaemonError,
+    http::server::ApiServerError,
+    offline::{OfflineNode, restore},
+    reporter::Reporter,
+    running::{NotReloaded, Running},
+};

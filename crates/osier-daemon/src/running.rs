@@ -1,48 +1,31 @@
 //! The parts of a running node that follow its settings.
 
-use std::mem::take;
-use std::sync::Arc;
+use std::{fmt, mem::take, sync::Arc};
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use osier::Osier;
-use osier_api::GroupDecider;
-use osier_api::RelayInvite;
-use osier_api::RelayMembers;
-use osier_api::RelayMembership;
 use osier_api::Reloaded;
-use osier_api::RemovedGroup;
-use osier_api::RevokedInvite;
-use osier_api::hex;
-use osier_daemon::Control;
-use osier_relay::Attached;
-use osier_relay::Handle;
-use osier_relay::PublicKey;
-use osier_relay::Reason;
-use osier_relay::Target;
+use osier_relay::{Attached, Handle, Target};
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
-use tokio::task::block_in_place;
+use tokio::task::{JoinSet, block_in_place};
 
-use crate::bridge::Intake;
-use crate::bridge::{self};
-use crate::command::reload::describe;
-use crate::config::Config;
-use crate::config::Layers;
-use crate::config::NOT_A_KEY;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{
+    DaemonError, Reporter,
+    config::{Config, Layers},
+    error::Result,
+    nostr::{self, NostrService},
+};
 
-pub(super) struct Running {
-    out: Output,
+/// Applies changed settings, and changed topics, to the relay and the mirrors.
+pub struct Running {
+    reporter: Arc<dyn Reporter>,
     osier: Osier,
     relay: Option<Handle>,
-    pub(super) intake: Arc<Intake>,
-    state: Mutex<State>,
+    pub(crate) nostr: Arc<NostrService>,
+    applied: Mutex<Applied>,
 }
 
-struct State {
+/// The settings in force, and what was made from them.
+struct Applied {
     layers: Layers,
     config: Config,
     attached: Attached,
@@ -50,192 +33,117 @@ struct State {
     mirrors: JoinSet<()>,
 }
 
+/// The settings were read again, and none of them was applied.
+#[derive(Debug, thiserror::Error)]
+#[error("the settings stay as they were: {}", .0.paragraph())]
+pub struct NotReloaded(#[source] DaemonError);
+
 /// Changing one of these reconnects the mirrors.
 const ROUTING: [&str; 3] = ["relay.topic", "relay.route", "relay.mirrors"];
 
 impl Running {
-    pub(super) fn start(
-        out: Output,
+    pub(crate) fn start(
+        reporter: Arc<dyn Reporter>,
         osier: &Osier,
         layers: Layers,
+        config: Config,
         attached: Attached,
         target: Target,
         relay: Option<Handle>,
-    ) -> Result<Arc<Self>> {
-        let config = Config::from_layers(&layers)?;
-        Ok(Arc::new(Self {
-            out,
+    ) -> Self {
+        Self {
+            reporter,
             osier: osier.clone(),
             relay,
-            intake: Intake::of(&attached, osier, &config),
-            state: Mutex::new(State {
-                mirrors: bridge::mirrors(&config, &attached, &target),
+            nostr: Arc::new(NostrService::new(&attached, osier, &config)),
+            applied: Mutex::new(Applied {
+                mirrors: nostr::follow_mirrors(&config, &attached, &target),
                 layers,
                 config,
                 attached,
                 target,
             }),
-        }))
+        }
+    }
+
+    /// Reads the settings again, and tells the operator the outcome. If any is invalid, none
+    /// changes.
+    pub fn reload(&self) -> Result<Reloaded, NotReloaded> {
+        let result = block_in_place(|| self.apply_settings()).map_err(NotReloaded);
+        match &result {
+            Ok(report) => self.reporter.note(&report.to_string()),
+            Err(error) => self.reporter.note(&error.to_string()),
+        }
+        result
+    }
+
+    pub(crate) fn relay(&self) -> Option<&Handle> {
+        self.relay.as_ref()
     }
 
     /// Resolves the names of topics again, after one was joined or left.
-    pub(super) fn follow_names(&self) {
-        let mut state = self.state.lock();
-        if let Some(new) = bridge::changed_target(&self.osier, &state.config, &state.target) {
-            let ids: Vec<String> = new.topics().map(|it| it.id().short()).collect();
-            self.retarget(&mut state, new);
-            self.out
-                .note(format!("published events go to {} now", ids.join(", ")));
+    pub(crate) fn follow_names(&self) {
+        let mut applied = self.applied.lock();
+        if let Some(new) = nostr::changed_target(&self.osier, &applied.config, &applied.target) {
+            let ids: Vec<String> = new.topics().map(|topic| topic.id().short()).collect();
+            self.retarget(&mut applied, new);
+            self.reporter
+                .note(&format!("published events go to {} now", ids.join(", ")));
         }
     }
 
-    pub(super) async fn stop_mirrors(&self) {
-        let mut mirrors = take(&mut self.state.lock().mirrors);
+    pub(crate) async fn stop_mirrors(&self) {
+        let mut mirrors = take(&mut self.applied.lock().mirrors);
         mirrors.shutdown().await;
     }
 
-    fn retarget(&self, state: &mut State, target: Target) {
+    fn retarget(&self, applied: &mut Applied, target: Target) {
         if let Some(relay) = &self.relay {
             relay.retarget(target.clone());
         }
-        state.mirrors = bridge::mirrors(&state.config, &state.attached, &target);
-        state.target = target;
+        applied.mirrors = nostr::follow_mirrors(&applied.config, &applied.attached, &target);
+        applied.target = target;
     }
 
     /// Everything that can fail comes before the first change (`ACC-4`).
     fn apply_settings(&self) -> Result<Reloaded> {
-        let mut state = self.state.lock();
-        let (layers, mut report) = state.layers.reload()?;
-        let mut config = Config::for_node(self.out, &layers)?;
-        let old = &state.config.relay;
+        let mut applied = self.applied.lock();
+        let (layers, mut report) = applied.layers.reload()?;
+        let mut config = Config::for_node(&*self.reporter, &layers)?;
+        let old = &applied.config.relay;
         let new = &mut config.relay;
         if old.relay_key.is_some() && old.relay_key != new.relay_key {
-            report
-                .needs_restart
-                .extend(new.relay_key.map(|_| "relay.key_file".to_owned()));
+            if new.relay_key.is_some() {
+                report.needs_restart.push("relay.key_file".to_owned());
+            }
             new.relay_key = old.relay_key;
-            new.key = old.key.clone();
+            new.key.clone_from(&old.key);
         }
-        let reroutes = report.applied.iter().any(|it| ROUTING.contains(&&*it.key));
-        let target = reroutes
-            .then(|| bridge::target(self.out, &self.osier, &config))
-            .transpose()?;
-        let settings = bridge::settings(&config);
+        let reroutes = report
+            .applied
+            .iter()
+            .any(|change| ROUTING.contains(&change.key.as_str()));
+        let mut target = None;
+        if reroutes {
+            target = Some(nostr::target(&*self.reporter, &self.osier, &config)?);
+        }
+        let settings = nostr::settings(&config);
         if let Some(relay) = &self.relay {
-            relay.reconfigure(&settings).map_err(|error| {
-                Failure::other("cannot read the relay's members").because(error)
-            })?;
+            relay.reconfigure(&settings).map_err(DaemonError::Members)?;
         }
-        state.attached.configure(settings);
-        self.intake.configure(&config);
-        state.layers = layers;
-        state.config = config;
+        applied.attached.configure(settings);
+        self.nostr.configure(&config);
+        applied.layers = layers;
+        applied.config = config;
         if let Some(target) = target {
-            self.retarget(&mut state, target);
+            self.retarget(&mut applied, target);
         }
         Ok(report)
     }
-
-    fn relay(&self) -> Result<&Handle, &'static str> {
-        self.relay
-            .as_ref()
-            .ok_or("this node runs no relay; set listen_relay")
-    }
-
-    fn members_relay(&self) -> Result<&Handle, &'static str> {
-        let relay = self.relay()?;
-        relay.has_members().then_some(relay).ok_or(
-            "this relay has no members; set relay.write or relay.read to \"members\", and run \
-             `osier reload`",
-        )
-    }
 }
 
-impl Control for Running {
-    fn reload(&self) -> Result<Reloaded, String> {
-        block_in_place(|| self.apply_settings())
-            .map_err(|failure| format!("the settings stay as they were: {failure}"))
-            .inspect(|report| self.out.note(describe(report)))
-            .inspect_err(|error| self.out.note(error))
+impl fmt::Debug for Running {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Running").finish_non_exhaustive()
     }
-
-    fn members(&self) -> Result<RelayMembers, String> {
-        let members = self
-            .members_relay()?
-            .members()
-            .into_iter()
-            .map(hex)
-            .collect();
-        Ok(RelayMembers { members })
-    }
-
-    fn set_member(
-        &self,
-        key: String,
-        member: bool,
-    ) -> BoxFuture<'_, Result<RelayMembership, String>> {
-        async move {
-            let key = PublicKey::parse(&key).ok_or(format!("not a public key: {NOT_A_KEY}"))?;
-            let changed = self.members_relay()?.set_member(key, member).await;
-            Ok(RelayMembership {
-                key: hex(key),
-                member,
-                changed: changed.map_err(|why| sentence(&why))?,
-            })
-        }
-        .boxed()
-    }
-
-    fn invite(&self) -> Result<RelayInvite, String> {
-        let code = self
-            .members_relay()?
-            .invite()
-            .map_err(|why| sentence(&why))?;
-        Ok(RelayInvite { code })
-    }
-
-    fn revoke_invite(&self, code: String) -> BoxFuture<'_, Result<RevokedInvite, String>> {
-        async move {
-            let changed = self.members_relay()?.revoke_invite(&code).await;
-            let changed = changed.map_err(|why| sentence(&why))?;
-            Ok(RevokedInvite { changed })
-        }
-        .boxed()
-    }
-
-    fn decider(&self) -> Result<GroupDecider, String> {
-        let node = self.relay()?.decider().map_err(|why| sentence(&why))?;
-        Ok(GroupDecider {
-            is_this_node: node == Some(self.osier.id()),
-            node: node.map(hex),
-        })
-    }
-
-    fn take_over(&self) -> BoxFuture<'_, Result<GroupDecider, String>> {
-        async move {
-            self.relay()?
-                .take_over()
-                .await
-                .map_err(|why| sentence(&why))?;
-            self.decider()
-        }
-        .boxed()
-    }
-
-    fn remove_group(&self, id: String) -> BoxFuture<'_, Result<RemovedGroup, String>> {
-        async move {
-            let changed = self.relay()?.remove_group(&id).await;
-            let changed = changed.map_err(|why| sentence(&why))?;
-            Ok(RemovedGroup { group: id, changed })
-        }
-        .boxed()
-    }
-}
-
-fn sentence(reason: &Reason) -> String {
-    let (_, sentence) = reason
-        .text()
-        .split_once(": ")
-        .unwrap_or(("", reason.text()));
-    sentence.to_owned()
 }

@@ -55,5 +55,7 @@ pub use space::{
     Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
     WithdrawReason, space_change, space_shortfalls, space_verdict,
 };
-pub use trust::{LocalTrust, Rank, RankTextInvalid, Standing, TrustList, TrustListFull, TrustSource};
+pub use trust::{
+    LocalTrust, Rank, RankTextInvalid, Standing, TrustList, TrustListFull, TrustSource,
+};
 pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, verdict};

@@ -219,7 +219,8 @@ pub const IMPORT_NAME_BYTES_MAX: usize = 64;
 
 /// A gap in running time after which `finish` waits for the node's word. It is the node's own limit.
 pub const SUSPENSION_MIN: Duration = Duration::from_millis(osier::internal::SLEEP_MIN.as_millis());
-pub const SUSPENSION_CHECK_INTERVAL: Duration = Duration::from_millis(osier::internal::AWAKE_CHECK_EVERY.as_millis());
+pub const SUSPENSION_CHECK_INTERVAL: Duration =
+    Duration::from_millis(osier::internal::AWAKE_CHECK_EVERY.as_millis());
 
 /// Pauses for the gossip rate limit while the parts of one item are sent. Over it: the item is lost.
 pub const PART_RETRIES_MAX: u32 = 50;

@@ -52,8 +52,9 @@ impl Problems {
 
     /// Forgets a topic's problems, or only those of one part.
     pub fn forget(&self, topic: TopicId, part: Option<&str>) {
-        let is_meant =
-            |problem: &Problem| problem.topic == Some(topic) && part.is_none_or(|part| part == problem.part);
+        let is_meant = |problem: &Problem| {
+            problem.topic == Some(topic) && part.is_none_or(|part| part == problem.part)
+        };
         self.0.lock().retain(|_, problem| !is_meant(problem));
     }
 }
@@ -110,7 +111,13 @@ mod tests {
     fn a_failure_is_serious_from_the_second_time_until_the_job_works() {
         let problems = Problems::default();
         let health = problems.health("upload", None, "");
-        let serious = || -> Vec<_> { problems.list().iter().map(|problem| problem.is_serious).collect() };
+        let serious = || -> Vec<_> {
+            problems
+                .list()
+                .iter()
+                .map(|problem| problem.is_serious)
+                .collect()
+        };
         let failed: Result<(), &str> = Err("no answer");
         health.record("cannot upload", &failed);
         assert_eq!(serious(), [false]);

@@ -4,7 +4,8 @@ use std::{path::Path, sync::Arc};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use osier_bucket::service::{
-    ArchiveReport, BucketUrl, Choices, Destination, Host, Restore, RestoredTopic, ServiceError, TopicBuckets,
+    ArchiveReport, BucketUrl, Choices, Destination, Host, Restore, RestoredTopic, ServiceError,
+    TopicBuckets,
 };
 use osier_core::{Control, NodeId, Ticket, TopicId};
 use osier_runtime::Node;
@@ -82,7 +83,8 @@ impl Topic {
     /// As [`Topic::grant`].
     pub async fn name_bucket(&self, writer: NodeId, url: Option<&BucketUrl>) -> Result<()> {
         let url = url.map(BucketUrl::to_string);
-        self.publish_control(&Control::Bucket { writer, url }).await?;
+        self.publish_control(&Control::Bucket { writer, url })
+            .await?;
         Ok(())
     }
 
@@ -91,7 +93,11 @@ impl Topic {
     ///
     /// # Errors
     /// If there is no bucket, it fails, or its manifest is missing or corrupt.
-    pub async fn check_archive(&self, url: Option<&BucketUrl>, full: bool) -> Result<ArchiveReport> {
+    pub async fn check_archive(
+        &self,
+        url: Option<&BucketUrl>,
+        full: bool,
+    ) -> Result<ArchiveReport> {
         Ok(self.buckets().check_archive(url, full).await?)
     }
 
@@ -133,7 +139,11 @@ impl Builder {
     ///
     /// # Errors
     /// If the bucket fails or has nothing of this node, or the directory belongs to another node.
-    pub async fn restore(self, url: &BucketUrl, key: Option<&Path>) -> Result<Vec<Result<RestoredTopic>>> {
+    pub async fn restore(
+        self,
+        url: &BucketUrl,
+        key: Option<&Path>,
+    ) -> Result<Vec<Result<RestoredTopic>>> {
         let home = Home::at(&self.data_dir);
         let secret = match &self.key {
             Some(supplied) => supplied.0.clone(),
@@ -147,7 +157,9 @@ impl Builder {
         let osier = self.isolated().open().await?;
         let results = restore.run(&osier.inner.buckets).await;
         osier.shutdown().await;
-        let results = results.into_iter().map(|result| result.map_err(Error::from));
+        let results = results
+            .into_iter()
+            .map(|result| result.map_err(Error::from));
         Ok(results.collect())
     }
 }

@@ -279,7 +279,9 @@ impl Builder {
         buckets.attach_to_store().await?;
         if !self.offline {
             osier.inner.node().await?;
-            if self.keeps_port && let Some(bound) = osier.listens_on() {
+            if self.keeps_port
+                && let Some(bound) = osier.listens_on()
+            {
                 port::remember(bound.port(), osier.home(), &osier.store()?);
             }
             buckets.start_uploads();

@@ -9,9 +9,7 @@ use osier_store::Store;
 
 use crate::{
     error::{Error, Result},
-    page::{
-        blocking, self,
-    },
+    page::{self, blocking},
     position::Position,
     topic::Topic,
 };

@@ -3,7 +3,10 @@
 mod hint;
 mod kind;
 
-use std::{io, path::{Path, PathBuf}};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 use osier_bucket::{BucketError, service::ServiceError};
 use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};

@@ -1,12 +1,8 @@
 //! The data directory: key, store, API token and run file.
 
 use std::{
-    fs::{
-        File, self,
-    },
-    io::{
-        Read, Write, self,
-    },
+    fs::{self, File},
+    io::{self, Read, Write},
     net::SocketAddr,
     path::{Path, PathBuf},
 };

@@ -4,9 +4,7 @@
 //! or it would fork its chain.
 
 use std::{
-    fs::{
-        File, self,
-    },
+    fs::{self, File},
     io,
     path::PathBuf,
 };

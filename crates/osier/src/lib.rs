@@ -130,8 +130,8 @@ pub use osier_bucket::{
 };
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
-    IdTextInvalid, Instant, Item, Kind, Malformed, Manifest, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
-    TicketKind, Timestamp, TopicId, Verified, Writing,
+    IdTextInvalid, Instant, Item, Kind, Malformed, Manifest, NodeId, Role, SessionId, StateHash,
+    Ticket, TicketInvalid, TicketKind, Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_policy::{
     Phase as SessionPhase, Rank, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
@@ -140,19 +140,12 @@ pub use osier_policy::{
 pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeError, NodeMetrics, Problem};
 pub use osier_session::{Lsn, Mode};
 pub use osier_status::{
-    BehindCause, BehindState, BucketOutcome, BucketState, CommandError, CompletionDetail, Convergence,
-    DegradedReason, EntryPhase, NextStep, NotGranted, NotGrantedBecause, PassedOn, ProviderOutcome, ProviderState, SyncEvent,
-    Synced, TopicPhase, TopicState,
+    BehindCause, BehindState, BucketOutcome, BucketState, CommandError, CompletionDetail,
+    Convergence, DegradedReason, EntryPhase, NextStep, NotGranted, NotGrantedBecause, PassedOn,
+    ProviderOutcome, ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use osier_store::{Compacted, OffloadFault, Restored, StoreError, StoreFault};
 
-// These serve the `osier` command. Releases have exported them here, so they stay.
-#[doc(hidden)]
-pub use self::{
-    home::RunFile,
-    internal::{Health, random_bytes, store::{Projection, Store}},
-    resolve::{TopicLabel, Unresolved},
-};
 pub use self::{
     builder::Builder,
     causal::{CausalMark, CausalMarkTextInvalid},
@@ -169,6 +162,16 @@ pub use self::{
     },
     stream::Watch,
     topic::{Topic, TopicInfo, Trusted},
+};
+// These serve the `osier` command. Releases have exported them here, so they stay.
+#[doc(hidden)]
+pub use self::{
+    home::RunFile,
+    internal::{
+        Health, random_bytes,
+        store::{Projection, Store},
+    },
+    resolve::{TopicLabel, Unresolved},
 };
 
 /// The result of a call.

@@ -1,15 +1,31 @@
 //! An open node.
 
-use std::{net::SocketAddr, path::Path, sync::{Arc, Weak}};
+use std::{
+    net::SocketAddr,
+    path::Path,
+    sync::{Arc, Weak},
+};
 
+use futures_util::future::BoxFuture;
 use osier_bucket::service::{Buckets, Setup};
 use osier_core::{NodeId, Role, Ticket, TopicId, TopicSecret, Writing};
-use osier_runtime::{Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, is_space, mark_space, random_bytes, topic_rule};
+use osier_runtime::{
+    Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, is_space,
+    mark_space, random_bytes, topic_rule,
+};
 use osier_store::{Store, TopicRecord};
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
-use crate::{builder::Builder, error::{Error, Result}, home::Home, page::{self, blocking}, record, resolve::LabelCache, topic::Topic};
+use crate::{
+    builder::Builder,
+    error::{Error, Result},
+    home::Home,
+    page::{self, blocking},
+    record,
+    resolve::LabelCache,
+    topic::Topic,
+};
 
 /// The most topics that a node has: 10,000, and the one that it makes at its first start. Each costs
 /// some memory and traffic even while it is idle.
@@ -237,7 +253,9 @@ impl Osier {
             };
             blocking(save).await?;
         }
-        if known.is_some() && let Some(node) = running {
+        if known.is_some()
+            && let Some(node) = running
+        {
             // An open topic keeps its role and addresses until it is closed.
             node.close(id).await?;
         }
@@ -271,10 +289,14 @@ impl Osier {
             (None, Some(known)) => known.role,
             (None, None) => Role::Peer,
         };
-        let rule = known.and_then(|known| topic_rule(known).ok()).unwrap_or_default();
+        let rule = known
+            .and_then(|known| topic_rule(known).ok())
+            .unwrap_or_default();
         let mut record = record::encode(ticket, role, rule, self.inner.replay_entries);
         // A replay node keeps its size unless the role is asked for again.
-        if options.role.is_none() && let Some(known) = known {
+        if options.role.is_none()
+            && let Some(known) = known
+        {
             record.retention = known.retention;
         }
         if options.is_space || known.is_some_and(is_space) {
@@ -379,7 +401,12 @@ impl Osier {
             let report = store.check(&mut |_, _| {})?;
             let listed = report.findings.into_iter();
             let mut faults: Vec<String> = listed
-                .map(|finding| format!("topic {}: {}; {}", finding.topic, finding.what, finding.advice))
+                .map(|finding| {
+                    format!(
+                        "topic {}: {}; {}",
+                        finding.topic, finding.what, finding.advice
+                    )
+                })
                 .collect();
             if report.more > 0 {
                 faults.push(format!("and {} more", report.more));
@@ -516,9 +543,10 @@ impl Inner {
         }
     }
 
-    pub(crate) async fn start_once(&self, store: Store) -> Result<&Node, NodeError> {
+    /// Boxed, because the future that starts iroh is large, and its type too deep for callers.
+    pub(crate) fn start_once(&self, store: Store) -> BoxFuture<'_, Result<&Node, NodeError>> {
         let start = || Node::start_with_buckets(self.config.clone(), store, self.buckets.reader());
-        self.node.get_or_try_init(start).await
+        Box::pin(self.node.get_or_try_init(start))
     }
 
     pub(crate) fn running(&self) -> Option<&Node> {

@@ -7,9 +7,7 @@ use osier_store::ControlRow;
 
 use crate::{
     error::{Error, Result},
-    page::{
-        blocking, self,
-    },
+    page::{self, blocking},
     topic::Topic,
 };
 

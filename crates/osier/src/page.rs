@@ -8,9 +8,7 @@ use osier_session::{LogRow, Offloaded, RowPage, Source, View};
 use osier_store::Store;
 
 use crate::{
-    causal::{
-        CausalMark, self,
-    },
+    causal::{self, CausalMark},
     error::{Error, Result},
     node::Inner,
     position::Position,
@@ -123,7 +121,10 @@ impl LogReader {
         let (entries, done) = self.arrival(after, limit).await?;
         let after = entries.last().map_or(after, |(position, _)| *position);
         Ok(Page {
-            entries: entries.into_iter().map(|(at, entry)| (Some(at), entry)).collect(),
+            entries: entries
+                .into_iter()
+                .map(|(at, entry)| (Some(at), entry))
+                .collect(),
             next: Order::Arrival { after },
             done,
         })
@@ -151,7 +152,10 @@ impl LogReader {
             .await?;
         let after = entries.last().map_or(after, |(mark, _)| *mark);
         Ok(Page {
-            entries: entries.into_iter().map(|(_, entry)| (None, entry)).collect(),
+            entries: entries
+                .into_iter()
+                .map(|(_, entry)| (None, entry))
+                .collect(),
             next: Order::Time { after },
             done,
         })

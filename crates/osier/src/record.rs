@@ -1,9 +1,9 @@
 //! Conversion to and from a topic's stored record.
 
 use osier_core::{Role, Ticket};
+use osier_policy::Rule;
 use osier_runtime::{topic_record, topic_rule, topic_ticket};
 use osier_store::{Retention, TopicRecord};
-use osier_policy::Rule;
 
 use crate::error::Result;
 

@@ -1,8 +1,9 @@
 //! The stream of a topic: events from the node, entries from the log.
 //!
 //! Entries are read from the log when an event says that they are there, a page at a time, so a
-//! slow watcher costs one page of memory and misses none. A queue of entries for each watcher would
-//! have to grow without a bound, hold up the node, or drop entries.
+//! slow watcher costs one page of memory and misses none. A first sync would overflow any queue of
+//! entries, which would then have to grow without a bound, hold up the node, or drop entries. As a
+//! result, backfill, live delivery and resuming share one path (`CMP-30`).
 
 use std::{
     collections::VecDeque,

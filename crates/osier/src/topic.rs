@@ -16,9 +16,7 @@ use osier_store::TopicRecord;
 use crate::{
     error::{Error, Result},
     node::Inner,
-    page::{
-        LogReader, Order, Page, blocking, self,
-    },
+    page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
     stream::Watch,
@@ -176,7 +174,11 @@ impl Topic {
         peers.sort_by_key(|peer| Reverse(peer.reached));
         let mut addresses = Vec::new();
         for peer in peers {
-            addresses.extend(peer.addresses.into_iter().map(|address| (peer.node, address)));
+            addresses.extend(
+                peer.addresses
+                    .into_iter()
+                    .map(|address| (peer.node, address)),
+            );
         }
         Ok(addresses)
     }
@@ -481,7 +483,12 @@ impl Topic {
     }
 
     fn read_trust(&self) -> Result<TrustList> {
-        let own = self.inner.store()?.trust(self.id)?.into_iter().map(trust_entry);
+        let own = self
+            .inner
+            .store()?
+            .trust(self.id)?
+            .into_iter()
+            .map(trust_entry);
         Ok(TrustList::read(self.owner(), own, &self.access_list()?))
     }
 

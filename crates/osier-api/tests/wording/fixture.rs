@@ -1,22 +1,9 @@
 //! One of every event, for tests.
 
-use osier::BehindCause;
-use osier::Convergence;
-use osier::Coverage;
-use osier::DegradedReason;
-use osier::EntryPhase;
-use osier::Event;
-use osier::Mode;
-use osier::NodeId;
-use osier::ProviderState;
-use osier::Role;
-use osier::SessionId;
-use osier::StateHash;
-use osier::SyncEvent;
-use osier::Synced;
-use osier::TopicId;
-use osier::TopicPhase;
-use osier::TopicState;
+use osier::{
+    BehindCause, Convergence, Coverage, DegradedReason, EntryPhase, Event, Mode, NodeId,
+    ProviderState, Role, SessionId, StateHash, SyncEvent, Synced, TopicId, TopicPhase, TopicState,
+};
 
 /// A topic that node 1 owns, of which nothing is proven.
 pub(crate) fn context() -> osier_api::TopicContext {

@@ -8,13 +8,9 @@ mod fixture;
 use fixture::{context, every_event, floor, node, provider as drained, state};
 use osier::{
     BehindCause, BehindState, Convergence, Position,
-    ProviderOutcome::{
-        Lost, Refused, Silent, Streaming, Unasked, self,
-    },
+    ProviderOutcome::{self, Lost, Refused, Silent, Streaming, Unasked},
     ProviderState, Role,
-    SessionPhase::{
-        Hello, Sending, self,
-    },
+    SessionPhase::{self, Hello, Sending},
     StateHash, TopicId, TopicInfo, TopicPhase, TopicState,
 };
 use osier_api::{BadgeKind, Message, Topic};

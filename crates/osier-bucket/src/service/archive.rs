@@ -73,13 +73,20 @@ impl TopicBuckets {
         let destination = if let Some(to) = &to {
             to.clone()
         } else {
-            let present = self.destination()?.ok_or(ServiceError::NoBucket(self.id()))?;
+            let present = self
+                .destination()?
+                .ok_or(ServiceError::NoBucket(self.id()))?;
             self.require_present(&present)?;
             present
         };
         let uploaded = self.upload_now(&destination, &mut sent).await;
         // A bucket that is ahead is this node's own, and the node now reads it there.
-        if to.is_some() && matches!(uploaded, Ok(_) | Err(ServiceError::Bucket(BucketError::Ahead(_)))) {
+        if to.is_some()
+            && matches!(
+                uploaded,
+                Ok(_) | Err(ServiceError::Bucket(BucketError::Ahead(_)))
+            )
+        {
             buckets.choices.set_destination(self.id(), to.as_ref())?;
             buckets.start_uploads();
             self.record_move(former.ok().flatten(), &destination).await;
@@ -128,11 +135,7 @@ impl TopicBuckets {
             let why = "the setting bucket.url archives this topic; unset it first";
             return Err(BucketError::Invalid(why.to_owned()).into());
         }
-        if self
-            .store()?
-            .offloading_topics()?
-            .contains(&self.id())
-        {
+        if self.store()?.offloading_topics()?.contains(&self.id()) {
             let why = "older entries may be only in the bucket; join the topic with another role, \
                        and let the node fetch them first";
             return Err(BucketError::Invalid(why.to_owned()).into());

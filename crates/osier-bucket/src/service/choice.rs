@@ -2,7 +2,13 @@
 //!
 //! They are kept outside the store, so that no ticket or backup can bring consent with it.
 
-use std::{fmt, fs::{self, File}, io::{self, Write}, path::{Path, PathBuf}, str::FromStr};
+use std::{
+    fmt,
+    fs::{self, File},
+    io::{self, Write},
+    path::{Path, PathBuf},
+    str::FromStr,
+};
 
 use osier_core::{NodeId, Ticket, TopicId, check_bucket_url};
 use parking_lot::Mutex;
@@ -26,7 +32,8 @@ impl FromStr for BucketUrl {
 
     fn from_str(text: &str) -> Result<Self, BucketError> {
         let location: Location = text.parse()?;
-        check_bucket_url(location.as_str()).map_err(|error| BucketError::Invalid(error.to_string()))?;
+        check_bucket_url(location.as_str())
+            .map_err(|error| BucketError::Invalid(error.to_string()))?;
         Ok(Self(location))
     }
 }
@@ -122,17 +129,18 @@ impl Choices {
     pub(super) fn set_destination(&self, topic: TopicId, to: Option<&Destination>) -> Result<()> {
         let path = self.choice_path(topic, DESTINATION);
         match to {
- Some(to) => write(&path, to),
- None => remove(&path),
- }
+            Some(to) => write(&path, to),
+            None => remove(&path),
+        }
     }
 
     pub(super) fn has_destinations(&self) -> bool {
-        let mut files = fs::read_dir(&self.dir)
-            .into_iter()
-            .flatten()
-            .flatten();
-        files.any(|file| file.path().extension().is_some_and(|extension| extension == DESTINATION))
+        let mut files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        files.any(|file| {
+            file.path()
+                .extension()
+                .is_some_and(|extension| extension == DESTINATION)
+        })
     }
 
     /// A list that cannot be read counts as naming every directory, which is the careful reading.

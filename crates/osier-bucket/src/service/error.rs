@@ -86,6 +86,9 @@ mod tests {
     #[tokio::test]
     async fn a_panic_in_a_job_becomes_an_error() {
         let result: Result<()> = catching_panics(async { panic!("a bug") }).await;
-        assert!(matches!(result, Err(ServiceError::Bucket(BucketError::Local(_)))));
+        assert!(matches!(
+            result,
+            Err(ServiceError::Bucket(BucketError::Local(_)))
+        ));
     }
 }

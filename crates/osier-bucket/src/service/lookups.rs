@@ -1,6 +1,10 @@
 //! Connects the store to the buckets that hold its offloaded entries (`TIE-2`).
 
-use std::{collections::BTreeMap, sync::{Arc, OnceLock}, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use osier_core::{Control, Entry, NodeId, OrderKey, Role, TopicId, Verified, WireEntry};
 use osier_policy::{AccessList, TrustList};
@@ -10,7 +14,10 @@ use osier_store::{ControlRow, OffloadFault, OffloadStorage, Store, TopicNo};
 use parking_lot::Mutex;
 use tokio::{runtime::Handle, time::timeout};
 
-use super::{Buckets, ServiceError, error::{Result, blocking}};
+use super::{
+    Buckets, ServiceError,
+    error::{Result, blocking},
+};
 use crate::{Cache, Lookup, OffloadSources, Origin, TopicCopy};
 
 /// How long a page waits for one offloaded entry: less than a caller of the local API does.
@@ -61,7 +68,6 @@ impl Buckets {
         };
         blocking(move || Ok(store.set_offload_storage(Arc::new(lookups))?)).await
     }
-
 }
 
 impl Lookups {
@@ -77,7 +83,10 @@ impl Lookups {
         let own = buckets
             .destination(id, record.role)?
             .map(|own| (buckets.me, own.url));
-        let source = buckets.choices.source(id)?.map(|source| (source.writer, source.url));
+        let source = buckets
+            .choices
+            .source(id)?
+            .map(|source| (source.writer, source.url));
         for (writer, url) in own.into_iter().chain(source) {
             named.remove(&writer);
             copies.push((writer, buckets.open_trusted(&ticket, writer, &url)?));
@@ -117,7 +126,9 @@ impl Lookups {
     }
 
     fn open(&self, writer: NodeId, copy: TopicCopy) -> Arc<Lookup> {
-        let Buckets { data_dir, settings, .. } = &*self.buckets;
+        let Buckets {
+            data_dir, settings, ..
+        } = &*self.buckets;
         let new = || {
             Arc::new(Cache::new(
                 data_dir.join("bucket-cache"),

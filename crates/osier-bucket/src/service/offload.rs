@@ -7,9 +7,16 @@ use osier_core::{Coverage, TopicId};
 use osier_runtime::{topic_ticket, wall_clock};
 use osier_session::View;
 use osier_store::Store;
-use tokio::{sync::watch, time::{Instant, sleep}};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 
-use super::{Buckets, ServiceError, error::{Result, blocking, catching_panics}, rounds::Rounds};
+use super::{
+    Buckets, ServiceError,
+    error::{Result, blocking, catching_panics},
+    rounds::Rounds,
+};
 use crate::OffloadSources;
 
 /// How often replay topics are looked at. One that waits for an upload costs a request each time.
@@ -105,7 +112,10 @@ impl Offloader {
         let sources = self.buckets.sources(topic);
         let moved = catching_panics(self.offload(topic, &sources)).await;
         let reviewed = catching_panics(self.review(topic, &sources)).await;
-        let health = self.buckets.problems.health(PART, Some(topic), "offloading");
+        let health = self
+            .buckets
+            .problems
+            .health(PART, Some(topic), "offloading");
         match moved.and(reviewed) {
             Ok(()) | Err(ServiceError::Stopped | ServiceError::UnknownTopic(_)) => health.succeed(),
             Err(error) if sources.is_unusable() => health.warn(format_args!(
@@ -159,7 +169,10 @@ impl Offloader {
         let read = move |store: Store| {
             let view = store.snapshot(topic)?;
             let is_held = lost.map(|key| view.holds(&key.hash)).transpose();
-            Ok((view.summary().coverage, is_held.map_err(ServiceError::read)?))
+            Ok((
+                view.summary().coverage,
+                is_held.map_err(ServiceError::read)?,
+            ))
         };
         let (coverage, is_held) = self.with_store(read).await?;
         if is_held == Some(false) {

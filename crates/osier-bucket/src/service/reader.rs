@@ -72,10 +72,7 @@ async fn contents(
         parts: segments.iter().map(Segment::part).collect(),
         read: Box::new(move |wanted| {
             let segments = wanted.iter().filter_map(|at| segments.get(*at));
-            copy
-                .entries(segments.cloned().collect())
-                .err_into()
-                .boxed()
+            copy.entries(segments.cloned().collect()).err_into().boxed()
         }),
     })
 }

@@ -9,7 +9,11 @@ use osier_store::{TopicRecord, TrustRow};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{BucketSettings, BucketUrl, Buckets, Destination, ServiceError, TopicBuckets, error::{Result, blocking}, members::Members};
+use super::{
+    BucketSettings, BucketUrl, Buckets, Destination, ServiceError, TopicBuckets,
+    error::{Result, blocking},
+    members::Members,
+};
 use crate::{Bucket, BucketError, Recovery};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -58,7 +62,12 @@ impl RecoveryRecord {
     }
 
     /// Joins the topic with a ticket that names the node's own bucket.
-    fn install(self, buckets: &Arc<Buckets>, url: BucketUrl, members: Members) -> Result<TopicBuckets> {
+    fn install(
+        self,
+        buckets: &Arc<Buckets>,
+        url: BucketUrl,
+        members: Members,
+    ) -> Result<TopicBuckets> {
         let Self {
             mut topic,
             trust,
@@ -96,7 +105,11 @@ pub struct Restore {
 
 impl Restore {
     /// Reads the node's recovery records. Fails if there are none.
-    pub async fn find(url: &BucketUrl, settings: &BucketSettings, secret: &NodeSecret) -> Result<Self> {
+    pub async fn find(
+        url: &BucketUrl,
+        settings: &BucketSettings,
+        secret: &NodeSecret,
+    ) -> Result<Self> {
         let bucket = Bucket::open(&url.0, settings.credentials())?;
         let recovery = Recovery::new(&bucket, secret)?;
         let mut records = Vec::new();
@@ -159,13 +172,18 @@ impl TopicBuckets {
         let name = self.ticket.name().to_owned();
         let (entries, verified) = loop {
             let state = node.state(self.id()).await.ok_or(ServiceError::Stopped)?;
-            let own = state.buckets.into_iter().find(|bucket| bucket.writer == node.id());
+            let own = state
+                .buckets
+                .into_iter()
+                .find(|bucket| bucket.writer == node.id());
             let by_peer = state.phase == TopicPhase::Diverged
-                || state
-                    .synced
-                    .is_some_and(|synced| synced.as_of.is_none() && synced.coverage.reaches(&state.coverage));
+                || state.synced.is_some_and(|synced| {
+                    synced.as_of.is_none() && synced.coverage.reaches(&state.coverage)
+                });
             // A slow read is reported as failed while it goes on.
-            let is_trying = own.as_ref().is_some_and(|bucket| bucket.retry_ms == Some(0));
+            let is_trying = own
+                .as_ref()
+                .is_some_and(|bucket| bucket.retry_ms == Some(0));
             match own.as_ref().map(|bucket| bucket.outcome) {
                 _ if state.has_everything || by_peer => break (state.entries, None),
                 Some(BucketOutcome::Verified) => break (state.entries, own),

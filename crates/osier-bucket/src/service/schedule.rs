@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{sync::Semaphore, time::{sleep, timeout}};
+use tokio::{
+    sync::Semaphore,
+    time::{sleep, timeout},
+};
 
 use super::{Buckets, TopicBuckets, error::Result, rounds::Rounds};
 use crate::Audit;
@@ -16,7 +19,8 @@ const UPLOADS_MAX: usize = 4;
 impl Buckets {
     /// Does nothing unless the node is online and some topic has a destination.
     pub fn start_uploads(self: &Arc<Self>) {
-        let has_destination = self.settings.destination.is_some() || self.choices.has_destinations();
+        let has_destination =
+            self.settings.destination.is_some() || self.choices.has_destinations();
         if !self.is_online || !has_destination {
             return;
         }

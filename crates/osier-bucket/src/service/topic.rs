@@ -72,7 +72,8 @@ impl TopicBuckets {
         let writer = self.buckets.me;
         let record = Bytes::from(Control::Bucket { writer, url }.to_bytes());
         let node = self.node().await?;
-        node.publish(self.id, Kind::CONTROL, vec![vec![record]]).await?;
+        node.publish(self.id, Kind::CONTROL, vec![vec![record]])
+            .await?;
         Ok(())
     }
 }

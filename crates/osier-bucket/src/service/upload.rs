@@ -9,7 +9,12 @@ use osier_status::{BucketOutcome, BucketState, TopicPhase, TopicState};
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Buckets, Destination, ServiceError, TopicBuckets, error::{Result, catching_panics}, members::Members, restore::RecoveryRecord};
+use super::{
+    Buckets, Destination, ServiceError, TopicBuckets,
+    error::{Result, catching_panics},
+    members::Members,
+    restore::RecoveryRecord,
+};
 use crate::{Audit, BucketError, Log, Recovery, Revocation, Statement, Upload, Uploaded, Uploader};
 
 /// How long an explicit upload waits for the other archives to answer: the wait for providers, and a moment.
@@ -116,7 +121,7 @@ impl TopicBuckets {
             None => self.upload_health("stranded").succeed(),
             Some(path) => self.upload_health("stranded").warn(format_args!(
                 "{path} in the bucket has entries that this node lacks, and no head lists it; {}",
- self.buckets.advice.repair_bucket
+                self.buckets.advice.repair_bucket
             )),
         }
         result.unwrap_or(false)
@@ -137,10 +142,16 @@ impl TopicBuckets {
         let Some(error) = error else {
             return health.succeed();
         };
-        let text = format!("cannot upload to {}: {}", to.url, self.buckets.explain(error));
+        let text = format!(
+            "cannot upload to {}: {}",
+            to.url,
+            self.buckets.explain(error)
+        );
         match error {
             // The topic's own status says what these wait for.
-            ServiceError::Bucket(BucketError::Incomplete | BucketError::Changed) => health.warn(text),
+            ServiceError::Bucket(BucketError::Incomplete | BucketError::Changed) => {
+                health.warn(text)
+            }
             _ => health.fail(text),
         }
     }
@@ -259,8 +270,7 @@ impl TopicBuckets {
         {
             return Ok(history);
         }
-        self.announce(url)
-            .await?;
+        self.announce(url).await?;
         let mut all = self.upload(uploader, Audit::Later).await?;
         all.sent_bytes += history.sent_bytes;
         Ok(all)
@@ -324,7 +334,10 @@ impl TopicBuckets {
 
     async fn records(&self, to: &Destination) -> Result<Records> {
         // A node that has lost entries may have forgotten members too, and the bucket has not.
-        let is_recovering = self.completion().await?.is_some_and(|detail| detail.is_recovering);
+        let is_recovering = self
+            .completion()
+            .await?
+            .is_some_and(|detail| detail.is_recovering);
         let members = Members::of(&self.store()?, self.id())?;
         Ok(Records {
             topic: RecoveryRecord::of(self, to)?,

@@ -7,9 +7,7 @@ use super::Job;
 use crate::{
     bucket::UpdateVersion,
     error::{BucketError, Result},
-    manifest::{
-        HEAD, Head, Manifest, list_path, self,
-    },
+    manifest::{self, HEAD, Head, Manifest, list_path},
     rebuild::{is_lost_head, without_overlaps},
     seal::{Hash, Purpose},
     segment::Segment,

@@ -1,8 +1,6 @@
 //! Arguments of `osier moderate`.
 
-use clap::Arg;
-use clap::Args;
-use clap::Subcommand;
+use clap::{Arg, Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ModerateCommand {

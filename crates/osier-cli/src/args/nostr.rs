@@ -1,7 +1,6 @@
 //! Arguments of `osier nostr`.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NostrCommand {

@@ -1,7 +1,6 @@
 //! Arguments of `osier space` and `osier grant`.
 
-use clap::Args;
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SpaceCommand {

@@ -1,21 +1,20 @@
 //! HTTP transport to a node that runs in another process.
 
-use std::io::Read;
-use std::net::SocketAddr;
-use std::net::TcpStream;
-use std::time::Duration;
+use std::{
+    io::Read,
+    net::{SocketAddr, TcpStream},
+    time::Duration,
+};
 
 use osier::Home;
-use osier_api::Node;
-use osier_api::hex;
-use ureq::Agent;
-use ureq::http::Request;
+use osier_api::{Node, hex};
+use ureq::{Agent, http::Request};
 
-use super::Response;
-use super::parse;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
+use super::{Response, parse};
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 

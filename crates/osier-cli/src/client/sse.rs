@@ -1,8 +1,8 @@
 //! Reads the `data` field of server-sent events.
 
-use std::io::BufRead;
-use std::io::Read;
-use std::io::{self};
+use std::io::{
+    BufRead, Read, self,
+};
 
 /// Fits a 1 MiB entry in which every byte needs a six-character JSON escape.
 const MESSAGE_BYTES_MAX: u64 = 8 * 1024 * 1024;

@@ -3,29 +3,20 @@
 use std::path::Path;
 
 use indicatif::HumanBytes;
-use osier::BucketUrl;
-use osier::Osier;
-use osier::RestoredTopic;
-use osier_api::ArchiveDestination;
-use osier_api::ArchiveReport;
-use osier_api::CheckArchive;
-use osier_api::entries;
-use osier_api::time;
+use osier::{BucketUrl, RestoredTopic};
+use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, entries, time};
 use serde_json::json;
 
-use super::Context;
-use super::store::recovery_note;
-use crate::args::ArchiveArgs;
-use crate::bridge;
-use crate::client::Client;
-use crate::client::topic_path;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::progress;
-use crate::text::one_line;
-use crate::text::or_dash;
+use super::{Context, store::recovery_note};
+use crate::{
+    args::ArchiveArgs,
+    client::{Client, topic_path},
+    exit::Exit,
+    failure::{Failure, Result},
+    output::Output,
+    progress,
+    text::{one_line, or_dash},
+};
 
 pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
     let node = context.connect()?;
@@ -149,14 +140,8 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
         ));
     }
     let runtime = super::runtime()?;
-    let _entered = runtime.enter();
-    let bridge = bridge::prepare(config);
-    let builder = Osier::builder()
-        .data_dir(&config.data_dir)
-        .buckets(config.bucket.settings())
-        .projection(bridge.projection());
     let results = progress::during(*out, "restore", || {
-        runtime.block_on(builder.restore(&url, key))
+        runtime.block_on(osier_daemon::restore(config, &url, key))
     })?;
     let mut topics = Vec::new();
     let mut faults = Vec::new();

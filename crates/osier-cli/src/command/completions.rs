@@ -3,9 +3,7 @@
 use clap::CommandFactory;
 use clap_complete::Shell;
 
-use crate::args::Cli;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{args::Cli, failure::Result, output::Output};
 
 pub(crate) fn run(out: Output, shell: Shell) -> Result {
     let mut script = Vec::new();

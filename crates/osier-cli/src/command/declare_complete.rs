@@ -1,18 +1,18 @@
 //! `osier topic declare-complete`, with its confirmation prompt.
 
-use std::io::IsTerminal;
-use std::io::{self};
+use std::io::{
+    IsTerminal, self,
+};
 
-use osier_api::Role;
-use osier_api::Topic;
+use osier_api::{Role, Topic};
 
-use super::Context;
-use super::status;
-use crate::client::topic_path;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::text;
+use super::{Context, status};
+use crate::{
+    client::topic_path,
+    failure::{Failure, Result},
+    output::Output,
+    text,
+};
 
 pub(super) fn run(context: &Context, name: &str, yes: bool) -> Result {
     let node = context.connect()?;

@@ -3,29 +3,19 @@
 //! An archive writes history, a replay node keeps the newest part, and the archive stops. A joiner
 //! that reaches only the replay node is synced from a floor until the archive returns.
 
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use osier::Event;
-use osier::NodeId;
-use osier::Osier;
-use osier::Position;
-use osier::Rank;
-use osier::Role;
-use osier::SyncEvent;
-use osier::Synced;
-use osier::Topic;
-use osier::Watch;
+use osier::{Event, NodeId, Osier, Position, Rank, Role, SyncEvent, Synced, Topic, Watch};
 use osier_api::Message;
 use serde_json::json;
 use tokio::time::timeout;
 
 use super::Context;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::output::Tone;
-use crate::progress;
+use crate::{
+    failure::{Failure, Result},
+    output::{Output, Tone},
+    progress,
+};
 
 const ENTRIES: usize = 1000;
 const REPLAY_ENTRIES: u64 = 250;

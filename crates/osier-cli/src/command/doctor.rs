@@ -8,10 +8,11 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::Context;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Tone;
-use crate::table;
+use crate::{
+    failure::{Failure, Result},
+    output::Tone,
+    table,
+};
 
 pub(crate) fn run(context: &Context) -> Result {
     let dir = &context.config.data_dir;

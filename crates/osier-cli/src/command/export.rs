@@ -3,10 +3,7 @@
 use osier_api::Item;
 
 use super::Context;
-use crate::exit::Exit;
-use crate::failure::Result;
-use crate::progress;
-use crate::text;
+use crate::{exit::Exit, failure::Result, progress, text};
 
 pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let out = context.out;

@@ -1,16 +1,15 @@
 //! `osier group`: the node that decides changes to the relay's groups (NIP-29).
 
-use osier_api::GroupDecider;
-use osier_api::RemovedGroup;
+use osier_api::{GroupDecider, RemovedGroup};
 use serde_json::json;
 
 use super::Context;
-use crate::args::ActionArgs;
-use crate::args::GroupCommand;
-use crate::client::escape;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::text;
+use crate::{
+    args::{ActionArgs, GroupCommand},
+    client::escape,
+    failure::{Failure, Result},
+    text,
+};
 
 const PATH: &str = "/v1/relay/decider";
 

@@ -14,24 +14,28 @@ mod scan;
 mod text;
 mod zstd;
 
-use std::io::Read;
-use std::io::{self};
-use std::path::Path;
+use std::{
+    io::{
+        Read, self,
+    },
+    path::Path,
+};
 
-use self::events::EventWriter;
-use self::lease::Lease;
-use self::record::Content;
-use self::record::Record;
-use self::report::Report;
-use self::saved_progress::CheckpointFile;
-use self::scan::Scanner;
-use self::text::TextWriter;
-use super::Context;
-use super::publish::open_file;
-use crate::args::ImportArgs;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::progress;
+use self::{
+    events::EventWriter,
+    lease::Lease,
+    record::{Content, Record},
+    report::Report,
+    saved_progress::CheckpointFile,
+    scan::Scanner,
+    text::TextWriter,
+};
+use super::{Context, publish::open_file};
+use crate::{
+    args::ImportArgs,
+    failure::{Failure, Result},
+    progress,
+};
 
 /// Bytes after which a batch is sent: small enough for smooth progress, large enough that a request
 /// costs little beside its signatures.

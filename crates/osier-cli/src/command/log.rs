@@ -1,16 +1,13 @@
 //! `osier log`: prints a topic's history.
 
-use osier_api::Entry;
-use osier_api::Event;
-use osier_api::Message;
+use osier_api::{Entry, Event, Message};
 
-use super::Context;
-use super::watch;
-use crate::args::LogArgs;
-use crate::args::LogOrder;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::text;
+use super::{Context, watch};
+use crate::{
+    args::{LogArgs, LogOrder},
+    failure::{Failure, Result},
+    text,
+};
 
 pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
     let out = context.out;

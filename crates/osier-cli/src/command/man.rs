@@ -1,13 +1,13 @@
 //! `osier man`: one manual page for all commands.
 
-use clap::Command;
-use clap::CommandFactory;
+use clap::{Command, CommandFactory};
 use clap_mangen::Man;
 
-use crate::args::Cli;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{
+    args::Cli,
+    failure::{Failure, Result},
+    output::Output,
+};
 
 pub(crate) fn run(out: Output) -> Result {
     let mut page = Vec::new();

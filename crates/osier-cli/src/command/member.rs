@@ -1,16 +1,10 @@
 //! `osier member`: the members of the running node's relay (NIP-43).
 
-use osier_api::RelayInvite;
-use osier_api::RelayMembers;
-use osier_api::RelayMembership;
-use osier_api::RevokedInvite;
+use osier_api::{RelayInvite, RelayMembers, RelayMembership, RevokedInvite};
 use serde_json::json;
 
 use super::Context;
-use crate::args::MemberCommand;
-use crate::client::escape;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{args::MemberCommand, client::escape, failure::Result, output::Output};
 
 pub(crate) fn run(context: &Context, command: MemberCommand) -> Result {
     let node = context.connect_running()?;

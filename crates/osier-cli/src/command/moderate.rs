@@ -1,22 +1,17 @@
 //! `osier moderate`: removals, bans, reports and their log.
 
-use osier_api::Moderated;
-use osier_api::ModerationLog;
-use osier_api::ModerationRecord;
-use osier_api::ModerationRequest;
-use osier_api::ModerationRules;
-use osier_api::Reports;
+use osier_api::{
+    Moderated, ModerationLog, ModerationRecord, ModerationRequest, ModerationRules, Reports,
+};
 
 use super::Context;
-use crate::args::ActionArgs;
-use crate::args::ModerateCommand;
-use crate::client::Client;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::output::Tone;
-use crate::progress;
-use crate::text;
+use crate::{
+    args::{ActionArgs, ModerateCommand},
+    client::Client,
+    failure::{Failure, Result},
+    output::{Output, Tone},
+    progress, text,
+};
 
 const PATH: &str = "/v1/moderation";
 

@@ -1,37 +1,29 @@
 //! `osier nostr`: events from and to other relays.
 
-use std::env;
-use std::thread;
-use std::time::Duration;
-use std::time::Instant;
+use std::{
+    env, thread,
+    time::{Duration, Instant},
+};
 
-use osier_api::MirrorDirection;
-use osier_api::MirrorReport;
-use osier_api::MirrorRequest;
-use osier_relay::Counted;
-use osier_relay::EventKey;
-use osier_relay::Filter;
-use osier_relay::RelayUrl;
+use osier_api::{MirrorDirection, MirrorReport, MirrorRequest};
+use osier_daemon::{
+    config::RelayConfig,
+    nostr::{destination, parse_key, reconnect_delay, with_hex_keys},
+};
+use osier_relay::{Counted, EventKey, Filter, RelayUrl};
 use serde_json::json;
 use tokio::runtime::Runtime;
 
 use super::Context;
-use crate::args::CountArgs;
-use crate::args::MirrorArgs;
-use crate::args::NostrCommand;
-use crate::bridge::mirror::parse_key;
-use crate::bridge::mirror::reconnect_delay;
-use crate::bridge::mirror::with_hex_keys;
-use crate::client::Client;
-use crate::client::topic_path;
-use crate::config::RelayConfig;
-use crate::destination;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::interrupt;
-use crate::output::Output;
-use crate::progress;
+use crate::{
+    args::{CountArgs, MirrorArgs, NostrCommand},
+    client::{Client, topic_path},
+    exit::Exit,
+    failure::{Failure, Result},
+    interrupt, label,
+    output::Output,
+    progress,
+};
 
 /// The environment variable with the key for NIP-42 authentication.
 const KEY: &str = "OSIER_NOSTR_KEY";
@@ -121,7 +113,7 @@ fn path(context: &Context, node: &Client, args: &MirrorArgs) -> Result<String> {
 /// Resolves `relay.topic` the way the relay does.
 fn default_topic(node: &Client, relay: &RelayConfig) -> Result<String> {
     let wanted = &relay.topic;
-    let topics = destination::listed(&node.get("/v1/topics")?, &node.get("/v1/spaces")?);
+    let topics = label::without_spaces(&node.get("/v1/topics")?, &node.get("/v1/spaces")?);
     let missing = |what: String| {
         let hint = "Name a topic with --topic, or set relay.topic; `osier topic ls` lists them";
         Failure::new(Exit::NotFound, what).hint(hint)

@@ -1,9 +1,9 @@
 //! `osier run --print-config`: the effective settings with the origin of each.
 
+use osier_daemon::config::Layers;
 use serde_json::json;
 
 use super::Context;
-use crate::config::Layers;
 use crate::failure::Result;
 
 pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
@@ -31,8 +31,9 @@ fn render(layers: &Layers) -> String {
 
 #[cfg(test)]
 mod tests {
+    use osier_daemon::config::Flags;
+
     use super::*;
-    use crate::config::Flags;
 
     #[test]
     fn what_is_printed_can_be_read_again() {

@@ -2,28 +2,26 @@
 
 mod source;
 
-use std::fs::File;
-use std::io::BufRead;
-use std::io::BufReader;
-use std::io::IsTerminal;
-use std::io::Read;
-use std::io::{self};
-use std::path::Path;
+use std::{
+    fs::File,
+    io::{
+        BufRead, BufReader, IsTerminal, Read, self,
+    },
+    path::Path,
+};
 
-use osier_api::Hex;
-use osier_api::Written;
-use serde_json::Value;
-use serde_json::json;
+use osier_api::{Hex, Written};
+use serde_json::{Value, json};
 
 use self::source::Source;
 use super::Context;
-use crate::args::PublishArgs;
-use crate::client::Client;
-use crate::client::topic_path;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::text;
+use crate::{
+    args::PublishArgs,
+    client::{Client, topic_path},
+    exit::Exit,
+    failure::{Failure, Result},
+    text,
+};
 
 /// A batch of lines is sent once it reaches this size.
 const BATCH_BYTES: usize = 1024 * 1024;

@@ -2,29 +2,20 @@
 
 use std::fmt::Display;
 
-use osier_api::AddSpace;
-use osier_api::IncompleteTopic;
-use osier_api::Space;
-use osier_api::SpaceMessage;
-use osier_api::SpaceState;
-use osier_api::SpaceVerdict;
-use osier_api::SpaceVersion;
-use osier_api::Spaces;
+use osier_api::{
+    AddSpace, IncompleteTopic, Space, SpaceMessage, SpaceState, SpaceVerdict, SpaceVersion, Spaces,
+};
 
-use super::Context;
-use super::topic;
-use super::watch;
-use crate::args::SpaceCommand;
-use crate::args::TopicCommand;
-use crate::client::escape;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::output::Tone;
-use crate::table;
-use crate::text::one_line;
-use crate::text::or_dash;
+use super::{Context, topic, watch};
+use crate::{
+    args::{SpaceCommand, TopicCommand},
+    client::escape,
+    exit::Exit,
+    failure::{Failure, Result},
+    output::{Output, Tone},
+    table,
+    text::{one_line, or_dash},
+};
 
 pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
     let out = context.out;
@@ -207,8 +198,7 @@ fn spaced(snake_case: impl Display) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::tests::response;

@@ -1,22 +1,18 @@
 //! `osier status`: topics, their providers, and how complete their history is.
 
-use osier_api::Coverage;
-use osier_api::Phase;
-use osier_api::Problem;
-use osier_api::Provider;
-use osier_api::Spaces;
-use osier_api::Topic;
+use osier_api::{Coverage, Phase, Problem, Provider, Spaces, Topic};
 use serde_json::json;
 
 use super::Context;
-use crate::client::Client;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::output::Tone;
-use crate::table;
-use crate::text::one_line;
-use crate::text::or_dash;
-use crate::text::{self};
+use crate::{
+    client::Client,
+    failure::Result,
+    output::{Output, Tone},
+    table,
+    text::{
+        one_line, or_dash, self,
+    },
+};
 
 pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     let node = context.connect()?;

@@ -2,18 +2,16 @@
 
 use std::path::Path;
 
-use osier_api::Backup;
-use osier_api::BackupMade;
-use osier_api::CheckReport;
+use osier_api::{Backup, BackupMade, CheckReport};
+use osier_daemon::config::RELAY_KEY_FILE;
 use serde_json::json;
 
-use super::Context;
-use super::archive;
-use crate::config::RELAY_KEY_FILE;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::progress;
+use super::{Context, archive};
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+    progress,
+};
 
 pub(crate) fn check(context: &Context) -> Result {
     let node = context.connect()?;

@@ -1,25 +1,17 @@
 //! `osier topic`: create, join, inspect and leave topics.
 
-use osier::Ticket;
-use osier::TopicLabel;
-use osier::Writing;
-use osier_api::AddTopic;
-use osier_api::Left;
-use osier_api::SetRule;
-use osier_api::Topic;
-use osier_api::TopicTicket;
-use osier_api::hex;
+use osier::{Ticket, TopicLabel, Writing};
+use osier_api::{AddTopic, Left, SetRule, Topic, TopicTicket, hex};
 
-use super::Context;
-use super::declare_complete;
-use super::status;
-use crate::args::TopicCommand;
-use crate::client::Client;
-use crate::client::topic_path;
-use crate::destination;
-use crate::failure::Result;
-use crate::output::Output;
-use crate::text;
+use super::{Context, declare_complete, status};
+use crate::{
+    args::TopicCommand,
+    client::{Client, topic_path},
+    failure::Result,
+    label,
+    output::Output,
+    text,
+};
 
 pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
     let out = context.out;
@@ -122,7 +114,7 @@ fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history
 
 /// Owners choose names, so a node can end up with several topics of the same name.
 fn warn_of_duplicate_name(out: Output, node: &Client, name: &str) -> Result {
-    let mut topics = destination::labels(&node.topics()?);
+    let mut topics = label::labels(&node.topics()?);
     topics.retain(|topic| topic.name == name);
     if topics.len() < 2 {
         return Ok(());

@@ -1,20 +1,16 @@
 //! `osier trust` edits this node's trust list; `grant` and `revoke` edit that of every member.
 
-use osier_api::Distrusted;
-use osier_api::NamedBucket;
-use osier_api::SetTrust;
-use osier_api::Trust;
-use osier_api::Trusted;
+use osier_api::{Distrusted, NamedBucket, SetTrust, Trust, Trusted};
 
 use super::Context;
-use crate::args::GrantArgs;
-use crate::args::TrustCommand;
-use crate::client::escape;
-use crate::client::topic_path;
-use crate::failure::Result;
-use crate::output::Tone;
-use crate::table;
-use crate::text::or_dash;
+use crate::{
+    args::{GrantArgs, TrustCommand},
+    client::{escape, topic_path},
+    failure::Result,
+    output::Tone,
+    table,
+    text::or_dash,
+};
 
 pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
     let client = context.connect()?;

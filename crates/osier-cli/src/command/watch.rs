@@ -1,25 +1,19 @@
 //! `osier watch`: follows a topic's event stream.
 
 use indicatif::ProgressBar;
-use osier_api::Coverage;
-use osier_api::Event;
-use osier_api::Message;
-use osier_api::Phase;
-use osier_api::State;
-use osier_api::Synced;
+use osier_api::{Coverage, Event, Message, Phase, State, Synced};
 use serde::de::DeserializeOwned;
 
 use super::Context;
-use crate::args::WatchArgs;
-use crate::client::escape;
-use crate::client::topic_path;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::interrupt;
-use crate::output::Output;
-use crate::progress;
-use crate::text;
+use crate::{
+    args::WatchArgs,
+    client::{escape, topic_path},
+    exit::Exit,
+    failure::{Failure, Result},
+    interrupt,
+    output::Output,
+    progress, text,
+};
 
 pub(crate) fn run(context: &Context, args: &WatchArgs) -> Result {
     let path = events_path(&args.topic, &args.from);
@@ -156,8 +150,7 @@ pub(super) fn broken(cause: &str) -> Failure {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -1,7 +1,6 @@
 //! Snapshots of printed lines.
 
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 

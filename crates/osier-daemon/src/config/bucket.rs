@@ -1,18 +1,13 @@
 //! The `[bucket]` section.
 
-use std::num::NonZeroU32;
-use std::time::Duration;
+use std::{num::NonZeroU32, time::Duration};
 
-use osier::BucketSettings;
-use osier::BucketUrl;
-use osier::Destination;
-use serde::Deserialize;
-use serde::Deserializer;
-use serde::de::Error;
+use osier::{BucketSettings, BucketUrl, Destination};
+use serde::{Deserialize, Deserializer, de::Error};
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct BucketConfig {
+pub struct BucketConfig {
     #[serde(deserialize_with = "optional_url")]
     pub(super) url: Option<BucketUrl>,
     #[serde(deserialize_with = "optional_url")]
@@ -24,7 +19,7 @@ pub(crate) struct BucketConfig {
 }
 
 impl BucketConfig {
-    pub(crate) fn settings(&self) -> BucketSettings {
+    pub fn settings(&self) -> BucketSettings {
         let mut settings = BucketSettings::default();
         let read_url = self.read_url.clone();
         settings.destination = self.url.clone().map(|url| Destination { url, read_url });

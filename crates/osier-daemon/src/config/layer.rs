@@ -1,18 +1,17 @@
 //! Merges defaults, file, environment and flags, in rising precedence, and tracks each origin.
 
-use std::fs;
-use std::path::Path;
-use std::path::PathBuf;
-use std::path::is_separator;
+use std::{
+    fs,
+    path::{Path, PathBuf, is_separator},
+};
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde::de::IntoDeserializer;
-use toml::Value;
-use toml::de::DeTable;
+use serde::{
+    Deserialize,
+    de::{DeserializeOwned, IntoDeserializer},
+};
+use toml::{Value, de::DeTable};
 
-use crate::failure::Failure;
-use crate::failure::Result;
+use crate::config::{ConfigError, error::Result};
 
 /// Defines the keys, their order and their defaults, so the reference cannot go stale.
 pub(super) const REFERENCE: &str = include_str!("../../../../docs/reference/osier.toml");
@@ -24,31 +23,31 @@ const OTHER_VARIABLES: [&str; 2] = ["OSIER_CONFIG", "OSIER_NOSTR_KEY"];
 
 /// Settings from the command line.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Flags {
-    pub(crate) file: Option<PathBuf>,
-    pub(crate) values: Vec<(&'static str, String)>,
+pub struct Flags {
+    pub file: Option<PathBuf>,
+    pub values: Vec<(&'static str, String)>,
 }
 
 /// The effective value of every setting.
 #[derive(Debug)]
-pub(crate) struct Layers {
-    pub(crate) settings: Vec<Setting>,
+pub struct Layers {
+    pub settings: Vec<Setting>,
     /// Names the file that was read, so that a reload fails if it is gone.
     pub(super) flags: Flags,
 }
 
 #[derive(Debug)]
-pub(crate) struct Setting {
+pub struct Setting {
     /// Dotted, as in `relay.topic`.
-    pub(crate) key: String,
-    pub(crate) value: Value,
-    pub(crate) origin: Origin,
+    pub key: String,
+    pub value: Value,
+    pub origin: Origin,
     default: Value,
 }
 
 #[derive(Debug, PartialEq, Eq, strum::Display)]
 #[strum(serialize_all = "lowercase")]
-pub(crate) enum Origin {
+pub enum Origin {
     Default,
     #[strum(to_string = "file, {path}")]
     File {
@@ -61,7 +60,7 @@ pub(crate) enum Origin {
 }
 
 impl Layers {
-    pub(crate) fn load(flags: &Flags) -> Result<Self> {
+    pub fn load(flags: &Flags) -> Result<Self> {
         let var = |name: &str| std::env::var(name).ok();
         let named = flags.file.clone().or(var("OSIER_CONFIG").map(Into::into));
         let path = named.as_deref().unwrap_or(Path::new(DEFAULT_FILE));
@@ -70,13 +69,13 @@ impl Layers {
         }
         let name = path.display().to_string();
         let text = fs::read_to_string(path).map_err(|error| {
-            Failure::usage(format!("cannot read the settings file {name}")).because(error)
+            ConfigError::new(format!("cannot read the settings file {name}")).because(error)
         })?;
         Self::merge(flags, var, Some((&text, &name)))
     }
 
     /// `file` is the text of the settings file and its path.
-    pub(crate) fn merge(
+    pub fn merge(
         flags: &Flags,
         var: impl Fn(&str) -> Option<String>,
         file: Option<(&str, &str)>,
@@ -119,16 +118,18 @@ impl Layers {
         let line_at = |offset| 1 + text.bytes().take(offset).filter(|b| *b == b'\n').count();
         let assignments = parse(text).map_err(|error| {
             let line = line_at(error.span().map_or(0, |span| span.start));
-            Failure::usage(format!("line {line} of {path} is not valid TOML"))
+            ConfigError::new(format!("line {line} of {path} is not valid TOML"))
                 .because(error.message())
         })?;
         for (key, value, offset) in assignments {
             let path = path.to_owned();
             let line = line_at(offset);
             let Some(setting) = self.settings.iter_mut().find(|it| it.key == key) else {
-                return Err(Failure::usage(format!("line {line} of {path} sets {key}"))
-                    .because("there is no such key")
-                    .hint(suggest(&key, self.settings.iter().map(|it| it.key.clone()))));
+                return Err(
+                    ConfigError::new(format!("line {line} of {path} sets {key}"))
+                        .because("there is no such key")
+                        .with_hint(suggest(&key, self.settings.iter().map(|it| it.key.clone()))),
+                );
             };
             setting.value = value;
             setting.origin = Origin::File { path, line };
@@ -137,7 +138,7 @@ impl Layers {
     }
 
     /// These are warnings and not errors, because other programs share the environment.
-    pub(crate) fn unknown_variables(&self) -> impl Iterator<Item = Failure> {
+    pub fn unknown_variables(&self) -> impl Iterator<Item = ConfigError> {
         let known = || {
             self.settings
                 .iter()
@@ -148,8 +149,8 @@ impl Layers {
             .filter_map(|(name, _)| name.into_string().ok())
             .filter(move |name| name.starts_with("OSIER_") && known().all(|it| it != *name))
             .map(move |name| {
-                Failure::usage(format!("ignoring the unknown variable {name}"))
-                    .hint(suggest(&name, known()))
+                ConfigError::new(format!("ignoring the unknown variable {name}"))
+                    .with_hint(suggest(&name, known()))
             })
     }
 
@@ -182,10 +183,10 @@ impl Layers {
         self.get(key).origin == Origin::Default
     }
 
-    pub(super) fn invalid(&self, key: &str, why: &str) -> Failure {
+    pub(super) fn invalid(&self, key: &str, why: &str) -> ConfigError {
         let setting = self.get(key);
         let hint = format!("The default is {}", setting.default);
-        setting.invalid(why).hint(hint)
+        setting.invalid(why).with_hint(hint)
     }
 }
 
@@ -222,12 +223,12 @@ impl Setting {
         Ok(())
     }
 
-    fn invalid(&self, why: &str) -> Failure {
+    fn invalid(&self, why: &str) -> ConfigError {
         let origin = match &self.origin {
             Origin::File { path, line } => format!("line {line} of {path}"),
             other => other.to_string(),
         };
-        Failure::usage(format!("{} ({origin}) is {}", self.key, self.value)).because(why)
+        ConfigError::new(format!("{} ({origin}) is {}", self.key, self.value)).because(why)
     }
 }
 

@@ -1,10 +1,16 @@
 //! Parses the `log` setting.
 
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::{EnvFilter, filter::LevelFilter};
+
+/// The log targets of crates that a release had under another name. Settings may still name them.
+const RENAMED_TARGETS: [(&str, &str); 3] = [
+    ("osier_node", "osier_runtime"),
+    ("osier_console", "osier_daemon::http"),
+    ("osier_search", "osier_nostr_db::fulltext"),
+];
 
 /// Parses directives such as `warn,iroh_gossip=error`. Other targets log errors only.
-pub(crate) fn filter(setting: &str) -> Option<EnvFilter> {
+pub fn filter(setting: &str) -> Option<EnvFilter> {
     // `EnvFilter` reads a misspelt level as a target name, which would silence all logging.
     let is_level = |level: &str| level.trim().parse::<LevelFilter>().is_ok();
     let is_valid = |part: &str| {
@@ -15,7 +21,11 @@ pub(crate) fn filter(setting: &str) -> Option<EnvFilter> {
     if !parts.all(is_valid) {
         return None;
     }
-    EnvFilter::try_new(format!("error,{setting}")).ok()
+    let mut directives = format!("error,{setting}");
+    for (old, new) in RENAMED_TARGETS {
+        directives = directives.replace(old, new);
+    }
+    EnvFilter::try_new(directives).ok()
 }
 
 #[cfg(test)]
@@ -23,20 +33,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_level_is_no_filter() {
+    fn a_target_of_an_earlier_release_selects_the_same_code() {
+        let old = filter("osier_node::gossip=debug").unwrap().to_string();
+        assert!(old.contains("osier_runtime::gossip=debug"), "{old}");
+    }
+
+    #[test]
+    fn an_unknown_level_is_refused() {
         for good in [
             "warn",
-            "info,osier_node=debug",
+            "info,osier_runtime=debug",
             "osier::x=off",
             "",
             "warn,a[b]=info",
         ] {
             assert!(filter(good).is_some(), "{good}");
         }
-        for bad in ["loud", "warn,osier=loud", "osier_node"] {
+        for bad in ["loud", "warn,osier=loud", "osier_runtime"] {
             assert!(filter(bad).is_none(), "{bad}");
         }
-        let some = filter("osier_node=debug").unwrap().to_string();
+        let some = filter("osier_runtime=debug").unwrap().to_string();
         assert!(some.contains("error"), "the rest is not silent: {some}");
     }
 }

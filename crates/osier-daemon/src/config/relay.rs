@@ -1,127 +1,117 @@
 //! The `[relay]` section of the settings.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
-use std::num::NonZeroU8;
-use std::num::NonZeroU64;
-use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::{NonZeroU8, NonZeroU64, NonZeroUsize},
+    path::PathBuf,
+};
 
 use osier::TopicId;
-use osier_relay::Audience;
-use osier_relay::EventKey;
-use osier_relay::Filter;
-use osier_relay::HllRule;
-use osier_relay::Network;
-use osier_relay::Origin;
-use osier_relay::Proxies;
-use osier_relay::PublicKey;
-use osier_relay::RelayUrl;
-use serde::Deserialize;
-use serde::Deserializer;
-use serde::Serialize;
-use serde::de::Error;
+use osier_relay::{
+    Audience, EventKey, Filter, HllRule, Network, Origin, Proxies, PublicKey, RelayUrl,
+};
+use serde::{Deserialize, Deserializer, Serialize, de::Error};
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches")]
-pub(crate) struct RelayConfig {
-    pub(crate) topic: String,
-    pub(crate) topics: Vec<TopicId>,
+pub struct RelayConfig {
+    pub topic: String,
+    pub topics: Vec<TopicId>,
     #[serde(rename = "route")]
-    pub(crate) routes: Vec<Route>,
+    pub routes: Vec<Route>,
     #[serde(deserialize_with = "urls")]
-    pub(crate) urls: Vec<RelayUrl>,
-    pub(crate) any_path: bool,
+    pub urls: Vec<RelayUrl>,
+    pub any_path: bool,
     #[serde(deserialize_with = "origins")]
-    pub(crate) origins: Vec<Origin>,
+    pub origins: Vec<Origin>,
     #[serde(deserialize_with = "urls")]
-    pub(crate) mirrors: Vec<RelayUrl>,
-    pub(crate) name: String,
-    pub(crate) description: String,
+    pub mirrors: Vec<RelayUrl>,
+    pub name: String,
+    pub description: String,
     #[serde(deserialize_with = "pubkey")]
-    pub(crate) pubkey: Option<PublicKey>,
-    pub(crate) contact: String,
-    pub(crate) icon: String,
-    pub(crate) banner: String,
-    pub(crate) terms_of_service: String,
+    pub pubkey: Option<PublicKey>,
+    pub contact: String,
+    pub icon: String,
+    pub banner: String,
+    pub terms_of_service: String,
     #[serde(rename = "self", deserialize_with = "pubkey")]
-    pub(crate) relay_key: Option<PublicKey>,
-    pub(crate) payments_url: String,
-    pub(crate) fees: Vec<Fee>,
-    pub(crate) eose_hints: bool,
-    pub(crate) finish_needs_sync: bool,
-    pub(crate) gate_messages: bool,
-    pub(crate) drop_hidden: bool,
-    pub(crate) count: bool,
+    pub relay_key: Option<PublicKey>,
+    pub payments_url: String,
+    pub fees: Vec<Fee>,
+    pub eose_hints: bool,
+    pub finish_needs_sync: bool,
+    pub gate_messages: bool,
+    pub drop_hidden: bool,
+    pub count: bool,
     #[serde(with = "HllRuleName")]
-    pub(crate) hll_rule: HllRule,
-    pub(crate) negentropy: bool,
-    pub(crate) min_pow: u32,
-    pub(crate) newest_s: u64,
-    pub(crate) page_events_max: NonZeroU64,
-    pub(crate) subscriptions_max: NonZeroUsize,
-    pub(crate) filters_max: NonZeroUsize,
-    pub(crate) connections_max: NonZeroUsize,
-    pub(crate) events_per_minute_per_key: u32,
-    pub(crate) events_per_minute_per_ip: u32,
-    pub(crate) requests_per_minute: u32,
-    pub(crate) connections_per_ip_max: NonZeroUsize,
+    pub hll_rule: HllRule,
+    pub negentropy: bool,
+    pub min_pow: u32,
+    pub newest_s: u64,
+    pub page_events_max: NonZeroU64,
+    pub subscriptions_max: NonZeroUsize,
+    pub filters_max: NonZeroUsize,
+    pub connections_max: NonZeroUsize,
+    pub events_per_minute_per_key: u32,
+    pub events_per_minute_per_ip: u32,
+    pub requests_per_minute: u32,
+    pub connections_per_ip_max: NonZeroUsize,
     #[serde(deserialize_with = "proxies")]
-    pub(crate) proxies: Proxies,
+    pub proxies: Proxies,
     #[serde(deserialize_with = "proxy_header")]
-    pub(crate) proxy_header: String,
-    pub(crate) ping_s: u64,
-    pub(crate) message_bytes_max: NonZeroUsize,
-    pub(crate) event_bytes_max: NonZeroUsize,
-    pub(crate) content_chars_max: NonZeroUsize,
-    pub(crate) event_tags_max: NonZeroUsize,
-    pub(crate) subscription_id_chars_max: NonZeroUsize,
-    pub(crate) filter_values_max: NonZeroUsize,
-    pub(crate) open_values_max: NonZeroUsize,
-    pub(crate) extended_page_events_max: NonZeroU64,
-    pub(crate) negentropy_events_max: NonZeroU64,
-    pub(crate) oldest_s: u64,
-    pub(crate) ephemeral_s: u64,
+    pub proxy_header: String,
+    pub ping_s: u64,
+    pub message_bytes_max: NonZeroUsize,
+    pub event_bytes_max: NonZeroUsize,
+    pub content_chars_max: NonZeroUsize,
+    pub event_tags_max: NonZeroUsize,
+    pub subscription_id_chars_max: NonZeroUsize,
+    pub filter_values_max: NonZeroUsize,
+    pub open_values_max: NonZeroUsize,
+    pub extended_page_events_max: NonZeroU64,
+    pub negentropy_events_max: NonZeroU64,
+    pub oldest_s: u64,
+    pub ephemeral_s: u64,
     #[serde(with = "AudienceName")]
-    pub(crate) read: Audience,
+    pub read: Audience,
     #[serde(with = "AudienceName")]
-    pub(crate) write: Audience,
+    pub write: Audience,
     #[serde(deserialize_with = "pubkeys")]
-    pub(crate) listed_keys: BTreeSet<PublicKey>,
+    pub listed_keys: BTreeSet<PublicKey>,
     #[serde(deserialize_with = "pubkeys")]
-    pub(crate) admins: BTreeSet<PublicKey>,
+    pub admins: BTreeSet<PublicKey>,
     #[serde(with = "AudienceName")]
-    pub(crate) invite: Audience,
-    pub(crate) invite_s: u64,
-    pub(crate) invite_uses_max: NonZeroUsize,
-    pub(crate) inbox: bool,
-    pub(crate) auth_at_once: bool,
-    pub(crate) auth_grace_ms: u64,
-    pub(crate) key_file: PathBuf,
-    pub(crate) plugin: String,
-    pub(crate) plugin_timeout_s: NonZeroU64,
-    pub(crate) plugin_processes_max: NonZeroU8,
-    pub(crate) compression: bool,
-    pub(crate) search: bool,
-    pub(crate) groups: bool,
+    pub invite: Audience,
+    pub invite_s: u64,
+    pub invite_uses_max: NonZeroUsize,
+    pub inbox: bool,
+    pub auth_at_once: bool,
+    pub auth_grace_ms: u64,
+    pub key_file: PathBuf,
+    pub plugin: String,
+    pub plugin_timeout_s: NonZeroU64,
+    pub plugin_processes_max: NonZeroU8,
+    pub compression: bool,
+    pub search: bool,
+    pub groups: bool,
     #[serde(deserialize_with = "pubkeys")]
-    pub(crate) group_creators: BTreeSet<PublicKey>,
-    pub(crate) group_late_s: u64,
-    pub(crate) privacy_policy: String,
-    pub(crate) payment_required: bool,
+    pub group_creators: BTreeSet<PublicKey>,
+    pub group_late_s: u64,
+    pub privacy_policy: String,
+    pub payment_required: bool,
     /// Read from the key file.
     #[serde(skip)]
-    pub(crate) key: Option<EventKey>,
+    pub key: Option<EventKey>,
 }
 
 /// Sends matching events to another topic than the default. The first match wins.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table with `filter` and `topic`")]
-pub(crate) struct Route {
+pub struct Route {
     #[serde(deserialize_with = "filter")]
-    pub(crate) filter: Filter,
-    pub(crate) topic: String,
+    pub filter: Filter,
+    pub topic: String,
 }
 
 /// A fee to advertise. Serializes as an element of a NIP-11 fee list.
@@ -130,7 +120,7 @@ pub(crate) struct Route {
     deny_unknown_fields,
     expecting = "a table with `type`, `amount` and `unit`"
 )]
-pub(crate) struct Fee {
+pub struct Fee {
     #[serde(rename = "type", skip_serializing)]
     category: FeeCategory,
     amount: u64,
@@ -151,7 +141,7 @@ enum FeeCategory {
 
 impl RelayConfig {
     /// The `fees` object of NIP-11, if there are any.
-    pub(crate) fn fees_json(&self) -> Option<serde_json::Value> {
+    pub fn fees_json(&self) -> Option<serde_json::Value> {
         let mut lists: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for fee in &self.fees {
             lists.entry(fee.category).or_default().push(fee);
@@ -176,7 +166,7 @@ enum AudienceName {
     Listed,
 }
 
-pub(crate) const NOT_A_KEY: &str = "expected 64 hex digits in lower case, or an npub";
+pub const NOT_A_KEY: &str = "expected 64 hex digits in lower case, or an npub";
 
 fn pubkeys<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeSet<PublicKey>, D::Error> {
     Vec::<String>::deserialize(input)?

@@ -1,35 +1,37 @@
 //! The file with the relay's own Nostr key, which signs for members and groups.
 
-use std::fs;
-use std::io::Write;
-use std::io::{self};
-use std::path::Path;
-use std::path::PathBuf;
+use std::{
+    fs,
+    io::{
+        Write, self,
+    },
+    path::{Path, PathBuf},
+};
 
 use data_encoding::HEXLOWER;
 use osier_relay::Audience;
 
-use super::Config;
-use super::Layers;
-use crate::bridge::mirror::parse_key;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
+use super::{Config, Layers};
+use crate::{
+    DaemonError, Reporter,
+    config::{ConfigError, error::Result},
+    nostr::parse_key,
+};
 
 /// In the data directory, unless `relay.key_file` is set.
-pub(crate) const RELAY_KEY_FILE: &str = "relay.key";
+pub const RELAY_KEY_FILE: &str = "relay.key";
 
 impl Config {
     /// Like `from_layers`, but creates the relay's key if it is needed and none is configured.
-    pub(crate) fn for_node(out: Output, layers: &Layers) -> Result<Self> {
+    pub(crate) fn for_node(reporter: &dyn Reporter, layers: &Layers) -> Result<Self, DaemonError> {
         let mut config = Self::from_layers(layers)?;
         if config.needs_relay_key() && config.relay.relay_key.is_none() {
             let path = config.default_key_file();
             let secret = HEXLOWER.encode(&osier::random_bytes::<32>().map_err(osier::Error::from)?);
-            create(&config.data_dir, &path, &secret).map_err(|error| {
-                Failure::other(format!("cannot write {}", path.display())).because(error)
-            })?;
-            out.note(format!(
+            if let Err(cause) = create(&config.data_dir, &path, &secret) {
+                return Err(DaemonError::RelayKey { path, cause });
+            }
+            reporter.note(&format!(
                 "created {}; back it up, and give it to the relay's other nodes",
                 path.display()
             ));
@@ -49,7 +51,7 @@ impl Config {
             return Ok(());
         }
         let unreadable =
-            || Failure::usage(format!("cannot read the relay's key in {}", path.display()));
+            || ConfigError::new(format!("cannot read the relay's key in {}", path.display()));
         let text = fs::read_to_string(&path).map_err(|error| unreadable().because(error))?;
         let key = parse_key(&text).ok_or_else(|| unreadable().because("expected 64 hex digits"))?;
         if *self.relay.relay_key.get_or_insert(key.pubkey()) != key.pubkey() {

@@ -1,11 +1,9 @@
 //! Finds the changes that a running node can apply (`ACC-4`).
 
-use osier_api::Reloaded;
-use osier_api::SettingChange;
+use osier_api::{Reloaded, SettingChange};
 
-use super::Config;
-use super::Layers;
-use crate::failure::Result;
+use super::{Config, Layers};
+use crate::config::error::Result;
 
 /// Keys of `[relay]` that the event index or a worker takes over at the start.
 const NEEDS_RESTART: &[&str] = &[
@@ -24,7 +22,7 @@ const NEEDS_RESTART: &[&str] = &[
 
 impl Layers {
     /// Reads the settings again. Those that need a restart keep their running values.
-    pub(crate) fn reload(&self) -> Result<(Self, Reloaded)> {
+    pub fn reload(&self) -> Result<(Self, Reloaded)> {
         let mut layers = Self::load(&self.flags)?;
         // Report now what would stop the next start.
         Config::from_layers(&layers)?;

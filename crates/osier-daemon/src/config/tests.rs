@@ -1,8 +1,9 @@
 //! Precedence, origins and errors of settings.
 
-use super::layer::REFERENCE;
-use super::layer::default_data_dir;
-use super::*;
+use super::{
+    layer::{REFERENCE, default_data_dir},
+    *,
+};
 
 fn nothing(_: &str) -> Option<String> {
     None
@@ -79,9 +80,7 @@ fn text_layers_take_the_type_of_the_default() {
 fn error_of(text: &str) -> String {
     let layers = Layers::merge(&Flags::default(), nothing, Some(file(text)));
     let config = layers.and_then(|layers| Config::from_layers(&layers));
-    let failure = config.unwrap_err();
-    assert_eq!(failure.exit, crate::exit::Exit::Usage);
-    failure.to_string()
+    crate::DaemonError::from(config.unwrap_err()).paragraph()
 }
 
 #[test]
@@ -110,7 +109,7 @@ fn a_non_numeric_variable_is_named() {
     assert_eq!(
         failure.to_string(),
         "limits.streams_max (environment, OSIER_LIMITS_STREAMS_MAX) is \"many\": \
-         expected a whole number."
+         expected a whole number"
     );
 }
 
@@ -200,7 +199,7 @@ fn a_setting_whose_feature_is_missing_is_refused_by_name() {
         let mut config: Config = layers.extract().unwrap();
         let others: Vec<&str> = all.into_iter().filter(|name| *name != feature).collect();
         let error = config.fit_to_features(&layers, &others).unwrap_err();
-        let error = error.to_string();
+        let error = crate::DaemonError::from(error).paragraph();
         let (key, _) = text.split_once(' ').unwrap();
         assert!(
             error.contains(&format!("{key} (line 1 of osier.toml)")),

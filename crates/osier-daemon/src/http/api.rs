@@ -1,13 +1,13 @@
 //! The routing table. Routes come from annotated handlers, so `/openapi.json` lists them all.
 
 mod bucket;
-pub(crate) mod control;
+mod control;
 mod entry;
 mod event;
 mod extract;
 mod health;
 mod link;
-pub(crate) mod moderation;
+mod moderation;
 mod nostr;
 mod page;
 mod provider;
@@ -17,18 +17,11 @@ mod ticket_qr;
 mod topic;
 mod trust;
 
-use axum::http::StatusCode;
-use axum::http::Uri;
-use utoipa_axum::router::OpenApiRouter;
-use utoipa_axum::routes;
+use axum::http::{StatusCode, Uri};
+use utoipa_axum::{router::OpenApiRouter, routes};
 
-use self::extract::Body;
-use self::extract::NodeParam;
-use self::extract::Params;
-use self::extract::TopicParam;
-use crate::http::error::ApiError;
-use crate::http::openapi;
-use crate::http::server::Shared;
+use self::extract::{Body, NodeParam, Params, TopicParam};
+use crate::http::{error::ApiError, openapi, server::Shared};
 
 /// Paths that need no token.
 pub(crate) fn open() -> OpenApiRouter<Shared> {

@@ -2,21 +2,15 @@
 
 use std::sync::Arc;
 
-use axum::extract::Request;
-use axum::extract::State;
-use axum::http::HeaderMap;
-use axum::http::HeaderValue;
-use axum::http::StatusCode;
-use axum::http::Uri;
-use axum::http::header;
-use axum::middleware::Next;
-use axum::response::IntoResponse;
-use axum::response::Response;
+use axum::{
+    extract::{Request, State},
+    http::{HeaderMap, HeaderValue, StatusCode, Uri, header},
+    middleware::Next,
+    response::{IntoResponse, Response},
+};
 use subtle::ConstantTimeEq;
 
-use crate::http::error::ApiError;
-use crate::http::limit;
-use crate::http::server::ConsoleError;
+use crate::http::{error::ApiError, limit, server::ApiServerError};
 
 #[derive(Clone)]
 pub(crate) struct Guard {
@@ -31,12 +25,12 @@ pub(crate) struct Origins(Arc<[HeaderValue]>);
 
 impl Origins {
     /// Accepts only the exact form that browsers send, since origins are compared as bytes.
-    pub(crate) fn parse(texts: &[String]) -> Result<Self, ConsoleError> {
+    pub(crate) fn parse(texts: &[String]) -> Result<Self, ApiServerError> {
         if texts.len() > limit::ORIGINS_MAX {
-            return Err(ConsoleError::TooManyOrigins(texts.len()));
+            return Err(ApiServerError::TooManyOrigins(texts.len()));
         }
         let origin = |text: &String| {
-            let invalid = || ConsoleError::OriginInvalid(text.clone());
+            let invalid = || ApiServerError::OriginInvalid(text.clone());
             let uri: Uri = text.parse().map_err(|_| invalid())?;
             let scheme = uri.scheme_str();
             let authority = uri.authority();

@@ -1,9 +1,10 @@
 //! Error responses: a status, what failed, and what to do.
 
-use axum::Json;
-use axum::http::StatusCode;
-use axum::response::IntoResponse;
-use axum::response::Response;
+use axum::{
+    Json,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
 use osier_api::ErrorBody;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,7 +60,7 @@ impl From<osier::Error> for ApiError {
         };
         Self {
             code,
-            ..Self::new(status, error.to_string(), error.hint())
+            ..Self::new(status, error.to_string(), crate::advice::for_error(&error))
         }
     }
 }

@@ -2,27 +2,36 @@
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::body::Body;
-use axum::body::{self};
-use axum::extract::DefaultBodyLimit;
-use axum::http::Request;
-use axum::http::Response;
+use axum::{
+    Router,
+    body::{
+        Body, self,
+    },
+    extract::DefaultBodyLimit,
+    http::{Request, Response},
+};
 use bytes::Bytes;
 use osier::Osier;
 use tower::ServiceExt;
 
-use crate::http::api;
-use crate::http::server::Nostr;
-use crate::http::server::Settings;
-use crate::http::server::Shared;
+use crate::{
+    http::{
+        api,
+        server::{Settings, Shared},
+    },
+    nostr::NostrService,
+};
 
 /// Runs the API's handlers without a listener or a token.
 #[derive(Debug, Clone)]
-pub struct InProcess(Router);
+pub(crate) struct InProcess(Router);
 
 impl InProcess {
-    pub fn new(osier: Osier, nostr: Option<Arc<dyn Nostr>>, request_bytes_max: usize) -> Self {
+    pub(crate) fn new(
+        osier: Osier,
+        nostr: Option<Arc<NostrService>>,
+        request_bytes_max: usize,
+    ) -> Self {
         let settings = Settings {
             nostr,
             // `call` collects the whole response, and a stream never ends.
@@ -35,7 +44,7 @@ impl InProcess {
         Self(router.with_state(Shared::new(osier, &settings)))
     }
 
-    pub async fn call(&self, request: Request<Vec<u8>>) -> Response<Bytes> {
+    pub(crate) async fn call(&self, request: Request<Vec<u8>>) -> Response<Bytes> {
         let Ok(response) = self.0.clone().oneshot(request.map(Body::from)).await;
         let (parts, body) = response.into_parts();
         let body = body::to_bytes(body, usize::MAX).await;
@@ -45,8 +54,7 @@ impl InProcess {
 
 #[cfg(test)]
 mod tests {
-    use osier_api::Phase;
-    use osier_api::Topic;
+    use osier_api::{Phase, Topic};
 
     use super::*;
 

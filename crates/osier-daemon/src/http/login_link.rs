@@ -3,10 +3,7 @@
 //! The code is in the URL fragment, which browsers never send. The page keeps the token per tab: a
 //! cookie would also go to every other port on this machine.
 
-use std::collections::VecDeque;
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::Duration;
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 
 use osier::Osier;
 use parking_lot::Mutex;

@@ -2,16 +2,13 @@
 
 use std::sync::atomic::AtomicU64;
 
-use osier::NodeMetrics;
-use osier::Problem;
-use osier_api::RelayNumbers;
-use osier_api::Topic;
-use prometheus_client::encoding::text;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::info::Info;
-use prometheus_client::registry::Registry;
+use osier::{NodeMetrics, Problem};
+use osier_api::{RelayNumbers, Topic};
+use prometheus_client::{
+    encoding::text,
+    metrics::{counter::Counter, family::Family, gauge::Gauge, info::Info},
+    registry::Registry,
+};
 
 /// Media type of the text form.
 pub(crate) const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";

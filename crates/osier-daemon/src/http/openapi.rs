@@ -2,26 +2,18 @@
 
 mod codegen;
 
-use axum::Json;
-use axum::extract::State;
+use axum::{Json, extract::State};
 use osier_api::ErrorBody;
 use serde_json::Value;
-use utoipa::OpenApi;
-use utoipa::ToSchema;
-use utoipa::openapi::ContentBuilder;
-use utoipa::openapi::Ref;
-use utoipa::openapi::RefOr;
-use utoipa::openapi::Required;
-use utoipa::openapi::Response;
-use utoipa::openapi::ResponseBuilder;
-use utoipa::openapi::path::Operation;
-use utoipa::openapi::path::ParameterBuilder;
-use utoipa::openapi::path::ParameterIn;
-use utoipa::openapi::security::Http;
-use utoipa::openapi::security::HttpAuthScheme;
-use utoipa::openapi::security::SecurityRequirement;
-use utoipa::openapi::security::SecurityScheme;
-use utoipa::openapi::{self};
+use utoipa::{
+    OpenApi, ToSchema,
+    openapi::{
+        ContentBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
+        path::{Operation, ParameterBuilder, ParameterIn},
+        security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme},
+        self,
+    },
+};
 
 use crate::http::server::Shared;
 

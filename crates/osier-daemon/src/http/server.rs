@@ -1,70 +1,68 @@
 //! The HTTP server.
 
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::Duration;
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use axum::Router;
-use axum::extract::DefaultBodyLimit;
-use axum::extract::Request;
-use axum::extract::State;
-use axum::http::HeaderName;
-use axum::http::HeaderValue;
-use axum::http::Method;
-use axum::http::header;
-use axum::middleware::Next;
-use axum::middleware::{self};
-use axum::response::Response;
-use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use axum::{
+    Router,
+    extract::{DefaultBodyLimit, Request, State},
+    http::{HeaderName, HeaderValue, Method, header},
+    middleware::{
+        Next, self,
+    },
+    response::Response,
+};
 use osier::Osier;
-use osier::Topic;
 use osier_api::RelayNumbers;
 use serde_json::Value;
-use tokio::net::TcpListener;
-use tokio::sync::RwLock;
-use tokio::sync::Semaphore;
-use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::{
+    net::TcpListener,
+    sync::{RwLock, Semaphore},
+    task::JoinSet,
+    time::timeout,
+};
 use tokio_util::sync::CancellationToken;
 use tower_http::cors::CorsLayer;
 
-use crate::Control;
-use crate::Moderation;
-use crate::http::api;
-use crate::http::auth::Guard;
-use crate::http::auth::Origins;
-use crate::http::auth::{self};
-use crate::http::limit;
-use crate::http::login_link::LoginLinks;
-use crate::http::metric::Metrics;
-use crate::http::openapi;
+use crate::{
+    Running,
+    http::{
+        api,
+        auth::{
+            Guard, Origins, self,
+        },
+        limit,
+        login_link::LoginLinks,
+        metric::Metrics,
+        openapi,
+    },
+    nostr::NostrService,
+};
 
 #[derive(Clone)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Must be a loopback address.
-    pub listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     /// The bearer token.
-    pub token: String,
+    pub(crate) token: String,
     /// See [`limit::REQUEST_BYTES_MAX`].
-    pub request_bytes_max: usize,
+    pub(crate) request_bytes_max: usize,
     /// See [`limit::STREAMS_MAX`].
-    pub streams_max: usize,
+    pub(crate) streams_max: usize,
     /// Additional web origins to allow, such as `http://localhost:5173`.
-    pub origins: Vec<String>,
-    pub relay: Option<RelayFigures>,
-    /// Without a bridge, the Nostr routes return 501.
-    pub nostr: Option<Arc<dyn Nostr>>,
+    pub(crate) origins: Vec<String>,
+    pub(crate) relay: Option<RelayFigures>,
+    /// Without it, the Nostr routes return 501.
+    pub(crate) nostr: Option<Arc<NostrService>>,
     /// Without it, the routes for reloading and members return 501.
-    pub control: Option<Arc<dyn Control>>,
+    pub(crate) running: Option<Arc<Running>>,
 }
 
 /// Reads the relay's counters. Called on each request, so it must not block.
 #[derive(Clone)]
-pub struct RelayFigures(Arc<dyn Fn() -> RelayNumbers + Send + Sync>);
+pub(crate) struct RelayFigures(Arc<dyn Fn() -> RelayNumbers + Send + Sync>);
 
 impl RelayFigures {
-    pub fn new(read: impl Fn() -> RelayNumbers + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(read: impl Fn() -> RelayNumbers + Send + Sync + 'static) -> Self {
         Self(Arc::new(read))
     }
 
@@ -79,29 +77,6 @@ impl std::fmt::Debug for RelayFigures {
     }
 }
 
-/// The Nostr operations, supplied by the binary. Errors are shown to the user.
-pub trait Nostr: Send + Sync {
-    /// Verifies one event per line and durably stores the new ones.
-    fn import(
-        &self,
-        topic: Topic,
-        lines: Bytes,
-    ) -> BoxFuture<'static, Result<osier_api::Imported, String>>;
-
-    /// Announces an import of many requests, or renews the announcement. Returns how long it lasts.
-    fn renew_import(&self, topic: &Topic, name: &str) -> Result<Duration, String>;
-
-    fn end_import(&self, topic: &Topic, name: &str);
-
-    /// Drops from `shown` the items of `entry` that the relay hides. Blocks on the disk.
-    fn redact(&self, entry: &osier::Entry, shown: &mut osier_api::Entry) -> Result<(), String>;
-
-    /// Exchanges events with another relay.
-    fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>>;
-
-    fn moderation(&self) -> &(dyn Moderation + 'static);
-}
-
 impl std::fmt::Debug for Settings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Settings")
@@ -111,7 +86,7 @@ impl std::fmt::Debug for Settings {
 }
 
 impl Settings {
-    pub fn new(listen: SocketAddr, token: String) -> Self {
+    pub(crate) fn new(listen: SocketAddr, token: String) -> Self {
         Self {
             listen,
             token,
@@ -120,13 +95,13 @@ impl Settings {
             origins: Vec::new(),
             relay: None,
             nostr: None,
-            control: None,
+            running: None,
         }
     }
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum ConsoleError {
+pub enum ApiServerError {
     #[error("the local API listens on loopback only, not on {0}; use 127.0.0.1 or [::1]")]
     NotLoopback(SocketAddr),
     #[error("{0:?} is not an origin; write one as http://localhost:5173, without a path")]
@@ -153,8 +128,8 @@ pub(crate) struct Shared {
     pub(crate) description: Arc<Value>,
     /// Shared by ordinary writes, and exclusive for those that check `own_seq`.
     pub(crate) writes: Arc<RwLock<()>>,
-    pub(crate) nostr: Option<Arc<dyn Nostr>>,
-    pub(crate) control: Option<Arc<dyn Control>>,
+    pub(crate) nostr: Option<Arc<NostrService>>,
+    pub(crate) running: Option<Arc<Running>>,
     /// Cancelled when the server ends, so that streams end too.
     pub(crate) shutdown: CancellationToken,
 }
@@ -171,7 +146,7 @@ impl Shared {
             description: Arc::default(),
             writes: Arc::default(),
             nostr: settings.nostr.clone(),
-            control: settings.control.clone(),
+            running: settings.running.clone(),
             shutdown: CancellationToken::new(),
         }
     }
@@ -187,22 +162,25 @@ impl Shared {
 
 /// A running local API.
 #[derive(Debug)]
-pub struct Console {
+pub(crate) struct ApiServer {
     address: SocketAddr,
     login_links: LoginLinks,
     shutdown: CancellationToken,
     task: JoinSet<std::io::Result<()>>,
 }
 
-impl Console {
-    /// Serves until [`Console::shutdown`].
-    pub async fn start(osier: Osier, mut settings: Settings) -> Result<Self, ConsoleError> {
+impl ApiServer {
+    /// Serves until [`ApiServer::shutdown`].
+    pub(crate) async fn start(
+        osier: Osier,
+        mut settings: Settings,
+    ) -> Result<Self, ApiServerError> {
         let listen = settings.listen;
         if !listen.ip().is_loopback() {
-            return Err(ConsoleError::NotLoopback(listen));
+            return Err(ApiServerError::NotLoopback(listen));
         }
         let origins = Origins::parse(&settings.origins)?;
-        let bind = |cause| ConsoleError::Bind { listen, cause };
+        let bind = |cause| ApiServerError::Bind { listen, cause };
         let listener = TcpListener::bind(listen).await.map_err(bind)?;
         let address = listener.local_addr().map_err(bind)?;
         settings.listen = address;
@@ -223,17 +201,17 @@ impl Console {
         })
     }
 
-    pub fn address(&self) -> SocketAddr {
+    pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Creates a single-use dashboard link.
-    pub fn link(&self) -> osier::Result<String> {
+    pub(crate) fn link(&self) -> osier::Result<String> {
         self.login_links.link()
     }
 
     /// Waits until the server ends by itself, and says why. Cancel-safe.
-    pub async fn failed(&mut self) -> String {
+    pub(crate) async fn failed(&mut self) -> String {
         match self.task.join_next().await {
             Some(Ok(Err(error))) => error.to_string(),
             Some(Err(error)) => error.to_string(),
@@ -242,7 +220,7 @@ impl Console {
     }
 
     /// Ends the streams, and gives other requests [`limit::SHUTDOWN_GRACE_S`] to finish.
-    pub async fn shutdown(mut self) {
+    pub(crate) async fn shutdown(mut self) {
         self.shutdown.cancel();
         let grace = Duration::from_secs(limit::SHUTDOWN_GRACE_S);
         match timeout(grace, self.task.join_next()).await {

@@ -1,16 +1,9 @@
 //! Resolves the topic names in the relay settings, for the relay and for `osier nostr`.
 
-use osier::Osier;
-use osier::TopicId;
-use osier::TopicLabel;
-use osier::Unresolved;
-use osier_api::Spaces;
-use osier_api::Topic;
-use osier_api::Topics;
-use osier_api::hex;
+use osier::{Osier, TopicId, TopicLabel, Unresolved};
 
 /// Created on first start. As the default of `relay.topic`, it is allowed not to exist.
-pub(crate) const FIRST_TOPIC: &str = "lobby";
+pub const FIRST_TOPIC: &str = "lobby";
 
 /// The topics that can receive events: all except the control topics of spaces.
 pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
@@ -18,25 +11,6 @@ pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
     let spaces = osier.spaces()?;
     topics.retain(|topic| spaces.iter().all(|space| space.id() != topic.id));
     Ok(topics)
-}
-
-/// Like [`candidates`], from API responses.
-pub(crate) fn listed(topics: &Topics, spaces: &Spaces) -> Vec<TopicLabel> {
-    let mut topics = labels(topics);
-    topics.retain(|topic| spaces.spaces.iter().all(|space| space.id != hex(topic.id)));
-    topics
-}
-
-pub(crate) fn labels(list: &Topics) -> Vec<TopicLabel> {
-    let label = |topic: &Topic| {
-        Some(TopicLabel {
-            id: topic.id.as_str().parse().ok()?,
-            name: topic.name.clone(),
-            owned: topic.owned,
-            yields: topic.owned && topic.entries == 0,
-        })
-    };
-    list.topics.iter().filter_map(label).collect()
 }
 
 /// Resolves a name from the settings, preferring `served` topics.
@@ -51,16 +25,18 @@ pub(crate) fn named(
     match resolve(&preferred).or_else(|_| resolve(topics)) {
         Ok(topic) => Ok(topic.id),
         // A command can ask which one is meant; a node has to start.
-        Err(Unresolved::Ambiguous(several)) if several[0].name == wanted => {
-            Ok(several.iter().find(|it| it.owned).unwrap_or(&several[0]).id)
-        }
+        Err(Unresolved::Ambiguous(several)) if several[0].name == wanted => Ok(several
+            .iter()
+            .find(|topic| topic.owned)
+            .unwrap_or(&several[0])
+            .id),
         Err(Unresolved::Ambiguous(_)) => Err("several ids have that prefix"),
         Err(Unresolved::Unknown) => Err("there is no such topic that takes events"),
     }
 }
 
 /// Resolves `relay.topic`. If the default topic does not exist, falls back to the only topic.
-pub(crate) fn default_topic(
+pub fn default_topic(
     topics: &[TopicLabel],
     served: &[TopicId],
     wanted: &str,
@@ -73,10 +49,8 @@ pub(crate) fn default_topic(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
 
     use super::*;
-    use crate::tests::response;
 
     fn id(start: &str) -> TopicId {
         format!("{start:0<64}").parse().unwrap()
@@ -119,20 +93,5 @@ mod tests {
         let two = topics(&[("aa", "a", true), ("bb", "b", true)]);
         assert_eq!(default_topic(&two, &[], FIRST_TOPIC), Ok(None));
         assert_eq!(default_topic(&two, &[], "b"), Ok(Some(id("bb"))));
-    }
-
-    #[test]
-    fn the_list_of_a_space_takes_no_events() {
-        let space = id("aa").to_string();
-        let notes = id("bb").to_string();
-        let all = json!({ "topics": [
-            { "id": space, "name": "lobby", "owned": true },
-            { "id": notes, "name": "notes", "owned": false },
-        ] });
-        let spaces = json!({ "spaces": [{ "id": space, "name": "lobby" }] });
-        assert_eq!(
-            listed(&response(&all), &response(&spaces)),
-            topics(&[("bb", "notes", false)])
-        );
     }
 }

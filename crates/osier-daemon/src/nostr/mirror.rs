@@ -1,50 +1,26 @@
 //! Runs transfers with other relays, for the local API and for `relay.mirrors`.
 
-use std::pin::pin;
-use std::time::Duration;
-use std::time::Instant;
+use std::{
+    pin::pin,
+    time::{Duration, Instant},
+};
 
-use osier::Health;
-use osier_api::MirrorDirection;
-use osier_api::MirrorReport;
-use osier_api::MirrorRequest;
-use osier_relay::Attached;
-use osier_relay::Direction;
-use osier_relay::EventKey;
-use osier_relay::Extent;
-use osier_relay::Filter;
-use osier_relay::Mirror;
-use osier_relay::PublicKey;
-use osier_relay::Target;
-use osier_relay::TransferOptions;
-use osier_relay::TransferReport;
-use osier_relay::limit;
+use osier::internal::Health;
+use osier_api::{MirrorDirection, MirrorReport, MirrorRequest};
+use osier_relay::{
+    Attached, Direction, EventKey, Extent, Filter, Mirror, PublicKey, Target, TransferOptions,
+    TransferReport, limit,
+};
 use serde_json::Value;
-use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::config::Config;
 
 /// A connection that outlasts the time to connect counts as working.
 const WORKS_AFTER: Duration = limit::MIRROR_CONNECT_TIMEOUT.saturating_mul(2);
 
-pub(super) async fn run(
-    mirror: &Mirror,
-    target: &Target,
-    request: MirrorRequest,
-) -> Result<MirrorReport, String> {
-    let follow = request.follow == Some(true);
-    let options = options(request)?;
-    if follow {
-        let Err(error) = mirror.follow(target, &options).await;
-        return Err(error.to_string());
-    }
-    let result = mirror.run(target, &options).await;
-    result.map(api_report).map_err(|error| error.to_string())
-}
-
 /// Follows the relays in `relay.mirrors` until dropped, provided that some topic takes events.
-pub(crate) fn mirrors(config: &Config, attached: &Attached, target: &Target) -> JoinSet<()> {
+pub(crate) fn follow_mirrors(config: &Config, attached: &Attached, target: &Target) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     if target.topics().next().is_none() {
         return tasks;
@@ -99,7 +75,7 @@ impl Drop for ClearedOnDrop {
 }
 
 /// Exponential backoff, which a long-lived connection resets.
-pub(crate) fn reconnect_delay(previous: Duration, uptime: Duration) -> Duration {
+pub fn reconnect_delay(previous: Duration, uptime: Duration) -> Duration {
     const MIN: Duration = Duration::from_secs(1);
     const MAX: Duration = Duration::from_mins(1);
     if uptime > MAX {
@@ -109,13 +85,13 @@ pub(crate) fn reconnect_delay(previous: Duration, uptime: Duration) -> Duration 
     }
 }
 
-pub(crate) fn parse_key(hex: &str) -> Option<EventKey> {
+pub fn parse_key(hex: &str) -> Option<EventKey> {
     let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(hex.trim().as_bytes());
     EventKey::from_bytes(&bytes.ok()?.try_into().ok()?)
 }
 
 /// Writes the npubs in a filter's `authors` and `#p` in hex, as relays expect them.
-pub(crate) fn with_hex_keys(filter: &str) -> String {
+pub fn with_hex_keys(filter: &str) -> String {
     let Ok(Value::Object(mut fields)) = serde_json::from_str(filter) else {
         return filter.to_owned();
     };
@@ -123,7 +99,7 @@ pub(crate) fn with_hex_keys(filter: &str) -> String {
     for name in ["authors", "#p"] {
         let keys = fields.get_mut(name).and_then(Value::as_array_mut);
         for key in keys.into_iter().flatten() {
-            let npub = key.as_str().filter(|it| it.starts_with("npub1"));
+            let npub = key.as_str().filter(|text| text.starts_with("npub1"));
             if let Some(parsed) = npub.and_then(PublicKey::parse) {
                 *key = parsed.to_string().into();
                 is_changed = true;
@@ -137,20 +113,30 @@ pub(crate) fn with_hex_keys(filter: &str) -> String {
     }
 }
 
-fn options(request: MirrorRequest) -> Result<TransferOptions, String> {
+/// A request for a transfer that cannot be carried out.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InvalidTransfer {
+    #[error("in the filter, {0}")]
+    Filter(String),
+    #[error("the key is not 64 hex digits")]
+    Key,
+}
+
+pub(crate) fn transfer_options(request: MirrorRequest) -> Result<TransferOptions, InvalidTransfer> {
     let filter = Filter::parse(&with_hex_keys(request.filter.as_deref().unwrap_or("{}")));
-    let key = request
-        .key
-        .map(|hex| parse_key(&hex).ok_or("the key is not 64 hex digits"));
+    let key = match request.key {
+        Some(hex) => Some(parse_key(&hex).ok_or(InvalidTransfer::Key)?),
+        None => None,
+    };
     Ok(TransferOptions {
         url: request.url,
-        filter: filter.map_err(|error| format!("in the filter, {error}"))?,
+        filter: filter.map_err(|error| InvalidTransfer::Filter(error.to_string()))?,
         direction: match request.direction {
             MirrorDirection::Pull => Direction::Pull,
             MirrorDirection::Push => Direction::Push,
             MirrorDirection::Sync => Direction::Sync,
         },
-        key: key.transpose()?,
+        key,
         again: request.again == Some(true),
         private_groups: request.private_groups == Some(true),
         patience: request
@@ -159,7 +145,7 @@ fn options(request: MirrorRequest) -> Result<TransferOptions, String> {
     })
 }
 
-fn api_report(report: TransferReport) -> MirrorReport {
+pub(crate) fn api_report(report: TransferReport) -> MirrorReport {
     MirrorReport {
         paged_because: report.paged_because,
         complete: report.extent == Extent::Everything,

@@ -2,15 +2,9 @@
 
 use std::time::Duration;
 
-use osier_relay::Gate;
-use osier_relay::Identity;
-use osier_relay::NostrSettings;
-use osier_relay::PluginSettings;
-use osier_relay::Quotas;
-use osier_relay::Settings;
+use osier_relay::{Gate, Identity, NostrSettings, PluginSettings, Quotas, Settings};
 
-use crate::config::Config;
-use crate::config::RelayConfig;
+use crate::config::{Config, RelayConfig};
 
 pub(crate) fn settings(config: &Config) -> Settings {
     let relay = &config.relay;
@@ -52,7 +46,10 @@ fn identity(relay: &RelayConfig, defaults: Identity) -> Identity {
         name: relay.name.clone(),
         description: non_empty(&relay.description).unwrap_or(defaults.description),
         // nostr-tools expects group metadata to be signed by `pubkey`.
-        pubkey: relay.pubkey.or(relay.relay_key.filter(|_| relay.groups)),
+        pubkey: match relay.pubkey {
+            None if relay.groups => relay.relay_key,
+            configured => configured,
+        },
         contact: non_empty(&relay.contact),
         icon: non_empty(&relay.icon),
         banner: non_empty(&relay.banner),

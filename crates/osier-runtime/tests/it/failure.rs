@@ -29,7 +29,10 @@ async fn a_disk_failure_stops_the_node_and_reports_the_cause() {
     );
 
     let why = within("the node's end", node.ended()).await;
-    assert!(matches!(why, Some(NodeError::StoreUnusable { .. })), "{why:?}");
+    assert!(
+        matches!(why, Some(NodeError::StoreUnusable { .. })),
+        "{why:?}"
+    );
     let late = node.topics().await.unwrap_err();
     assert_eq!(Some(late), why);
 }

@@ -1,7 +1,7 @@
 //! Partial updates of topic settings.
 
-use osier_store::Retention;
 use osier_policy::Rule;
+use osier_store::Retention;
 
 use super::*;
 

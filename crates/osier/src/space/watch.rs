@@ -201,7 +201,10 @@ impl SpaceWatch {
         loop {
             let why = match AssertUnwindSafe(self.next()).catch_unwind().await {
                 Ok(None) => return health.succeed(),
-                Ok(Some(SpaceEvent::Broken(error))) => with_hint(&error),
+                Ok(Some(SpaceEvent::Broken(error))) => match error.hint() {
+                    "" => error.to_string(),
+                    hint => format!("{error}; {hint}"),
+                },
                 Ok(Some(SpaceEvent::Synced { .. })) => {
                     health.succeed();
                     continue;

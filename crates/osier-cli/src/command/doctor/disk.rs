@@ -3,11 +3,9 @@
 use std::path::Path;
 
 use osier::Home;
+use osier_daemon::config::RELAY_KEY_FILE;
 
-use super::Check;
-use super::Finding;
-use super::Verdict;
-use crate::config::RELAY_KEY_FILE;
+use super::{Check, Finding, Verdict};
 
 /// The store grows by doubling, so it needs generous headroom.
 const FREE_BYTES_MIN: u64 = 1024 * 1024 * 1024;
@@ -98,8 +96,7 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn an_open_key_is_bad() {
-        use std::fs;
-        use std::os::unix::fs::PermissionsExt;
+        use std::{fs, os::unix::fs::PermissionsExt};
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(secrets(dir.path()).verdict, Verdict::Ok);
         let key = dir.path().join("key");
@@ -113,8 +110,7 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn an_open_store_or_relay_key_is_bad_in_an_open_directory() {
-        use std::fs;
-        use std::os::unix::fs::PermissionsExt;
+        use std::{fs, os::unix::fs::PermissionsExt};
         let chmod = |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
         for name in ["store.redb", "relay.key"] {
             let dir = tempfile::tempdir().unwrap();

@@ -1,18 +1,12 @@
 //! Checks of the node, its ports and its reachability.
 
-use std::net::TcpListener;
-use std::net::UdpSocket;
+use std::net::{TcpListener, UdpSocket};
 
 use netdev::Interface;
+use osier_daemon::config::{Config, Mdns};
 
-use super::Check;
-use super::Context;
-use super::Finding;
-use super::Verdict;
-use crate::config::Config;
-use crate::config::Mdns;
-use crate::exit::Exit;
-use crate::text::one_line;
+use super::{Check, Context, Finding, Verdict};
+use crate::{exit::Exit, text::one_line};
 
 /// Reports the running node's addresses or, if none is running, whether one could start.
 pub(super) fn node(context: &Context) -> Vec<Finding> {

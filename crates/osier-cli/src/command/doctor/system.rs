@@ -1,12 +1,11 @@
 //! Checks of the clock and of process limits.
 
-use std::fs;
-use std::time::Duration;
-use std::time::SystemTime;
+use std::{
+    fs,
+    time::{Duration, SystemTime},
+};
 
-use super::Check;
-use super::Finding;
-use super::Verdict;
+use super::{Check, Finding, Verdict};
 
 /// 2026-01-01. A clock that predates this program is wrong.
 const EARLIEST: Duration = Duration::from_hours(490_896);

@@ -1,12 +1,10 @@
 //! Undoes compression and text encoding. Both are recognised by content, so pipes work like files.
 
-use std::io::Cursor;
-use std::io::Read;
-use std::io::{self};
+use std::io::{
+    Cursor, Read, self,
+};
 
-use encoding_rs::Encoding;
-use encoding_rs::UTF_16BE;
-use encoding_rs::UTF_16LE;
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use infer::archive;
@@ -72,8 +70,7 @@ fn unmarked_utf16(head: &[u8]) -> Option<&'static Encoding> {
 mod tests {
     use std::io::Write;
 
-    use flate2::Compression;
-    use flate2::write::GzEncoder;
+    use flate2::{Compression, write::GzEncoder};
 
     use super::*;
 

@@ -1,13 +1,12 @@
 //! Sends events to the node in batches. It skips those it has, so there is nothing to resume.
 
-use osier_api::Imported;
-use osier_api::Topic;
+use osier_api::{Imported, Topic};
 
-use super::BATCH_BYTES;
-use super::report::Report;
-use crate::client::Client;
-use crate::client::topic_path;
-use crate::failure::Result;
+use super::{BATCH_BYTES, report::Report};
+use crate::{
+    client::{Client, topic_path},
+    failure::Result,
+};
 
 pub(super) struct EventWriter<'a> {
     node: &'a Client,

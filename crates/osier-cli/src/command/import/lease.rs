@@ -2,22 +2,26 @@
 //!
 //! A thread renews the lease, because the input may be silent for longer than a lease lasts.
 
-use std::sync::mpsc::RecvTimeoutError;
-use std::sync::mpsc::SyncSender;
-use std::sync::mpsc::{self};
-use std::thread::JoinHandle;
-use std::thread::{self};
+use std::{
+    sync::mpsc::{
+        RecvTimeoutError, SyncSender, self,
+    },
+    thread::{
+        JoinHandle, self,
+    },
+};
 
 use data_encoding::HEXLOWER;
 use osier_api::ImportLease;
 use osier_relay::limit;
 use serde_json::json;
 
-use crate::client::topic_path;
-use crate::command::Context;
-use crate::exit::Exit;
-use crate::failure::Failure;
-use crate::failure::Result;
+use crate::{
+    client::topic_path,
+    command::Context,
+    exit::Exit,
+    failure::{Failure, Result},
+};
 
 /// Ends the lease when it is dropped.
 pub(super) struct Lease {

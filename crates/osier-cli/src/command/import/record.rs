@@ -2,11 +2,9 @@
 
 use osier::Kind;
 use osier_api::Entry;
-use serde_json::Deserializer;
-use serde_json::Value;
+use serde_json::{Deserializer, Value};
 
-use super::repair::Damage;
-use super::repair::repair;
+use super::repair::{Damage, repair};
 
 /// The most that an entry holds. A longer line or event is reported and skipped.
 pub(super) const ITEM_BYTES_MAX: usize = 1024 * 1024;

@@ -1,11 +1,11 @@
 //! Recovers events that a tool or an editor wrote as not quite JSON. A repair is a guess, so it
 //! counts only if the event's signature then verifies.
 
-use std::io::Read;
-use std::io::{self};
+use std::io::{
+    Read, self,
+};
 
-use serde_json::Deserializer;
-use serde_json::Value;
+use serde_json::{Deserializer, Value};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Damage {

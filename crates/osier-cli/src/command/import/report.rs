@@ -6,10 +6,11 @@ use indicatif::ProgressBar;
 use serde_json::json;
 
 use super::record::is_framing;
-use crate::args::ImportArgs;
-use crate::failure::Failure;
-use crate::failure::Result;
-use crate::output::Output;
+use crate::{
+    args::ImportArgs,
+    failure::{Failure, Result},
+    output::Output,
+};
 
 /// Characters quoted from a line that was left out.
 const SAMPLE_CHARS: usize = 60;

@@ -3,15 +3,17 @@
 //! There is no list of file formats. Every `{` is tried as the start of an event, so events are
 //! found in arrays, relay messages, scripts and logs alike, and damage costs only the event it hits.
 
-use std::collections::VecDeque;
-use std::io::Read;
-use std::io::{self};
-use std::mem;
+use std::{
+    collections::VecDeque,
+    io::{
+        Read, self,
+    },
+    mem,
+};
 
-use super::record::Content;
-use super::record::ITEM_BYTES_MAX;
-use super::record::Record;
-use super::record::{self};
+use super::record::{
+    Content, ITEM_BYTES_MAX, Record, self,
+};
 
 /// Bytes that one JSON object may span. An exported entry holds 1 MiB, and an escape takes up to
 /// six bytes for one. A longer object is searched for events instead.

@@ -7,20 +7,14 @@ use std::collections::VecDeque;
 
 use data_encoding::BASE64;
 use osier::Position;
-use osier_api::Draft;
-use osier_api::Item;
-use osier_api::Publish;
-use osier_api::Topic;
-use osier_api::Written;
+use osier_api::{Draft, Item, Publish, Topic, Written};
 
-use super::BATCH_BYTES;
-use super::report::Report;
-use crate::client::Client;
-use crate::client::topic_path;
-use crate::command::import::saved_progress::Anchor;
-use crate::command::import::saved_progress::Checkpoint;
-use crate::command::import::saved_progress::CheckpointFile;
-use crate::failure::Result;
+use super::{BATCH_BYTES, report::Report};
+use crate::{
+    client::{Client, topic_path},
+    command::import::saved_progress::{Anchor, Checkpoint, CheckpointFile},
+    failure::Result,
+};
 
 /// Entries per request. Each costs a signature, however short it is.
 const BATCH_ENTRIES: usize = 2048;

@@ -1,8 +1,8 @@
 //! Reads a zstd file, and names the format in errors, which libzstd does not.
 
-use std::io::BufReader;
-use std::io::Read;
-use std::io::{self};
+use std::io::{
+    BufReader, Read, self,
+};
 
 pub(super) struct ZstdReader<R: Read>(zstd::Decoder<'static, BufReader<R>>);
 

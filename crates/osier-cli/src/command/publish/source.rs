@@ -1,15 +1,18 @@
 //! Decides whether the argument of `osier publish` is text or a file name.
 
-use std::fmt;
-use std::io::Cursor;
-use std::io::Read;
-use std::io::{self};
-use std::path::Path;
+use std::{
+    fmt,
+    io::{
+        Cursor, Read, self,
+    },
+    path::Path,
+};
 
 use super::open_file;
-use crate::args::PublishArgs;
-use crate::failure::Failure;
-use crate::failure::Result;
+use crate::{
+    args::PublishArgs,
+    failure::{Failure, Result},
+};
 
 const TEXT_HINT: &str = "To publish the argument itself, put --text before it";
 

@@ -1,16 +1,15 @@
 //! The addresses and tickets that `osier run` prints at startup.
 
-use std::fmt;
-use std::net::SocketAddr;
+use std::{fmt, net::SocketAddr};
 
-use osier::Osier;
-use osier::RunFile;
+use osier::{Osier, RunFile};
 use serde::Serialize;
 
-use crate::failure::Result;
-use crate::output::Output;
-use crate::text::one_line;
-use crate::text::or_dash;
+use crate::{
+    failure::Result,
+    output::Output,
+    text::{one_line, or_dash},
+};
 
 pub(super) fn print(out: Output, osier: &Osier, run: RunFile, dashboard: String) -> Result {
     let spaces = osier.spaces()?;

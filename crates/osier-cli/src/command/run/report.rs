@@ -1,21 +1,15 @@
 //! Logs each topic's notable sync events to standard error while the node runs.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use osier::Event;
-use osier::NodeId;
-use osier::Osier;
-use osier::SyncEvent;
-use osier::Topic;
+use osier::{Event, NodeId, Osier, SyncEvent, Topic};
 use osier_api::Message;
-use tokio::task::JoinSet;
-use tokio::time::MissedTickBehavior;
-use tokio::time::interval;
-use tokio::time::sleep;
+use tokio::{
+    task::JoinSet,
+    time::{MissedTickBehavior, interval, sleep},
+};
 
-use crate::output::Output;
-use crate::text;
+use crate::{output::Output, text};
 
 /// The pause before the topics are listed again, which also batches many changes.
 const RELIST_DELAY: Duration = Duration::from_secs(1);

@@ -1,19 +1,11 @@
 //! Archiving to object storage.
 
 use axum::Json;
-use osier::BucketUrl;
-use osier::Destination;
-use osier_api::ArchiveDestination;
-use osier_api::ArchiveReport;
-use osier_api::CheckArchive;
-use osier_api::NamedBucket;
+use osier::{BucketUrl, Destination};
+use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, NamedBucket};
 
-use super::Body;
-use super::NodeParam;
-use super::TopicParam;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
+use super::{Body, NodeParam, TopicParam};
+use crate::http::error::{ApiError, ApiResult, invalid};
 
 /// Uploads a topic's history to a bucket, and keeps it up to date from then on.
 #[utoipa::path(post, path = "/v1/topics/{t}/archive", tag = "topics",

@@ -1,50 +1,42 @@
 //! Reloading settings, and the relay's members and groups.
 
-use axum::Json;
-use axum::extract::Path;
-use axum::extract::State;
-use axum::http::StatusCode;
-use futures_util::future::BoxFuture;
-use osier_api::GroupDecider;
-use osier_api::RelayInvite;
-use osier_api::RelayMembers;
-use osier_api::RelayMembership;
-use osier_api::Reloaded;
-use osier_api::RemovedGroup;
-use osier_api::RevokedInvite;
+use axum::{
+    Json,
+    extract::{Path, State},
+    http::StatusCode,
+};
+use osier_api::{
+    GroupDecider, RelayInvite, RelayMembers, RelayMembership, Reloaded, RemovedGroup,
+    RevokedInvite, hex,
+};
+use osier_relay::{Handle, PublicKey, Reason};
 
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::server::Shared;
-
-/// Operations on a running node, supplied by the binary. Errors are shown to the user.
-pub trait Control: Send + Sync {
-    fn reload(&self) -> Result<Reloaded, String>;
-    fn members(&self) -> Result<RelayMembers, String>;
-    fn set_member(
-        &self,
-        key: String,
-        member: bool,
-    ) -> BoxFuture<'_, Result<RelayMembership, String>>;
-    fn invite(&self) -> Result<RelayInvite, String>;
-    fn revoke_invite(&self, code: String) -> BoxFuture<'_, Result<RevokedInvite, String>>;
-    fn decider(&self) -> Result<GroupDecider, String>;
-    fn take_over(&self) -> BoxFuture<'_, Result<GroupDecider, String>>;
-    fn remove_group(&self, id: String) -> BoxFuture<'_, Result<RemovedGroup, String>>;
-}
+use crate::{
+    Running,
+    config::NOT_A_KEY,
+    http::{
+        error::{ApiError, ApiResult},
+        server::Shared,
+    },
+};
 
 /// Reads the node's settings again. If any is invalid, none changes.
 #[utoipa::path(post, path = "/v1/reload", tag = "node",
     responses((status = 200, body = Reloaded)))]
 pub(crate) async fn reload(State(shared): State<Shared>) -> ApiResult<Json<Reloaded>> {
-    answer(control(&shared)?.reload())
+    match running(&shared)?.reload() {
+        Ok(report) => Ok(Json(report)),
+        Err(error) => Err(ApiError::bad(error.to_string(), "")),
+    }
 }
 
 /// Lists the relay's members.
 #[utoipa::path(get, path = "/v1/relay/members", tag = "node",
     responses((status = 200, body = RelayMembers)))]
 pub(crate) async fn members(State(shared): State<Shared>) -> ApiResult<Json<RelayMembers>> {
-    answer(control(&shared)?.members())
+    let members = relay_with_members(&shared)?.members();
+    let members = members.into_iter().map(hex).collect();
+    Ok(Json(RelayMembers { members }))
 }
 
 /// Makes a key a member of the relay.
@@ -55,7 +47,7 @@ pub(crate) async fn add(
     State(shared): State<Shared>,
     Path(key): Path<String>,
 ) -> ApiResult<Json<RelayMembership>> {
-    answer(control(&shared)?.set_member(key, true).await)
+    set_member(&shared, &key, true).await
 }
 
 /// Ends a membership.
@@ -66,14 +58,15 @@ pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path(key): Path<String>,
 ) -> ApiResult<Json<RelayMembership>> {
-    answer(control(&shared)?.set_member(key, false).await)
+    set_member(&shared, &key, false).await
 }
 
 /// Makes an invite code.
 #[utoipa::path(post, path = "/v1/relay/invites", tag = "node",
     responses((status = 200, body = RelayInvite)))]
 pub(crate) async fn invite(State(shared): State<Shared>) -> ApiResult<Json<RelayInvite>> {
-    answer(control(&shared)?.invite())
+    let code = relay_with_members(&shared)?.invite()?;
+    Ok(Json(RelayInvite { code }))
 }
 
 /// Makes an invite code invalid on all nodes of the relay.
@@ -84,21 +77,27 @@ pub(crate) async fn revoke_invite(
     State(shared): State<Shared>,
     Path(code): Path<String>,
 ) -> ApiResult<Json<RevokedInvite>> {
-    answer(control(&shared)?.revoke_invite(code).await)
+    let changed = relay_with_members(&shared)?.revoke_invite(&code).await?;
+    Ok(Json(RevokedInvite { changed }))
 }
 
 /// Names the node that decides changes to groups.
 #[utoipa::path(get, path = "/v1/relay/decider", tag = "node",
     responses((status = 200, body = GroupDecider)))]
 pub(crate) async fn decider(State(shared): State<Shared>) -> ApiResult<Json<GroupDecider>> {
-    answer(control(&shared)?.decider())
+    let node = relay(&shared)?.decider()?;
+    Ok(Json(GroupDecider {
+        is_this_node: node == Some(shared.osier.id()),
+        node: node.map(hex),
+    }))
 }
 
 /// Makes this node decide changes to groups.
 #[utoipa::path(put, path = "/v1/relay/decider", tag = "node",
     responses((status = 200, body = GroupDecider)))]
 pub(crate) async fn take_over(State(shared): State<Shared>) -> ApiResult<Json<GroupDecider>> {
-    answer(control(&shared)?.take_over().await)
+    relay(&shared)?.take_over().await?;
+    decider(State(shared)).await
 }
 
 /// Deletes a group and its events on all nodes of the relay.
@@ -109,15 +108,49 @@ pub(crate) async fn remove_group(
     State(shared): State<Shared>,
     Path(id): Path<String>,
 ) -> ApiResult<Json<RemovedGroup>> {
-    answer(control(&shared)?.remove_group(id).await)
+    let changed = relay(&shared)?.remove_group(&id).await?;
+    Ok(Json(RemovedGroup { group: id, changed }))
 }
 
-fn answer<T>(result: Result<T, String>) -> ApiResult<Json<T>> {
-    result.map(Json).map_err(|error| ApiError::bad(error, ""))
+async fn set_member(shared: &Shared, key: &str, member: bool) -> ApiResult<Json<RelayMembership>> {
+    let Some(key) = PublicKey::parse(key) else {
+        return Err(ApiError::bad(format!("not a public key: {NOT_A_KEY}"), ""));
+    };
+    let changed = relay_with_members(shared)?.set_member(key, member).await?;
+    Ok(Json(RelayMembership {
+        key: hex(key),
+        member,
+        changed,
+    }))
 }
 
-fn control(shared: &Shared) -> ApiResult<&dyn Control> {
-    shared.control.as_deref().ok_or_else(|| {
+/// The relay's refusal, without the prefix that is meant for Nostr clients.
+impl From<Reason> for ApiError {
+    fn from(reason: Reason) -> Self {
+        match reason.text().split_once(": ") {
+            Some((_, sentence)) => Self::bad(sentence, ""),
+            None => Self::bad(reason.text(), ""),
+        }
+    }
+}
+
+fn relay_with_members(shared: &Shared) -> ApiResult<&Handle> {
+    let relay = relay(shared)?;
+    if !relay.has_members() {
+        let error = "this relay has no members; set relay.write or relay.read to \"members\", and \
+                     run `osier reload`";
+        return Err(ApiError::bad(error, ""));
+    }
+    Ok(relay)
+}
+
+fn relay(shared: &Shared) -> ApiResult<&Handle> {
+    let relay = running(shared)?.relay();
+    relay.ok_or_else(|| ApiError::bad("this node runs no relay; set listen_relay", ""))
+}
+
+fn running(shared: &Shared) -> ApiResult<&Running> {
+    shared.running.as_deref().ok_or_else(|| {
         let error = "this node has no settings file and no relay";
         ApiError::new(
             StatusCode::NOT_IMPLEMENTED,

@@ -2,40 +2,25 @@
 
 mod lines;
 
-use axum::Json;
-use axum::RequestExt;
-use axum::body;
-use axum::extract::FromRequest;
-use axum::extract::Request;
-use axum::extract::State;
-use axum::http::StatusCode;
-use axum::http::header;
+use axum::{
+    Json, RequestExt, body,
+    extract::{FromRequest, Request, State},
+    http::{StatusCode, header},
+};
 use bytes::Bytes;
-use osier::CausalMark;
-use osier::Order;
-use osier::TimeMark;
-use osier::Topic;
-use osier_api::Draft;
-use osier_api::Entry;
-use osier_api::EntryPage;
-use osier_api::PageQuery;
-use osier_api::Publish;
-use osier_api::PublishQuery;
-use osier_api::Written;
-use osier_api::hex;
-use tokio::sync::RwLock;
-use tokio::sync::RwLockReadGuard;
-use tokio::task::block_in_place;
+use osier::{CausalMark, Order, TimeMark, Topic};
+use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
+use tokio::{
+    sync::{RwLock, RwLockReadGuard},
+    task::block_in_place,
+};
 
-use super::Body;
-use super::Params;
-use super::TopicParam;
-use super::event;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
-use crate::http::limit;
-use crate::http::server::Shared;
+use super::{Body, Params, TopicParam, event};
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    limit,
+    server::Shared,
+};
 
 fn decode(draft: Draft) -> ApiResult<Bytes> {
     match draft {
@@ -66,13 +51,14 @@ pub(crate) async fn page(
     for (at, entry) in &found.entries {
         let mut shown = Entry::new(entry, *at);
         if let (Some(true), Some(nostr)) = (page.visible, &shared.nostr) {
-            block_in_place(|| nostr.redact(entry, &mut shown)).map_err(|error| {
-                ApiError::new(
-                    StatusCode::INTERNAL_SERVER_ERROR,
-                    error,
-                    "run `osier check`",
-                )
-            })?;
+            let hidden =
+                block_in_place(|| nostr.exporter.hidden_items(entry)).map_err(|error| {
+                    let hint = "run `osier check`";
+                    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string(), hint)
+                })?;
+            for (index, reason) in hidden {
+                shown.items[index] = osier_api::Item::dropped(&entry.items()[index], reason);
+            }
         }
         entries.push(shown);
     }
@@ -117,8 +103,10 @@ fn mark<T>(text: Option<&str>, start: T) -> ApiResult<T>
 where
     T: std::str::FromStr<Err: std::fmt::Display>,
 {
-    let parsed = text.map_or(Ok(start), str::parse);
-    parsed.map_err(invalid(AFTER_HINT))
+    match text {
+        Some(text) => text.parse().map_err(invalid(AFTER_HINT)),
+        None => Ok(start),
+    }
 }
 
 /// Appends entries, and responds once they are durable.

@@ -2,29 +2,26 @@
 
 use std::time::Duration;
 
-use axum::extract::State;
-use axum::http::HeaderMap;
-use axum::http::StatusCode;
-use axum::response::IntoResponse;
-use axum::response::Response;
-use axum::response::sse::KeepAlive;
-use axum::response::sse::Sse;
-use axum::response::sse::{self};
-use futures_util::Stream;
-use futures_util::StreamExt;
-use futures_util::stream::unfold;
-use osier::Position;
-use osier::Topic;
-use osier_api::Message;
-use osier_api::StreamQuery;
+use axum::{
+    extract::State,
+    http::{HeaderMap, StatusCode},
+    response::{
+        IntoResponse, Response,
+        sse::{
+            KeepAlive, Sse, self,
+        },
+    },
+};
+use futures_util::{Stream, StreamExt, stream::unfold};
+use osier::{Position, Topic};
+use osier_api::{Message, StreamQuery};
 
-use super::Params;
-use super::TopicParam;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
-use crate::http::limit;
-use crate::http::server::Shared;
+use super::{Params, TopicParam};
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    limit,
+    server::Shared,
+};
 
 /// Streams the current state, then entries and sync events.
 ///

@@ -2,23 +2,19 @@
 
 use std::collections::HashMap;
 
-use axum::Json;
-use axum::extract::FromRequest;
-use axum::extract::FromRequestParts;
-use axum::extract::Path;
-use axum::extract::Query;
-use axum::extract::Request;
-use axum::http::StatusCode;
-use axum::http::request::Parts;
-use osier::NodeId;
-use osier::Topic;
+use axum::{
+    Json,
+    extract::{FromRequest, FromRequestParts, Path, Query, Request},
+    http::{StatusCode, request::Parts},
+};
+use osier::{NodeId, Topic};
 use serde::de::DeserializeOwned;
 
 use super::resolve;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
-use crate::http::server::Shared;
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    server::Shared,
+};
 
 /// The topic that `{t}` names.
 pub(crate) struct TopicParam(pub(crate) Topic);

@@ -2,25 +2,22 @@
 
 use std::collections::BTreeSet;
 
-use axum::Json;
-use axum::extract::State;
-use axum::http::StatusCode;
-use axum::http::header;
-use axum::response::IntoResponse;
-use osier_api::Backup;
-use osier_api::BackupMade;
-use osier_api::CheckReport;
-use osier_api::Node;
-use osier_api::Relay;
-use osier_api::hex;
+use axum::{
+    Json,
+    extract::State,
+    http::{StatusCode, header},
+    response::IntoResponse,
+};
+use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
 
 use super::Body;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::metric::Scrape;
-use crate::http::metric::{self};
-use crate::http::server::RelayFigures;
-use crate::http::server::Shared;
+use crate::http::{
+    error::{ApiError, ApiResult},
+    metric::{
+        Scrape, self,
+    },
+    server::{RelayFigures, Shared},
+};
 
 /// Liveness probe.
 #[utoipa::path(get, path = "/healthz", tag = "health", security(()),

@@ -1,17 +1,14 @@
 //! `/v1/links`: one-time links to the dashboard.
 
-use axum::Json;
-use axum::extract::State;
-use axum::http::StatusCode;
-use osier_api::Link;
-use osier_api::Token;
-use osier_api::UseLink;
+use axum::{Json, extract::State, http::StatusCode};
+use osier_api::{Link, Token, UseLink};
 
 use super::Body;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::limit;
-use crate::http::server::Shared;
+use crate::http::{
+    error::{ApiError, ApiResult},
+    limit,
+    server::Shared,
+};
 
 /// Makes a link that opens the dashboard once.
 #[utoipa::path(post, path = "/v1/links", tag = "dashboard",

@@ -1,25 +1,23 @@
 //! Importing Nostr events and mirroring other relays.
 
-use std::sync::Arc;
-
-use axum::Json;
-use axum::extract::Path;
-use axum::extract::State;
-use axum::http::StatusCode;
+use axum::{
+    Json,
+    extract::{Path, State},
+    http::StatusCode,
+};
 use bytes::Bytes;
-use osier_api::ImportLease;
-use osier_api::Imported;
-use osier_api::MirrorReport;
-use osier_api::MirrorRequest;
+use osier_api::{ImportLease, Imported, MirrorReport, MirrorRequest, RefusedLine};
+use osier_relay::{EventSource, Target, limit};
 use serde::Deserialize;
-use serde_json::Value;
 
-use super::Body;
-use super::TopicParam;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::server::Nostr;
-use crate::http::server::Shared;
+use super::{Body, TopicParam};
+use crate::{
+    http::{
+        error::{ApiError, ApiResult, invalid},
+        server::Shared,
+    },
+    nostr::{InvalidTransfer, NostrService, api_report, transfer_options},
+};
 
 /// Verifies Nostr events, one per line, and appends the new ones.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr", tag = "entries",
@@ -30,13 +28,25 @@ pub(crate) async fn import(
     TopicParam(topic): TopicParam,
     lines: Bytes,
 ) -> ApiResult<Json<Imported>> {
-    let bridge = bridge(&shared)?;
+    let importer = &service(&shared)?.importer;
     let _writing = shared.writes.read().await;
-    let imported = bridge.import(topic, lines).await;
-    imported.map(Json).map_err(|error| {
+    let target = Target::fill(topic);
+    let imported = importer
+        .import(&target, &lines, EventSource::Operator)
+        .await;
+    let imported = imported.map_err(|error| {
         let hint = "send the lines again: known events are skipped";
-        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error, hint)
-    })
+        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string(), hint)
+    })?;
+    let reasons = imported.reasons.into_iter();
+    Ok(Json(Imported {
+        stored: imported.stored,
+        held: imported.held,
+        refused: imported.refused,
+        reasons: reasons
+            .map(|(line, why)| RefusedLine { line, why })
+            .collect(),
+    }))
 }
 
 #[derive(Deserialize)]
@@ -55,10 +65,13 @@ pub(crate) async fn renew_import(
     TopicParam(topic): TopicParam,
     Path(path): Path<ImportPath>,
 ) -> ApiResult<Json<ImportLease>> {
-    let lease = bridge(&shared)?.renew_import(&topic, &path.name);
-    let hint = "use a shorter name, or wait until another import has ended";
-    let lease = lease.map_err(|error| ApiError::bad(error, hint))?;
-    let lease_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
+    let renewed = service(&shared)?
+        .importer
+        .renew_lease(topic.id(), &path.name);
+    renewed.map_err(invalid(
+        "use a shorter name, or wait until another import has ended",
+    ))?;
+    let lease_ms = u64::try_from(limit::IMPORT_LEASE.as_millis()).unwrap_or(u64::MAX);
     Ok(Json(ImportLease { lease_ms }))
 }
 
@@ -71,7 +84,7 @@ pub(crate) async fn end_import(
     TopicParam(topic): TopicParam,
     Path(path): Path<ImportPath>,
 ) -> ApiResult<Json<ImportLease>> {
-    bridge(&shared)?.end_import(&topic, &path.name);
+    service(&shared)?.importer.end_lease(topic.id(), &path.name);
     Ok(Json(ImportLease { lease_ms: 0 }))
 }
 
@@ -83,21 +96,43 @@ pub(crate) async fn end_import(
 pub(crate) async fn mirror(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
-    Body(request): Body<Value>,
-) -> ApiResult<Json<Value>> {
-    let mirrored = bridge(&shared)?.mirror(topic, request);
-    let ended = tokio::select! {
-        ended = mirrored => ended,
-        () = shared.shutdown.cancelled() => Err("the node stops".to_owned()),
+    Body(request): Body<MirrorRequest>,
+) -> ApiResult<Json<MirrorReport>> {
+    let nostr = service(&shared)?;
+    let target = if request.routed == Some(true) {
+        let routed = nostr.routed_target(topic);
+        routed.map_err(|error| ApiError::bad(error.to_string(), error.hint()))?
+    } else {
+        Target::fill(topic)
     };
-    ended.map(Json).map_err(|error| {
-        let hint = "what was transferred before is kept; run it again to go on";
-        ApiError::new(StatusCode::BAD_GATEWAY, error, hint)
-    })
+    let follows = request.follow == Some(true);
+    let options = transfer_options(request)?;
+    let transfer = async {
+        if follows {
+            let Err(error) = nostr.mirror.follow(&target, &options).await;
+            return Err(error);
+        }
+        nostr.mirror.run(&target, &options).await
+    };
+    let cause = tokio::select! {
+        ended = transfer => match ended {
+            Ok(report) => return Ok(Json(api_report(report))),
+            Err(error) => error.to_string(),
+        },
+        () = shared.shutdown.cancelled() => "the node is shutting down".to_owned(),
+    };
+    let hint = "what was transferred before is kept; run it again to go on";
+    Err(ApiError::new(StatusCode::BAD_GATEWAY, cause, hint))
 }
 
-pub(super) fn bridge(shared: &Shared) -> ApiResult<&Arc<dyn Nostr>> {
-    shared.nostr.as_ref().ok_or_else(|| {
+impl From<InvalidTransfer> for ApiError {
+    fn from(error: InvalidTransfer) -> Self {
+        Self::bad(error.to_string(), "nothing was transferred")
+    }
+}
+
+pub(super) fn service(shared: &Shared) -> ApiResult<&NostrService> {
+    shared.nostr.as_deref().ok_or_else(|| {
         let error = "this node keeps no index of Nostr events";
         let hint = "ask a node of the `osier` command";
         ApiError::new(StatusCode::NOT_IMPLEMENTED, error, hint)

@@ -1,18 +1,17 @@
 //! `/` and `/page/...`: the dashboard's static files. They hold no secrets and need no token.
 
-use axum::extract::Path;
-use axum::http::HeaderName;
-use axum::http::header;
-use axum::response::IntoResponse;
-use axum::response::Response;
+use axum::{
+    extract::Path,
+    http::{HeaderName, header},
+    response::{IntoResponse, Response},
+};
 
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
+use crate::http::error::{ApiError, ApiResult};
 
-const INDEX: &str = include_str!("../../dashboard/index.html");
+const INDEX: &str = include_str!("../../../dashboard/index.html");
 
 macro_rules! embed {
-    ($($name:literal)*) => { &[$(($name, include_str!(concat!("../../dashboard/", $name)))),*] };
+    ($($name:literal)*) => { &[$(($name, include_str!(concat!("../../../dashboard/", $name)))),*] };
 }
 
 /// Names and contents.

@@ -1,13 +1,9 @@
 //! `/v1/providers` and `/v1/sessions`.
 
-use axum::Json;
-use axum::extract::State;
-use osier_api::Providers;
-use osier_api::Sessions;
-use osier_api::TopicProvider;
+use axum::{Json, extract::State};
+use osier_api::{Providers, Sessions, TopicProvider};
 
-use crate::http::error::ApiResult;
-use crate::http::server::Shared;
+use crate::http::{error::ApiResult, server::Shared};
 
 /// Every provider of every topic: role, rank, outcome, deadline.
 #[utoipa::path(get, path = "/v1/providers", tag = "providers",

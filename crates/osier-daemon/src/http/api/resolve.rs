@@ -1,13 +1,8 @@
 //! `{t}`: the topic that a request names, or an error that says how to name one.
 
-use osier::Osier;
-use osier::Topic;
-use osier::TopicId;
-use osier::TopicLabel;
-use osier::Unresolved;
+use osier::{Osier, Topic, TopicId, TopicLabel, Unresolved};
 
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
+use crate::http::error::{ApiError, ApiResult};
 
 /// Shorter id prefixes are more likely mistyped names.
 const PREFIX_DIGITS_MIN: usize = 4;

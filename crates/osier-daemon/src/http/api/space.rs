@@ -1,29 +1,20 @@
 //! `/v1/spaces`: groups of topics.
 
-use axum::Json;
-use axum::extract::Path;
-use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::Response;
-use axum::response::sse;
+use axum::{
+    Json,
+    extract::{Path, State},
+    http::StatusCode,
+    response::{Response, sse},
+};
 use futures_util::stream::unfold;
-use osier::Space;
-use osier::Ticket;
-use osier::TicketKind;
-use osier_api::AddSpace;
-use osier_api::SpaceMessage;
-use osier_api::SpaceVersion;
-use osier_api::Spaces;
-use osier_api::hex;
+use osier::{Space, Ticket, TicketKind};
+use osier_api::{AddSpace, SpaceMessage, SpaceVersion, Spaces, hex};
 
-use super::Body;
-use super::event;
-use super::resolve;
-use super::topic::check_name;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
-use crate::http::server::Shared;
+use super::{Body, event, resolve, topic::check_name};
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    server::Shared,
+};
 
 /// All spaces with their present state.
 #[utoipa::path(get, path = "/v1/spaces", tag = "spaces",

@@ -1,14 +1,10 @@
 //! `/v1/topics/{t}/ticket.svg`: a ticket as a QR code.
 
-use axum::http::header;
-use axum::response::IntoResponse;
-use qrcode::EcLevel;
-use qrcode::QrCode;
-use qrcode::render::svg;
+use axum::{http::header, response::IntoResponse};
+use qrcode::{EcLevel, QrCode, render::svg};
 
 use super::TopicParam;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
+use crate::http::error::{ApiError, ApiResult};
 
 /// A topic's ticket as a QR code. Anyone who scans it can read the topic.
 #[utoipa::path(get, path = "/v1/topics/{t}/ticket.svg", tag = "topics",

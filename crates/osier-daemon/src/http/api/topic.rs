@@ -1,29 +1,14 @@
 //! `/v1/topics`: list, create, join, inspect and leave.
 
-use axum::Json;
-use axum::extract::State;
-use axum::http::StatusCode;
-use osier::Role;
-use osier::Ticket;
-use osier::TicketKind;
-use osier::Topic;
-use osier::TopicInfo;
-use osier::Writing;
-use osier_api::AddTopic;
-use osier_api::LeaveQuery;
-use osier_api::Left;
-use osier_api::SetRule;
-use osier_api::TopicTicket;
-use osier_api::Topics;
-use osier_api::hex;
+use axum::{Json, extract::State, http::StatusCode};
+use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing};
+use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
-use super::Body;
-use super::Params;
-use super::TopicParam;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
-use crate::http::server::Shared;
+use super::{Body, Params, TopicParam};
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    server::Shared,
+};
 
 /// All topics with their present state.
 #[utoipa::path(get, path = "/v1/topics", tag = "topics",

@@ -1,23 +1,11 @@
 //! This node's own trust list, and the owner's grants.
 
 use axum::Json;
-use osier::Rank;
-use osier::Role;
-use osier_api::Distrusted;
-use osier_api::RevokeQuery;
-use osier_api::SetTrust;
-use osier_api::Trust;
-use osier_api::Trusted;
-use osier_api::hex;
+use osier::{Rank, Role};
+use osier_api::{Distrusted, RevokeQuery, SetTrust, Trust, Trusted, hex};
 
-use super::Body;
-use super::NodeParam;
-use super::Params;
-use super::TopicParam;
-use super::topic::parse_role;
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::error::invalid;
+use super::{Body, NodeParam, Params, TopicParam, topic::parse_role};
+use crate::http::error::{ApiError, ApiResult, invalid};
 
 /// A topic's trust list.
 #[utoipa::path(get, path = "/v1/topics/{t}/trust", tag = "trust",

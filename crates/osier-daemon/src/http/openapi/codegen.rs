@@ -1,8 +1,6 @@
 //! Rewrites derived schemas into equivalent ones that client generators understand.
 
-use serde_json::Map;
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 pub(super) fn adapt(schemas: &mut Value) {
     bound_tuples(schemas);

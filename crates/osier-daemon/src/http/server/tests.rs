@@ -1,15 +1,11 @@
 //! The API as a client meets it: a real listener on loopback, a real node behind it.
 
-use std::io::BufRead;
-use std::io::BufReader;
+use std::io::{BufRead, BufReader};
 
-use serde_json::Value;
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::block_in_place;
-use ureq::Agent;
-use ureq::Body;
-use ureq::http::Response;
+use ureq::{Agent, Body, http::Response};
 
 use super::*;
 
@@ -20,7 +16,7 @@ mod page;
 const TOKEN: &str = "secret";
 
 struct Rig {
-    console: Console,
+    server: ApiServer,
     osier: Osier,
     _dir: TempDir,
 }
@@ -31,21 +27,21 @@ impl Rig {
         let osier = Osier::builder().data_dir(dir.path()).open().await.unwrap();
         let mut settings = Settings::new("127.0.0.1:0".parse().unwrap(), TOKEN.to_owned());
         set(&mut settings);
-        let console = Console::start(osier.clone(), settings).await.unwrap();
+        let server = ApiServer::start(osier.clone(), settings).await.unwrap();
         Self {
-            console,
+            server,
             osier,
             _dir: dir,
         }
     }
 
     async fn stop(self) {
-        self.console.shutdown().await;
+        self.server.shutdown().await;
         self.osier.shutdown().await;
     }
 
     fn url(&self, path: &str) -> String {
-        format!("http://{}{path}", self.console.address())
+        format!("http://{}{path}", self.server.address())
     }
 
     fn get(&self, path: &str) -> Response<Body> {
@@ -318,8 +314,8 @@ async fn an_address_that_others_can_reach_is_refused() {
         .await
         .unwrap();
     let settings = Settings::new("0.0.0.0:0".parse().unwrap(), TOKEN.to_owned());
-    let refused = Console::start(osier, settings).await;
-    assert!(matches!(refused, Err(ConsoleError::NotLoopback(_))));
+    let refused = ApiServer::start(osier, settings).await;
+    assert!(matches!(refused, Err(ApiServerError::NotLoopback(_))));
 }
 
 /// Takes as long as requests are given to finish.
@@ -327,7 +323,7 @@ async fn an_address_that_others_can_reach_is_refused() {
 async fn a_request_that_never_ends_does_not_keep_the_node_from_stopping() {
     let rig = Rig::start(|_| {}).await;
     let topic = rig.osier.create_topic("lobby").await.unwrap();
-    let address = rig.console.address();
+    let address = rig.server.address();
     let head = format!(
         "POST /v1/topics/lobby/entries HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer \
          {TOKEN}\r\nContent-Type: text/plain\r\nContent-Length: 100\r\n\r\none\n"

@@ -1,7 +1,5 @@
-use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
-use serde_json::Value;
-use serde_json::json;
+use proptest::{prelude::*, test_runner::RngSeed};
+use serde_json::{Value, json};
 
 use super::*;
 

@@ -3,19 +3,16 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use bytes::Bytes;
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
-use osier::EntryHash;
-use osier::Topic;
-use osier_api::Written;
-use osier_api::hex;
-use tokio::sync::RwLock;
-use tokio::time::timeout;
+use osier::{EntryHash, Topic};
+use osier_api::{Written, hex};
+use tokio::{sync::RwLock, time::timeout};
 
-use crate::http::error::ApiError;
-use crate::http::error::ApiResult;
-use crate::http::limit;
+use crate::http::{
+    error::{ApiError, ApiResult},
+    limit,
+};
 
 /// Appends each non-empty line. Holds `writes` while writing, but not while waiting for input.
 pub(crate) async fn append(

@@ -1,10 +1,6 @@
 //! The commands that the API suggests solve the problem that it reports.
 
-use osier::Event;
-use osier::Rank;
-use osier::Role;
-use osier::SyncEvent;
-use osier::Writing;
+use osier::{Event, Rank, Role, SyncEvent, Topic, Writing};
 
 use super::*;
 
@@ -75,7 +71,7 @@ async fn a_writer_without_a_grant_is_told_to_ask_for_a_peer_grant() {
     assert_eq!(status, 400);
     let id = topic.id().short();
     let node = writer.osier.id();
-    let error = body["error"].as_str().unwrap();
+    let error = body["hint"].as_str().unwrap();
     assert!(
         error.ends_with(&format!("`osier grant {id} {node} --role peer`")),
         "{error}"

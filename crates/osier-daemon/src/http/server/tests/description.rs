@@ -1,6 +1,6 @@
 //! `/openapi.json` against the running server: each says what the other does.
 
-#[path = "../../../../osier-api/tests/wording/fixture.rs"]
+#[path = "../../../../../osier-api/tests/wording/fixture.rs"]
 mod fixture;
 
 use std::collections::BTreeSet;
@@ -423,7 +423,7 @@ async fn every_operation_has_a_name_of_its_own() {
 /// A route that is added by hand is in no description.
 #[test]
 fn every_route_describes_itself() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http");
     let mut files = vec![folder.join("api.rs"), folder.join("server.rs")];
     let api = std::fs::read_dir(folder.join("api")).unwrap();
     files.extend(

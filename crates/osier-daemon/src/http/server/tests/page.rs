@@ -5,8 +5,8 @@ use super::*;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_gives_the_token_once() {
     let rig = Rig::start(|_| {}).await;
-    let link = rig.console.link().unwrap();
-    let own = format!("http://{}/#", rig.console.address());
+    let link = rig.server.link().unwrap();
+    let own = format!("http://{}/#", rig.server.address());
     let code = link.strip_prefix(&own).unwrap();
     let redeem = |code: &str| {
         let request = agent().post(rig.url("/v1/links/use"));

@@ -1,0 +1,84 @@
+//! Remedies for the library's errors that name commands and pages of the manual.
+//!
+//! The library's own hints name neither, because an application's users have no `osier` command.
+
+use osier::{
+    BucketError, CommandError, Error, NodeError, OffloadFault, StoreError, StoreFault,
+    TicketInvalid, internal::Advice,
+};
+
+const REPAIR_BUCKET: &str = "see \"Repair\" in docs/guide/bucket.md";
+
+/// For reports of failures in the background.
+pub(crate) const FOR_BUCKETS: Advice = Advice {
+    allow_bucket: "`osier topic join TICKET --bucket URL` lets this node use its files and \
+                   credentials for it",
+    repair_bucket: REPAIR_BUCKET,
+    for_error: for_bucket,
+};
+
+/// What to do about an error. May be empty.
+pub fn for_error(error: &Error) -> String {
+    let advice = match error {
+        Error::Node(NodeError::Command(CommandError::MayNotWrite(refusal))) => {
+            let topic = refusal.topic.short();
+            let node = refusal.node;
+            return format!("ask the owner to run `osier grant {topic} {node} --role peer`");
+        }
+        Error::Node(NodeError::Command(CommandError::Recovering)) => {
+            "run the node and follow the next step in `osier status`; `osier publish --force` \
+             accepts the risk"
+        }
+        Error::KeyMissing { .. } => {
+            "copy the key back, or move store.redb away to start fresh. To keep the history under \
+             a new identity that owns none of it, run `(umask 077; openssl rand -hex 32 > key)` in \
+             the data directory"
+        }
+        Error::OtherKey { .. } => "restore into an empty data directory",
+        Error::Read(_) => "`osier check` reports what is damaged",
+        Error::UnknownTopic(_) => "`osier topic ls` lists the topics",
+        Error::Offline => "start the node with `osier run`",
+        Error::Ticket(TicketInvalid::Prefix) => "`osier topic ticket` prints one",
+        Error::NotOwner { .. } => "ask its owner, or use this node's own list: `osier trust add`",
+        Error::NotItsEntry { .. } => "`osier log TOPIC --json` shows entries with their hashes",
+        Error::Listed { .. } => {
+            "leave the space first (`osier topic leave SPACE`), or take the topic off its list at \
+             its owner (`osier space rm SPACE TOPIC`)"
+        }
+        Error::NoSpace(_) => {
+            "`osier space ls` lists the spaces, and `osier space join` takes a space's ticket"
+        }
+        Error::NoBucket(_) => "`osier archive TOPIC URL` sets one",
+        Error::Bucket(error) => for_bucket(error),
+        Error::Store(error) => for_store(error),
+        Error::Node(NodeError::Store { cause, .. }) => for_store(cause),
+        other => other.hint(),
+    };
+    advice.to_owned()
+}
+
+fn for_bucket(error: &BucketError) -> &'static str {
+    match error {
+        BucketError::Missing(_) | BucketError::Corrupt(..) => {
+            "check the URL, or see \"Repair\" in docs/guide/bucket.md"
+        }
+        BucketError::Vanished(_) => {
+            "mount its drive again, and uploads continue; if it is gone for good, \
+             `osier archive TOPIC URL` starts a new copy"
+        }
+        BucketError::Incomplete => "let it sync first; `osier status` says what it waits for",
+        BucketError::Ahead(_) => {
+            "a running node fetches it from the bucket; `osier status` shows how far it is"
+        }
+        other => other.hint(),
+    }
+}
+
+fn for_store(error: &StoreError) -> &'static str {
+    match error.fault() {
+        StoreFault::Damaged(_) => "see docs/operating.md if there is no backup",
+        StoreFault::Panicked => "run `osier check`",
+        StoreFault::Bucket(OffloadFault::Lost(_)) => REPAIR_BUCKET,
+        _ => "",
+    }
+}
