@@ -7,37 +7,49 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
 use crate::report;
 
-/// Each crate's directory, its layer, and the crates of lower layers that it may use (`*` for all).
-/// Dev-dependencies may come from any lower layer.
+/// Each crate's name without the prefix `osier-`, its layer, and the crates of lower layers that it
+/// may use (`*` for all). Dev-dependencies may come from any lower layer.
 const LAYERS: &[(&str, u8, &str)] = &[
     ("core", 1, ""),
     ("reconcile", 1, ""),
     ("fs", 1, ""),
     ("policy", 2, "core"),
-    ("proto", 2, "core reconcile"),
+    ("session", 2, "core reconcile"),
     ("nostr", 2, "core reconcile"),
-    ("engine", 3, "core proto policy"),
-    ("store", 3, "core reconcile fs proto"),
-    ("bucket", 3, "core proto"),
-    ("node", 4, "core proto engine store"),
-    ("eventdb", 4, "core nostr store"),
-    ("client", 5, "core fs policy proto engine store bucket node"),
-    ("search", 5, "fs nostr eventdb"),
+    ("status", 3, "core policy session"),
+    ("store", 3, "core reconcile fs session"),
+    ("sync", 4, "core session policy status"),
+    ("nostr-db", 4, "core fs nostr store"),
+    ("runtime", 5, "core session status sync store"),
+    ("bucket", 6, "core fs policy session status store runtime"),
+    (
+        "osier",
+        7,
+        "core fs policy session status sync store runtime bucket",
+    ),
     (
         "sim",
-        5,
-        "core proto policy engine store nostr eventdb bucket",
+        7,
+        "core session policy status sync store nostr nostr-db bucket",
     ),
-    ("api", 6, "client"),
-    ("relay", 6, "nostr eventdb search client"),
-    ("console", 7, "client api"),
-    ("cli", 8, "fs client api relay console"),
-    ("bench", 8, "*"),
-    ("tests", 8, "*"),
+    ("api", 8, "osier"),
+    ("relay", 8, "nostr nostr-db osier"),
+    ("daemon", 9, "fs osier api relay"),
+    ("cli", 10, "fs osier api relay daemon"),
+    ("bench", 10, "*"),
+    ("tests", 10, "*"),
 ];
 
 /// Crates without clocks, randomness or I/O.
-const PURE: &[&str] = &["core", "reconcile", "policy", "proto", "engine", "nostr"];
+const PURE: &[&str] = &[
+    "core",
+    "reconcile",
+    "policy",
+    "session",
+    "status",
+    "sync",
+    "nostr",
+];
 
 /// Runtimes and sockets, which a pure crate must not depend on even transitively.
 const IMPURE: &[&str] = &[
@@ -65,7 +77,14 @@ pub(crate) fn run() -> Result<()> {
 fn check(metadata: &Metadata) -> Vec<String> {
     let mut findings = Vec::new();
     for package in metadata.workspace_packages() {
-        let name = package.manifest_path.iter().nth_back(1).unwrap_or_default();
+        let name = short(&package.name);
+        let folder = package.manifest_path.iter().nth_back(1).unwrap_or_default();
+        if name != "tests" && folder != package.name.as_str() {
+            findings.push(format!(
+                "{name}: its folder must be called {}",
+                package.name
+            ));
+        }
         findings.extend(layering(name, package));
         if PURE.contains(&name) {
             findings.extend(purity(name, package, metadata));
@@ -74,19 +93,26 @@ fn check(metadata: &Metadata) -> Vec<String> {
     findings
 }
 
+fn short(package: &str) -> &str {
+    package.strip_prefix("osier-").unwrap_or(package)
+}
+
 fn layering(name: &str, package: &Package) -> Vec<String> {
     let row = |name: &str| LAYERS.iter().find(|(listed, ..)| *listed == name);
     let Some((_, layer, allowed)) = row(name) else {
         return vec![format!("{name}: missing from LAYERS in arrows.rs")];
     };
     let findings = package.dependencies.iter().filter_map(|dependency| {
-        let used = dependency.path.as_ref()?.file_name()?;
+        let used = short(dependency.path.as_ref()?.file_name()?);
         let lower = row(used).is_some_and(|(_, other, _)| other < layer);
         let ok = if dependency.kind == DependencyKind::Development {
             // A crate depends on itself to enable its `testing` feature.
             lower || used == name
         } else {
-            lower && allowed.split(' ').any(|it| it == used || it == "*")
+            lower
+                && allowed
+                    .split(' ')
+                    .any(|listed| listed == used || listed == "*")
         };
         (!ok).then(|| format!("{name}: must not depend on {used}"))
     });
@@ -105,10 +131,12 @@ fn purity(name: &str, package: &Package, metadata: &Metadata) -> Vec<String> {
         .map(|used| format!("{name}: is pure, but depends on {used}"))
         .collect();
     // Clippy bans clocks and I/O in the crate's own code, but has no way to share those bans.
-    let root = &metadata.workspace_root;
-    let bans = |name| fs::read(root.join(format!("crates/{name}/clippy.toml"))).ok();
-    if bans(name).is_none() || bans(name) != bans("core") {
-        findings.push(format!("{name}: needs the same clippy.toml as core"));
+    let crates = metadata.workspace_root.join("crates");
+    let bans = |folder: &str| fs::read(crates.join(folder).join("clippy.toml")).ok();
+    if bans(&package.name).is_none() || bans(&package.name) != bans("osier-core") {
+        findings.push(format!(
+            "{name}: needs a link to the clippy.toml of osier-core"
+        ));
     }
     findings
 }
@@ -121,7 +149,9 @@ fn transitive<'a>(package: &'a Package, metadata: &'a Metadata) -> impl Iterator
     while let Some(id) = pending.pop() {
         for edge in &graph[id].deps {
             let mut kinds = edge.dep_kinds.iter();
-            if kinds.any(|it| it.kind == DependencyKind::Normal) && reached.insert(&edge.pkg) {
+            if kinds.any(|dependency| dependency.kind == DependencyKind::Normal)
+                && reached.insert(&edge.pkg)
+            {
                 pending.push(&edge.pkg);
             }
         }
@@ -143,10 +173,15 @@ mod tests {
         let root = TempDir::new().unwrap();
         let manifest = "[workspace]\nmembers = ['crates/*']";
         fs::write(root.path().join("Cargo.toml"), manifest).unwrap();
+        let package = |name: &str| match name {
+            "rand" | "tokio" => name.to_owned(),
+            ours => format!("osier-{ours}"),
+        };
         for (index, name) in chain.iter().enumerate() {
-            let dir = root.path().join("crates").join(name);
-            let next = chain.get(index + 1);
-            let next = next.map_or(String::new(), |it| format!("{it}.path = '../{it}'"));
+            let name = package(name);
+            let dir = root.path().join("crates").join(&name);
+            let next = chain.get(index + 1).map(|next| package(next));
+            let next = next.map_or(String::new(), |next| format!("{next}.path = '../{next}'"));
             let manifest = format!("[package]\nname = '{name}'\n[{table}]\n{next}");
             fs::create_dir_all(dir.join("src")).unwrap();
             fs::write(dir.join("Cargo.toml"), manifest).unwrap();
@@ -179,9 +214,9 @@ mod tests {
 
     #[test]
     fn an_unlisted_downward_dependency_is_for_tests_only() {
-        let found = findings(&workspace(NORMAL, &["sim", "node"]));
-        assert_eq!(found, "sim: must not depend on node");
-        assert_eq!(findings(&workspace(DEV, &["sim", "node"])), "");
+        let found = findings(&workspace(NORMAL, &["sim", "runtime"]));
+        assert_eq!(found, "sim: must not depend on runtime");
+        assert_eq!(findings(&workspace(DEV, &["sim", "runtime"])), "");
     }
 
     #[test]
@@ -204,7 +239,7 @@ mod tests {
         fs::write(root.path().join("crates/policy/clippy.toml"), "# none").unwrap();
         assert_eq!(
             findings(&root),
-            "policy: needs the same clippy.toml as core"
+            "policy: needs a link to the clippy.toml of osier-core"
         );
     }
 }

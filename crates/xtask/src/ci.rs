@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 
 use crate::{
-    arrows, features, format, platforms,
+    api, arrows, features, format, platforms,
     process::Cmd,
     report, spec, tidy,
     workspace::{MANIFESTS, Workspace},
@@ -32,6 +32,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
         .env("RUSTDOCFLAGS", "-D warnings")
         .run()?;
     }
+    api::run(workspace)?;
     features::run()?;
     platforms::run(workspace)?;
     println!("\nall checks passed");

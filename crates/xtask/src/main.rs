@@ -1,8 +1,10 @@
 //! Developer tasks, run from the repository root as `cargo xtask TASK`.
 //!
-//! Only checks that no established tool offers are implemented here: [`arrows`], [`spec`], [`case`]
-//! and [`vector`]. The other tasks run programs, which [`tool`] and [`system`] install on demand.
+//! Only checks that no established tool offers are implemented here: [`api`], [`arrows`], [`spec`],
+//! [`case`] and [`vector`]. The other tasks run programs, which [`tool`] and [`system`] install on
+//! demand.
 
+mod api;
 mod arrows;
 mod case;
 mod ci;
@@ -61,6 +63,8 @@ enum Task {
         #[arg(long)]
         check: bool,
     },
+    /// Check that the library exports every type that its signatures name
+    Api,
     /// Check crate layering and purity
     Arrows,
     /// Check the build without default features
@@ -100,6 +104,7 @@ fn run(task: Task) -> Result<()> {
         Task::Ci => ci::run(&workspace),
         Task::Dist => dist::run(&workspace),
         Task::Fmt { check } => format::run(check),
+        Task::Api => api::run(&workspace),
         Task::Arrows => arrows::run(),
         Task::Features => features::run(),
         Task::Platforms => platforms::run(&workspace),
