@@ -5,6 +5,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 /// Bytes that are not the canonical encoding of what they claim to be.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum Malformed {
     /// Longer than the bound for this type.
     #[error("{what} has {bytes} bytes, the limit is {limit}")]

@@ -49,11 +49,15 @@ pub struct Manifest {
 
 /// A topic of a space. Includes the secret, so the manifest grants read access.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct SpaceTopic {
+    /// The topic's owner, which need not be the space's.
     pub owner: NodeId,
+    /// The topic's secret.
     pub secret: TopicSecret,
     /// 1 to 128 bytes.
     pub name: String,
+    /// Who may write in it.
     pub writing: Writing,
 }
 

@@ -197,6 +197,7 @@ impl Entry {
     }
 
     /// Converts to the wire form without copying the body.
+    #[doc(hidden)]
     pub fn to_wire(&self) -> WireEntry {
         WireEntry {
             header: self.0.header_bytes.clone(),
@@ -206,6 +207,7 @@ impl Entry {
     }
 
     /// Like [`Self::to_wire`], with the items of these numbers dropped.
+    #[doc(hidden)]
     pub fn to_wire_without(&self, gone: &BTreeMap<u16, DropReason>) -> WireEntry {
         let mut wire = self.to_wire();
         for (&number, &reason) in gone {

@@ -156,9 +156,7 @@ impl Bootstrap {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TicketInvalid {
     /// The ticket prefix is missing.
-    #[error(
-        "not a ticket: a ticket starts with {PREFIX:?}; copy it whole from `osier topic ticket`"
-    )]
+    #[error("not a ticket: a ticket starts with {PREFIX:?}; copy the whole text")]
     Prefix,
     /// Invalid base32 or a wrong checksum.
     #[error("the ticket is damaged: a letter is wrong or the end is missing; copy it again")]
@@ -248,6 +246,7 @@ impl Ticket {
     }
 
     /// Derives the topic's keys.
+    #[doc(hidden)]
     pub fn keys(&self) -> TopicKeys {
         TopicKeys::of(self.writing, self.owner, &self.secret, &self.name)
     }

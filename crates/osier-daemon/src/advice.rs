@@ -35,7 +35,10 @@ pub fn for_error(error: &Error) -> String {
              the data directory"
         }
         Error::OtherKey { .. } => "restore into an empty data directory",
-        Error::Read(_) => "`osier check` reports what is damaged",
+        Error::Read(_) => {
+            "`osier check` reports what is damaged; for a damaged bucket, see \"Repair\" in \
+             docs/guide/bucket.md"
+        }
         Error::UnknownTopic(_) => "`osier topic ls` lists the topics",
         Error::Offline => "start the node with `osier run`",
         Error::Ticket(TicketInvalid::Prefix) => "`osier topic ticket` prints one",

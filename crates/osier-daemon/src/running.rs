@@ -36,7 +36,7 @@ struct Applied {
 /// The settings were read again, and none of them was applied.
 #[derive(Debug, thiserror::Error)]
 #[error("the settings stay as they were: {}", .0.paragraph())]
-pub struct NotReloaded(#[source] DaemonError);
+pub struct NotReloaded(#[source] Box<DaemonError>);
 
 /// Changing one of these reconnects the mirrors.
 const ROUTING: [&str; 3] = ["relay.topic", "relay.route", "relay.mirrors"];
@@ -69,7 +69,8 @@ impl Running {
     /// Reads the settings again, and tells the operator the outcome. If any is invalid, none
     /// changes.
     pub fn reload(&self) -> Result<Reloaded, NotReloaded> {
-        let result = block_in_place(|| self.apply_settings()).map_err(NotReloaded);
+        let result =
+            block_in_place(|| self.apply_settings()).map_err(|error| NotReloaded(error.into()));
         match &result {
             Ok(report) => self.reporter.note(&report.to_string()),
             Err(error) => self.reporter.note(&error.to_string()),

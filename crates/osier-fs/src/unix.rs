@@ -1,12 +1,8 @@
 //! Privacy by permission bits.
 
 use std::{
-    fs::{
-        DirBuilder, File, Metadata, {self},
-    },
-    io::{
-        ErrorKind, {self},
-    },
+    fs::{self, DirBuilder, File, Metadata},
+    io::{self, ErrorKind},
     os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
     path::Path,
     time::SystemTime,

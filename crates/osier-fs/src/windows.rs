@@ -1,9 +1,7 @@
 //! Privacy by access control lists.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     io,
     path::Path,
 };

@@ -8,9 +8,7 @@ use std::collections::BTreeSet;
 use osier_core::TopicId;
 use osier_nostr::{
     Event, EventId, Filter, Page, Seconds, Tag,
-    groups::{
-        Facts, Groups, kind, {self},
-    },
+    groups::{self, Facts, Groups, kind},
     nip::{nip09, nip17::Viewer},
 };
 use osier_store::{TopicNo, View};
@@ -20,9 +18,7 @@ use crate::{
     index::EventIndex,
     layout::{
         facet,
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         row::damaged,
     },
     limit,

@@ -28,9 +28,7 @@ use redb::{ReadTransaction, ReadableTable, TableDefinition, TableError, WriteTra
 use crate::{
     layout::{
         facet,
-        key::{
-            concat, part, {self},
-        },
+        key::{self, concat, part},
         row::{Expires, FACET_BYTES, FacetRow, damaged},
     },
     query::{

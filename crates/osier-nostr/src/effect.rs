@@ -14,9 +14,7 @@ use crate::{
     key::{EventId, PublicKey},
     nip::{
         nip01::Version,
-        nip09::{
-            Deletion, {self},
-        },
+        nip09::{self, Deletion},
         nip42::RelayUrls,
         nip62,
     },

@@ -16,9 +16,7 @@ pub(crate) use recover_id::recover_id;
 use sha2::{Digest, Sha256};
 
 use crate::{
-    bip340::{
-        SignedMessage, {self},
-    },
+    bip340::{self, SignedMessage},
     escape,
     filter::Filter,
     key::{EventId, PublicKey, Signature},
@@ -55,7 +53,7 @@ pub struct UnverifiedEvent(Event);
 pub enum EventForged {
     #[error("the id is not the hash of the event")]
     Id,
-    #[error("the signature does not hold")]
+    #[error("the signature is invalid")]
     Signature,
 }
 

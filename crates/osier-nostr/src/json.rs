@@ -42,12 +42,12 @@ pub enum SyntaxError {
     #[error("unknown escape in a string")]
     UnknownEscape,
     /// A number with a fraction, an exponent, or too many digits.
-    #[error("a number that is no integer")]
+    #[error("expected a number without a fraction or exponent")]
     NotAnInteger,
     /// Nested deeper than [`limit::SKIP_DEPTH_MAX`].
     #[error("values are nested too deeply")]
     TooDeep,
-    #[error("more after the end")]
+    #[error("unexpected data after the JSON value")]
     Trailing,
 }
 

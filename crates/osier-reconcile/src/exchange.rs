@@ -2,9 +2,7 @@
 //!
 //! Neither owns its set. Every call of one exchange must be given the same snapshot.
 
-use std::ops::{
-    ControlFlow, {self},
-};
+use std::ops::{self, ControlFlow};
 
 use crate::{
     BUCKETS, BUCKETS_MAX, Frame, FrameLimit, Id, Malformed, Misbehaved, Payload, Progress,

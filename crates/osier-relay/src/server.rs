@@ -29,9 +29,7 @@ use osier::{Health, Osier, Projection};
 use osier_nostr::{
     PublicKey,
     groups::Groups,
-    nip::nip11::{
-        Retention, {self},
-    },
+    nip::nip11::{self, Retention},
 };
 use osier_nostr_db::{EventDb, EventIndex, fulltext::Indexer};
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
@@ -41,9 +39,7 @@ use crate::{
     access::{
         management::Replays,
         membership,
-        moderator::{
-            Moderator, {self},
-        },
+        moderator::{self, Moderator},
         plugin::Plugin,
     },
     clock::Clock,

@@ -11,9 +11,7 @@ use crate::{
     liveness::Liveness,
     message::Message,
     output::SessionOutput,
-    peer_address::{
-        PeerAddress, {self},
-    },
+    peer_address::{self, PeerAddress},
     version::{WIRE_VERSION_1, WIRE_VERSION_2},
 };
 

@@ -18,9 +18,7 @@ use osier_sync::{BatchId, Commit, DiskError, TopicReport};
 
 use crate::{
     clock::Time,
-    relay::{
-        Indexing, {self},
-    },
+    relay::{self, Indexing},
 };
 
 /// Far more than a run writes.

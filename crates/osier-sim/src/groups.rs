@@ -8,9 +8,7 @@ mod oracle;
 use osier_core::{Kind, Role};
 use osier_nostr::{
     Commit, Event, EventDraft, Seconds, bodies,
-    groups::{
-        Facts, Groups, Policy, {self},
-    },
+    groups::{self, Facts, Groups, Policy},
     testing,
 };
 use osier_nostr_db::EventIndex;
@@ -24,9 +22,7 @@ use crate::{
     node::NodeSpec,
     relay::Indexing,
     rng::{Rng, RngStream},
-    run::{
-        Outcome, converge, {self},
-    },
+    run::{self, Outcome, converge},
     trace::TraceMode,
     world::World,
 };

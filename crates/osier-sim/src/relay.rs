@@ -18,9 +18,7 @@ use osier_nostr::{
     ENTRY_KIND, Event, EventId, Filter, Page, Seconds,
     groups::Groups,
     nip::nip17::{Gate, Viewer},
-    testing::{
-        Oracle, {self},
-    },
+    testing::{self, Oracle},
 };
 use osier_nostr_db::{Budget, EventDb, EventIndex, Settings};
 use osier_session::Lsn;

@@ -1,8 +1,6 @@
 //! The trace of a run, one line per transition. A seed always produces the same bytes.
 
-use std::fmt::{
-    Write, {self},
-};
+use std::fmt::{self, Write};
 
 use crate::clock::Time;
 

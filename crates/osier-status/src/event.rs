@@ -185,7 +185,7 @@ pub enum Convergence {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Reason))]
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub enum DegradedReason {
-    /// It said nothing for too long.
+    /// It did not answer in time.
     Timeout,
     /// The connection is gone, or could not be made.
     ProviderLost {

@@ -49,6 +49,12 @@ pub enum StoreFault {
         /// The newest supported version.
         known: u32,
     },
+    /// A build between two releases wrote it, in a format that was then given up.
+    #[error(
+        "it has format {0}, which no release has written; it was not modified: sync the \
+         history again from other nodes"
+    )]
+    Unreleased(u32),
     /// The file is corrupt.
     #[error("it is damaged ({0}); restore a backup, or sync the history again from other nodes")]
     Damaged(String),
@@ -132,7 +138,10 @@ impl StoreError {
     pub fn is_refused_file(&self) -> bool {
         matches!(
             self.reason,
-            StoreFault::Damaged(_) | StoreFault::NotAStore(_) | StoreFault::Newer { .. }
+            StoreFault::Damaged(_)
+                | StoreFault::NotAStore(_)
+                | StoreFault::Newer { .. }
+                | StoreFault::Unreleased(_)
         )
     }
 }

@@ -15,9 +15,7 @@ pub(crate) mod probe;
 use std::{
     fs,
     fs::File,
-    io::{
-        ErrorKind, {self},
-    },
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
 

@@ -71,6 +71,12 @@ impl Store {
         Ok(())
     }
 
+    /// The released name of [`Store::set_offload_storage`].
+    #[doc(hidden)]
+    pub fn set_cold_storage(&self, storage: Arc<dyn OffloadStorage>) -> Result<(), StoreError> {
+        self.set_offload_storage(storage)
+    }
+
     /// The topics for which [`Store::offload_step`] can have work: those with limited retention,
     /// and those that still have stubs.
     pub fn offloading_topics(&self) -> Result<Vec<TopicId>, StoreError> {

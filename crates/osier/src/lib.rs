@@ -130,11 +130,12 @@ pub use osier_bucket::{
 };
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
-    IdTextInvalid, Instant, Item, Kind, Malformed, Manifest, NodeId, Role, SessionId, StateHash,
-    Ticket, TicketInvalid, TicketKind, Timestamp, TopicId, Verified, Writing,
+    IdTextInvalid, Instant, Item, ItemHash, Kind, Malformed, Manifest, NodeId, OrderKey, Role, Seq,
+    SessionId, SpaceTopic, StateHash, Ticket, TicketInvalid, TicketKind, Timestamp, TopicId,
+    TopicSecret, Verified, Writing,
 };
 pub use osier_policy::{
-    Phase as SessionPhase, Rank, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
+    Phase as SessionPhase, Rank, RankTextInvalid, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
     TopicState as SpaceStanding, WithdrawReason,
 };
 pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeError, NodeMetrics, Problem};

@@ -11,10 +11,11 @@ use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
 use crate::support::{
+    self,
     client::{Client, now},
     fails,
     node::{Folder, Node, arg},
-    ok, osier, run, {self},
+    ok, osier, run,
 };
 
 fn notes(key: u8) -> Vec<Event> {

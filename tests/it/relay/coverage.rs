@@ -270,7 +270,7 @@ fn chatter_does_not_extend_the_timeout() {
     let url = format!("ws://{chatty}");
     let begun = Instant::now();
     let (_, said) = fails(&here.data(), &["nostr", "pull", &url, "--patience", "1"]);
-    assert!(said.contains("said nothing for 1 s"), "{said}");
+    assert!(said.contains("did not respond for 1 s"), "{said}");
     assert!(
         said.contains("ad number"),
         "its last notice may be the cause: {said}"

@@ -116,7 +116,7 @@ fn a_dead_relay_is_not_followed() {
     let lines = BufReader::new(mirror.stderr.take().expect("it is piped")).lines();
     let told = lines
         .map_while(Result::ok)
-        .find(|line| line.contains("said nothing"));
+        .find(|line| line.contains("did not respond"));
     mirror.kill().expect("our own child can be killed");
     mirror.wait().expect("a killed child ends");
     let told = told.expect("it goes on until it is stopped");

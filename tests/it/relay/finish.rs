@@ -119,7 +119,7 @@ fn finish_returns_after_an_importer_is_killed() {
     until_no_finish(&node);
     drop(import);
     until_finish(&node);
-    assert!(node.log().contains("an import stopped before its end"));
+    assert!(node.log().contains("an import was interrupted"));
 }
 
 /// NOS-61, situation 9: copying from another relay is an import too, and ends with its command.

@@ -315,7 +315,7 @@ fn silence_ends_with_its_cause() {
     let pull = ["nostr", "pull", &url, "--patience", "1"];
     let (_, said) = fails(&folder.path(), &pull);
     assert!(
-        said.contains("said nothing for 1 s") && said.contains("slow disk"),
+        said.contains("did not respond for 1 s") && said.contains("slow disk"),
         "{said}"
     );
     assert!(begun.elapsed() < PATIENCE);

@@ -13,14 +13,13 @@ use tokio_tungstenite::tungstenite::Message;
 use crate::{
     relay::mirror::{fake, say},
     support::{
-        PATIENCE,
+        self, PATIENCE,
         basic_relay::{BasicRelay, Quirk, event_message},
         client::{Client, ids, now},
         fails,
         node::{Folder, Node, arg},
         poll,
         program::Program,
-        {self},
     },
 };
 

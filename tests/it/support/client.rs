@@ -10,9 +10,8 @@ use std::{
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::{
-    ClientRequestBuilder, Error, Message, WebSocket,
+    self, ClientRequestBuilder, Error, Message, WebSocket,
     protocol::{CloseFrame, frame::Frame},
-    {self},
 };
 
 use super::{PATIENCE, node::Node};

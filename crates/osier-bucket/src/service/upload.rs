@@ -150,7 +150,7 @@ impl TopicBuckets {
         match error {
             // The topic's own status says what these wait for.
             ServiceError::Bucket(BucketError::Incomplete | BucketError::Changed) => {
-                health.warn(text)
+                health.warn(text);
             }
             _ => health.fail(text),
         }

@@ -68,7 +68,7 @@ impl RemoteNode {
             Ok(response) => Ok(parse(response.map(boxed)).ok()),
             Err(ureq::Error::Timeout(_)) => {
                 Err(Failure::new(Exit::NoNode, "the node does not answer")
-                    .because(format!("{} said nothing for {timeout:?}", self.address))
+                    .because(format!("{} did not respond for {timeout:?}", self.address))
                     .hint("It is suspended or overloaded: check its process, or restart it"))
             }
             Err(_) => Ok(None),
@@ -107,7 +107,7 @@ mod tests {
         let node = RemoteNode::new(suspended.local_addr().unwrap(), "secret".into());
         let failure = node.identify(Duration::from_millis(50)).unwrap_err();
         assert_eq!(failure.exit, Exit::NoNode);
-        assert!(failure.to_string().contains("said nothing"), "{failure}");
+        assert!(failure.to_string().contains("did not respond"), "{failure}");
         drop(suspended);
         assert!(node.identify(Duration::from_secs(1)).unwrap().is_none());
     }

@@ -1,8 +1,6 @@
 //! Reads the `data` field of server-sent events.
 
-use std::io::{
-    BufRead, Read, self,
-};
+use std::io::{self, BufRead, Read};
 
 /// Fits a 1 MiB entry in which every byte needs a six-character JSON escape.
 const MESSAGE_BYTES_MAX: u64 = 8 * 1024 * 1024;

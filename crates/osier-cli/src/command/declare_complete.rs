@@ -1,8 +1,6 @@
 //! `osier topic declare-complete`, with its confirmation prompt.
 
-use std::io::{
-    IsTerminal, self,
-};
+use std::io::{self, IsTerminal};
 
 use osier_api::{Role, Topic};
 

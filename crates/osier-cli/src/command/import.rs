@@ -15,9 +15,7 @@ mod text;
 mod zstd;
 
 use std::{
-    io::{
-        Read, self,
-    },
+    io::{self, Read},
     path::Path,
 };
 

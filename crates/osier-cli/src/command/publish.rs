@@ -4,9 +4,7 @@ mod source;
 
 use std::{
     fs::File,
-    io::{
-        BufRead, BufReader, IsTerminal, Read, self,
-    },
+    io::{self, BufRead, BufReader, IsTerminal, Read},
     path::Path,
 };
 

@@ -15,7 +15,7 @@ pub(crate) fn run(context: &Context, layers: Layers) -> Result {
     super::doctor::warn_of_low_disk(context);
     let runtime = super::runtime()?;
     let ended = runtime.block_on(async {
-        let mut daemon = Daemon::start(layers, Arc::new(context.out)).await?;
+        let mut daemon = Box::pin(Daemon::start(layers, Arc::new(context.out))).await?;
         let ended = serve(context.out, &mut daemon).await;
         daemon.shutdown().await;
         ended

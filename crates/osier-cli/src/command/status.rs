@@ -9,9 +9,7 @@ use crate::{
     failure::Result,
     output::{Output, Tone},
     table,
-    text::{
-        one_line, or_dash, self,
-    },
+    text::{self, one_line, or_dash},
 };
 
 pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {

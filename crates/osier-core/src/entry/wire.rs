@@ -5,9 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use serde::{
     Deserialize, Deserializer, Serialize,
-    de::{
-        SeqAccess, Visitor, {self},
-    },
+    de::{self, SeqAccess, Visitor},
 };
 
 use super::entry_hash;

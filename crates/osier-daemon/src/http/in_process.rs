@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use axum::{
     Router,
-    body::{
-        Body, self,
-    },
+    body::{self, Body},
     extract::DefaultBodyLimit,
     http::{Request, Response},
 };

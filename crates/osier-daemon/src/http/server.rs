@@ -6,9 +6,7 @@ use axum::{
     Router,
     extract::{DefaultBodyLimit, Request, State},
     http::{HeaderName, HeaderValue, Method, header},
-    middleware::{
-        Next, self,
-    },
+    middleware::{self, Next},
     response::Response,
 };
 use osier::Osier;
@@ -27,9 +25,7 @@ use crate::{
     Running,
     http::{
         api,
-        auth::{
-            Guard, Origins, self,
-        },
+        auth::{self, Guard, Origins},
         limit,
         login_link::LoginLinks,
         metric::Metrics,

@@ -11,13 +11,9 @@ use redb::{ReadableTable, ReadableTableMetadata};
 
 use super::CheckReport;
 use crate::{
-    erase::request::{
-        POSTDATED, REQUESTS, {self},
-    },
+    erase::request::{self, POSTDATED, REQUESTS},
     layout::{
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         row,
     },
     moderation::table::ERASE_QUEUE,

@@ -13,9 +13,7 @@ use crate::{
     index::EventIndex,
     layout::{key, meta},
     limit,
-    schema::{
-        open_if_exists, {self},
-    },
+    schema::{self, open_if_exists},
     write::{apply::EventWriter, postdated::seconds_of},
 };
 

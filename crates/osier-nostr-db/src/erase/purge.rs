@@ -21,9 +21,7 @@ use crate::{
     index::EventIndex,
     layout::{
         key, meta,
-        row::{
-            damaged, {self},
-        },
+        row::{self, damaged},
     },
     limit,
     query::{cursor::Window, view::EventView},

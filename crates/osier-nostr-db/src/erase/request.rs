@@ -11,9 +11,7 @@ use osier_store::{ItemLocation, Lsn};
 use redb::{ReadableTable, TableDefinition};
 
 use crate::{
-    layout::key::{
-        Facet, {self},
-    },
+    layout::key::{self, Facet},
     write::{apply::EventWriter, postdated, verify::LoggedEvent},
 };
 

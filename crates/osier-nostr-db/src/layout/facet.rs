@@ -5,9 +5,7 @@ use osier_nostr::{Event, Letter, PublicKey, Tag};
 use crate::{
     group,
     layout::{
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         row::{Expires, FacetRow},
     },
     settings::Settings,

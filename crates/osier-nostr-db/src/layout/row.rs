@@ -7,9 +7,7 @@ use osier_nostr::{
 use osier_store::{ItemLocation, ViewError};
 
 use crate::{
-    layout::key::{
-        concat, part, {self},
-    },
+    layout::key::{self, concat, part},
     limit,
 };
 

@@ -12,9 +12,7 @@ use redb::ReadableTable;
 use crate::{
     layout::{
         facet,
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         row::{FacetRow, SKETCH_BYTES, SketchRow},
     },
     limit,

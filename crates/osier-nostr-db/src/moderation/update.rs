@@ -10,9 +10,7 @@ use osier_nostr::{
 use osier_store::{LogItems, TopicNo};
 use redb::{ReadableTable, Table, WriteTransaction};
 
-use super::table::{
-    Decision, Key, {self},
-};
+use super::table::{self, Decision, Key};
 use crate::{
     db::EventDb, group::grouped, layout::key, query::cursor::Window, write::apply::EventWriter,
 };

@@ -7,9 +7,7 @@ use redb::ReadTransaction;
 
 use super::{CopyKey, Fingerprint, OffloadTables, OffloadedCopy, fingerprint, inverted, slot};
 use crate::{
-    layout::key::{
-        concat, {self},
-    },
+    layout::key::{self, concat},
     query::{
         cursor::{Candidate, Cursor},
         plan,

@@ -12,9 +12,7 @@ use crate::{
     error::{Cause, Context, EventDbError},
     index::EventIndex,
     layout::{
-        key::{
-            Facet, concat, part, {self},
-        },
+        key::{self, Facet, concat, part},
         meta,
     },
     query::{cursor::Window, view::EventView},

@@ -21,9 +21,7 @@ use crate::{
         expired::Expired,
         merge::Merge,
         overlay::Overlay,
-        plan::{
-            Plan, {self},
-        },
+        plan::{self, Plan},
         records::Records,
         view::EventView,
         walk::Walk,

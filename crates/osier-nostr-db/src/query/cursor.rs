@@ -9,9 +9,7 @@ use osier_store::{Item, RangeSet};
 
 use crate::{
     layout::{
-        key::{
-            Facet, FacetKey, {self},
-        },
+        key::{self, Facet, FacetKey},
         row::{EventRow, FacetRow, damaged},
     },
     limit,

@@ -23,9 +23,7 @@ use crate::{
     group,
     layout::{
         facet,
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         sets, sketch,
     },
     limit, offload,

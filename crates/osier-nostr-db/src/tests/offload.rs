@@ -16,9 +16,7 @@ use osier_store::{
 use proptest::prelude::*;
 
 use super::{
-    generate::{
-        arrange, arrival, filter_draft, history, {self},
-    },
+    generate::{self, arrange, arrival, filter_draft, history},
     support::{Fixture, author, event, filter, page, scan, seconds, viewer},
 };
 use crate::{Budget, Settings, write::build::read_entries};

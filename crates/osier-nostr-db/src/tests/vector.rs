@@ -12,9 +12,7 @@ use serde_json::{Value, json};
 use super::support::{event, seconds};
 use crate::layout::{
     key,
-    row::{
-        EntryRow, EventRow, Expires, FacetRow, SketchRow, {self},
-    },
+    row::{self, EntryRow, EventRow, Expires, FacetRow, SketchRow},
 };
 
 const PUBKEY: PublicKey = PublicKey::from_bytes([0xcd; 32]);

@@ -18,9 +18,7 @@ use crate::{
     db::EventDb,
     layout::{
         facet,
-        key::{
-            Facet, FacetKey, {self},
-        },
+        key::{self, Facet, FacetKey},
         row::{EventRow, Expires, FACET_BYTES, damaged},
         sets,
         sketch::SketchChanges,

@@ -13,9 +13,7 @@ use crate::{
     index::EventIndex,
     layout::{meta, row::damaged},
     limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
-    schema::{
-        Tables, {self},
-    },
+    schema::{self, Tables},
     write::{apply::EventWriter, postdated},
 };
 

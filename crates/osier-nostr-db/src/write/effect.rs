@@ -14,9 +14,7 @@ use crate::{
     erase::request,
     layout::{key, row},
     moderation,
-    schema::{
-        TableSet, Tables, Transaction, {self},
-    },
+    schema::{self, TableSet, Tables, Transaction},
 };
 
 impl<T: Transaction> Effects for TableSet<T> {

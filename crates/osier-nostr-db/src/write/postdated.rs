@@ -11,9 +11,7 @@ use osier_nostr::{Class, Effect, Event, EventKind, Seconds, read_item};
 use osier_store::{LogItems, LogRow, Lsn, TopicNo};
 
 use crate::{
-    db::{
-        EventDb, {self},
-    },
+    db::{self, EventDb},
     limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
     schema::Tables,
     settings::Settings,

@@ -12,9 +12,7 @@ use redb::{ReadableTable, StorageError};
 
 use crate::{
     layout::{
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         row,
     },
     schema::{TableSet, Tables, Transaction},

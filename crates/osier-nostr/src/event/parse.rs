@@ -17,7 +17,7 @@ pub enum EventMalformed {
     #[error("{0} is missing")]
     Missing(&'static str),
     /// Refused because parsers disagree on which value counts.
-    #[error("{0} is there twice")]
+    #[error("{0} occurs twice")]
     DuplicateKey(&'static str),
     #[error("{0} is not lower-case hex of the right length")]
     NotHex(&'static str),

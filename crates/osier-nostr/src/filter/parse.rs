@@ -25,7 +25,7 @@ pub enum FilterInvalid {
     #[error("a filter has the key {0:?} twice")]
     DuplicateKey(String),
     /// Applies to `ids`, `authors`, `#e` and `#p`.
-    #[error("in a filter, {0:?} holds something else than 64 digits of lower-case hex")]
+    #[error("in a filter, {0:?} must contain values of 64 lower-case hex digits")]
     NotHex(String),
     #[error("in a filter, the limit is negative")]
     NegativeLimit,

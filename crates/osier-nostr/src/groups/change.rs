@@ -5,14 +5,10 @@ use std::collections::BTreeMap;
 use osier_core::NodeId;
 
 use super::{
-    branch::{
-        Branch, {self},
-    },
+    branch::{self, Branch},
     group::Group,
     limit,
-    record::{
-        Slot, {self},
-    },
+    record::{self, Slot},
 };
 use crate::{event::EventDraft, tag::Tag, time::Seconds};
 

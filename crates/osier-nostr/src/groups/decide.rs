@@ -20,9 +20,7 @@ use crate::{
     key::{EventId, PublicKey},
     kind::EventKind,
     reason::{
-        Prefix::{
-            Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported, {self},
-        },
+        Prefix::{self, Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported},
         Reason,
     },
     tag::Tag,

@@ -10,9 +10,7 @@ use strum::{AsRefStr, EnumString, VariantArray};
 
 use super::{
     accepted::Accepted,
-    branch::{
-        Branch, {self},
-    },
+    branch::{self, Branch},
     kind, limit,
     record::{Record, Slot},
     tag,

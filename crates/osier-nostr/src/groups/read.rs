@@ -6,9 +6,7 @@ use super::{
     D, Groups, H,
     group::{Flag, Group, Role},
     group_of, has_code, is_request, kind, limit,
-    record::{
-        Slot, {self},
-    },
+    record::{self, Slot},
 };
 use crate::{
     event::Event,

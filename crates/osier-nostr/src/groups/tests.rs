@@ -4,9 +4,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::{
     nip::nip17::{Access, Gate, Viewer},
-    reason::Prefix::{
-        Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported, {self},
-    },
+    reason::Prefix::{self, Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported},
     testing,
     time::Seconds,
 };

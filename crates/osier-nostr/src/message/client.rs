@@ -111,7 +111,7 @@ impl ClientMessage {
             }
             other => {
                 let echo: String = other.chars().take(limit::ECHO_CHARS_MAX).collect();
-                let sentence = format!("the message {echo:?} is not known here");
+                let sentence = format!("unknown message type {echo:?}");
                 Err(Refusal::new(Target::Frame, Prefix::Unsupported, &sentence))
             }
         }
@@ -184,7 +184,7 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, 
     }
     end(reader, target())?;
     if filters.is_empty() {
-        return Err(Refusal::invalid(target(), &"there is no filter"));
+        return Err(Refusal::invalid(target(), &"expected at least one filter"));
     }
     Ok(filters)
 }

@@ -26,9 +26,9 @@ pub enum RelayMessageInvalid {
         why: EventMalformed,
     },
     /// Clients should ignore such a message.
-    #[error("the message is not known")]
+    #[error("unknown message type")]
     UnknownVerb,
-    #[error("{0} has another form")]
+    #[error("{0} is malformed")]
     Form(&'static str),
 }
 

@@ -11,9 +11,7 @@ use std::{collections::BTreeSet, mem::take, sync::Arc};
 use crate::{
     event::Event,
     filter::Filter,
-    groups::{
-        Groups, {self},
-    },
+    groups::{self, Groups},
     key::PublicKey,
     kind::EventKind,
     moderation::Lists,

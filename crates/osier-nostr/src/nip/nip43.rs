@@ -229,9 +229,7 @@ fn protected(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{
-        key, pubkey, {self},
-    };
+    use crate::testing::{self, key, pubkey};
 
     /// ACC-2: nodes agree after a partition, and a removal wins a tie.
     #[test]

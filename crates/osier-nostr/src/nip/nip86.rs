@@ -4,13 +4,9 @@ use serde_json::{Value, json};
 
 use crate::moderation::{
     Action,
-    Category::{
-        Address, Event, Key, Kind, {self},
-    },
+    Category::{self, Address, Event, Key, Kind},
     Lists, Subject,
-    Verb::{
-        Allow, Ban, Clear, Dismiss, Remove, {self},
-    },
+    Verb::{self, Allow, Ban, Clear, Dismiss, Remove},
 };
 
 pub const MEDIA_TYPE: &str = "application/nostr+json+rpc";

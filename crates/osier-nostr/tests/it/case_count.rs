@@ -8,9 +8,7 @@ use osier_nostr::{
         nip45::{HllRule, RelayCount, total},
         nip67::Hints,
     },
-    testing::{
-        World, {self},
-    },
+    testing::{self, World},
 };
 
 use crate::support::{count, event_ids, filter, named, world};

@@ -9,9 +9,7 @@ use osier_nostr::{
         nip17::{Gate, Viewer},
         nip77::{NegSession, item},
     },
-    testing::{
-        Oracle, World, {self},
-    },
+    testing::{self, Oracle, World},
 };
 use osier_reconcile::{FrameLimit, Initiator, Item, VectorStorage};
 

@@ -2,9 +2,7 @@
 
 use osier_nostr::{
     Event,
-    testing::{
-        World, {self},
-    },
+    testing::{self, World},
 };
 
 use crate::support::{count, event_ids, ids, is_ok, named, world};

@@ -3,14 +3,10 @@
 use osier_nostr::{
     Event, Published, Seconds, Settings,
     nip::{
-        nip11::{
-            Identity, {self},
-        },
+        nip11::{self, Identity},
         nip17::{Gate, Viewer},
     },
-    testing::{
-        Oracle, {self},
-    },
+    testing::{self, Oracle},
 };
 use serde_json::Value;
 

@@ -9,9 +9,7 @@ use osier_nostr::{
         nip42::RelayUrls,
         nip45::HllRule,
     },
-    testing::{
-        Matcher, Oracle, {self},
-    },
+    testing::{self, Matcher, Oracle},
 };
 use proptest::prelude::*;
 

@@ -13,9 +13,7 @@ use osier_nostr::{
     Event, PublicKey, Seconds, Signature,
     moderation::{Action, Category, Subject},
     nip::{
-        nip86::{
-            Call, Change, Method, {self},
-        },
+        nip86::{self, Call, Change, Method},
         nip98,
     },
 };

@@ -11,9 +11,7 @@ use std::{
 use osier::random_bytes;
 use osier_nostr::{
     Audience, Event, EventKind, Filter, Prefix, PublicKey, Reason,
-    nip::nip43::{
-        Invite, Roster, {self},
-    },
+    nip::nip43::{self, Invite, Roster},
 };
 use osier_nostr_db::EventDbError;
 use parking_lot::RwLock;
@@ -106,8 +104,12 @@ impl Relay {
 
     pub(crate) async fn revoke_invite(&self, code: &str) -> Result<bool, Reason> {
         let invite = Invite::verify(code.trim(), self.signer.key()?);
-        let invite = invite
-            .ok_or_else(|| Reason::new(Prefix::Error, "this is no invite code of this relay"))?;
+        let invite = invite.ok_or_else(|| {
+            Reason::new(
+                Prefix::Error,
+                "this invite code was not issued by this relay",
+            )
+        })?;
         let _changing = self.membership.changing.lock().await;
         if self.membership.roster.read().is_revoked(&invite) {
             return Ok(false);

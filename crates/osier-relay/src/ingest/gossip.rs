@@ -6,9 +6,7 @@ use bytes::Bytes;
 use osier::{Kind, PassedOn, Topic};
 use osier_nostr::{
     groups::forward,
-    parts::{
-        Assembler, {self},
-    },
+    parts::{self, Assembler},
 };
 use parking_lot::Mutex;
 use tokio::{sync::mpsc, task::block_in_place, time::sleep};

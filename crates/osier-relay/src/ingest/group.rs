@@ -19,9 +19,7 @@ use futures_util::FutureExt;
 use osier::NodeId;
 use osier_nostr::{
     ConnectionId, Event, EventDraft, Prefix, Published, Reason, Tag,
-    groups::{
-        Groups, kind, {self},
-    },
+    groups::{self, Groups, kind},
 };
 use osier_nostr_db::EventDbError;
 use parking_lot::Mutex;

@@ -96,7 +96,7 @@ fn remove_expired(leases: &mut BTreeMap<(TopicId, String), Instant>, now: Instan
             tracing::warn!(
                 %topic,
                 name,
-                "an import stopped before its end, so events may be missing; run it again"
+                "an import was interrupted, so events may be missing; run it again"
             );
         }
         is_alive

@@ -3,9 +3,7 @@
 use futures_util::future::join_all;
 use osier_nostr::{
     CountAnswer, EventKey, Filter, OutboundRequest, Step,
-    nip::nip45::{
-        RelayCount, Total, {self},
-    },
+    nip::nip45::{self, RelayCount, Total},
 };
 
 use super::{RelayLink, Result};

@@ -32,7 +32,7 @@ pub enum MirrorError {
         action: &'static str,
         cause: String,
     },
-    #[error("{url} said nothing for {seconds} s when asked {action}{notice}")]
+    #[error("{url} did not respond for {seconds} s when asked {action}{notice}")]
     Silent {
         url: String,
         action: &'static str,

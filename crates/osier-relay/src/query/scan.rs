@@ -4,9 +4,7 @@
 //! for a profile. Cancellation takes effect between steps (`NOS-47`).
 
 use std::{
-    ops::ControlFlow::{
-        Break, Continue, {self},
-    },
+    ops::ControlFlow::{self, Break, Continue},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Weak},
     time::Instant,

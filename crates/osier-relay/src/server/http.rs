@@ -29,9 +29,7 @@ use crate::{
         connection::Connection,
         connection_limiter::{ConnectionPermit, LimitReached},
         keepalive,
-        socket::{
-            Deflate, Socket, {self},
-        },
+        socket::{self, Deflate, Socket},
     },
 };
 

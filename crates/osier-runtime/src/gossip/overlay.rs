@@ -9,9 +9,8 @@ use std::{
 use bytes::Bytes;
 use iroh::EndpointId;
 use iroh_gossip::proto::{
-    Command, Config, Event, InEvent, Message, OutEvent, PeerData, Scope, State,
+    self, Command, Config, Event, InEvent, Message, OutEvent, PeerData, Scope, State,
     util::TimerMap,
-    {self},
 };
 use osier_core::TopicId;
 use osier_sync::Input;

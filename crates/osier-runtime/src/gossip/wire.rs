@@ -6,11 +6,7 @@ use iroh::{
     EndpointId,
     endpoint::{Connection, RecvStream, SendStream, VarInt, WriteError},
 };
-use iroh_gossip::proto::{
-    Message,
-    state::MessageKind,
-    {self},
-};
+use iroh_gossip::proto::{self, Message, state::MessageKind};
 use lru::LruCache;
 use tokio::{sync::mpsc, time::timeout};
 

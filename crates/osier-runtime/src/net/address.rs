@@ -19,9 +19,7 @@ use std::{
 
 use futures_util::{
     StreamExt,
-    stream::{
-        BoxStream, {self},
-    },
+    stream::{self, BoxStream},
 };
 use iroh::{
     EndpointAddr, EndpointId, RelayUrl, TransportAddr,

@@ -5,9 +5,7 @@ use std::{fmt, sync::Arc};
 use futures_util::{
     StreamExt,
     future::BoxFuture,
-    stream::{
-        BoxStream, {self},
-    },
+    stream::{self, BoxStream},
 };
 use osier_core::{Checkpoint, NodeId, Role, Signed, Ticket, TopicId, WireEntry};
 use osier_session::{BucketFault, BucketMarker, Part, ReadGoal};

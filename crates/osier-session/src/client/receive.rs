@@ -10,9 +10,7 @@ use super::{
 use crate::{
     channel::Channel,
     fault::{Fault, Rule},
-    heads::{
-        TailsWalk, WalkStep, {self},
-    },
+    heads::{self, TailsWalk, WalkStep},
     limit::{
         HOLES_MAX, PLANNED_HASHES_MAX, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WANT_HASHES_MAX,
         WORK_SLICE,

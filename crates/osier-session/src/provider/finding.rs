@@ -14,9 +14,7 @@ use super::{
 };
 use crate::{
     fault::{Fault, Rule},
-    heads::{
-        Tails, TailsWalk, WalkStep, {self},
-    },
+    heads::{self, Tails, TailsWalk, WalkStep},
     limit::{
         PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WORK_SLICE,
     },

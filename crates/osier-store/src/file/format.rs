@@ -72,11 +72,7 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
         WITH_WAL => ensure(meta.get(WAL)?.is_some(), FORMAT)?,
         WITH_STUBS => {}
         // Its write-ahead log has another block size and payload, so replay would misread it.
-        UNRELEASED => {
-            return Err(foreign(
-                "it has format 2, which only unreleased builds wrote",
-            ));
-        }
+        UNRELEASED => return Err(StoreFault::Unreleased(found).into()),
         0 => return Err(Cause::Damaged(FORMAT)),
         _ => {
             return Err(StoreFault::Newer {

@@ -44,19 +44,22 @@ pub(crate) type Fetched = BTreeMap<EntryHash, Arc<Verified<Entry>>>;
 
 /// Why an offloaded entry cannot be read. The store itself is intact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
 pub enum OffloadFault {
     /// A later attempt may succeed.
     #[error("older entries are in the topic's bucket, which cannot be read: {0}")]
     Unavailable(String),
     /// The bucket once had the entry.
     #[error(
-        "the topic's bucket no longer has the entry {0}; see \"Repair\" in docs/guide/bucket.md"
+        "the topic's bucket no longer has the entry {0}; repair the bucket from a node that has \
+         the whole history"
     )]
     Lost(EntryHash),
 }
 
 impl OffloadFault {
     /// The fault behind the error of a projection's read, if the bucket caused it.
+    #[doc(hidden)]
     pub fn of(error: &redb::Error) -> Option<&Self> {
         match error {
             redb::Error::Io(error) => error.get_ref()?.downcast_ref(),

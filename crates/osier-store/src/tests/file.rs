@@ -9,9 +9,7 @@ use redb::{Database, TableDefinition};
 use super::history::chain;
 use crate::{
     Batch, Store, StoreError, StoreFault,
-    file::format::{
-        FORMAT, {self},
-    },
+    file::format::{self, FORMAT},
 };
 
 const ID: StoreId = StoreId::from_bytes([1; 16]);

@@ -19,9 +19,7 @@ use crate::{
     log,
     schema::{
         codec::Row,
-        key::{
-            AuthorNo, TopicNo, {self},
-        },
+        key::{self, AuthorNo, TopicNo},
         row,
     },
     topic::{note, trust},

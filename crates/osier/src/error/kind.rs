@@ -95,7 +95,7 @@ fn of_store(error: &StoreError) -> ErrorKind {
         StoreFault::DiskFull(_) | StoreFault::NoRoom { .. } => ErrorKind::DiskFull,
         StoreFault::Locked => ErrorKind::Locked,
         StoreFault::Damaged(_) | StoreFault::NotAStore(_) => ErrorKind::Damaged,
-        StoreFault::Newer { .. } => ErrorKind::Unsupported,
+        StoreFault::Newer { .. } | StoreFault::Unreleased(_) => ErrorKind::Unsupported,
         StoreFault::Bucket(_) => ErrorKind::Bucket,
         StoreFault::Misuse(_) => ErrorKind::InvalidInput,
         _ => ErrorKind::Storage,

@@ -6,4 +6,5 @@
 #![expect(dead_code, reason = "that they compile is what is tested")]
 
 mod chat;
+mod types;
 mod watch;

@@ -137,7 +137,7 @@ fn an_invite_ends_when_it_is_revoked_or_its_sponsor_is_out() {
     assert!(
         fails(&node.data(), &["member", "revoke", "guess"])
             .1
-            .contains("no invite code")
+            .contains("not issued by this relay")
     );
 
     let hex = |n| pubkey(n).to_string();

@@ -1,8 +1,6 @@
 //! Undoes compression and text encoding. Both are recognised by content, so pipes work like files.
 
-use std::io::{
-    Cursor, Read, self,
-};
+use std::io::{self, Cursor, Read};
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;

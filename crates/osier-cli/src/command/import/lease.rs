@@ -3,12 +3,8 @@
 //! A thread renews the lease, because the input may be silent for longer than a lease lasts.
 
 use std::{
-    sync::mpsc::{
-        RecvTimeoutError, SyncSender, self,
-    },
-    thread::{
-        JoinHandle, self,
-    },
+    sync::mpsc::{self, RecvTimeoutError, SyncSender},
+    thread::{self, JoinHandle},
 };
 
 use data_encoding::HEXLOWER;

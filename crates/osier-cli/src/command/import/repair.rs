@@ -1,9 +1,7 @@
 //! Recovers events that a tool or an editor wrote as not quite JSON. A repair is a guess, so it
 //! counts only if the event's signature then verifies.
 
-use std::io::{
-    Read, self,
-};
+use std::io::{self, Read};
 
 use serde_json::{Deserializer, Value};
 

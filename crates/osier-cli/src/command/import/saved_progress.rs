@@ -2,9 +2,7 @@
 
 use std::{
     fs, io,
-    path::{
-        Path, PathBuf, self,
-    },
+    path::{self, Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};

@@ -5,15 +5,11 @@
 
 use std::{
     collections::VecDeque,
-    io::{
-        Read, self,
-    },
+    io::{self, Read},
     mem,
 };
 
-use super::record::{
-    Content, ITEM_BYTES_MAX, Record, self,
-};
+use super::record::{self, Content, ITEM_BYTES_MAX, Record};
 
 /// Bytes that one JSON object may span. An exported entry holds 1 MiB, and an escape takes up to
 /// six bytes for one. A longer object is searched for events instead.

@@ -1,8 +1,6 @@
 //! Reads a zstd file, and names the format in errors, which libzstd does not.
 
-use std::io::{
-    BufReader, Read, self,
-};
+use std::io::{self, BufReader, Read};
 
 pub(super) struct ZstdReader<R: Read>(zstd::Decoder<'static, BufReader<R>>);
 

@@ -7,9 +7,7 @@ use axum::{
     http::{HeaderMap, StatusCode},
     response::{
         IntoResponse, Response,
-        sse::{
-            KeepAlive, Sse, self,
-        },
+        sse::{self, KeepAlive, Sse},
     },
 };
 use futures_util::{Stream, StreamExt, stream::unfold};

@@ -13,9 +13,7 @@ use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
 use super::Body;
 use crate::http::{
     error::{ApiError, ApiResult},
-    metric::{
-        Scrape, self,
-    },
+    metric::{self, Scrape},
     server::{RelayFigures, Shared},
 };
 

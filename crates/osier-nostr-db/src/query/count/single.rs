@@ -11,9 +11,7 @@ use osier_store::{Bound, RangeSet, Storage};
 use crate::{
     error::Cause,
     layout::{
-        key::{
-            Facet, {self},
-        },
+        key::{self, Facet},
         row::{EventRow, FacetRow, unreadable},
         sets, sketch,
     },
@@ -22,9 +20,7 @@ use crate::{
         cursor::{Candidate, Window},
         expired::Expired,
         merge::Merge,
-        plan::{
-            AccessPath, Plan, {self},
-        },
+        plan::{self, AccessPath, Plan},
         view::Snapshot,
         walk::Walk,
         work_budget::WorkBudget,

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use osier::{Topic, TopicId};
 use osier_nostr::{
     Event, EventDraft, Prefix, Published, Reason, Seconds,
-    groups::{
-        Facts, Policy, kind, {self},
-    },
+    groups::{self, Facts, Policy, kind},
 };
 use osier_nostr_db::Admission;
 use tokio::{

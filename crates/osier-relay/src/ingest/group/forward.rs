@@ -7,8 +7,8 @@ use osier::{NodeId, PassedOn};
 use osier_nostr::{
     Event, EventId, Prefix, Published, Reason,
     groups::{
+        self,
         forward::{KIND, Message},
-        {self},
     },
 };
 use parking_lot::Mutex;

@@ -6,9 +6,7 @@ use std::{collections::BTreeSet, mem::take, panic::AssertUnwindSafe, sync::Arc, 
 use futures_util::FutureExt;
 use osier_nostr::{
     Event, Prefix, Reason,
-    groups::{
-        ListUpdate, Removal, {self},
-    },
+    groups::{self, ListUpdate, Removal},
 };
 use osier_nostr_db::EventDbError;
 use tokio::time::sleep;

@@ -1,9 +1,7 @@
 use std::{
     sync::atomic::{AtomicUsize, Ordering},
     task::{Context, Wake, Waker},
-    thread::{
-        ThreadId, {self},
-    },
+    thread::{self, ThreadId},
 };
 
 use futures_util::{SinkExt, StreamExt, task::AtomicWaker};

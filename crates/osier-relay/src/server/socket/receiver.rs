@@ -5,9 +5,7 @@
 
 use std::{
     collections::VecDeque,
-    io::{
-        Cursor, Read, Write, {self},
-    },
+    io::{self, Cursor, Read, Write},
 };
 
 use tokio_tungstenite::tungstenite::{

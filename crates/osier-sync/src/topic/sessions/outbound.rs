@@ -14,9 +14,7 @@ use crate::{
     input::{SessionEvent, SessionKey},
     limit,
     output::{OpenSession, Output},
-    pace::{
-        Volume, {self},
-    },
+    pace::{self, Volume},
     routes::{Route, Side},
     schedule::TopicTimer,
     topic::{
