@@ -171,7 +171,7 @@ fn a_grant_names_another_archives_bucket() {
     });
 }
 
-/// BKT-7.
+/// BKT-7, STO-215.
 #[test]
 fn one_command_restores_a_lost_node() {
     let bucket = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The writer's checkpoint, which lies beside the head (`BKT-4`).
+//! The writer's checkpoint, which lies beside the head (`BKT-202`).
 //!
 //! It is an object of its own, so that releases without checkpoints still read the head.
 

@@ -1,4 +1,4 @@
-//! The manifest: a signed marker and the segments that hold its entries (`BKT-4`).
+//! The manifest: a signed marker and the segments that hold its entries (`BKT-4`, `BKT-201`).
 
 use osier_core::{
     Domain, KeyCache, NodeId, NodeSecret, Payload, SetSum, Signed, Timestamp, encode_canonical,

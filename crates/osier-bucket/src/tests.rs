@@ -271,7 +271,7 @@ async fn nothing_is_readable_without_the_secret() {
     assert_eq!(recovery(1).load::<Ticket>().await.unwrap(), [Ok(ticket)]);
 }
 
-/// BKT-5.
+/// BKT-5, BKT-206.
 #[tokio::test]
 async fn uploads_resume_send_only_news_and_merge() {
     let rig = Rig::new();
@@ -287,7 +287,7 @@ async fn uploads_resume_send_only_news_and_merge() {
     rig.assert_holds(&entries).await;
 }
 
-/// BKT-5.
+/// BKT-205, BKT-206.
 #[tokio::test]
 async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     let rig = Rig::new();
@@ -322,7 +322,7 @@ async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     assert_eq!(other.check(None).await.unwrap().faults, []);
 }
 
-/// BKT-5.
+/// BKT-203.
 #[tokio::test]
 async fn only_a_revocation_removes_entries() {
     let rig = Rig::new();
@@ -364,6 +364,7 @@ async fn only_a_revocation_removes_entries() {
     rig.assert_holds(&entries).await;
 }
 
+/// BKT-207.
 #[tokio::test]
 async fn a_marker_never_gets_older_or_needlessly_weaker() {
     let rig = Rig::new();
@@ -383,7 +384,7 @@ async fn a_marker_never_gets_older_or_needlessly_weaker() {
     }
 }
 
-/// BKT-4.
+/// BKT-201.
 #[tokio::test]
 async fn every_damaged_object_is_named() {
     let rig = Rig::new();
@@ -413,7 +414,7 @@ async fn every_damaged_object_is_named() {
     rig.assert_holds(&entries).await;
 }
 
-/// BKT-4.
+/// BKT-201.
 #[tokio::test]
 async fn a_head_needs_its_writers_signature_and_every_segment() {
     let rig = Rig::new();

@@ -1,4 +1,4 @@
-//! Brings an archive up to date with the log, and never makes it worse (`BKT-5`).
+//! Brings an archive up to date with the log, and never makes it worse (`BKT-5`, `BKT-203`).
 //!
 //! Segments go first, then lists, then the head, so an interruption leaves the previous manifest
 //! intact. New history is published before anything is repaired or audited. The bucket itself says

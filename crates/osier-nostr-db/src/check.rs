@@ -1,4 +1,4 @@
-//! Recomputes every table from the log and compares it with the index (`NOS-101`).
+//! Recomputes every table from the log and compares it with the index (`NOS-250`).
 //!
 //! Makes two passes over one snapshot. Memory grows with the number of effects, not of events.
 
@@ -199,7 +199,7 @@ impl<'a> Checker<'a> {
         let held = items(topic, entries);
         self.invalid
             .extend(held.iter().map(|(position, _)| *position));
-        // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
+        // Bypass the cache: it holds events that were read from disk unverified (`NOS-250`).
         for logged @ LoggedEvent { event, position } in &db.verifier.events(None, &held) {
             let effects = if postdated::is_postdated_in(db.settings(), logged, entries) {
                 self.purge

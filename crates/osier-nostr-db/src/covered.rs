@@ -1,4 +1,4 @@
-//! Mirror progress: the time spans fully read from other relays (`NOS-72`).
+//! Mirror progress: the time spans fully read from other relays (`NOS-243`).
 //!
 //! Without this record, every pull from a relay that lacks negentropy would start over.
 //!
@@ -125,7 +125,7 @@ fn read(
 mod tests {
     use super::*;
 
-    /// NOS-101: the row, byte by byte.
+    /// NOS-246: the row, byte by byte.
     #[test]
     fn a_row_is_the_digest_and_the_first_second() {
         let row = CoverageKey([7; 16]).row(0x0102);

@@ -98,7 +98,7 @@ impl EventDb {
         self.verifier.vouched.insert(event);
     }
 
-    /// Catches up with the store and returns the handle for queries (`NOS-101`). Rebuilds the index
+    /// Catches up with the store and returns the handle for queries (`NOS-245`). Rebuilds the index
     /// if its format or settings differ. `progress` gets the entries done and the total.
     pub fn attach(
         self: &Arc<Self>,
@@ -369,7 +369,7 @@ impl Projection for EventDb {
         EventWriter::new(self, change.txn(), change.items(), None)?.demote(change.number(), entries)
     }
 
-    /// Copies the effects, which a pruned log cannot reproduce (`NOS-101`).
+    /// Copies the effects, which a pruned log cannot reproduce (`NOS-247`).
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
         let rows = effect::copy(from, to)?;
         if rows > 0 {

@@ -59,7 +59,7 @@ impl EventIndex {
         self.db.shared_view(&self.store).context("open")
     }
 
-    /// The new events of a durable entry, for live delivery (`NOS-101`). Returns `None` if the
+    /// The new events of a durable entry, for live delivery (`NOS-248`). Returns `None` if the
     /// entry is unknown or has no events. May be called more than once.
     pub fn fresh(
         &self,

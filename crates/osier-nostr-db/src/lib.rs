@@ -20,7 +20,7 @@
 //! ```
 //!
 //! Each condition is therefore a key range, and a query plan is a merge of ranges (`NOS-10`). Event
-//! bodies stay in the log. `specs/07-nostr.md` defines the tables (`NOS-101`).
+//! bodies stay in the log. `specs/07-nostr.md` defines the tables (`NOS-246`).
 //!
 //! | module | contents |
 //! | --- | --- |

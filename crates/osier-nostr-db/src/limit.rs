@@ -79,7 +79,7 @@ pub(crate) const COVERED_SPANS_MAX: usize = 256;
 pub(crate) const DROP_STEP_ITEMS: usize = 512;
 
 /// Seconds that an event may always be ahead of its entry. Well above the usual publishing limits,
-/// so that nodes with different ones agree. Over it: the event is postdated (`NOS-27`).
+/// so that nodes with different ones agree. Over it: the event is postdated (`NOS-208`).
 pub(crate) const POSTDATED_AFTER_S_MIN: u64 = 86_400;
 
 /// Seconds added to a larger publishing limit, in case the clock steps back between accepting an

@@ -180,7 +180,7 @@ impl EventIndex {
             .swap(false, Ordering::SeqCst)
     }
 
-    /// Logs and enforces this node's own actions, in one durable transaction.
+    /// Logs and enforces this node's own actions, in one durable transaction (`MOD-202`).
     pub fn moderate(
         &self,
         actions: &[Action],

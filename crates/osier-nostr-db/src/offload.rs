@@ -1,4 +1,4 @@
-//! Compact rows for *offloaded* events, whose entries have moved to a bucket (`TIE-4`).
+//! Compact rows for *offloaded* events, whose entries have moved to a bucket (`TIE-207`).
 //!
 //! ```text
 //!  copy     inverted time 4 | id 32 | position 13     ->  facet row 9, gated 1

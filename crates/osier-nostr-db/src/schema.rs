@@ -1,4 +1,4 @@
-//! The index's tables, which share the log's file (`NOS-101`).
+//! The index's tables, which share the log's file (`NOS-246`).
 
 use osier_nostr::EventId;
 use osier_store::ItemLocation;

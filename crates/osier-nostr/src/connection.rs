@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Each request gets a [`Generation`] that its results carry, so late results of a closed or
-//! replaced request can be dropped (`NOS-40`).
+//! replaced request can be dropped (`NOS-217`).
 
 mod access;
 mod count;
@@ -85,7 +85,7 @@ struct Session {
 }
 
 impl Connection {
-    /// Opens a connection. `challenge` must be random and unique to it (`NOS-40`).
+    /// Opens a connection. `challenge` must be random and unique to it (`NOS-220`).
     pub fn open(
         id: ConnectionId,
         settings: Arc<Settings>,
@@ -155,7 +155,7 @@ impl Connection {
         }
     }
 
-    /// Whether the driver should read more frames (`NOS-40`). Reading pauses while too many events
+    /// Whether the driver should read more frames (`NOS-47`). Reading pauses while too many events
     /// await their `OK`, and during an `AUTH` check, on which the next request may depend.
     pub fn wants_input(&self) -> bool {
         self.authenticating.is_empty() && self.unanswered < limit::UNANSWERED_EVENTS_MAX / 2
@@ -265,7 +265,7 @@ impl Connection {
     }
 
     /// Sends a refusal and ends everything open under its id, because clients treat `CLOSED` and
-    /// `NEG-ERR` as final (`NOS-40`).
+    /// `NEG-ERR` as final (`NOS-217`).
     fn refuse(&mut self, refusal: Refusal, out: &mut Vec<Output>) {
         match &refusal.target {
             Target::Request(id) => self.end_all(id, out),
@@ -419,7 +419,7 @@ mod tests {
             assert!(text.starts_with(refused), "{text}");
             assert_eq!(*kind, AnswerKind::RequestRefused(Prefix::RateLimited));
         }
-        // What is refused ends what was open under its id (NOS-40).
+        // What is refused ends what was open under its id (NOS-217).
         assert_eq!(connection.open_requests(), 0);
         assert_eq!(refusals(&mut connection, at(7), r#"["CLOSE","a"]"#), []);
         let next = at(20_006);

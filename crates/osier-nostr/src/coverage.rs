@@ -1,4 +1,4 @@
-//! The time spans of a remote relay that have been read completely (`NOS-72`).
+//! The time spans of a remote relay that have been read completely (`NOS-243`).
 
 use crate::time::Seconds;
 
@@ -129,7 +129,7 @@ mod tests {
         Span::between(second(since), second(until)).unwrap()
     }
 
-    /// NOS-72.
+    /// NOS-243.
     #[test]
     fn adjacent_spans_are_merged() {
         let mut covered = Coverage::none();

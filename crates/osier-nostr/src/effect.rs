@@ -24,13 +24,13 @@ use crate::{
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Replaces older versions of the address (`NOS-27`).
+    /// Replaces older versions of the address (`NOS-204`).
     Replaces { address: Address, version: Version },
-    /// Deletes the event, if `by` is allowed to (`NOS-27`).
+    /// Deletes the event, if `by` is allowed to (`NOS-205`).
     DeletesEvent { id: EventId, by: PublicKey },
-    /// Deletes versions of the address through `until` (`NOS-27`).
+    /// Deletes versions of the address through `until` (`NOS-205`).
     DeletesAddress { address: Address, until: Seconds },
-    /// Deletes the key's events through `until` (`NOS-27`).
+    /// Deletes the key's events through `until` (`NOS-207`).
     Vanishes { pubkey: PublicKey, until: Seconds },
 }
 

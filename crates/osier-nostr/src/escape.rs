@@ -1,4 +1,4 @@
-//! JSON output, with the string escaping that deployed relays and clients hash (`NOS-1`).
+//! JSON output, with the string escaping that deployed relays and clients hash (`NOS-201`).
 
 use std::fmt::Write;
 
@@ -73,7 +73,7 @@ mod tests {
     proptest! {
         #![proptest_config(crate::testing::cases())]
 
-        /// NOS-1: a JSON library writes the same text.
+        /// NOS-201: a JSON library writes the same text.
         #[test]
         fn strings_are_escaped_as_serde_json_escapes_them(text in "[\\x00-\\x7f\\PC]{0,20}") {
             prop_assert_eq!(string(&text), serde_json::to_string(&text).unwrap());

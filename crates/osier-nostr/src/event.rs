@@ -194,7 +194,7 @@ impl Event {
         self.0.signature
     }
 
-    /// The canonical JSON, as stored and served (`NOS-1`).
+    /// The canonical JSON, as stored and served (`NOS-201`).
     pub fn json(&self) -> &str {
         &self.0.json
     }
@@ -214,7 +214,7 @@ impl Event {
         named.filter_map(Tag::value)
     }
 
-    /// The address of a replaceable or addressable event (`NOS-27`).
+    /// The address of a replaceable or addressable event (`NOS-204`).
     pub fn address(&self) -> Option<Address> {
         let d = match self.0.kind.class() {
             Class::Regular | Class::Ephemeral => return None,

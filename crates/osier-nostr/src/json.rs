@@ -13,7 +13,7 @@
 //! - An integer that does not fit a `u64` is reported as such ([`Int`]), and is never rounded to a
 //!   float. A filter must tell such a number from a fraction (`NOS-10`).
 //! - The unread input stays available ([`Reader::rest`]), so the refusal of a malformed event can
-//!   still name its id (`NOS-40`).
+//!   still name its id (`NOS-216`).
 //!
 //! The texts of the errors appear in `specs/vectors`. The tests compare this parser with
 //! `serde_json`, which the crate uses where none of this matters.

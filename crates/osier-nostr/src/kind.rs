@@ -5,7 +5,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventKind(u16);
 
-/// How a relay keeps events of a kind (`NOS-27`).
+/// How a relay keeps events of a kind (`NOS-204`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
     /// All are kept.
@@ -78,7 +78,7 @@ impl EventKind {
 mod tests {
     use super::*;
 
-    /// NOS-27.
+    /// NOS-204.
     #[test]
     fn ranges_of_kinds_are_those_of_nip_01() {
         let class = |kind| EventKind::new(kind).class();

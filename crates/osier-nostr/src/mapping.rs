@@ -1,7 +1,7 @@
 //! Maps events to log entries and topics.
 //!
 //! An event's canonical JSON is one item of an entry of kind [`osier_core::Kind::NOSTR`], so
-//! serving it is a copy (`NOS-1`).
+//! serving it is a copy (`NOS-201`).
 
 use bytes::Bytes;
 use osier_core::{Kind, TopicId, limit as core_limit};
@@ -36,7 +36,7 @@ pub enum ItemInvalid {
     NotEphemeral,
 }
 
-/// Parses an entry item as a storable event (`NOS-1`). An invalid item does not invalidate its
+/// Parses an entry item as a storable event (`NOS-201`). An invalid item does not invalidate its
 /// entry.
 pub fn read_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     let event = read_text(item)?;
@@ -46,7 +46,7 @@ pub fn read_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     Ok(event)
 }
 
-/// Parses a gossiped item as an ephemeral event (`NOS-32`).
+/// Parses a gossiped item as an ephemeral event (`NOS-215`).
 pub fn read_ephemeral_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     let event = read_text(item)?;
     let kind = event.claimed_kind();
@@ -91,7 +91,7 @@ pub fn bodies<'a>(events: impl IntoIterator<Item = &'a Event>) -> Vec<Vec<Bytes>
     bodies
 }
 
-/// Picks an event's topic: the first matching route, otherwise the default, if any (`NOS-32`).
+/// Picks an event's topic: the first matching route, otherwise the default, if any (`NOS-214`).
 #[derive(Debug, Clone, Default)]
 pub struct Routes {
     routes: Vec<(Filter, TopicId)>,
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-1.
+    /// NOS-201.
     #[test]
     fn an_item_is_the_canonical_text_and_nothing_else() {
         let event = testing::note(1, 1, "x");
@@ -159,7 +159,7 @@ mod tests {
         );
     }
 
-    /// NOS-32.
+    /// NOS-215.
     #[test]
     fn only_ephemeral_events_are_forwarded() {
         let ephemeral = testing::event(1, 1, 20_001, &[], "");
@@ -188,7 +188,7 @@ mod tests {
         assert!(bodies([&testing::event(1, 1, 20_000, &[], "")]).is_empty());
     }
 
-    /// NOS-32.
+    /// NOS-214.
     #[test]
     fn the_first_route_that_matches_takes_the_event() {
         let topic = |n| TopicId::from_bytes([n; 32]);

@@ -156,8 +156,8 @@ impl Record {
         })
     }
 
-    /// Whether it may travel in a topic. Addresses are personal data, and each operator alone
-    /// chooses whom to follow.
+    /// Whether it may travel in a topic (`MOD-201`). Addresses are personal data, and each operator
+    /// alone chooses whom to follow.
     pub fn is_shareable(&self) -> bool {
         !matches!(self.action.subject, Subject::Address(_) | Subject::Node(_))
             && self.time_ms <= SHARED_TIME_MS_MAX

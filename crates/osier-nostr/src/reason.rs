@@ -4,7 +4,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use crate::limit;
 
-/// The standardised first word of a reason, and what a client may do about it (`NOS-40`).
+/// The standardised first word of a reason, and what a client may do about it (`NOS-216`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Prefix {
@@ -95,7 +95,7 @@ impl Reason {
 mod tests {
     use super::*;
 
-    /// NOS-40.
+    /// NOS-216.
     #[test]
     fn prefixes_round_trip_through_text() {
         for (index, prefix) in Prefix::ALL.into_iter().enumerate() {

@@ -14,7 +14,7 @@ use crate::{
 /// Registers of a sketch; NIP-45 fixes their number.
 pub const REGISTERS: usize = 256;
 
-/// 256 registers, each holding the longest run of leading zeros among its keys (`NOS-60`). Merging
+/// 256 registers, each holding the longest run of leading zeros among its keys (`NOS-232`). Merging
 /// takes the maximum, so order and repetition don't matter.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Sketch(Box<[u8; REGISTERS]>);
@@ -50,7 +50,7 @@ impl Sketch {
         }
     }
 
-    /// Both sketches must use the same offset and rule (`NOS-60`).
+    /// Both sketches must use the same offset and rule (`NOS-232`).
     pub fn merge(&mut self, other: &Self) {
         for (own, others) in self.0.iter_mut().zip(other.0.iter()) {
             *own = (*own).max(*others);
@@ -129,7 +129,7 @@ impl CommonQuery {
         }
     }
 
-    /// The query and tag value, if the filter is exactly such a query (`NOS-60`).
+    /// The query and tag value, if the filter is exactly such a query (`NOS-233`).
     pub fn of_filter(filter: &Filter) -> Option<(Self, &str)> {
         let [condition] = filter.tags() else {
             return None;
@@ -153,7 +153,7 @@ impl CommonQuery {
         Some((query, value))
     }
 
-    /// The distinct queries and tag values that the event matches (`NOS-60`).
+    /// The distinct queries and tag values that the event matches (`NOS-233`).
     pub fn of_event(event: &Event) -> Vec<(Self, Box<str>)> {
         let mut all = Vec::new();
         for query in Self::ALL {
@@ -202,7 +202,7 @@ mod tests {
         merged
     }
 
-    /// NOS-60.
+    /// NOS-233.
     #[test]
     fn common_queries_are_those_of_nip_45() {
         for query in CommonQuery::ALL {
@@ -229,7 +229,7 @@ mod tests {
     proptest! {
         #![proptest_config(testing::cases())]
 
-        /// NOS-60: the laws of a join.
+        /// NOS-234: the laws of a join.
         #[test]
         fn merging_is_commutative_associative_and_idempotent(
             one in sketch(), two in sketch(), three in sketch(),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::{escape, limit};
 
-/// A subscription id: 1 to 64 characters, chosen by the client (NIP-01, `NOS-40`).
+/// A subscription id: 1 to 64 characters, chosen by the client (NIP-01, `NOS-217`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SubscriptionId(Box<str>);
 
@@ -41,7 +41,7 @@ impl fmt::Display for SubscriptionId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// Numbers a connection's requests, to distinguish those that reuse a subscription id (`NOS-40`).
+/// Numbers a connection's requests, to distinguish those that reuse a subscription id (`NOS-217`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub u64);
 
@@ -56,7 +56,7 @@ pub struct RequestKey {
 mod tests {
     use super::*;
 
-    /// NOS-40.
+    /// NOS-217.
     #[test]
     fn ids_have_1_to_64_characters() {
         let id = |count: usize| SubscriptionId::new(&"\u{e9}".repeat(count));

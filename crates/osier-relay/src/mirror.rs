@@ -47,7 +47,7 @@ pub struct TransferOptions {
     pub direction: Direction,
     /// The key for NIP-42 authentication.
     pub key: Option<EventKey>,
-    /// Ignore the coverage saved by earlier runs (`NOS-72`).
+    /// Ignore the coverage saved by earlier runs (`NOS-243`).
     pub again: bool,
     /// Also send what the key may read in groups, and not only what everybody may.
     pub private_groups: bool,

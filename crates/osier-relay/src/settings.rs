@@ -49,7 +49,7 @@ pub struct Settings {
     pub group_creators: BTreeSet<PublicKey>,
     /// Maximum age of an event sent to a group.
     pub group_late_s: u64,
-    /// Whether bodies of permanently hidden events are removed from the log (`NOS-27`).
+    /// Whether bodies of permanently hidden events are removed from the log (`NOS-211`).
     pub drop_hidden: bool,
     pub connections_max: usize,
     pub connections_per_ip_max: usize,
@@ -68,7 +68,7 @@ pub struct Settings {
 pub(crate) struct Effective {
     pub(crate) server: Settings,
     pub(crate) nostr: Arc<osier_nostr::Settings>,
-    /// For clients of the `/plain` URLs (`NOS-60`).
+    /// For clients of the `/plain` URLs (`NOS-229`).
     pub(crate) plain: Arc<osier_nostr::Settings>,
 }
 
@@ -87,7 +87,7 @@ impl Effective {
         if is_plain { &self.plain } else { &self.nostr }
     }
 
-    /// Whether upgrades are accepted at a path (`NOS-40`). The local URLs supply the root, for
+    /// Whether upgrades are accepted at a path (`NOS-219`). The local URLs supply the root, for
     /// proxies that strip a prefix.
     pub(crate) fn is_endpoint(&self, path: &str) -> bool {
         let mut urls = self.nostr.urls.iter().chain(self.plain.urls.iter());
@@ -221,7 +221,7 @@ mod tests {
         }
     }
 
-    /// NOS-101: the index does not depend on where the relay listens.
+    /// NOS-245: the index does not depend on where the relay listens.
     #[test]
     fn the_index_knows_configured_urls_only() {
         let index = |port: u16| {

@@ -170,7 +170,7 @@ impl<'b> AclDecision<'b> {
             let permitted = on_chain.contains(&key.hash)
 || point.leaves(seq, key.hash, dropped_seq)
 || !revoked.contains(&key.hash) && tables.order.contains(&key::order(no, &key))?
-// Possibly pruned already: let retention reject it (`STO-12`).
+// Possibly pruned already: let retention reject it (`STO-222`).
 || Some(key) < topic.stats.floor && seq.get() <= dropped_seq;
             if !permitted {
                 access.last_withheld = access.last_withheld.max((seq.get(), key.hash));

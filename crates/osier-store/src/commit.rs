@@ -1,6 +1,6 @@
 //! The write path. `Store::commit` calls [`run`], and [`insert`] lists the steps.
 //!
-//! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-2`).
+//! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-202`).
 //!
 //! | module | purpose |
 //! | --- | --- |

@@ -70,8 +70,8 @@ pub(crate) fn publish(temporary: &Path, path: &Path) -> Result<bool> {
     Ok(published)
 }
 
-/// Renames without overwriting, by first reserving the name with an empty file. A crash can leave
-/// that file, which is then refused as not a store.
+/// Renames without overwriting, by first reserving the name with an empty file (`STO-208`). A crash
+/// can leave that file, which is then refused as not a store.
 fn rename_new(from: &Path, to: &Path) -> Result<bool> {
     match create_private_file(to) {
         Ok(_) => {}
@@ -110,7 +110,7 @@ pub(crate) use forward_locks;
 mod tests {
     use super::*;
 
-    /// Also without hard links.
+    /// Also without hard links (`STO-208`).
     #[test]
     fn publishing_never_overwrites() {
         let folder = tempfile::tempdir().unwrap();

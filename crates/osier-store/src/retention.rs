@@ -68,7 +68,7 @@ pub struct PruneReport {
 }
 
 impl Store {
-    /// Applies the topic's retention, sparing a bounded number of unreplicated entries (`STO-12`).
+    /// Applies the topic's retention, sparing a bounded number of unreplicated entries (`STO-225`).
     /// Existing snapshots are unaffected.
     pub fn prune(
         &self,
@@ -206,7 +206,7 @@ mod tests {
     use super::*;
     use crate::{Batch, TopicRecord};
 
-    /// STO-12: the author's clock runs backwards, so the sweep meets overflowed tips first.
+    /// STO-222: the author's clock runs backwards, so the sweep meets overflowed tips first.
     #[test]
     fn demoted_gap_tips_do_not_stay_below_the_floor() {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();

@@ -134,7 +134,7 @@ impl Store {
         }
     }
 
-    /// Replays the write-ahead log after a crash, in one transaction.
+    /// Replays the write-ahead log after a crash, in one transaction (`STO-219`).
     pub(crate) fn recover(&self) -> Result<()> {
         let wal = &self.wait_for_writer().wal;
         let position = format::wal_position(&self.inner.db.begin_read()?)?;
@@ -181,7 +181,7 @@ impl Store {
         self.inner.failure.get().map(String::as_str)
     }
 
-    /// Like [`Store::failure`], but also detects failed snapshot reads. Cheap.
+    /// Like [`Store::failure`], but also detects failed snapshot reads (`STO-205`). Cheap.
     pub fn look_for_failure(&self) -> Option<&str> {
         // redb reports only that some I/O failed earlier, not which.
         let begun = self.inner.db.try_begin_write();

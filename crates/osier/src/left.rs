@@ -1,4 +1,4 @@
-//! The topics that this node wrote in and then left, as empty files in `DATA/left` (`STO-22`).
+//! The topics that this node wrote in and then left, as empty files in `DATA/left` (`STO-212`).
 //!
 //! Other members still hold those entries. A node that joins again must fetch them before it writes,
 //! or it would fork its chain.

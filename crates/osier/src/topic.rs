@@ -520,8 +520,8 @@ impl Topic {
         Ok(node.declare_complete(self.id).await?)
     }
 
-    /// Lets a node write before it has recovered the entries that it lost. If one of those is its
-    /// own, the next write forks its chain for good. Lasts until the recovery ends.
+    /// Lets a node write before it has recovered the entries that it lost (`STO-214`). If one of
+    /// those is its own, the next write forks its chain for good. Lasts until the recovery ends.
     ///
     /// # Errors
     /// If the topic was left, or the node cannot start.

@@ -1,4 +1,5 @@
-//! A bucket never gets worse, and losing one of its objects loses nothing else (`BKT-5`, `BKT-8`).
+//! A bucket never gets worse, and losing one of its objects loses nothing else (`BKT-203`,
+//! `BKT-8`).
 
 use std::{fs, net::TcpListener, path::Path};
 
@@ -195,6 +196,7 @@ fn a_bucket_that_was_left_leads_a_restore_to_its_successor() {
     ok(&Folder::new().path(), &["restore", &old, "--key", &key]);
 }
 
+/// STO-213, STO-215.
 #[test]
 fn an_archive_that_has_read_its_newer_bucket_names_its_next_step() {
     let scratch = tempfile::tempdir().unwrap();

@@ -90,7 +90,7 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
     }
 }
 
-/// TIE-3.
+/// TIE-206.
 #[test]
 fn joining_again_fills_the_gap_below_a_floor() {
     let bucket = tempfile::tempdir().unwrap();

@@ -123,6 +123,7 @@ fn a_member_without_its_owner_is_told_how_far_history_is_proven() {
     assert!(!text.contains("declare-complete"), "{text}");
 }
 
+/// STO-214.
 #[test]
 fn a_recovering_node_writes_only_when_forced() {
     let owner = Node::start();

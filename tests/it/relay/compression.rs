@@ -130,7 +130,7 @@ fn stored_and_live_events_are_compressed() {
     }
 }
 
-/// NOS-41.
+/// NOS-223.
 #[test]
 fn the_message_limit_applies_after_inflation() {
     let node = Node::start();
@@ -154,7 +154,7 @@ fn compression_can_be_turned_off() {
 
 const TRAILER: [u8; 4] = [0, 0, 0xff, 0xff];
 
-/// NOS-41: RFC 7692 lets blocks follow one that is marked as final.
+/// NOS-223: RFC 7692 lets blocks follow one that is marked as final.
 #[test]
 fn a_message_may_have_several_final_blocks() {
     let node = Node::start();

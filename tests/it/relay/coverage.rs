@@ -90,7 +90,7 @@ fn page<'a>(events: &'a [Event], filter: &Value) -> Vec<&'a Event> {
     found
 }
 
-/// NOS-72: an interrupted pull resumes. Later pulls request only uncovered ranges, even with fewer
+/// NOS-243: an interrupted pull resumes. Later pulls request only uncovered ranges, even with fewer
 /// kinds, and `--again` requests everything.
 #[test]
 fn a_pull_goes_on_and_asks_for_nothing_twice() {
@@ -153,7 +153,7 @@ fn a_pull_goes_on_and_asks_for_nothing_twice() {
     assert_eq!(whole["resumed"], false);
 }
 
-/// NOS-72: a second with more events than the relay's page is reported and requested again.
+/// NOS-244: a second with more events than the relay's page is reported and requested again.
 #[test]
 fn a_truncated_second_stays_uncovered() {
     let start = now() - 10_000;
@@ -175,7 +175,7 @@ fn a_truncated_second_stays_uncovered() {
     assert_eq!(client.count(&[json!({ "kinds": [1] })])["count"], 70);
 }
 
-/// NOS-72: the coverage of two kinds combines, and does not extend to a third.
+/// NOS-243: the coverage of two kinds combines, and does not extend to a third.
 #[test]
 fn kinds_are_covered_apart() {
     let start = now() - 10_000;
@@ -202,7 +202,7 @@ fn kinds_are_covered_apart() {
     );
 }
 
-/// NOS-72: rate-limited events are retried, and a deletion by address reaches a relay that still
+/// NOS-240: rate-limited events are retried, and a deletion by address reaches a relay that still
 /// has its target.
 #[test]
 fn a_push_waits_and_a_sync_reports_deletions_by_address() {

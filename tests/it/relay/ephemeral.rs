@@ -25,7 +25,7 @@ fn until_neighbours(client: &mut Client) {
     });
 }
 
-/// NOS-32, GOS-10: an ephemeral event reaches another node's subscriber once, is not stored, and
+/// NOS-215, GOS-10: an ephemeral event reaches another node's subscriber once, is not stored, and
 /// respects gating.
 #[test]
 fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {

@@ -53,8 +53,8 @@ fn vanish(by: u8, at: u64) -> Event {
     testing::event(by, at, 62, &[&["relay", "ALL_RELAYS"]], "")
 }
 
-/// NOS-27, STO-7: the next purge removes the bodies. A joining node gets hashes and reasons, serves
-/// the same events and refuses the deleted ones.
+/// NOS-211, STO-209: the next purge removes the bodies. A joining node gets hashes and reasons,
+/// serves the same events and refuses the deleted ones.
 #[test]
 fn deleted_events_leave_every_disk() {
     let first = Node::start();
@@ -100,7 +100,7 @@ fn deleted_events_leave_every_disk() {
     }
 }
 
-/// NOS-27, NOS-32: a node with only the routed topic learns of removals, but never of content
+/// NOS-213, NOS-214: a node with only the routed topic learns of removals, but never of content
 /// that was routed elsewhere.
 #[test]
 fn removals_reach_routed_topics() {
@@ -128,7 +128,7 @@ fn removals_reach_routed_topics() {
     assert_eq!(served(&both).ids, ids([&untagged]));
 }
 
-/// NOS-27: without routes, a deletion follows its target, but new content stays in its topic.
+/// NOS-213: without routes, a deletion follows its target, but new content stays in its topic.
 #[test]
 fn only_removals_cross_unrelated_topics() {
     let node = with_topics(
@@ -149,7 +149,7 @@ fn only_removals_cross_unrelated_topics() {
     assert_eq!(node.status("empty")["entries"], 0);
 }
 
-/// NOS-27, NOS-32: a relay with routes but no default topic still takes removals, and vanishing
+/// NOS-212, NOS-214: a relay with routes but no default topic still takes removals, and vanishing
 /// drops what deletions had to leave.
 #[test]
 fn vanishing_drops_deletions_and_deleted_versions() {

@@ -69,7 +69,7 @@ fn members_only(note: &Event, verdict: &'static str) -> SocketAddr {
     })
 }
 
-/// NOS-72: a request is resent only after `AUTH` is accepted. A rejection is reported.
+/// NOS-238: a request is resent only after `AUTH` is accepted. A rejection is reported.
 #[test]
 fn a_pull_waits_for_the_relay_to_accept_our_key() {
     let here = Node::start();
@@ -171,7 +171,7 @@ fn live_events_do_not_wait_for_stored_ones() {
     );
 }
 
-/// NOS-72: unrequested events are dropped. A malformed one is reported as refused, not withheld.
+/// NOS-239: unrequested events are dropped. A malformed one is reported as refused, not withheld.
 #[test]
 fn strange_events_are_no_answer() {
     let here = Node::start();
@@ -226,7 +226,7 @@ fn sent_with_kind(kind: u64) -> Value {
 }
 
 /// Relays silently omit private messages for anonymous clients, so we authenticate first
-/// (`NOS-72`).
+/// (`NOS-238`).
 #[test]
 fn private_messages_to_our_key_are_pulled_and_counted() {
     let here = Node::start();

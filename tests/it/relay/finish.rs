@@ -265,7 +265,7 @@ fn finish_returns_when_the_groups_of_another_key_are_given_up() {
     until_finish(&second);
 }
 
-/// NOS-61: the queries are there before the node has had time to notice anything.
+/// NOS-227: the queries are there before the node has had time to notice anything.
 #[test]
 fn queries_that_waited_through_a_suspension_get_no_early_finish() {
     let owner = Node::start();
@@ -317,8 +317,9 @@ fn finish_is_withheld_after_ephemeral_events_were_pushed_out() {
     assert!(is_finished(&ask_at(&node, &notes())));
 }
 
-/// CMP-43, situation 7: an untrusted member passes on an entry without one event's text. The
-/// newcomer says `finish` only once it has fetched the text, and delivers each event once.
+/// CMP-43, situation 7: an untrusted member passes on an entry without one event's text
+/// (`NOS-228`). The newcomer says `finish` only once it has fetched the text, and delivers each
+/// event once.
 #[test]
 fn finish_waits_for_text_that_a_member_left_out() {
     let program = Program::present();

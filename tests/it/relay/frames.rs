@@ -202,7 +202,7 @@ fn case_nr_27_the_document_is_true() {
     );
 }
 
-/// NOS-60: a client that cannot read hints has a URL at which there are none.
+/// NOS-229: a client that cannot read hints has a URL at which there are none.
 #[test]
 fn the_plain_path_sends_no_hints() {
     let node = Node::start_with(Folder::new(), &[("OSIER_RELAY_ANY_PATH", "true")]);

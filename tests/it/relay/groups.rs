@@ -207,7 +207,7 @@ fn the_state_does_not_come_from_users_events() {
     });
 }
 
-/// GRP-2: otherwise anyone could post into a group by way of a mirrored relay.
+/// GRP-205: otherwise anyone could post into a group by way of a mirrored relay.
 #[test]
 fn another_relay_cannot_write_into_a_group() {
     let node = start(Folder::new());

@@ -364,7 +364,7 @@ fn case_ct_09_hints_of_any_shape_are_read() {
     }
 }
 
-/// NOS-72.
+/// NOS-239.
 #[test]
 fn a_count_survives_a_sketch_that_cannot_be_read() {
     let sloppy = fake(|socket, message| {

@@ -63,7 +63,7 @@ fn is_blocked(node: &Node, event: &Event) -> bool {
         .starts_with("blocked: ")
 }
 
-/// MOD-2, MOD-3, MOD-5.
+/// MOD-2, MOD-3, MOD-203, MOD-5.
 #[test]
 fn one_command_removes_a_post_from_three_nodes_for_good() {
     let first = Node::start_with(Folder::new(), &[SEARCH]);
@@ -146,7 +146,7 @@ fn deleted_text_leaves_the_files() {
     wait_until("the text leaves the disk", || !is_on_disk(&node.data()));
 }
 
-/// MOD-1, MOD-4.
+/// MOD-201, MOD-4.
 #[test]
 fn bans_reach_only_followers_and_address_bans_stay_local() {
     let first = Node::start();
@@ -203,7 +203,7 @@ fn rpc(node: &Node, n: u8, method: &str, params: &Value) -> String {
     )
 }
 
-/// MOD-6, MOD-7.
+/// MOD-6, MOD-206, MOD-7.
 #[test]
 fn an_admin_moderates_by_nip_86() {
     let admin = testing::pubkey(9).to_string();
@@ -291,8 +291,8 @@ fn an_admin_moderates_by_nip_86() {
     }
 }
 
-/// NOS-27: a copy that a route's topic refuses is made once this node has a grant, and again by the
-/// owner once that grant is revoked.
+/// NOS-213: a copy that a route's topic refuses is made once this node has a grant, and again by
+/// the owner once that grant is revoked.
 #[test]
 fn a_deletion_reaches_a_granted_topic_and_stays_there() {
     let owner = Node::start();

@@ -43,7 +43,7 @@ fn removals_skip_work_and_key_quotas_but_must_name_this_relay() {
     assert!(client.publish(&padded).1.starts_with("pow: "));
 }
 
-/// NOS-40: Damus asks before it authenticates, and never asks again.
+/// NOS-222: Damus asks before it authenticates, and never asks again.
 #[test]
 fn a_gated_request_waits_for_the_auth_behind_it() {
     let node = Node::start();
@@ -61,7 +61,7 @@ fn a_gated_request_waits_for_the_auth_behind_it() {
     assert!(closed[2].as_str().unwrap().starts_with("restricted: "));
     assert_eq!(client.drain(), [] as [Value; 0]);
 
-    // NOS-27: a backdated wrap looks like one from before the request.
+    // NOS-207: a backdated wrap looks like one from before the request.
     client.publish_all([&testing::event(3, 9, 62, &[&["relay", "ALL_RELAYS"]], "")]);
     let (accepted, reason) = client.publish(&wrap(3));
     assert!(!accepted && reason.contains("recipient"), "{reason}");
@@ -95,7 +95,7 @@ fn following_a_hint_makes_progress() {
             1,
             json!(["more"]),
         ),
-        // NOS-10: the search is not answered, so this is not everything.
+        // NOS-50: the search is not answered, so this is not everything.
         (
             json!([{ "search": "x", "kinds": [1] }, { "ids": [known] }]),
             1,
@@ -137,7 +137,7 @@ fn a_missing_topic_rules_out_finish() {
     assert_eq!(hints(&node), Value::Null);
 }
 
-/// NOS-40.
+/// NOS-219.
 #[test]
 fn upgrades_need_a_known_path_and_version() {
     let node = Node::start_with(
@@ -166,7 +166,7 @@ fn upgrades_need_a_known_path_and_version() {
     );
 }
 
-/// NOS-47.
+/// NOS-224.
 #[test]
 fn advertised_limits_are_exact() {
     let settings = [
@@ -200,7 +200,7 @@ fn advertised_limits_are_exact() {
     assert!(!client.publish(&too_long).0);
 }
 
-/// NOS-47.
+/// NOS-224.
 #[test]
 fn the_document_shows_the_operators_details_and_retention() {
     let owner = Node::start();

@@ -11,7 +11,7 @@ use crate::{
     },
 };
 
-/// NOS-47: quotas are advertised in NIP-11 and affect only the client that exceeds them.
+/// NOS-225: quotas are advertised in NIP-11 and affect only the client that exceeds them.
 #[test]
 fn clients_over_quota_are_rate_limited() {
     let settings = [

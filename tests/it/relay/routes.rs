@@ -21,7 +21,7 @@ fn entries(node: &Node, topic: &str) -> Value {
     node.status(topic)["entries"].clone()
 }
 
-/// NOS-32, NOS-60: each event goes to its topic, clients see one relay, and `finish` waits for all
+/// NOS-214, NOS-60: each event goes to its topic, clients see one relay, and `finish` waits for all
 /// topics that are served.
 #[test]
 fn routes_spread_events_over_topics() {
@@ -78,7 +78,7 @@ fn routes_spread_events_over_topics() {
     );
 }
 
-/// NOS-32: mirrored events follow the routes unless a topic is named.
+/// NOS-214: mirrored events follow the routes unless a topic is named.
 #[test]
 fn routes_hold_for_mirrored_events() {
     let there = Node::start();
@@ -209,7 +209,7 @@ fn a_name_means_one_topic_for_commands_and_for_the_relay() {
     }
 }
 
-/// NOS-32.
+/// NOS-214.
 #[test]
 fn a_deletion_that_no_topic_takes_hides_nothing() {
     let node = Node::start();

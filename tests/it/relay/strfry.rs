@@ -1,4 +1,4 @@
-//! Transfers with a relay that has the limits of strfry (`NOS-72`).
+//! Transfers with a relay that has the limits of strfry (`NOS-240`).
 
 use std::{fs, ops::Range, time::Instant};
 

@@ -60,6 +60,7 @@ fn import(node: &Node, topic: &str, events: &[Event]) -> String {
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
 
+/// NOS-244.
 #[test]
 fn case_n2_24_a_relay_that_ignores_until_is_incomplete() {
     let relay = BasicRelay::start(notes(900)).with(Quirk::IgnoresUntil);
@@ -182,6 +183,7 @@ fn case_n2_26_dates_in_milliseconds_are_refused() {
     assert_eq!(nostr(&node.data(), &["pull", &relay.url])["stored"], 1);
 }
 
+/// NOS-241.
 #[test]
 fn case_n2_28_only_the_author_pushes_protected_events() {
     let node = Node::start();
@@ -300,6 +302,7 @@ fn the_exact_count_of_a_single_relay_is_kept() {
     assert_fields(&report, &json!({ "count": 40, "approximate": false }));
 }
 
+/// NOS-239.
 #[test]
 fn an_unreadable_answer_fails_with_the_reason_instead_of_a_timeout() {
     let node = Node::start();

@@ -1,4 +1,4 @@
-//! Recently read parts of segments: decoded in memory, and still encrypted on disk (`TIE-2`).
+//! Recently read parts of segments: decoded in memory, and still encrypted on disk (`TIE-205`).
 
 use std::{
     fmt, fs, io,
@@ -103,7 +103,7 @@ impl fmt::Debug for Cache {
 mod tests {
     use super::*;
 
-    /// TIE-2
+    /// TIE-205
     #[test]
     fn the_disk_holds_what_was_last_used_and_damage_is_a_miss() {
         let directory = tempfile::tempdir().unwrap();

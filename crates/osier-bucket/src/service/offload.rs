@@ -148,7 +148,7 @@ impl Offloader {
         Ok(maintained?)
     }
 
-    /// Joins again, which takes back what was pruned while the bucket refused (`TIE-3`).
+    /// Joins again, which takes back what was pruned while the bucket refused (`TIE-206`).
     async fn fetch_pruned(&self, id: TopicId) -> Result<()> {
         let ticket_if_pruned = move |store: Store| {
             let record = store.topic(id)?.ok_or(ServiceError::UnknownTopic(id))?;

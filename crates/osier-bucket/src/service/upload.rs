@@ -238,7 +238,7 @@ impl TopicBuckets {
         Ok(())
     }
 
-    /// A bucket that has more than the store proves that the store has lost entries (`STO-22`).
+    /// A bucket that has more than the store proves that the store has lost entries (`STO-212`).
     pub(super) async fn report_if_ahead(
         &self,
         to: &Destination,

@@ -1,4 +1,5 @@
-//! The objects that older releases do not have: the checkpoint (`BKT-4`) and the members (`BKT-7`).
+//! The objects that older releases do not have: the checkpoint (`BKT-202`) and the members
+//! (`BKT-7`).
 
 use super::*;
 
@@ -68,6 +69,7 @@ async fn the_checkpoint_changes_only_with_the_marker() {
     assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
 }
 
+/// BKT-202.
 #[tokio::test]
 async fn a_damaged_checkpoint_hides_no_entry_and_is_replaced() {
     let rig = Rig::new();

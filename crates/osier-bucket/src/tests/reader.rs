@@ -1,4 +1,4 @@
-//! A replay node goes by the bucket as it is now (`TIE-1`, `TIE-2`).
+//! A replay node goes by the bucket as it is now (`TIE-1`, `TIE-204`).
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! A bucket survives the loss of any object, a wrong clock and a failing service (`BKT-5`, `BKT-8`).
+//! A bucket survives the loss of any object, a wrong clock and a failing service (`BKT-207`,
+//! `BKT-8`).
 
 use parking_lot::Mutex;
 
@@ -59,6 +60,7 @@ async fn a_head_from_a_clock_that_was_ahead_is_restorable_and_is_replaced() {
     assert!(marker.time.as_millis() < 10);
 }
 
+/// BKT-204, BKT-205.
 #[tokio::test]
 async fn news_go_first_and_an_audit_resumes_after_a_restart() {
     let service = MemoryService::default();

@@ -18,6 +18,7 @@ fn moved(entries: &[Verified<Entry>], at: usize) -> Vec<Verified<Entry>> {
     entries
 }
 
+/// BKT-203.
 #[tokio::test]
 async fn text_that_only_the_bucket_has_is_never_removed() {
     let entries = history(60);

@@ -1,4 +1,4 @@
-//! Compares the stored segments with the log, in steps that survive a restart (`BKT-5`).
+//! Compares the stored segments with the log, in steps that survive a restart (`BKT-205`).
 //!
 //! It replaces the segments that are missing, and those with bodies that the log has dropped.
 

@@ -1,4 +1,4 @@
-//! Deletes objects a day after they were first found unlisted (`BKT-5`).
+//! Deletes objects a day after they were first found unlisted (`BKT-206`).
 //!
 //! The manifest alone decides what is in use, so a stale listing can only delay a deletion. But the
 //! manifest may have been rolled back, or list a segment that has been damaged since. So a segment

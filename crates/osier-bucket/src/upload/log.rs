@@ -1,4 +1,4 @@
-//! Reads ranges of the local log.
+//! Reads ranges of the local log (`BKT-204`).
 //!
 //! A snapshot stops the store from reusing pages, so none is held during a request.
 

@@ -190,7 +190,7 @@ impl Job<'_> {
     }
 }
 
-/// The marker to publish after `previous`.
+/// The marker to publish after `previous` (`BKT-207`).
 fn successor(previous: Option<&BucketMarker>, mut next: BucketMarker) -> BucketMarker {
     // Readers refuse a marker from the future and do not remember its time, so it binds nobody.
     let Some(previous) = previous.filter(|it| !it.time.is_far_ahead_of(next.time)) else {

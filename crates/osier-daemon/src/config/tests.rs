@@ -141,7 +141,7 @@ fn the_data_directory_on_windows_is_the_same_in_every_shell() {
     assert_eq!(default_data_dir("windows", profile), expected);
 }
 
-/// NOS-32: routes are read from the example file and from the environment.
+/// NOS-214: routes are read from the example file and from the environment.
 #[test]
 fn routes_are_read_in_order() {
     let text = include_str!("../../../../docs/reference/osier-routes.toml");
@@ -160,7 +160,7 @@ fn routes_are_read_in_order() {
     assert_eq!((routes.len(), routes[0].topic.as_str()), (1, "a"));
 }
 
-/// NOS-47.
+/// NOS-226.
 #[test]
 fn proxies_are_addresses_or_networks() {
     let text = "[relay]\nproxies = [\"127.0.0.1\", \"fd00::/8\"]\n";

@@ -6,7 +6,7 @@ use redb::ReadableTableMetadata;
 use super::CheckReport;
 use crate::schema::ReadTables;
 
-/// Effects outlast their events (`NOS-27`), so a `pruned` log allows for more and stronger ones.
+/// Effects outlast their events (`NOS-247`), so a `pruned` log allows for more and stronger ones.
 pub(super) fn compare(
     ledger: Ledger,
     tables: &ReadTables,

@@ -1,4 +1,4 @@
-//! Drops hidden events that still have an effect, once they have had time to spread (`NOS-27`).
+//! Drops hidden events that still have an effect, once they have had time to spread (`NOS-212`).
 //!
 //! These are an address's newest version, and the deletion requests of a vanished key. Their
 //! authors asked for the text to go, but no proof of the effect is shorter than the text itself.

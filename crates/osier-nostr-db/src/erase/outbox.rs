@@ -1,4 +1,4 @@
-//! Deletion and vanish requests with a target in a topic that does not hold them (`NOS-27`).
+//! Deletion and vanish requests with a target in a topic that does not hold them (`NOS-213`).
 //!
 //! Peers that have only that topic keep serving the hidden event until the relay copies the cause.
 

@@ -1,4 +1,4 @@
-//! Drops the bodies of permanently hidden events from the log (`NOS-27`).
+//! Drops the bodies of permanently hidden events from the log (`NOS-211`, `NOS-249`).
 //!
 //! A hidden copy is queued for dropping once its own topic hides it and implies its effects. Until
 //! then it is *retained*: filed under each subject whose effects could change that, and reviewed

@@ -1,4 +1,4 @@
-//! Tracks the copies of deletion and vanish requests, and of postdated events (`NOS-101`).
+//! Tracks the copies of deletion and vanish requests, and of postdated events (`NOS-249`).
 //!
 //! A request keeps its effects when it expires or is postdated, so the outbox cannot rely on the
 //! index of visible events to find it.

@@ -1,4 +1,4 @@
-//! Finds the best candidates for one filter, by BM25 with constant statistics.
+//! Finds the best candidates for one filter, by BM25 with constant statistics (`NOS-235`).
 //!
 //! With real ones, the order of public events would tell which words occur in private ones.
 

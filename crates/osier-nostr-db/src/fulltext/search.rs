@@ -1,4 +1,4 @@
-//! The stored matches of a request's search filters.
+//! The stored matches of a request's search filters (`NOS-236`).
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

@@ -155,7 +155,7 @@ fn deletion(target: &Event) -> Event {
     event(1, 99, 5, &[&["e", &target.id().to_string()]], "")
 }
 
-/// NOS-50: by relevance, then by time, whether or not the events are indexed yet.
+/// NOS-235: by relevance, then by time, whether or not the events are indexed yet.
 #[test]
 fn the_best_match_comes_first() {
     let mut fixture = Fixture::new();
@@ -253,7 +253,7 @@ fn hidden_words_leave_the_files_and_private_ones_never_enter() {
     assert_eq!(fixture.search(&[query("kept")]), (vec![5, 2], true));
 }
 
-/// NOS-50: results are partial until a sweep has repaired what the journal lost.
+/// NOS-236: results are partial until a sweep has repaired what the journal lost.
 #[test]
 fn a_sweep_follows_a_restart_or_a_gap() {
     let mut fixture = Fixture::new();

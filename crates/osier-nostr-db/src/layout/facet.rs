@@ -1,4 +1,4 @@
-//! The facets under which an event is indexed (`NOS-101`).
+//! The facets under which an event is indexed (`NOS-246`).
 
 use osier_nostr::{Event, Letter, PublicKey, Tag};
 
@@ -19,7 +19,7 @@ pub(crate) fn is_gated(settings: &Settings, event: &Event) -> bool {
 /// An event's facets and their rows, sorted and deduplicated.
 ///
 /// Gated events are indexed only under the keys involved or the facets of [`group`] events, so
-/// other queries never meet them (`NOS-27`).
+/// other queries never meet them (`NOS-209`).
 pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     let plain = FacetRow {
         kind: event.kind(),

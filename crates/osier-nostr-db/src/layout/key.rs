@@ -1,4 +1,4 @@
-//! Fixed-width big-endian keys, whose byte order is the result order (`NOS-101`).
+//! Fixed-width big-endian keys, whose byte order is the result order (`NOS-246`).
 //!
 //! Times are inverted to sort newest first. Variable-length values are hashed to 16 bytes, so a
 //! collision takes 2^64 steps to find.

@@ -9,7 +9,7 @@ type Text = &'static str;
 type Bytes = &'static [u8];
 type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
-/// An index of another format is rebuilt (`NOS-101`).
+/// An index of another format is rebuilt (`NOS-245`).
 pub const FORMAT: u32 = 4;
 
 const STATE: &str = "state";

@@ -1,4 +1,4 @@
-//! Row encodings (`NOS-101`). All but [`EntryRow`] have a fixed length.
+//! Row encodings (`NOS-246`). All but [`EntryRow`] have a fixed length.
 
 use osier_nostr::{
     Commit, Event, EventId, EventKind, REGISTERS, Seconds, Sketch,
@@ -37,7 +37,7 @@ impl Expires {
         self.0
     }
 
-    /// Whether the event has expired (`NOS-27`).
+    /// Whether the event has expired (`NOS-206`).
     pub(crate) fn is_expired(self, now: Seconds) -> bool {
         self.0.is_some_and(|at| at <= now)
     }

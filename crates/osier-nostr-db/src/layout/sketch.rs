@@ -1,4 +1,4 @@
-//! Cached counts and sketches for large facets and NIP-45's common queries (`NOS-60`).
+//! Cached counts and sketches for large facets and NIP-45's common queries (`NOS-233`).
 //!
 //! A row is created only once many events match: most notes have a handful of reactions, and a row
 //! for each would cost more than it saves. Counts are exact. Registers cannot be lowered, so a row

@@ -1,4 +1,4 @@
-//! Erases the text of removed events from the log (`MOD-3`).
+//! Erases the text of removed events from the log (`MOD-203`).
 //!
 //! Unlike [`crate::erase::purge`], this is not optional, and does not wait for the topic to hold
 //! the cause.

@@ -18,7 +18,7 @@ use crate::{
 /// NIP-43's membership records, which the relay reads when it starts.
 const MEMBERSHIP_KINDS: [u16; 3] = [8_000, 8_001, 13_534];
 
-/// Whether an entry has moderation records, or an event that must stay on disk.
+/// Whether an entry has moderation records, or an event that must stay on disk (`TIE-208`).
 pub(crate) fn pins(settings: &Settings, entry: &Entry) -> bool {
     let mut events = entry
         .items()

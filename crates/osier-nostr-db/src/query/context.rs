@@ -71,7 +71,7 @@ impl QueryContext {
         Ok(is_visible.then_some(event))
     }
 
-    /// Like [`Self::load`], but counts towards the limit on loaded events (`NOS-60`).
+    /// Like [`Self::load`], but counts towards the limit on loaded events (`NOS-231`).
     pub(crate) fn load_limited(
         &mut self,
         filter: &Filter,

@@ -1,4 +1,4 @@
-//! Incremental counting from index rows and cached counts (`NOS-60`).
+//! Incremental counting from index rows and cached counts (`NOS-230`).
 
 mod single;
 mod union;

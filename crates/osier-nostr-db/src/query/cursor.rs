@@ -1,4 +1,4 @@
-//! Streams of candidates, newest first, then lowest id (`NOS-10`).
+//! Streams of candidates, newest first, then lowest id (`NOS-202`).
 //!
 //! Between calls a cursor holds only its read-ahead rows and no disk pages, so thousands are cheap.
 

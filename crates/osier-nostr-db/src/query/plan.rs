@@ -239,7 +239,7 @@ fn by_id(
     })
 }
 
-/// Looks up the newest version of each address (`NOS-27`). If that is hidden, none is served.
+/// Looks up the newest version of each address (`NOS-204`). If that is hidden, none is served.
 fn by_address(
     snapshot: &Snapshot,
     filter: &Filter,

@@ -149,12 +149,12 @@ impl EventView {
         Ok(viewer.sees(&event).then_some(event))
     }
 
-    /// Starts a lazy scan: newest first, then lowest id, without duplicates (`NOS-10`).
+    /// Starts a lazy scan: newest first, then lowest id, without duplicates (`NOS-202`).
     pub fn scan(&self, pages: Vec<Page>, viewer: &Viewer, now: Seconds) -> Scan {
         Scan::new(self.clone(), pages, viewer, now)
     }
 
-    /// Starts a lazy count of the filters' union (`NOS-60`). A single filter with a tag and no
+    /// Starts a lazy count of the filters' union (`NOS-230`). A single filter with a tag and no
     /// limit also gets a sketch.
     ///
     /// Index rows suffice for one condition besides kinds and times; otherwise events are loaded. A

@@ -10,7 +10,7 @@ use crate::{
     schema::Tables,
 };
 
-/// NOS-101: a check finds each kind of damage.
+/// NOS-250: a check finds each kind of damage.
 #[test]
 fn check_finds_altered_rows() {
     type Damage = fn(&mut Tables<'_>, &Event);

@@ -18,7 +18,7 @@ fn key(fixture: &Fixture, text: &str) -> CoverageKey {
     CoverageKey::new(RELAY, &logs, &filter(text), None)
 }
 
-/// NOS-72, NOS-101: coverage survives a reopen and is keyed by name.
+/// NOS-243, NOS-246: coverage survives a reopen and is keyed by name.
 #[test]
 fn coverage_is_stored() {
     let disk = SimDisk::new();
@@ -45,7 +45,8 @@ fn coverage_is_stored() {
     fixture.check();
 }
 
-/// NOS-72: coverage is dropped with a topic's events. Coverage of one topic does not extend to two.
+/// NOS-243: coverage is dropped with a topic's events. Coverage of one topic does not extend to
+/// two.
 #[test]
 fn leaving_a_topic_drops_its_coverage() {
     let mut fixture = Fixture::new();

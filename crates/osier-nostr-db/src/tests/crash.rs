@@ -191,7 +191,7 @@ fn a_batch_that_the_disk_refuses_leaves_no_trace() {
     }
 }
 
-/// STO-23.
+/// STO-218.
 #[test]
 fn the_index_catches_up_with_a_replay_in_its_absence() {
     let disk = SimDisk::recording();

@@ -58,7 +58,7 @@ fn check(fixture: &Fixture, events: &[Event]) {
     assert!(report.is_clean(), "{:#?}", report.findings);
 }
 
-/// NOS-27: what is hidden for good goes, each with its reason, and nothing else.
+/// NOS-211, NOS-249: what is hidden for good goes, each with its reason, and nothing else.
 #[test]
 fn permanently_hidden_bodies_leave_the_log() {
     let mut fixture = Fixture::new();
@@ -106,7 +106,7 @@ fn permanently_hidden_bodies_leave_the_log() {
     fixture.check();
 }
 
-/// NOS-27: what one topic says takes no text out of another, whose nodes may never hear it.
+/// NOS-211: what one topic says takes no text out of another, whose nodes may never hear it.
 #[test]
 fn a_text_stays_where_nothing_hides_it() {
     let other = TopicId::from_bytes([8; 32]);
@@ -154,7 +154,7 @@ fn a_text_stays_where_nothing_hides_it() {
     }
 }
 
-/// NOS-27: a gift wrap's signer is a throwaway key, so its recipient's requests must be found.
+/// NOS-211: a gift wrap's signer is a throwaway key, so its recipient's requests must be found.
 #[test]
 fn a_late_gift_wrap_leaves_the_log() {
     let wrap = event(2, 1, 1_059, &[&["p", &author(1).to_string()]], "");
@@ -187,7 +187,7 @@ fn entries_of(writer: &mut EntryWriter, events: &[Event], a_few: usize) -> Vec<V
 proptest! {
     #![proptest_config(Config { cases: 300, ..Config::default() })]
 
-    /// NOS-27: a node that drops, one that gets its log from it, and one that drops
+    /// NOS-211: a node that drops, one that gets its log from it, and one that drops
     /// nothing show the same, also after everything has come again in another entry.
     #[test]
     fn dropping_bodies_changes_no_answer(

@@ -23,7 +23,7 @@ fn keep_newest(store: &Store, of: TopicId, entries: u64) {
     store.set_topic(of, &record).unwrap();
 }
 
-/// NOS-1: items that are not valid events are skipped, including forged ones.
+/// NOS-1, NOS-201: items that are not valid events are skipped, including forged ones.
 #[test]
 fn invalid_items_are_not_indexed() {
     let mut fixture = Fixture::new();
@@ -91,7 +91,7 @@ fn an_event_goes_with_its_last_copy() {
     fixture.check();
 }
 
-/// NOS-27: what an event did lasts when retention has removed it, also when the index is rebuilt.
+/// NOS-247: what an event did lasts when retention has removed it, also when the index is rebuilt.
 #[test]
 fn effects_outlast_the_entries_that_had_them() {
     let mut fixture = Fixture::new();
@@ -114,7 +114,7 @@ fn effects_outlast_the_entries_that_had_them() {
     }
 }
 
-/// NOS-101: a backup of a log that has been pruned keeps what its events did; the rest of the index
+/// NOS-247: a backup of a log that has been pruned keeps what its events did; the rest of the index
 /// is built when the backup is used.
 #[test]
 fn a_backup_keeps_the_effects_of_pruned_events() {
@@ -152,7 +152,7 @@ fn a_backup_keeps_the_effects_of_pruned_events() {
     assert_eq!(count.count, 1);
 }
 
-/// NOS-101: what was written while nobody kept the index is added when it is attached.
+/// NOS-245: what was written while nobody kept the index is added when it is attached.
 #[test]
 fn an_index_that_was_left_behind_catches_up() {
     let disk = SimDisk::new();
@@ -237,7 +237,7 @@ fn an_index_that_is_behind_says_so() {
     );
 }
 
-/// NOS-101: other settings, another index; the same again, the same.
+/// NOS-245: other settings, another index; the same again, the same.
 #[test]
 fn changed_settings_rebuild_the_index() {
     let disk = SimDisk::new();
@@ -279,7 +279,7 @@ fn changed_settings_rebuild_the_index() {
     fixture.check();
 }
 
-/// NOS-27: gift wraps go with who received them, gated or not.
+/// NOS-207: gift wraps go with who received them, gated or not.
 #[test]
 fn vanishing_takes_gift_wraps_with_it() {
     for gate in [
@@ -311,7 +311,7 @@ fn vanishing_takes_gift_wraps_with_it() {
     }
 }
 
-/// NOS-101: fresh events come from memory or, when asked for late, from the disk.
+/// NOS-248: fresh events come from memory or, when asked for late, from the disk.
 #[test]
 fn fresh_events_can_be_read_late() {
     let mut fixture = Fixture::new();

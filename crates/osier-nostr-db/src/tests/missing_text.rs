@@ -61,7 +61,7 @@ fn delivered(fixture: &Fixture, positions: impl IntoIterator<Item = u64>) -> Vec
     ids
 }
 
-/// CMP-43, NOS-40: whether the fan-out keeps up or lags, each event is delivered once.
+/// CMP-43, NOS-248, NOS-228: whether the fan-out keeps up or lags, each event is delivered once.
 #[test]
 fn filled_text_is_served_and_delivered_once() {
     let notes = [3, 2, 1].map(|at| note(1, at, "text"));
@@ -98,7 +98,7 @@ fn filled_text_of_a_known_event_is_one_more_copy() {
     assert_eq!(delivered(&fixture, 1..=3), [note.id()]);
 }
 
-/// CMP-43, NOS-27: a deletion request whose text was missing takes effect when it arrives.
+/// CMP-43, NOS-205: a deletion request whose text was missing takes effect when it arrives.
 #[test]
 fn a_filled_deletion_hides_its_target() {
     let target = note(1, 1, "regretted");
@@ -146,7 +146,7 @@ fn drop_hidden_text(fixture: &Fixture) {
     fixture.check();
 }
 
-/// CMP-43, NOS-27, MOD-3: a full copy neither shows a hidden event nor keeps its text on disk.
+/// CMP-43, NOS-228, MOD-3: a full copy neither shows a hidden event nor keeps its text on disk.
 #[test]
 fn a_hidden_event_does_not_come_back() {
     let profile = event(1, 1, 0, &[], "hidden");

@@ -94,7 +94,7 @@ fn event_record_and_follow_may_come_in_any_order() {
     }
 }
 
-/// MOD-1, MOD-2.
+/// MOD-1, MOD-202.
 #[test]
 fn a_followed_node_cannot_overrule_the_operator() {
     let fixture = identified(Fixture::new());
@@ -129,7 +129,7 @@ fn a_followed_node_cannot_overrule_the_operator() {
     assert_eq!(fixture.view().moderation_log(cursor, 2).unwrap(), log[2..4]);
 }
 
-/// MOD-3, MOD-5.
+/// MOD-3, MOD-203, MOD-5.
 #[test]
 fn removing_a_key_erases_even_hidden_copies_and_outlasts_a_rebuild() {
     let disk = SimDisk::new();

@@ -148,7 +148,7 @@ fn an_outage_fails_only_the_requests_that_need_the_bucket() {
     assert!(error.reason().text().contains("object storage"));
 }
 
-/// TIE-4
+/// TIE-207, TIE-203
 #[test]
 fn a_deletion_needs_no_bucket_and_drops_the_body_later() {
     let (mut fixture, bucket, notes) = three_notes(Settings::default());
@@ -188,7 +188,7 @@ fn a_count_that_would_fetch_too_much_is_refused() {
     assert!(count.unwrap_err().is_too_expensive());
 }
 
-/// TIE-2
+/// TIE-203
 #[test]
 fn leaving_needs_no_bucket_and_takes_offloaded_events_along() {
     let (fixture, bucket, _) = three_notes(Settings::default());
@@ -200,7 +200,7 @@ fn leaving_needs_no_bucket_and_takes_offloaded_events_along() {
     fixture.check();
 }
 
-/// TIE-4
+/// TIE-207
 #[test]
 fn moderation_reaches_offloaded_events() {
     let (mut fixture, _, notes) = three_notes(Settings::default());
@@ -228,7 +228,7 @@ fn moderation_reaches_offloaded_events() {
     fixture.check();
 }
 
-/// TIE-4
+/// TIE-207
 #[test]
 fn a_body_that_the_writer_dropped_leaves_the_counts() {
     let (fixture, bucket, notes) = three_notes(Settings::default());

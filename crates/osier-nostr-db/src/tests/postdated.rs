@@ -1,4 +1,4 @@
-//! Case N2-26 (NOS-27): events dated far ahead must not lock their author out.
+//! Case N2-26 (NOS-208): events dated far ahead must not lock their author out.
 
 use osier_core::{Role, testing::topic};
 use osier_nostr::{Event, EventId, Hidden, testing};

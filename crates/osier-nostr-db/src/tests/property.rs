@@ -167,7 +167,7 @@ in_shares! {
         }
     }
 
-    /// NOS-60: a count matches an unlimited request, and its sketch covers those events' authors.
+    /// NOS-230: a count matches an unlimited request, and its sketch covers those events' authors.
     fn a_count_is_what_a_request_gets(
         events in history(FEW), arrival in arrival(FEW),
         requests in prop::collection::vec(
@@ -215,7 +215,7 @@ in_shares! {
         same_questions(&fixture, &events)?;
     }
 
-    /// NOS-10, NOS-101: a subscriber from the start gets each stored match once. Any other event it
+    /// NOS-10, NOS-248: a subscriber from the start gets each stored match once. Any other event it
     /// got has since been hidden.
     fn stored_is_live(
         events in history(FEW), arrival in arrival(FEW),

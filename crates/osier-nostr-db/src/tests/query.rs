@@ -18,7 +18,7 @@ fn queries_are_send() {
     is_shared::<EventIndex>();
 }
 
-/// NOS-60: a follower count is kept, exact, whatever comes and goes, and its sketch follows.
+/// NOS-233: a follower count is kept, exact, whatever comes and goes, and its sketch follows.
 #[test]
 fn large_counts_are_kept_and_stay_exact() {
     let mut fixture = Fixture::new();
@@ -84,7 +84,7 @@ fn large_counts_are_kept_and_stay_exact() {
     fixture.check();
 }
 
-/// NOS-60: a question that would read too much is refused, never cut; from rows it is answered.
+/// NOS-231: a question that would read too much is refused, never cut; from rows it is answered.
 #[test]
 fn a_query_that_reads_too_much_is_refused() {
     let mut fixture = Fixture::with(Settings {
@@ -119,7 +119,7 @@ fn a_query_that_reads_too_much_is_refused() {
     }
 }
 
-/// NOS-60: rows tell how many have one tag or another, but not who signed them. Where too many
+/// NOS-231: rows tell how many have one tag or another, but not who signed them. Where too many
 /// events would have to be read for that there is no sketch, and a count all the same.
 #[test]
 fn a_sketch_that_reads_too_much_is_left_out() {

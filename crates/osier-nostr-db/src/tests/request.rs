@@ -19,7 +19,7 @@ fn deletion(at: u64, target: &Event, expiration: &str) -> Event {
     testing::event(1, at, 5, tags, "")
 }
 
-/// NOS-27.
+/// NOS-213.
 #[test]
 fn expired_and_postdated_deletions_are_copied() {
     let note = testing::note(1, 1, "");
@@ -41,7 +41,7 @@ fn expired_and_postdated_deletions_are_copied() {
     }
 }
 
-/// NOS-27: the text goes, and the effect stays.
+/// NOS-212: the text goes, and the effect stays.
 #[test]
 fn hidden_events_with_effects_go_after_a_grace_period() {
     let mut fixture = Fixture::new();
@@ -78,7 +78,7 @@ fn hidden_events_with_effects_go_after_a_grace_period() {
     fixture.check();
 }
 
-/// NOS-101.
+/// NOS-250.
 #[test]
 fn check_finds_lost_rows_of_the_purge_tables() {
     for name in [

@@ -1,4 +1,4 @@
-//! Golden vectors of keys and rows: `specs/vectors/nostr-index.json` (`NOS-101`).
+//! Golden vectors of keys and rows: `specs/vectors/nostr-index.json` (`NOS-246`).
 
 use std::{fs, path::PathBuf};
 

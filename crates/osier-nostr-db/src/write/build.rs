@@ -1,4 +1,4 @@
-//! Builds the index from the log, or catches up with it (`NOS-101`).
+//! Builds the index from the log, or catches up with it (`NOS-245`).
 //!
 //! Writes may continue meanwhile, because indexing is idempotent and order-independent.
 
@@ -36,8 +36,8 @@ pub struct RebuildReport {
 type Topics = Vec<(TopicId, TopicNo)>;
 
 impl EventIndex {
-    /// Rebuilds the index from the log, keeping the effects of pruned events (`NOS-27`). Meanwhile,
-    /// queries get partial results and never claim to be complete.
+    /// Rebuilds the index from the log, keeping the effects of pruned events (`NOS-247`).
+    /// Meanwhile, queries get partial results and never claim to be complete.
     pub fn rebuild(
         &self,
         progress: &mut dyn FnMut(u64, u64),

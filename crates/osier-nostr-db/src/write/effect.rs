@@ -1,4 +1,4 @@
-//! The on-disk implementation of [`Effects`] (`NOS-27`, `NOS-101`).
+//! The on-disk implementation of [`Effects`] (`NOS-27`, `NOS-247`).
 
 use osier_nostr::{
     Address, Effect, Effects, Event, EventId, PublicKey, Seconds,

@@ -1,4 +1,4 @@
-//! Keeps live delivery exact when an entry gains missing text (`CMP-43`).
+//! Keeps live delivery exact when an entry gains missing text (`CMP-43`, `NOS-228`).
 //!
 //! The store then reports the entry as dropped, and as stored at a new position, in one
 //! transaction. The events that it already had must not be delivered again. But the fan-out may not

@@ -1,4 +1,4 @@
-//! Versions, deletions and vanish requests dated far in the future (`NOS-27`).
+//! Versions, deletions and vanish requests dated far in the future (`NOS-208`).
 //!
 //! One such event, typically dated in milliseconds, would hide everything its author publishes
 //! later. Refusing it from clients is not enough, because peers may already have it in their logs.

@@ -1,4 +1,4 @@
-//! The effects that each topic holds by itself (`NOS-101`).
+//! The effects that each topic holds by itself (`NOS-211`).
 //!
 //! Queries apply the effects of all served topics, but a peer may have only one of them. Whether a
 //! body can leave a topic therefore depends on that topic's effects alone.

@@ -1,4 +1,4 @@
-//! Applies the read policy to new and open requests (`ACC-1`).
+//! Applies the read policy to new and open requests (`ACC-1`, `ACC-202`).
 
 use std::mem::take;
 

@@ -68,7 +68,7 @@ impl Connection {
         }
     }
 
-    /// Sends the result of a count (`NOS-60`).
+    /// Sends the result of a count (`NOS-230`).
     pub(super) fn counted(
         &mut self,
         generation: Generation,
@@ -84,7 +84,7 @@ impl Connection {
         }
     }
 
-    /// Cancels the counts with this id (`NOS-40`).
+    /// Cancels the counts with this id (`NOS-217`).
     pub(super) fn stop_counts(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
         let stopped = self.counts.extract_if(.., |_, count| count.id == *id);
         out.extend(stopped.map(|(generation, _)| Output::Stop { generation }));

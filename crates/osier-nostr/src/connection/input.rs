@@ -104,7 +104,7 @@ pub enum Published {
     Refused(Reason),
 }
 
-/// Whether an ephemeral event was forwarded to other nodes (`NOS-32`).
+/// Whether an ephemeral event was forwarded to other nodes (`NOS-215`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Forwarding {
     /// Gossiped in its topic, to an unknown number of subscribers.

@@ -1,4 +1,4 @@
-//! `NEG-OPEN`, `NEG-MSG` and `NEG-CLOSE` (`NOS-80`).
+//! `NEG-OPEN`, `NEG-MSG` and `NEG-CLOSE` (`NOS-237`).
 
 use osier_core::Duration;
 
@@ -133,7 +133,7 @@ impl Connection {
         }
     }
 
-    /// Ends sessions that are idle or have held their snapshot for too long (`NOS-80`, `NOS-47`).
+    /// Ends sessions that are idle or have held their snapshot for too long (`NOS-237`, `NOS-47`).
     pub(super) fn expire_sessions(&mut self, now: Now, out: &mut Vec<Output>) {
         let idle_after = self.settings.neg_idle;
         let max_age = Duration::from_millis(limit::SNAPSHOT_MS);

@@ -1,4 +1,4 @@
-//! `EVENT` and `AUTH` (`NOS-40`). Every event gets exactly one `OK`.
+//! `EVENT` and `AUTH` (`NOS-216`). Every event gets exactly one `OK`.
 
 use super::{Connection, Forwarding, Frame, Now, Output, Published, Purpose, send};
 use crate::{
@@ -95,7 +95,7 @@ impl Connection {
         self.answer(id, result, out);
     }
 
-    /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-40`).
+    /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-220`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
         nip42::check(event, &self.challenge, &self.settings.urls, now.wall)?;
         let known = self

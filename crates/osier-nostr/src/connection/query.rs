@@ -63,7 +63,7 @@ pub(super) struct Deferred {
 }
 
 impl Connection {
-    /// Opens a subscription, replacing one with the same id (`NOS-40`).
+    /// Opens a subscription, replacing one with the same id (`NOS-217`).
     pub(super) fn req(
         &mut self,
         now: Now,
@@ -104,7 +104,7 @@ impl Connection {
         Ok(filters)
     }
 
-    /// Serves or refuses the deferred requests. Later ones are decided at once (`NOS-40`).
+    /// Serves or refuses the deferred requests. Later ones are decided at once (`NOS-222`).
     pub(super) fn end_auth_grace(&mut self, now: Now, out: &mut Vec<Output>) {
         for (id, request) in self.deferred.take().unwrap_or_default() {
             if let Err(refusal) = self.req(now, id, request.filters, out) {
@@ -130,7 +130,7 @@ impl Connection {
             filters.iter().filter(|filter| is_scanned(filter)),
         );
         // Subscribe to forbidden filters too: the client may authenticate later, and each live
-        // event is checked for visibility (`NOS-40`).
+        // event is checked for visibility (`NOS-209`).
         let live: Arc<[Filter]> = filters.iter().cloned().collect();
         let filters: Arc<[Filter]> = filters
             .into_iter()
@@ -166,7 +166,7 @@ impl Connection {
             generation,
             filters: live,
         });
-        // Skip the scan if no filter asks for stored events (`NOS-10`).
+        // Skip the scan if no filter asks for stored events (`NOS-203`).
         let viewer = self.viewer.clone();
         out.push(if pages.is_empty() {
             Output::Mark { generation }
@@ -179,6 +179,7 @@ impl Connection {
         });
     }
 
+    /// The page of stored events that answers a filter (`NOS-202`).
     fn page(&self, filter: &Filter) -> Page {
         let cap = self.settings.page_events_max;
         // A client that pages at our advertised maximum could otherwise never get past a second
@@ -314,7 +315,7 @@ impl Connection {
         self.end(generation, Reason::new(Prefix::Error, sentence), out);
     }
 
-    /// Ends the subscriptions that would now be refused, such as a removed member's (`GRP-4`).
+    /// Ends the subscriptions that would now be refused, such as a removed member's (`GRP-209`).
     pub(super) fn close_forbidden(&mut self, out: &mut Vec<Output>) {
         let mut forbidden = Vec::new();
         for (generation, subscription) in &self.subscriptions {
@@ -352,7 +353,7 @@ impl Connection {
     }
 }
 
-/// Whether the filter asks for stored events (`NOS-10`).
+/// Whether the filter asks for stored events (`NOS-203`).
 fn is_scanned(filter: &Filter) -> bool {
     filter.limit() != Some(0)
 }

@@ -80,7 +80,7 @@ pub struct Settings {
     pub quotas: Quotas,
 }
 
-/// Per-minute token buckets and connection limits; `None` is unlimited (`NOS-47`). The driver
+/// Per-minute token buckets and connection limits; `None` is unlimited (`NOS-225`). The driver
 /// enforces all but `requests`. They are here to be advertised in NIP-11.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Quotas {
@@ -128,7 +128,7 @@ impl Settings {
         self.read.max(self.write) == Audience::Everyone
     }
 
-    /// The settings for the `/plain` URLs, whose clients cannot parse `EOSE` hints (`NOS-60`).
+    /// The settings for the `/plain` URLs, whose clients cannot parse `EOSE` hints (`NOS-229`).
     #[must_use]
     pub fn plain(mut self) -> Self {
         self.urls = self.urls.below(Self::PLAIN);

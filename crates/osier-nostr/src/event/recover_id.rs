@@ -1,4 +1,4 @@
-//! Recovers the id of a malformed event, so that the refusal can name it (`NOS-40`).
+//! Recovers the id of a malformed event, so that the refusal can name it (`NOS-216`).
 
 use crate::key::EventId;
 

@@ -1,4 +1,4 @@
-//! The requests that the deciding node has accepted. No others are served (`GRP-4`).
+//! The requests that the deciding node has accepted. No others are served (`GRP-206`).
 
 use std::collections::BTreeSet;
 

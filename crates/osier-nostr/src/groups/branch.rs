@@ -1,4 +1,4 @@
-//! A branch: a whole copy of a group's state, which one node writes (`GRP-1`).
+//! A branch: a whole copy of a group's state, which one node writes (`GRP-1`, `GRP-201`).
 
 use std::collections::BTreeMap;
 

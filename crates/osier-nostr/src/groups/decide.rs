@@ -215,7 +215,8 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Checks that this node may decide now, and claims the role if nobody has it (`GRP-7`).
+    /// Checks that this node may decide now, and claims the role if nobody has it (`GRP-7`,
+    /// `GRP-210`).
     fn take_turn(&mut self) -> Result<(), Reason> {
         let Some(term) = self.state.term else {
             self.drafts
@@ -278,6 +279,7 @@ impl Request<'_> {
         ensure(is_supported, Blocked, "the group does not accept this kind")
     }
 
+    /// Decides a request to create a group (`GRP-207`).
     fn create(&mut self) -> Result<(), Reason> {
         let author = self.event.pubkey();
         let groups = &self.state.groups;

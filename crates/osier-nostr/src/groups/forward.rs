@@ -1,4 +1,4 @@
-//! The messages by which other nodes ask the deciding node (`GRP-7`).
+//! The messages by which other nodes ask the deciding node (`GRP-212`).
 //!
 //! They travel by gossip, which every member of the topic can write to. Each is therefore
 //! authenticated with the relay's key: a node without it has not applied the relay's policies.
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
     use crate::{reason::Prefix, testing};
 
-    /// GRP-7.
+    /// GRP-212.
     #[test]
     fn only_whole_messages_of_the_same_key_are_read() {
         let event = testing::event(1, 1, 9021, &[&["h", "g"]], "");

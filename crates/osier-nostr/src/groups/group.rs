@@ -1,4 +1,4 @@
-//! The state of one group (`GRP-1`).
+//! The state of one group (`GRP-1`, `GRP-202`).
 //!
 //! It is that of its newest branch. Several branches are current only if two nodes both believed
 //! that they decide. The more private reading then wins.
@@ -199,7 +199,7 @@ impl Group {
         branches.any(|branch| branch.value(&Slot::Deleted).is_some())
     }
 
-    /// All flags count as set until the metadata has synced.
+    /// All flags count as set until the metadata has synced (`GRP-202`).
     pub(super) fn is(&self, flag: Flag) -> bool {
         let is_set = |head: &Branch| {
             let metadata = head.value(&Slot::Metadata);
@@ -208,7 +208,7 @@ impl Group {
         if self.heads.is_empty() || self.heads().any(is_set) || self.is_disputed(flag) {
             return true;
         }
-        // Clients from before this flag mean it by the other two.
+        // Clients from before this flag mean it by the other two (`GRP-203`).
         flag == Flag::Restricted && self.is(Flag::Private) && self.is(Flag::Closed)
     }
 
@@ -253,7 +253,8 @@ impl Group {
         })
     }
 
-    /// The event that created an invite, unless that was revoked, or made before `key` was removed.
+    /// The event that created an invite, unless that was revoked, or made before `key` was removed
+    /// (`GRP-208`).
     pub(super) fn invite(&self, slot: &Slot, key: PublicKey) -> Option<EventId> {
         let invite = self.value(slot)?;
         let removed_at = self.value(&Slot::Member(key)).and_then(serial_in);

@@ -67,7 +67,7 @@ impl Groups {
         exists && (is_own || may_read(group, read_as, keys))
     }
 
-    /// Refuses a repost that would carry a private group's message out of it (`GRP-2`).
+    /// Refuses a repost that would carry a private group's message out of it (`GRP-204`).
     pub fn check_repost(&self, event: &Event) -> Result<(), Reason> {
         let Some(inner) = nip70::reposted(event) else {
             return Ok(());
@@ -87,7 +87,7 @@ impl Groups {
         Ok(())
     }
 
-    /// Whether the filter asks only for what these keys may not read.
+    /// Whether the filter asks only for what these keys may not read (`GRP-209`).
     pub(crate) fn refuses(&self, filter: &Filter, keys: &Keys) -> bool {
         let Some(ids) = named_groups(filter) else {
             return false;

@@ -217,7 +217,7 @@ fn admins_are_bound_by_the_rules_too() {
     assert_eq!(node.send(ADMIN, 9, &[]), Err(Invalid));
 }
 
-/// GRP-3.
+/// GRP-207.
 #[test]
 fn creation_cannot_claim_the_events_of_others() {
     let refusal = |user, creators: &[u8], has_history, is_syncing: bool| {
@@ -246,7 +246,7 @@ fn creation_cannot_claim_the_events_of_others() {
     assert_eq!(refusal(RELAY, &[ADMIN], true, false), None);
 }
 
-/// GRP-3.
+/// GRP-208.
 #[test]
 fn an_invite_opens_a_closed_group_until_it_is_deleted() {
     let mut node = Node::with_group(&[&["closed"]]);
@@ -309,7 +309,7 @@ fn flags_limit_the_events_shown_to_outsiders() {
     }
 }
 
-/// GRP-4.
+/// GRP-209.
 #[test]
 fn outsiders_are_told_why_and_may_ask_about_themselves() {
     let mut node = Node::with_group(&[&["private"], &["hidden"]]);
@@ -401,7 +401,7 @@ fn a_group_of_an_older_release_keeps_working() {
     assert_ne!(lowest, Some("01"), "older releases follow the new branch");
 }
 
-/// GRP-1: one id, created twice by an older release.
+/// GRP-202: one id, created twice by an older release.
 #[test]
 fn conflicting_creations_keep_the_more_private_group() {
     let mut node = Node::new();
@@ -420,7 +420,7 @@ fn conflicting_creations_keep_the_more_private_group() {
     assert_eq!(public.send(STRANGER, 9, &[]), Err(Blocked));
 }
 
-/// GRP-1, GRP-7.
+/// GRP-202, GRP-7.
 #[test]
 fn a_deposed_node_can_only_restrict() {
     let mut old = Node::with_group(&[]);
@@ -445,7 +445,7 @@ fn a_deposed_node_can_only_restrict() {
     assert!(old.reads(MEMBER) && !old.reads(STRANGER));
 }
 
-/// GRP-1: each branch by itself lets the reader in, but one only through a removed admin.
+/// GRP-202: each branch by itself lets the reader in, but one only through a removed admin.
 #[test]
 fn a_removed_admin_cannot_undo_a_restriction() {
     let member = hex(MEMBER);
@@ -485,7 +485,7 @@ fn a_handover_changes_nothing() {
     assert!(!old.reads(5));
 }
 
-/// GRP-1.
+/// GRP-201.
 #[test]
 fn records_of_a_clock_that_was_ahead_block_nothing() {
     let mut node = Node::with_group(&[&["private"]]);
@@ -528,7 +528,8 @@ fn no_flood_of_changes_delays_a_removal() {
 }
 
 proptest! {
-    /// GRP-1: three nodes with skewed clocks, between which events are delayed and reordered.
+    /// GRP-1, GRP-202: three nodes with skewed clocks, between which events are delayed and
+    /// reordered.
     #[test]
     fn partitioned_nodes_converge(steps in prop::collection::vec((0..3_usize, 0..9_u8, 1..4_u8, 1..4_u8), 0..40)) {
         let mut nodes = [(1, 0), (2, 0), (3, 2)].map(|(id, skew)| Node { id: NodeId::from_bytes([id; 32]), now: Seconds::ZERO.after(NOW + skew), ..Node::new() });

@@ -13,7 +13,7 @@ use crate::{
     subscription::SubscriptionId,
 };
 
-/// The subject of a refusal, with the id to echo (`NOS-40`).
+/// The subject of a refusal, with the id to echo (`NOS-216`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// A published event, or an authentication.
@@ -189,7 +189,7 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, 
     Ok(filters)
 }
 
-/// The rest of `["NEG-OPEN", id, filter, frame]` (`NOS-80`). NDK wraps the filter in a list.
+/// The rest of `["NEG-OPEN", id, filter, frame]` (`NOS-237`). NDK wraps the filter in a list.
 fn neg_open(reader: &mut Reader<'_>) -> Result<ClientMessage, Refusal> {
     let id = subscription_id(reader, Target::Negentropy)?;
     let target = || Target::Negentropy(id.clone());

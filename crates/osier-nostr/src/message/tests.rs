@@ -12,7 +12,7 @@ fn refused(text: &str) -> String {
         .to_json()
 }
 
-/// NOS-40: whatever is wrong, the refusal carries the id, if there is one.
+/// NOS-216: whatever is wrong, the refusal carries the id, if there is one.
 #[test]
 fn a_refusal_carries_the_id_that_it_refuses() {
     let id = "5c".repeat(32);
@@ -92,7 +92,7 @@ fn a_refusal_carries_the_id_that_it_refuses() {
     );
 }
 
-/// NOS-80.
+/// NOS-237.
 #[test]
 fn a_session_may_be_opened_with_a_list_of_one_filter() {
     let plain = ClientMessage::parse(r#"["NEG-OPEN","n",{"kinds":[1]},"61"]"#).unwrap();
@@ -109,7 +109,7 @@ fn a_session_may_be_opened_with_a_list_of_one_filter() {
     }
 }
 
-/// NOS-60: hints of any shape are read, and unknown ones say nothing.
+/// NOS-72: hints of any shape are read, and unknown ones say nothing.
 #[test]
 fn eose_is_parsed_with_hints_of_any_shape() {
     for (text, finish, more) in [
@@ -222,7 +222,7 @@ proptest! {
         prop_assert_eq!(ClientMessage::parse(&text), Ok(message));
     }
 
-    /// NOS-40: no text makes a reader panic, and every refusal is a message.
+    /// NOS-216: no text makes a reader panic, and every refusal is a message.
     #[test]
     fn any_text_is_a_message_or_refused(text in "[\\[\\]{}\",:A-Z\\\\0-9a-f#\\-]{0,40}") {
         if let Err(refusal) = ClientMessage::parse(&text) {

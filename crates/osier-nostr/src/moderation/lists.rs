@@ -81,7 +81,7 @@ impl Lists {
         self.address_rule(ip) == Some(true)
     }
 
-    /// The longest listed prefix decides.
+    /// The longest listed prefix decides (`MOD-205`).
     fn address_rule(&self, ip: IpAddr) -> Option<bool> {
         if self.addresses.is_empty() {
             return None;
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
     use crate::{moderation::Category, testing};
 
-    /// MOD-4.
+    /// MOD-205.
     #[test]
     fn the_longest_prefix_decides() {
         let mut lists = Lists::default();

@@ -5,8 +5,8 @@ use std::cmp::{Ordering, Reverse};
 
 use crate::{event::Event, key::EventId, time::Seconds};
 
-/// An event's sort key: newest first, then lowest id (`NOS-10`). The first version of an address in
-/// this order wins, regardless of arrival order (`NOS-27`).
+/// An event's sort key: newest first, then lowest id (`NOS-202`). The first version of an address
+/// in this order wins, regardless of arrival order (`NOS-204`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Version {
     pub created_at: Seconds,
@@ -43,7 +43,7 @@ impl PartialOrd for Version {
 mod tests {
     use super::*;
 
-    /// NOS-10, NOS-27.
+    /// NOS-202, NOS-204.
     #[test]
     fn the_newest_comes_first_and_the_lowest_id_breaks_ties() {
         let version = |seconds, byte| Version {

@@ -17,7 +17,7 @@ pub enum Deletion {
     Address { address: Address, until: Seconds },
 }
 
-/// The targets of a deletion request; empty for other kinds (`NOS-27`).
+/// The targets of a deletion request; empty for other kinds (`NOS-205`).
 pub fn deletions(event: &Event) -> Vec<Deletion> {
     if event.kind() != EventKind::DELETION {
         return Vec::new();
@@ -33,8 +33,9 @@ pub fn deletions(event: &Event) -> Vec<Deletion> {
         .collect()
 }
 
-/// Whether `by` may delete the event (`NOS-27`). Its signer may, and so may the recipient of a gift
-/// wrap, whose signing key is thrown away (NIP-59). Deletion and vanish requests are permanent.
+/// Whether `by` may delete the event (`NOS-205`). Its signer may, and so may the recipient of a
+/// gift wrap, whose signing key is thrown away (NIP-59). Deletion and vanish requests are
+/// permanent.
 pub fn may_delete(by: &PublicKey, target: &Event) -> bool {
     !target.kind().is_removal() && owners(target).any(|owner| owner == *by)
 }
@@ -63,7 +64,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-27.
+    /// NOS-205.
     #[test]
     fn signers_delete_only_their_own_events() {
         let own = testing::pubkey(1);

@@ -1,7 +1,7 @@
 //! NIP-11, the relay information document:
 //! <https://github.com/nostr-protocol/nips/blob/master/11.md>.
 //!
-//! The document is generated from the enforced settings, so the two cannot differ (`NOS-47`).
+//! The document is generated from the enforced settings, so the two cannot differ (`NOS-224`).
 
 use serde_json::{Value, json};
 
@@ -57,7 +57,7 @@ pub struct Retention {
     pub count: Option<u64>,
 }
 
-/// The NIPs that these settings enable (`NOS-47`).
+/// The NIPs that these settings enable (`NOS-224`).
 pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     let mut nips = vec![1, 9, 11, 40, 42, 70];
     let mut add = |on: bool, more: &[u16]| {
@@ -79,7 +79,7 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     nips
 }
 
-/// The document, as JSON (`NOS-47`). `history` is the one state of all served topics.
+/// The document, as JSON (`NOS-224`). `history` is the one state of all served topics.
 pub fn document(
     identity: &Identity,
     settings: &Settings,

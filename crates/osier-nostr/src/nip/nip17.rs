@@ -4,7 +4,7 @@
 //! <https://github.com/nostr-protocol/nips/blob/master/04.md>.
 //!
 //! The gate also applies the read rules of [`crate::groups`]. Refusals and hints depend only on the
-//! filter, the client's keys and its memberships, so they reveal no stored message (`NOS-27`).
+//! filter, the client's keys and its memberships, so they reveal no stored message (`NOS-210`).
 
 use std::{collections::BTreeSet, mem::take, sync::Arc};
 
@@ -165,7 +165,7 @@ impl Viewer {
     }
 
     /// Whether this viewer may see the event. For a gated kind, one of the keys must have signed it
-    /// or be named in a `p` tag (`NOS-27`). In a group, its rules apply too (`GRP-4`).
+    /// or be named in a `p` tag (`NOS-209`). In a group, its rules apply too (`GRP-4`).
     pub fn sees(&self, event: &Event) -> bool {
         // Both rules must allow it: being named in a direct message opens no private group.
         if self.gate.covers(event.kind()) && !self.is_involved(event) {
@@ -194,7 +194,7 @@ impl Viewer {
         PublicKey::from_hex(hex).is_some_and(|key| self.keys.contains(&key))
     }
 
-    /// Decides access without looking at stored events (`NOS-27`).
+    /// Decides access without looking at stored events (`NOS-210`).
     pub fn access(&self, filter: &Filter) -> Access {
         let kinds = filter.kinds().unwrap_or_default();
         let purely_gated = !kinds.is_empty() && kinds.iter().all(|kind| self.gate.covers(*kind));
@@ -223,7 +223,7 @@ impl Viewer {
         }
     }
 
-    /// Whether the filter could match gated events hidden from this viewer (`NOS-27`).
+    /// Whether the filter could match gated events hidden from this viewer (`NOS-60`).
     pub fn may_miss(&self, filter: &Filter) -> bool {
         let own_authors = filter
             .authors()
@@ -277,7 +277,7 @@ impl Access {
         }
     }
 
-    /// Access for a `REQ`, which is refused only if all its filters are (`NOS-27`).
+    /// Access for a `REQ`, which is refused only if all its filters are (`NOS-210`).
     pub fn of_any(all: impl IntoIterator<Item = Self>) -> Self {
         all.into_iter().min().unwrap_or(Self::Served)
     }
@@ -308,7 +308,7 @@ mod tests {
         Filter::parse(&named).unwrap()
     }
 
-    /// NOS-27.
+    /// NOS-209.
     #[test]
     fn gated_events_are_visible_only_to_signer_and_recipients() {
         let wrap = testing::event(1, 1, 1059, &[&["p", &testing::pubkey(2).to_string()]], "");
@@ -318,7 +318,7 @@ mod tests {
         assert!(Viewer::new(Gate::open()).sees(&wrap));
     }
 
-    /// NOS-27.
+    /// NOS-210.
     #[test]
     fn access_depends_only_on_filter_and_keys() {
         for (text, nobody, as_one, may_miss) in [

@@ -13,7 +13,7 @@ pub fn expiration(event: &Event) -> Option<Seconds> {
     Seconds::new(value.parse().ok()?)
 }
 
-/// An event is expired from the second of its expiration (`NOS-27`).
+/// An event is expired from the second of its expiration (`NOS-206`).
 pub fn is_expired(event: &Event, now: Seconds) -> bool {
     expiration(event).is_some_and(|at| at <= now)
 }
@@ -23,7 +23,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-27.
+    /// NOS-206.
     #[test]
     fn an_event_expires_at_its_second() {
         let now = Seconds::new(1_000).unwrap();

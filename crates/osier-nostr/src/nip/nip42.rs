@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// A normalized relay URL: lower-case scheme and host, and no default port, trailing slash or
-/// fragment (`NOS-40`).
+/// fragment (`NOS-221`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RelayUrl(Box<str>);
 
@@ -105,7 +105,7 @@ impl FromIterator<RelayUrl> for RelayUrls {
     }
 }
 
-/// Checks that a verified event answers this connection's challenge (`NOS-40`).
+/// Checks that a verified event answers this connection's challenge (`NOS-220`).
 pub fn check(event: &Event, challenge: &str, urls: &RelayUrls, now: Seconds) -> Result<(), Reason> {
     let invalid = |sentence| Err(Reason::new(Prefix::Invalid, sentence));
     if event.kind() != EventKind::AUTH {
@@ -140,7 +140,7 @@ mod tests {
         RelayUrl::parse(one).is_some() && RelayUrl::parse(one) == RelayUrl::parse(two)
     }
 
-    /// NOS-40.
+    /// NOS-221.
     #[test]
     fn urls_that_mean_the_same_are_equal() {
         for (one, two) in [

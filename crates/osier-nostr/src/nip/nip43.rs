@@ -84,7 +84,8 @@ impl Roster {
         self.revoked.contains(&invite.id())
     }
 
-    /// Whether `key` may use an invite. A removed member cannot return with an earlier one.
+    /// Whether `key` may use an invite (`ACC-204`). A removed member cannot return with an earlier
+    /// one.
     pub fn can_redeem(&self, invite: &Invite, key: &PublicKey, uses_max: usize) -> bool {
         let keys = self.redeemed.get(&invite.id());
         keys.is_none_or(|keys| keys.len() < uses_max && !keys.contains(key))
@@ -154,6 +155,7 @@ impl Invite {
         bool::from(invite.code(key).as_bytes().ct_eq(code.as_bytes())).then_some(invite)
     }
 
+    /// The code that a user enters to join (`ACC-203`).
     pub fn code(&self, key: &EventKey) -> String {
         let mut bytes = [self.nonce, self.issued_at.get().to_be_bytes()].concat();
         bytes.extend(self.sponsor.iter().flat_map(PublicKey::as_bytes));
@@ -167,7 +169,7 @@ impl Invite {
         protected(INVITE, self.issued_at, [("claim", self.code(key))]).sign(key)
     }
 
-    /// The record that makes the invite invalid on every node.
+    /// The record that makes the invite invalid on every node (`ACC-205`).
     pub fn revocation(&self, now: Seconds) -> EventDraft {
         let address = format!("{REVOKED}/{}", self.id());
         protected(
@@ -194,7 +196,7 @@ pub fn asks_for_invite(filters: &[Filter]) -> bool {
         .all(|filter| filter.kinds() == Some(&[INVITE]))
 }
 
-/// Refuses a join or leave request that is too large or may be a replay.
+/// Refuses a join or leave request that is too large or may be a replay (`ACC-206`).
 pub fn check_request(event: &Event, now: Seconds) -> Result<(), Reason> {
     let sentence = if event.created_at().distance(now) > limit::AUTH_WINDOW_S {
         "the request must be dated now; check your clock"
@@ -271,7 +273,7 @@ mod tests {
         }
     }
 
-    /// ACC-2.
+    /// ACC-203.
     #[test]
     fn altered_and_foreign_codes_are_invalid() {
         let invite = Invite {

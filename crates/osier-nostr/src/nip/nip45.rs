@@ -3,7 +3,7 @@
 //! Two sketch rules are in use. The merged NIP reads one hex digit of the filter's first tag value,
 //! adds 8, and stores leading zeros + 1. An early draft takes that character as a byte modulo 24
 //! (16 without a tag), and stores the leading zeros alone. Sketches made by different rules must
-//! not be merged (`NOS-60`).
+//! not be merged (`NOS-232`).
 
 use sha2::{Digest, Sha256};
 
@@ -32,7 +32,7 @@ impl Offset {
 }
 
 impl HllRule {
-    /// The offset for a filter (`NOS-60`). Without one, no sketch is made.
+    /// The offset for a filter (`NOS-232`). Without one, no sketch is made.
     pub fn offset(self, filter: &Filter) -> Option<Offset> {
         match (self, filter.first_tag_value()) {
             (_, Some(value)) => Some(self.offset_of_value(value)),
@@ -52,13 +52,13 @@ impl HllRule {
         }
     }
 
-    /// Adds the signer of a counted event (`NOS-60`).
+    /// Adds the signer of a counted event (`NOS-232`).
     pub fn add(self, sketch: &mut Sketch, offset: Offset, key: &PublicKey) {
         let (register, rank) = self.contribution(offset, key);
         sketch.raise(register, rank);
     }
 
-    /// The register and rank for a signer (`NOS-60`).
+    /// The register and rank for a signer (`NOS-232`).
     pub fn contribution(self, offset: Offset, key: &PublicKey) -> (u8, u8) {
         let (register, tail) = match key.as_bytes().get(usize::from(offset.0)..) {
             Some([register, tail @ ..]) => (*register, tail),
@@ -115,7 +115,7 @@ pub struct Total {
     pub sketch: Option<Sketch>,
 }
 
-/// Combines the replies (`NOS-60`). Returns `None` if no relay answered.
+/// Combines the replies (`NOS-234`). Returns `None` if no relay answered.
 pub fn total(answers: &[RelayCount]) -> Option<Total> {
     let answered = answers.iter().filter_map(|answer| match answer {
         RelayCount::Answered(answer) => Some(answer),
@@ -152,7 +152,7 @@ mod tests {
             .map(Offset::get)
     }
 
-    /// NOS-60.
+    /// NOS-232.
     #[test]
     fn an_offset_is_read_from_the_first_tag_value() {
         let hex = format!("{}a{}", "0".repeat(32), "0".repeat(31));

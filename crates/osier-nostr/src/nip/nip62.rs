@@ -19,7 +19,7 @@ pub struct Vanish {
     pub until: Seconds,
 }
 
-/// Reads a vanish request that names this relay or all relays (`NOS-27`). Others have no effect.
+/// Reads a vanish request that names this relay or all relays (`NOS-207`). Others have no effect.
 pub fn vanish(event: &Event, urls: &RelayUrls) -> Option<Vanish> {
     let named = |url: &str| url == ALL_RELAYS || urls.contains(url);
     let asks = event.kind() == EventKind::VANISH && event.values("relay").any(named);
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
     use crate::{nip::nip42::RelayUrl, testing};
 
-    /// NOS-27.
+    /// NOS-207.
     #[test]
     fn vanish_requests_must_name_this_relay() {
         let urls: RelayUrls = RelayUrl::parse("wss://us").into_iter().collect();

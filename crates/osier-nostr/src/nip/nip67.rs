@@ -121,7 +121,7 @@ impl Hints {
         (!set.is_empty()).then_some(out)
     }
 
-    /// Sets a hint by name, ignoring unknown ones (`NOS-60`).
+    /// Sets a hint by name, ignoring unknown ones (`NOS-72`).
     pub fn read(&mut self, hint: &str) {
         match hint {
             "finish" => self.finish = true,
@@ -131,7 +131,7 @@ impl Hints {
         }
     }
 
-    /// Whether the client has everything: `finish`, and no hint that contradicts it (`NOS-60`).
+    /// Whether the client has everything: `finish`, and no hint that contradicts it (`NOS-72`).
     pub const fn is_complete(self) -> bool {
         self.finish && !self.more && !self.auth
     }

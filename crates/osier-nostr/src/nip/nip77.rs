@@ -89,8 +89,8 @@ impl NegSession {
         Ok(Self { responder })
     }
 
-    /// Answers a frame (`NOS-80`). An unknown protocol version gets our version byte and leaves the
-    /// session open. An error ends the session.
+    /// Answers a frame (`NOS-237`). An unknown protocol version gets our version byte and leaves
+    /// the session open. An error ends the session.
     pub fn answer<S: Storage + ?Sized>(
         &mut self,
         storage: &S,

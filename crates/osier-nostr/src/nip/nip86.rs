@@ -85,7 +85,7 @@ impl Call {
 }
 
 impl Change {
-    /// The verb that makes this change to a subject under `rule`, if one is needed (`MOD-6`).
+    /// The verb that makes this change to a subject under `rule`, if one is needed (`MOD-206`).
     pub fn verb(self, category: Category, rule: Option<Verb>, lists: &Lists) -> Option<Verb> {
         match (self, category, rule) {
             // `allowevent` and `allowkind` are also the NIP's only ways to undo a ban. Undoing one

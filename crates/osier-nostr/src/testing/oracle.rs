@@ -98,7 +98,7 @@ impl Oracle {
         }
     }
 
-    /// Answers a `COUNT`: the size of the union, each filter within its own limit (`NOS-60`).
+    /// Answers a `COUNT`: the size of the union, each filter within its own limit (`NOS-230`).
     pub fn count(&self, filters: &[Filter], viewer: &Viewer, now: Seconds) -> u64 {
         let of = |filter: &Filter| {
             let most = usize::try_from(filter.limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX);

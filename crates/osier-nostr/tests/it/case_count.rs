@@ -24,7 +24,7 @@ fn filled(settings: Settings, notes: u64) -> World {
     world
 }
 
-/// NOS-60.
+/// NOS-230.
 #[test]
 fn case_ct_01_a_count_ignores_the_page_size() {
     let mut world = filled(Settings::default(), 1_200);
@@ -46,7 +46,7 @@ fn case_ct_01_a_count_ignores_the_page_size() {
     assert_eq!(ask(r#"{"kinds":[1],"limit":10}"#), 10);
 }
 
-/// NOS-60.
+/// NOS-232.
 #[test]
 fn case_ct_03_a_register_holds_leading_zeros_and_one() {
     let p = filter(&format!(r##"{{"#p":["{}"]}}"##, "0".repeat(64)));
@@ -80,7 +80,7 @@ fn case_ct_03_a_register_holds_leading_zeros_and_one() {
     assert_eq!(draft.registers()[0], 31 * 8 - offset.get() * 8);
 }
 
-/// NOS-60.
+/// NOS-234.
 #[test]
 fn case_ct_05_counts_are_merged_and_not_added() {
     let p = filter(&format!(r##"{{"#p":["{}"]}}"##, "0".repeat(64)));
@@ -118,7 +118,7 @@ fn case_ct_05_counts_are_merged_and_not_added() {
     assert_eq!(total(&[RelayCount::Missing]), None);
 }
 
-/// NOS-60.
+/// NOS-230.
 #[test]
 fn case_ct_06_a_refused_count_gives_no_number() {
     let mut world = world();
@@ -257,7 +257,7 @@ fn case_ct_10_the_four_endings_of_a_request_are_distinguished() {
     assert_eq!(end, Step::Ended(Ending::Silent { notice }));
 }
 
-/// NOS-72: what was not asked for is no answer, and does not put the end off.
+/// NOS-239: what was not asked for is no answer, and does not put the end off.
 #[test]
 fn unrequested_events_are_ignored() {
     let patience = Duration::from_secs(5);
@@ -280,7 +280,7 @@ fn unrequested_events_are_ignored() {
     assert_eq!(send(&wanted), Step::Event(wanted.into()));
 }
 
-/// NOS-60: the reading half.
+/// NOS-72: the reading half.
 #[test]
 fn case_ct_09_hints_of_any_shape_are_read() {
     for (text, complete) in [

@@ -7,7 +7,7 @@ use osier_nostr::{
 
 use crate::support::{count, event_ids, ids, is_ok, named, verb, world};
 
-/// NOS-1.
+/// NOS-201.
 #[test]
 fn case_nr_19_one_event_has_one_id_however_it_is_escaped() {
     let content = "\u{1}\u{8}\u{c}\u{7f}\u{2028}/\u{1f469}\u{200d}\u{1f4bb}";
@@ -67,7 +67,7 @@ fn case_nr_21_integers_out_of_range_do_not_wrap() {
     }
 }
 
-/// NOS-40.
+/// NOS-216.
 #[test]
 fn case_nr_22_a_bad_id_is_refused_with_the_id() {
     let mut world = world();
@@ -83,7 +83,7 @@ fn case_nr_22_a_bad_id_is_refused_with_the_id() {
     }
 }
 
-/// NOS-40.
+/// NOS-220.
 #[test]
 fn case_nr_25_several_keys_on_one_connection() {
     let mut world = world();
@@ -133,7 +133,7 @@ fn case_nr_25_several_keys_on_one_connection() {
     );
 }
 
-/// NOS-40. Joining fragments and the size of a frame are the driver's part.
+/// NOS-216. Joining fragments and the size of a frame are the driver's part.
 #[test]
 fn case_nr_31_a_bad_frame_leaves_the_connection_usable() {
     let mut world = world();

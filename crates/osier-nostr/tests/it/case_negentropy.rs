@@ -183,7 +183,7 @@ fn case_ng_05_a_deleted_event_does_not_come_back() {
     assert_eq!(set(&b, &filter("{}")), set(&a, &filter("{}")));
 }
 
-/// NOS-80.
+/// NOS-237.
 #[test]
 fn case_ng_07_malformed_and_foreign_frames_affect_only_their_session() {
     let mut world = world();
@@ -260,7 +260,7 @@ fn case_ng_10_a_large_set_against_a_small_one_ends() {
     assert_eq!((have.len(), need.len()), (0, 0));
 }
 
-/// NOS-80.
+/// NOS-237.
 #[test]
 fn an_idle_session_times_out_despite_other_traffic() {
     let mut world = world();

@@ -16,7 +16,7 @@ fn three(world: &mut World) -> Vec<Event> {
     notes
 }
 
-/// NOS-10.
+/// NOS-203.
 #[test]
 fn case_nr_01_limit_zero_is_live_only() {
     let mut world = world();
@@ -114,7 +114,7 @@ fn case_nr_04_filters_form_a_union_with_separate_limits() {
     assert!(frames.last().unwrap().starts_with("[\"EOSE\""));
 }
 
-/// NOS-10.
+/// NOS-202.
 #[test]
 fn case_nr_05_ties_are_broken_by_the_lowest_id() {
     let mut world = world();

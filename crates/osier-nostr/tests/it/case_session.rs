@@ -43,7 +43,7 @@ fn done() -> ScanEnd {
     }
 }
 
-/// NOS-40: what a slow scan still says for a replaced request is dropped.
+/// NOS-217: what a slow scan still says for a replaced request is dropped.
 #[test]
 fn case_nr_15_a_replaced_subscription_is_silent() {
     let mut out = Vec::new();
@@ -114,7 +114,7 @@ fn case_nr_15_an_id_that_was_refused_can_be_used_again() {
     assert_eq!(event_ids(&world.frames(id)), ids([&wrap]));
 }
 
-/// NOS-40.
+/// NOS-221.
 #[test]
 fn case_nr_23_relay_urls_are_compared_in_one_form() {
     for (ours, theirs, accepted) in [
@@ -237,7 +237,7 @@ fn a_snapshot_is_not_held_for_ever() {
     }
 }
 
-/// NOS-40, NOS-47: nobody waits for a count that was closed, and nothing is said for it.
+/// NOS-217, NOS-47: nobody waits for a count that was closed, and nothing is said for it.
 #[test]
 fn a_count_can_be_closed() {
     let mut out = Vec::new();
@@ -302,7 +302,7 @@ fn the_filters_of_open_requests_have_a_bound() {
     assert_eq!(say(&format!(r#"["COUNT","more",{many}]"#)), [""; 0]);
 }
 
-/// NOS-40: what follows an `AUTH` waits until it has been checked, or refused unchecked.
+/// NOS-220: what follows an `AUTH` waits until it has been checked, or refused unchecked.
 #[test]
 fn input_is_paused_while_an_auth_is_checked() {
     let mut out = Vec::new();

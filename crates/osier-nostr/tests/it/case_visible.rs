@@ -26,7 +26,7 @@ fn shown(oracle: &Oracle, text: &str) -> Vec<String> {
     ids(oracle.matching(&filter(text), &nobody(), now()))
 }
 
-/// NOS-27.
+/// NOS-204.
 #[test]
 fn case_nr_08_the_lowest_id_wins_on_every_node() {
     let mut versions = [
@@ -65,7 +65,7 @@ fn case_nr_08_the_lowest_id_wins_on_every_node() {
     );
 }
 
-/// NOS-27, NOS-32.
+/// NOS-205, NOS-32.
 #[test]
 fn case_nr_10_deletion_by_address_is_bounded_by_its_time() {
     let mut world = world();
@@ -119,7 +119,7 @@ fn case_nr_10_deletion_by_address_is_bounded_by_its_time() {
     ));
 }
 
-/// NOS-27.
+/// NOS-206.
 #[test]
 fn case_nr_12_expired_events_are_hidden_on_every_path() {
     let mut world = world();
@@ -152,7 +152,7 @@ fn case_nr_12_expired_events_are_hidden_on_every_path() {
     );
 }
 
-/// NOS-27.
+/// NOS-209.
 #[test]
 fn case_nr_26_gated_events_are_hidden_on_every_path() {
     let mut world = world();
@@ -206,7 +206,7 @@ fn case_nr_26_gated_events_are_hidden_on_every_path() {
     assert_eq!(count(&frames, "[\"NEG-ERR\",\"g\",\"auth-required: "), 1);
 }
 
-/// NOS-47. The headers are sent by the driver.
+/// NOS-224. The headers are sent by the driver.
 #[test]
 fn case_nr_27_nip_11_advertises_the_enforced_limits() {
     assert!(nip11::is_asked_for(
@@ -261,7 +261,7 @@ fn case_nr_27_nip_11_advertises_the_enforced_limits() {
     assert_eq!(event_ids(&frames).len(), 300);
 }
 
-/// NOS-27.
+/// NOS-207.
 #[test]
 fn a_vanish_request_hides_events_up_to_its_second() {
     let mut oracle = Oracle::default();
@@ -282,8 +282,8 @@ fn a_vanish_request_hides_events_up_to_its_second() {
     assert_eq!(shown(&oracle, "{}"), expected);
 }
 
-/// NOS-40: clients send all filters of a relay in one request, and authenticate when they are asked
-/// to. What is new for their key then comes by that request.
+/// NOS-209: clients send all filters of a relay in one request, and authenticate when they are
+/// asked to. What is new for their key then comes by that request.
 #[test]
 fn direct_messages_reach_a_subscription_opened_before_auth() {
     let mut world = world();

@@ -54,7 +54,7 @@ fn end(commit: u64) -> ScanEnd {
     }
 }
 
-/// NOS-40: for a request that is over, whatever comes is ignored.
+/// NOS-217: for a request that is over, whatever comes is ignored.
 #[test]
 fn nothing_is_sent_for_a_request_that_is_over() {
     let event = testing::note(1, 5, "x");
@@ -199,7 +199,7 @@ fn held_events_have_a_bound_in_bytes() {
     assert!((limit::BUFFERED_BYTES_MAX..limit::BUFFERED_BYTES_MAX + over).contains(&held));
 }
 
-/// NOS-10: what was durable before a request that wants live events only is not live, however late
+/// NOS-203: what was durable before a request that wants live events only is not live, however late
 /// it is told.
 #[test]
 fn limit_zero_skips_events_committed_before_the_request() {
@@ -227,7 +227,7 @@ fn limit_zero_skips_events_committed_before_the_request() {
     assert_eq!((live(3), live(4)), (0, 1));
 }
 
-/// NOS-10, NOS-40 in one request: its snapshot is younger than itself, so of the filter that
+/// NOS-203, NOS-40 in one request: its snapshot is younger than itself, so of the filter that
 /// wants live events only it has sent nothing.
 #[test]
 fn snapshot_events_are_live_for_unscanned_filters() {
@@ -252,7 +252,7 @@ fn snapshot_events_are_live_for_unscanned_filters() {
     assert_eq!((live(&read, 4), live(&unread, 4)), (1, 1));
 }
 
-/// NOS-40: the client takes a refusal for the end of whatever has that id.
+/// NOS-217: the client takes a refusal for the end of whatever has that id.
 #[test]
 fn a_refusal_ends_all_requests_with_its_id() {
     let stop = Output::Stop {

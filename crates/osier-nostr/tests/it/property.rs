@@ -161,7 +161,7 @@ proptest! {
         }
     }
 
-    /// NOS-60, NOS-27: a count is the length of the answer.
+    /// NOS-230, NOS-27: a count is the length of the answer.
     #[test]
     fn a_count_equals_the_number_of_returned_events(
         filters in prop::collection::vec(filter(), 1..4),
@@ -239,7 +239,7 @@ proptest! {
         }
     }
 
-    /// NOS-27: of one address at most one is shown, and it is the newest.
+    /// NOS-204: of one address at most one is shown, and it is the newest.
     #[test]
     fn at_most_one_version_is_shown(events in prop::collection::vec(event(), 1..20)) {
         let mut oracle = Oracle::default();
@@ -256,7 +256,7 @@ proptest! {
         }
     }
 
-    /// NOS-60: a sketch of a union is the merge of the sketches.
+    /// NOS-232: a sketch of a union is the merge of the sketches.
     #[test]
     fn a_sketch_of_a_union_is_the_merge(
         one in prop::collection::vec(any::<[u8; 32]>(), 0..40),

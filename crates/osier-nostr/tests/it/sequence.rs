@@ -54,7 +54,7 @@ fn written(id: &str) -> String {
 proptest! {
     #![proptest_config(cases())]
 
-    /// NOS-40.
+    /// NOS-217.
     #[test]
     fn events_are_sent_only_for_open_subscriptions(all in prop::collection::vec(said(), 1..24)) {
         let mut world = world();

@@ -43,7 +43,7 @@ fn check(name: &str, about: &str, lists: &[(&str, Vec<Value>)]) {
     assert_eq!(made, golden, "{name} holds nothing else");
 }
 
-/// NOS-1.
+/// NOS-1, NOS-201.
 #[test]
 fn event_vectors_hold() {
     let judge = |(name, text): (&str, String)| {
@@ -156,7 +156,7 @@ fn filter_vectors_hold() {
     check("nostr-filter.json", about, &[("filters", vectors)]);
 }
 
-/// NOS-40, NOS-60.
+/// NOS-216, NOS-60.
 #[test]
 fn message_vectors_hold() {
     let event = testing::note(1, 1_700_000_000, "hello").json().to_owned();
@@ -219,7 +219,7 @@ fn message_vectors_hold() {
     );
 }
 
-/// NOS-60.
+/// NOS-232.
 #[test]
 fn hll_vectors_hold() {
     let hex = format!("{}c{}", "0".repeat(32), "0".repeat(31));

@@ -97,6 +97,7 @@ impl Moderator {
         }
     }
 
+    /// Refuses to ban or remove the relay's own key or its events (`MOD-204`).
     fn protect_relay_key(&self, actions: &[Action]) -> Result<(), RelayError> {
         let view = self.view()?;
         for action in actions {
@@ -112,6 +113,7 @@ impl Moderator {
         Ok(())
     }
 
+    /// Writes records to the topics that other nodes read them from (`MOD-201`).
     async fn share(
         &self,
         moderated: &Moderated,

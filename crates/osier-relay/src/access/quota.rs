@@ -1,4 +1,4 @@
-//! Publishing quotas per key and per address, across all connections (`NOS-47`).
+//! Publishing quotas per key and per address, across all connections (`NOS-225`).
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -110,7 +110,7 @@ mod tests {
         Instant::START.after(Duration::from_millis(ms))
     }
 
-    /// NOS-47.
+    /// NOS-225.
     #[test]
     fn keys_and_addresses_have_separate_quotas() {
         let quota = quota();

@@ -99,8 +99,8 @@ impl Relay {
         Err(refusal)
     }
 
-    /// Earlier requests do not count, or each would justify the next. Their number is limited
-    /// whatever their dates, which the signer chooses.
+    /// Earlier requests do not count, or each would justify the next (`ACC-201`). Their number is
+    /// limited whatever their dates, which the signer chooses.
     fn has_something_to_remove(&self, request: &Event) -> Result<bool, EventDbError> {
         let key = request.pubkey();
         let max = limit::FORMER_USER_REMOVALS_MAX;

@@ -249,7 +249,7 @@ mod tests {
     use super::*;
     use crate::{ingest::budget::IngestBudget, testing::Fixture};
 
-    /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
+    /// NOS-32: without an `OK` the client would wait forever, and its input would end up paused.
     #[test]
     fn a_dropped_event_gets_an_error() {
         let handle = Arc::new(ConnectionHandle::new(ConnectionId(1), Viewer::default(), 0));

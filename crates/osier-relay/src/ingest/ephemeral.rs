@@ -1,4 +1,4 @@
-//! Delivers ephemeral events and keeps them in memory for a while (`NOS-32`).
+//! Delivers ephemeral events and keeps them in memory for a while (`NOS-215`).
 //!
 //! Events from other nodes get the same checks as a client's: signature, rate and visibility.
 
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
     use crate::testing::Fixture;
 
-    /// NOS-32: of two copies admitted concurrently, one is delivered.
+    /// NOS-215: of two copies admitted concurrently, one is delivered.
     #[tokio::test(flavor = "multi_thread")]
     async fn an_ephemeral_event_is_delivered_once() {
         let fixture = Fixture::with_notes(0).await;

@@ -1,4 +1,4 @@
-//! Sends clients' ephemeral events to other nodes and to local subscribers (`NOS-32`).
+//! Sends clients' ephemeral events to other nodes and to local subscribers (`NOS-215`).
 
 use std::{panic::AssertUnwindSafe, sync::Arc};
 

@@ -52,7 +52,7 @@ impl EventSource<'_> {
         match self {
             Self::Own => None,
             Self::Operator => lists.refusal(event),
-            // The other relay did not apply this group's rules (`GRP-2`).
+            // The other relay did not apply this group's rules (`GRP-205`).
             Self::Relay { .. } if groups.is_some_and(|groups| groups.hosts(event)) => {
                 Some(Reason::new(
                     Prefix::Restricted,

@@ -1,4 +1,4 @@
-//! Copies deletion and vanish requests into the topics of their targets (`NOS-27`), so that nodes
+//! Copies deletion and vanish requests into the topics of their targets (`NOS-213`), so that nodes
 //! with only those topics honour them too.
 
 use osier::{Fault, Kind, Osier, Topic};

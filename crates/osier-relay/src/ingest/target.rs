@@ -1,4 +1,4 @@
-//! Routes events to topics (`NOS-32`).
+//! Routes events to topics (`NOS-214`).
 
 use std::{collections::BTreeMap, sync::Arc};
 

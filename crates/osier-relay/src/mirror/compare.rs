@@ -1,4 +1,4 @@
-//! Finds the difference to a relay by negentropy (NIP-77).
+//! Finds the difference to a relay by negentropy (NIP-77, `NOS-242`).
 
 use std::collections::BTreeSet;
 
@@ -115,7 +115,7 @@ impl Transfer<'_> {
 mod tests {
     use super::*;
 
-    /// NOS-72: memory is bounded however much a relay offers.
+    /// NOS-242: memory is bounded however much a relay offers.
     #[test]
     fn offered_ids_are_bounded() {
         let frame = || vec![EventId::from_bytes([7; 32]); limit::MIRROR_NEED_MAX / 10];

@@ -248,7 +248,7 @@ impl RelayLink {
     }
 
     /// Sends `AUTH` and waits for its `OK`. A request sent earlier might be treated as anonymous
-    /// (`NOS-72`).
+    /// (`NOS-238`).
     pub(super) async fn authenticate(
         &mut self,
         action: &'static str,

@@ -1,4 +1,4 @@
-//! The paging state machine: what to request next, and which time ranges are complete.
+//! The paging state machine: what to request next, and which time ranges are complete (`NOS-244`).
 //!
 //! Relays truncate pages at an unknown size without saying so. A second is therefore complete only
 //! if its page also has an older event, or is smaller than another page of the same relay.

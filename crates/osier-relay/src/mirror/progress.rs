@@ -1,4 +1,4 @@
-//! Remembers which time ranges of a relay have been read (`NOS-72`).
+//! Remembers which time ranges of a relay have been read (`NOS-243`).
 
 use osier_nostr::{Coverage, EventKind, Filter, Seconds, Span, nip::nip42::RelayUrl};
 use osier_nostr_db::{CoverageKey, EventDbError, EventIndex};

@@ -1,4 +1,4 @@
-//! Sends events to a relay and collects its answers.
+//! Sends events to a relay and collects its answers (`NOS-241`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +43,8 @@ impl Transfer<'_> {
         Ok(())
     }
 
-    /// strfry hangs up on a message over its limit. That is told from an accident by a second try.
+    /// strfry hangs up on a message over its limit (`NOS-240`). That is told from an accident by a
+    /// second try.
     async fn send_large(&mut self, event: Event) -> Result<()> {
         let size = event.json().len();
         if size < self.too_large {

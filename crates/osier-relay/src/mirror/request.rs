@@ -1,4 +1,4 @@
-//! Drives one request to another relay.
+//! Drives one request to another relay (`NOS-239`).
 
 use osier_nostr::{
     ClientMessage, Ending, EventId, Filter, OutboundRequest, Step, SubscriptionId, UnverifiedEvent,

@@ -1,4 +1,4 @@
-//! Notices that the process has not been running.
+//! Notices that the process has not been running (`NOS-227`).
 //!
 //! The node notices that too, and reports that its topics are no longer complete. But a query that
 //! has waited in its socket can be answered before that report arrives.

@@ -1,4 +1,4 @@
-//! Finds a client's address behind trusted reverse proxies (`NOS-47`).
+//! Finds a client's address behind trusted reverse proxies (`NOS-226`).
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -115,7 +115,7 @@ mod tests {
         proxies.client(from.parse().unwrap(), &headers).to_string()
     }
 
-    /// NOS-47.
+    /// NOS-226.
     #[test]
     fn only_configured_proxies_are_trusted() {
         let header = ["203.0.113.5"];
@@ -128,7 +128,7 @@ mod tests {
         assert_eq!(client(&near, "127.0.0.1", &[]), "127.0.0.1");
     }
 
-    /// NOS-47: a client may send the header too. Proxies append to it.
+    /// NOS-226: a client may send the header too. Proxies append to it.
     #[test]
     fn forged_hops_are_ignored() {
         let proxies = proxies(&["127.0.0.1", "10.0.0.0/8", "2001:db8:1::/48"]);

@@ -228,7 +228,7 @@ impl Socket {
         }
     }
 
-    /// Sends a close frame or, without a reason, the reply to the client's (`NOS-40`).
+    /// Sends a close frame or, without a reason, the reply to the client's (`NOS-218`).
     pub(crate) async fn close(mut self, reason: Option<CloseReason>) {
         let closing = async {
             if let Some(reason) = reason {

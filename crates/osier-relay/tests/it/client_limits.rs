@@ -76,7 +76,7 @@ fn status(outcome: Result<impl Sized, Error>) -> u16 {
     }
 }
 
-/// NOS-47: behind a trusted proxy, limits apply to each client's real address.
+/// NOS-226: behind a trusted proxy, limits apply to each client's real address.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_behind_a_proxy_are_told_apart() {
     let running = Running::start(|settings| {
@@ -101,7 +101,7 @@ async fn clients_behind_a_proxy_are_told_apart() {
     running.stop().await;
 }
 
-/// NOS-47: only configured proxies are trusted.
+/// NOS-226: only configured proxies are trusted.
 #[tokio::test(flavor = "multi_thread")]
 async fn untrusted_forwarding_headers_are_ignored() {
     let running = Running::start(|settings| {
@@ -116,7 +116,7 @@ async fn untrusted_forwarding_headers_are_ignored() {
     running.stop().await;
 }
 
-/// NOS-40: `AUTH` is verified before the next message is handled.
+/// NOS-220: `AUTH` is verified before the next message is handled.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_can_follow_an_auth_at_once() {
     let running = Running::start(|_| {}).await;

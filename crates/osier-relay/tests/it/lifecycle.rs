@@ -119,7 +119,7 @@ async fn shutdown_sends_a_close_frame() {
     again.expect("nothing holds the store").shutdown().await;
 }
 
-/// NOS-40: a close frame is answered with a close frame.
+/// NOS-218: a close frame is answered with a close frame.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_closes_gets_an_answer() {
     let running = Running::start(|_| {}).await;

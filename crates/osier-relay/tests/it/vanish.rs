@@ -5,7 +5,7 @@ use osier_relay::Network;
 
 use crate::support::{Running, ask};
 
-/// NOS-27, NOS-60.
+/// NOS-207, NOS-229.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_to_vanish_may_name_the_plain_url() {
     let running = Running::start(|settings| {
@@ -31,7 +31,7 @@ async fn a_request_to_vanish_may_name_the_plain_url() {
     running.stop().await;
 }
 
-/// NOS-47: publishing cannot use up the quota for removals, which is itself bounded.
+/// NOS-225: publishing cannot use up the quota for removals, which is itself bounded.
 #[tokio::test(flavor = "multi_thread")]
 async fn removals_have_their_own_address_quota() {
     let running = Running::start(|settings| {

@@ -134,7 +134,7 @@ pub(crate) fn rebuild_author(
     Ok(true)
 }
 
-/// Links to removed entries become holes, as on a node that never had them (`STO-2`).
+/// Links to removed entries become holes, as on a node that never had them (`STO-202`).
 fn open_holes(topic: &mut TopicTxn<'_, '_>, removed: &BTreeSet<EntryHash>) -> Result<()> {
     let mut missing = Missing::default();
     for row in topic.tables.log.scan(key::prefix(topic.no))? {

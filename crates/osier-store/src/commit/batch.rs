@@ -206,7 +206,7 @@ pub enum InsertOutcome {
     New(Lsn),
     /// Already stored, or repeated within the batch.
     Duplicate,
-    /// Below the floor of a replay node and not the tip of its author: not stored (`STO-12`).
+    /// Below the floor of a replay node and not the tip of its author: not stored (`STO-222`).
     BelowFloor,
     /// Its author lacks write access: quarantined or dropped (`ENT-40`).
     Withheld,

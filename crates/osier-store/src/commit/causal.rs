@@ -1,5 +1,5 @@
-//! Topological order within a transaction: an entry follows the entries that it links to (`STO-2`).
-//! Otherwise batch order is kept.
+//! Topological order within a transaction: an entry follows the entries that it links to
+//! (`STO-201`). Otherwise batch order is kept.
 
 use osier_core::{Entry, Verified};
 
@@ -85,7 +85,7 @@ mod tests {
             ..ProptestConfig::default()
         })]
 
-        /// Authors who depend on each other, in any order.
+        /// Authors who depend on each other, in any order (`STO-201`).
         #[test]
         fn every_entry_follows_its_links(keys in prop::collection::vec(any::<u32>(), 40)) {
             let mut chains: Vec<_> = (1..=4).map(Chain::new).collect();

@@ -1,5 +1,5 @@
-//! The free-space check (`STO-8`). Running out of space mid-write closes the store, so commits are
-//! refused before that can happen.
+//! The free-space check (`STO-204`). Running out of space mid-write closes the store, so commits
+//! are refused before that can happen.
 
 use std::path::Path;
 

@@ -4,8 +4,8 @@
 //! | --- | --- |
 //! | 1 | The file is self-contained. |
 //! | 2 | No release has written it, and it is refused. |
-//! | 3 | Format 1 with a write-ahead log in use. Releases that would overlook the log refuse it (`STO-23`). |
-//! | 4 | The file may have stubs (`TIE-1`), with or without a write-ahead log. |
+//! | 3 | Format 1 with a write-ahead log in use. Releases without one refuse it (`STO-216`). |
+//! | 4 | The file may have stubs (`TIE-201`), with or without a write-ahead log. |
 //!
 //! Any other migration must first copy the file.
 

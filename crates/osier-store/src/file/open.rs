@@ -150,6 +150,7 @@ impl StoreOptions {
         Ok(made)
     }
 
+    /// Checks the format and recovers, without reading the history (`STO-207`).
     fn finish(
         self,
         (db, write_behind): (Database, Arc<WriteBehind>),

@@ -1,7 +1,7 @@
 //! Holes: missing entries that a stored entry links to as `prev` or `dep` (`STO-2`).
 //!
 //! Rows are reference-counted. An entry known to be below a replay node's floor keeps its row as a
-//! *boundary*, which does not count as a hole.
+//! *boundary*, which does not count as a hole (`STO-223`).
 
 use std::collections::{BTreeMap, BTreeSet};
 

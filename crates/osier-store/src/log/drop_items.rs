@@ -1,4 +1,4 @@
-//! Drops item bodies from the log, keeping their hashes and the reason (`STO-2`).
+//! Drops item bodies from the log, keeping their hashes and the reason (`STO-203`).
 
 use std::{collections::BTreeMap, sync::atomic::Ordering};
 
@@ -125,8 +125,8 @@ mod tests {
         dropped.unwrap()
     }
 
-    /// STO-2: inline and external bytes are removed, nothing else changes, and receiving the entry
-    /// again does not restore them.
+    /// STO-203: inline and external bytes are removed, nothing else changes, and receiving the
+    /// entry again does not restore them.
     #[test]
     fn dropping_an_item_removes_only_its_bytes() {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();

@@ -1,5 +1,5 @@
 //! The integrity check: re-authenticates every entry and recomputes every derived table from the
-//! log (`STO-7`).
+//! log (`STO-209`).
 
 mod acl;
 mod author;

@@ -1,4 +1,4 @@
-//! Removes a topic in steps, so that a long history does not block other commits (`STO-8`).
+//! Removes a topic in steps, so that a long history does not block other commits (`STO-206`).
 //!
 //! The first step unregisters the topic's number; rejoining assigns a new one. Later steps delete
 //! the rows. After a crash, [`Store::clear_removed`] finishes the job.

@@ -1,4 +1,4 @@
-//! Offline maintenance: restore and compaction (`STO-7`).
+//! Offline maintenance: restore and compaction (`STO-210`, `STO-211`).
 
 use std::{
     fs,

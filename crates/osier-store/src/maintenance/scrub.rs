@@ -52,7 +52,7 @@ impl Store {
     }
 
     /// Whether deleted text may have reached free pages since the last call, or in an earlier run
-    /// that crashed. If so, [`Store::scrub`] has work.
+    /// that crashed (`STO-220`). If so, [`Store::scrub`] has work.
     pub fn take_scrub_flag(&self) -> bool {
         self.inner.scrub_flag.swap(false, Ordering::SeqCst)
     }

@@ -1,4 +1,5 @@
-//! Lets a replay node that pruned before it had a bucket accept its older history again (`TIE-3`).
+//! Lets a replay node that pruned before it had a bucket accept its older history again
+//! (`TIE-206`).
 
 use std::collections::BTreeSet;
 

@@ -24,7 +24,8 @@ pub trait OffloadStorage: Send + Sync {
     /// Precedes the other calls, which must not use the store.
     fn connect(&self, store: &Store, id: TopicId, topic: TopicNo) -> bool;
 
-    /// The entry if it was read lately. Never waits: a miss has it fetched for the next attempt.
+    /// The entry if it was read lately (`TIE-203`). Never waits: a miss has it fetched for the next
+    /// attempt.
     fn cached(&self, topic: TopicNo, key: &OrderKey) -> Option<Arc<Verified<Entry>>>;
 
     /// The entry with this time and hash, or `None` if the bucket has lost it. May wait for a few

@@ -1,4 +1,4 @@
-//! The log row of an offloaded entry (`TIE-1`).
+//! The log row of an offloaded entry (`TIE-201`).
 //!
 //! ```text
 //! 1   version, 2

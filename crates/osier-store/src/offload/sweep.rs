@@ -53,7 +53,7 @@ impl Sweep {
         self.after >= self.due
     }
 
-    /// Waiting for a bucket that fails would only stop the topic.
+    /// Waiting for a bucket that fails would only stop the topic (`TIE-202`).
     pub(super) fn is_backlogged(&self) -> bool {
         let backlog = self.due.get().saturating_sub(self.after.get());
         let is_offloading = self.retention != Retention::All;

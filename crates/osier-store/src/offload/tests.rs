@@ -96,7 +96,7 @@ fn entries_leave_the_disk_only_if_the_bucket_returns_them() {
     assert_clean(&store);
 }
 
-/// TIE-1
+/// TIE-201
 #[test]
 fn a_stub_has_the_specified_bytes() {
     let row = [
@@ -112,7 +112,7 @@ fn a_stub_has_the_specified_bytes() {
     assert!(Stub::decode(&row[..row.len() - 1]).is_err());
 }
 
-/// TIE-2
+/// TIE-2, TIE-203
 #[test]
 fn an_outage_fails_reads_but_not_writes_and_is_no_loss() {
     let entries = history();
@@ -159,7 +159,7 @@ fn dropped_items_return_neither_from_the_bucket_nor_with_a_recall() {
     assert_clean(&store);
 }
 
-/// TIE-2
+/// TIE-203
 #[test]
 fn a_revocation_needs_no_bucket() {
     let store = replay_store(Writing::Granted, &history());
@@ -189,7 +189,7 @@ fn a_revocation_needs_no_bucket() {
     assert!(apply(3, Control::Grant { node, rank, role }).missed);
 }
 
-/// TIE-3
+/// TIE-206
 #[test]
 fn a_replay_node_that_gains_a_bucket_can_take_its_history_back() {
     let entries = history();
@@ -220,7 +220,7 @@ fn a_replay_node_that_gains_a_bucket_can_take_its_history_back() {
     assert_clean(&store);
 }
 
-/// TIE-2
+/// TIE-203
 #[test]
 fn a_write_reads_only_the_offloaded_entries_that_were_fetched_before() {
     let entries = history();
@@ -242,7 +242,7 @@ fn a_write_reads_only_the_offloaded_entries_that_were_fetched_before() {
     assert_eq!(rows.unwrap().rows.iter().filter(is_offloaded).count(), 25);
 }
 
-/// TIE-1
+/// TIE-202
 #[test]
 fn a_backlog_holds_up_its_own_topic_and_only_while_the_bucket_works() {
     let mut chain = Chain::new(1);
@@ -284,7 +284,7 @@ fn a_recall_restores_the_available_entries_and_waits_for_the_rest() {
     );
 }
 
-/// TIE-3
+/// TIE-206
 #[test]
 fn a_floor_is_lifted_below_offloaded_entries() {
     let entries = history();

@@ -1,4 +1,6 @@
-//! Decides which entries of a batch a ring accepts (`STO-12`).
+//! Decides which entries of a batch a ring accepts (`STO-222`).
+//!
+//! The node dates its own new entries so that they are not below the floor (`STO-224`).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Chooses a ring's floor (`STO-12`).
+//! Chooses a ring's floor (`STO-221`).
 //!
 //! A floor is always the start of a millisecond. Entries within one are ordered by hash, so a floor
 //! between them would keep arbitrary pieces of each chain.

@@ -208,7 +208,7 @@ fn a_projection_sees_stored_and_dropped_entries() {
     assert_eq!(*seen.dropped.lock().unwrap(), [1, 2, 3].map(Lsn::new));
 }
 
-/// `check` finds each kind of damage (`STO-7`).
+/// `check` finds each kind of damage (`STO-209`).
 #[test]
 fn check_finds_altered_rows() {
     type Damage = fn(&mut Tables<'_>);

@@ -27,7 +27,7 @@ fn count(store: &Store) -> u64 {
     store.snapshot(topic()).unwrap().summary().set.count()
 }
 
-/// STO-8.
+/// STO-204.
 #[test]
 fn a_nearly_full_disk_refuses_commits_but_allows_reads() {
     let folder = tempfile::tempdir().unwrap();
@@ -46,7 +46,7 @@ fn a_nearly_full_disk_refuses_commits_but_allows_reads() {
     assert!(store.remove_topic(topic()).unwrap(), "room can be made");
 }
 
-/// Later callers see the original failure.
+/// Later callers see the original failure (`STO-205`).
 #[test]
 fn a_failed_store_reports_the_original_failure() {
     let disk = SimDisk::new();

@@ -33,6 +33,7 @@ fn refused(path: &Path) -> StoreError {
     error
 }
 
+/// STO-208.
 #[test]
 fn a_store_keeps_its_id_and_its_entries() {
     let folder = tempfile::tempdir().unwrap();
@@ -51,6 +52,7 @@ fn a_store_keeps_its_id_and_its_entries() {
     }
 }
 
+/// STO-211.
 #[test]
 fn a_second_open_reports_the_lock() {
     let folder = tempfile::tempdir().unwrap();

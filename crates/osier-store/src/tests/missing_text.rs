@@ -295,7 +295,7 @@ fn a_full_copy_fills_an_entry_whose_bucket_lacks_the_text_too() {
     assert_eq!(stored(&store, &entries[0]), Some(entries[0].to_wire()));
 }
 
-/// `STO-7`.
+/// `STO-209`.
 #[test]
 fn check_finds_a_wrong_list() {
     for lsn in [1, 9] {
@@ -311,6 +311,7 @@ fn check_finds_a_wrong_list() {
     }
 }
 
+/// STO-207.
 #[test]
 fn the_log_of_an_older_release_is_scanned_once() {
     let folder = tempfile::tempdir().unwrap();

@@ -156,6 +156,7 @@ fn a_removed_topic_leaves_neither_ledger_nor_loss() {
     assert_eq!(left, TopicNotes::default());
 }
 
+/// STO-212.
 #[test]
 fn a_backup_keeps_the_ledger_and_the_port_and_is_a_loss() {
     let folder = tempfile::tempdir().unwrap();
@@ -176,7 +177,8 @@ fn a_backup_keeps_the_ledger_and_the_port_and_is_a_loss() {
     }
 }
 
-/// `STO-23`: the write-ahead log has no record for a ledger, which older releases could not replay.
+/// `STO-218`: the write-ahead log has no record for a ledger, which older releases could not
+/// replay.
 #[test]
 fn a_ledger_is_durable_with_its_entries_but_never_logged() {
     let disk = SimDisk::new();

@@ -66,6 +66,7 @@ proptest! {
         prop_assert_eq!(report.entries, model.entries.len() as u64);
     }
 
+    /// STO-202.
     #[test]
     fn any_order_gives_the_same_state(
         steps in steps(60),

@@ -1,4 +1,4 @@
-//! Topics that are removed, step by step (`STO-8`).
+//! Topics that are removed, step by step (`STO-206`).
 
 use std::{
     sync::{Arc, Mutex, OnceLock},

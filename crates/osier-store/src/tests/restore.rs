@@ -1,4 +1,4 @@
-//! Restoring and compacting (`STO-7`).
+//! Restoring and compacting (`STO-210`, `STO-211`).
 
 use std::fs;
 

@@ -88,7 +88,7 @@ fn run(entries: &[Verified<Entry>], batches: &[Vec<Verified<Entry>>], keep: u64)
     (ring, archive)
 }
 
-/// STO-12: a clock that was years ahead prunes history but does not block later entries.
+/// STO-221: a clock that was years ahead prunes history but does not block later entries.
 #[test]
 fn retention_by_age_recovers_from_a_wrong_clock() {
     let store = ring(Retention::Within { ms: 60_000 });
@@ -190,7 +190,7 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
     clean(&ring);
 }
 
-/// `STO-12`: unreplicated entries and everything above them are kept, up to a limit.
+/// `STO-225`: unreplicated entries and everything above them are kept, up to a limit.
 #[test]
 fn unreplicated_entries_are_kept() {
     let me = chain(1, topic(), 100);
@@ -237,7 +237,7 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
     clean(&store);
 }
 
-/// `STO-12`: an isolated ring keeps a bounded number of its own entries.
+/// `STO-225`: an isolated ring keeps a bounded number of its own entries.
 #[test]
 fn unreplicated_entries_are_kept_only_up_to_a_bound() {
     let over = 500;
@@ -252,7 +252,7 @@ fn unreplicated_entries_are_kept_only_up_to_a_bound() {
     assert_eq!(held(&store, &me).len(), UNREPLICATED_KEPT_MAX);
 }
 
-/// `STO-12`: a ring keeps both tips of a fork under any batching.
+/// `STO-222`: a ring keeps both tips of a fork under any batching.
 #[test]
 fn a_fork_within_one_batch_keeps_both_tips() {
     let tips = |size: usize| {
@@ -279,7 +279,7 @@ fn a_fork_within_one_batch_keeps_both_tips() {
     assert_eq!(tips(3), [3, 4]);
 }
 
-/// An author with a wrong clock must not push honest entries out.
+/// An author with a wrong clock must not push honest entries out (`STO-221`).
 #[test]
 fn entries_from_the_future_do_not_count() {
     let ring = ring(Retention::Newest { entries: 5 });
@@ -297,7 +297,7 @@ fn entries_from_the_future_do_not_count() {
 }
 
 /// Entries of one millisecond sort by hash, so pruning only some would leave chain fragments
-/// (`STO-12`).
+/// (`STO-221`).
 #[test]
 fn a_millisecond_is_kept_or_dropped_whole() {
     for (burst, kept) in [(6, 8), (12, 2)] {
@@ -329,7 +329,7 @@ fn retention_by_age_drops_older_entries() {
 }
 
 /// A ring that was offline has a gap between an old tip and its author's later entries. The old tip
-/// is dropped in any arrival order (`STO-12`).
+/// is dropped in any arrival order (`STO-222`).
 #[test]
 fn a_superseded_tip_below_the_floor_is_removed() {
     let mut author = Chain::new(1);
@@ -366,7 +366,7 @@ fn a_superseded_tip_below_the_floor_is_removed() {
     }
 }
 
-/// A link below the floor stops being a hole once its target is rejected.
+/// A link below the floor stops being a hole once its target is rejected (`STO-223`).
 #[test]
 fn rejecting_an_entry_below_the_floor_closes_its_hole() {
     let ring = ring(Retention::Newest { entries: 2 });

@@ -203,7 +203,7 @@ fn rows() -> Value {
     })
 }
 
-/// STO-23.
+/// STO-217.
 fn wal() -> Value {
     let mut batch = Batch::new();
     batch.push(Chain::new(1).next(b"body"));

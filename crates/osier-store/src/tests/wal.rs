@@ -99,6 +99,7 @@ fn every_crash_image_has_the_acknowledged_positions() {
     }
 }
 
+/// STO-219.
 #[test]
 fn a_crash_during_replay_loses_nothing() {
     let disk = SimDisk::new();
@@ -158,6 +159,7 @@ fn an_entry_costs_one_write_and_one_sync_unless_it_evicts_another() {
     assert_ne!(cost(&disk, &store, quiet.next(b"x")), (1, 1));
 }
 
+/// STO-218.
 #[test]
 fn a_projection_that_cannot_catch_up_gets_flushes() {
     struct Plain;
@@ -206,6 +208,7 @@ fn format_of(path: &Path) -> u8 {
     meta.get(FORMAT).unwrap().unwrap().value()[3]
 }
 
+/// STO-216.
 #[test]
 fn only_a_store_that_needs_its_wal_has_format_3() {
     let folder = tempfile::tempdir().unwrap();
@@ -225,6 +228,7 @@ fn only_a_store_that_needs_its_wal_has_format_3() {
     }
 }
 
+/// STO-219.
 #[test]
 fn a_missing_foreign_or_corrupt_wal_is_refused_until_it_is_back() {
     let [folder, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
@@ -256,6 +260,7 @@ fn a_missing_foreign_or_corrupt_wal_is_refused_until_it_is_back() {
     assert_eq!(logs_at(&path), logs(&store));
 }
 
+/// STO-216.
 #[test]
 fn restore_keeps_each_wal_with_its_store() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! The bytes of the write-ahead log (`STO-23`).
+//! The bytes of the write-ahead log (`STO-217`).
 
 use osier_core::{NodeId, Note, TopicId, WireEntry, decode_canonical, encode_canonical};
 use osier_session::StoreId;
@@ -91,7 +91,7 @@ enum NoteRow {
     Peer(NodeId, Vec<u8>),
 }
 
-/// The payload for a batch, if it is small and has nothing but entries and notes.
+/// The payload for a batch, if it is small and has nothing but entries and notes (`STO-218`).
 pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
     if batch.bytes() > BATCH_BYTES_MAX || batch.topics.values().any(TopicBatch::needs_flush) {
         return None;

@@ -68,7 +68,7 @@ fn safari_15_gets_no_compression() {
     }
 }
 
-/// NOS-40.
+/// NOS-220.
 #[test]
 fn the_challenge_can_wait_until_a_request_needs_it() {
     let node = start("auth_at_once = false");
@@ -92,7 +92,7 @@ fn the_challenge_can_wait_until_a_request_needs_it() {
     writer.publish_all([&protected]);
 }
 
-/// NOS-80: Flotilla opens eleven sessions, and nostr-sdk opens one before its `AUTH`.
+/// NOS-222: Flotilla opens eleven sessions, and nostr-sdk opens one before its `AUTH`.
 #[test]
 fn many_sessions_wait_for_an_auth_on_its_way() {
     let settings = format!(
@@ -127,7 +127,7 @@ fn a_session_with_a_search_is_told_the_real_reason() {
     assert!(reason(&client.expect("NEG-ERR", "s")).contains("only REQ and COUNT"));
 }
 
-/// NOS-47. An empty `proxy_header` is the default, as in a `strfry.conf`.
+/// NOS-225, MOD-205. An empty `proxy_header` is the default, as in a `strfry.conf`.
 #[test]
 fn an_allowed_address_has_no_quota() {
     let node = start("proxies = ['127.0.0.1']\nproxy_header = ''\nevents_per_minute_per_ip = 2");

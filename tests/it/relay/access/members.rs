@@ -25,6 +25,7 @@ fn join(n: u8, code: &str) -> Event {
     event(n, now(), 28_934, &[&["-"], &["claim", code.trim()]], "")
 }
 
+/// ACC-204, ACC-206.
 #[test]
 fn users_join_by_invite_and_leave() {
     let node = start("");
@@ -125,6 +126,7 @@ fn nodes_with_the_same_key_share_members() {
     member.publish_all([&note(1, 2, "")]);
 }
 
+/// ACC-205.
 #[test]
 fn an_invite_ends_when_it_is_revoked_or_its_sponsor_is_out() {
     let settings = format!("{CLOSED}invite = 'members'");

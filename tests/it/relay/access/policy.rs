@@ -38,7 +38,7 @@ fn only_the_chosen_audience_may_write() {
     );
 }
 
-/// ACC-1
+/// ACC-201
 #[test]
 fn a_former_user_cannot_pass_the_limit_by_backdating() {
     let node = start("");
@@ -62,6 +62,7 @@ fn allowed_kinds_count_as_restricted_writes() {
     assert_eq!(document(&node)["limitation"]["restricted_writes"], true);
 }
 
+/// ACC-202.
 #[test]
 fn only_the_chosen_audience_may_read() {
     let listed = |n| format!("read = 'listed'\nlisted_keys = ['{}']\n", pubkey(n));

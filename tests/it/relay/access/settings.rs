@@ -65,7 +65,7 @@ fn a_reload_reports_changes_and_is_all_or_nothing() {
     );
 }
 
-/// NOS-47.
+/// NOS-224.
 #[test]
 fn advertised_limits_are_the_enforced_ones() {
     let limits = [

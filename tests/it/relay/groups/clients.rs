@@ -31,7 +31,7 @@ fn flotilla_edits_and_deletes_a_room() {
     assert_eq!(found(&mut visitor, &deletions).len(), 1);
 }
 
-/// GRP-2, GRP-3, GRP-5.
+/// GRP-2, GRP-203, GRP-5, GRP-203.
 #[test]
 fn a_private_group_of_0xchat_takes_no_strangers_posts() {
     let node = start(Folder::new());
@@ -68,7 +68,7 @@ fn chachi_revokes_an_invite_without_publishing_it() {
     assert!(found(&mut login(&node, MEMBER), &revocations).is_empty());
 }
 
-/// GRP-3, GRP-4.
+/// GRP-208, GRP-209.
 #[test]
 fn a_removed_member_is_told_and_cannot_return_with_an_old_invite() {
     let node = start(Folder::new());

@@ -97,7 +97,8 @@ fn any_of_three_nodes_takes_requests_and_a_removed_member_reads_on_none() {
     );
 }
 
-/// The second node is behind, and a removed member sends it the request that once added him.
+/// The second node is behind, and a removed member sends it the request that once added him
+/// (`GRP-211`).
 #[test]
 fn without_the_deciding_node_changes_are_refused_and_messages_are_not() {
     let first = start(Folder::new());
@@ -129,7 +130,7 @@ fn without_the_deciding_node_changes_are_refused_and_messages_are_not() {
     }
 }
 
-/// GRP-1, GRP-5, GRP-6: the old deciding node goes on for a while without knowing of the new one.
+/// GRP-202, GRP-5, GRP-6: the old deciding node goes on for a while without knowing of the new one.
 #[test]
 fn after_a_takeover_the_more_private_reading_wins() {
     const OUSTED: u8 = 4;
@@ -194,7 +195,7 @@ fn after_a_takeover_the_more_private_reading_wins() {
     );
 }
 
-/// GRP-7: the request waits in the socket of the suspended node.
+/// GRP-211: the request waits in the socket of the suspended node.
 #[test]
 fn a_request_that_was_refused_does_not_act_later() {
     let first = start(Folder::new());
@@ -214,7 +215,7 @@ fn a_request_that_was_refused_does_not_act_later() {
     );
 }
 
-/// GRP-4.
+/// GRP-206.
 #[test]
 fn requests_that_came_through_a_node_without_groups_are_not_served() {
     let host = start(Folder::new());
@@ -238,7 +239,7 @@ fn requests_that_came_through_a_node_without_groups_are_not_served() {
     });
 }
 
-/// GRP-1: the second node stays on the older release.
+/// GRP-202: the second node stays on the older release.
 #[test]
 fn groups_of_an_older_release_keep_working() {
     let release = Program::released_with_buckets();

@@ -171,6 +171,7 @@ fn adding_private_events_changes_no_answer_to_an_outsider() {
     );
 }
 
+/// NOS-241.
 #[test]
 fn a_push_sends_private_groups_only_when_asked() {
     let node = start(Folder::new());
@@ -207,7 +208,7 @@ fn a_push_sends_private_groups_only_when_asked() {
     );
 }
 
-/// GRP-2.
+/// GRP-204.
 #[test]
 fn a_private_message_is_reposted_only_in_its_group() {
     let node = start(Folder::new());

@@ -1,4 +1,4 @@
-//! The manifest that a lookup goes by, and when to fetch it again.
+//! The manifest that a lookup goes by, and when to fetch it again (`TIE-204`).
 
 use std::{sync::Arc, time::Duration};
 

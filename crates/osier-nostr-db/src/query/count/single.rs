@@ -189,7 +189,7 @@ impl Tally {
         Ok(())
     }
 
-    /// Charges for loading an event only for its signer (`NOS-60`). Over the limit, the count
+    /// Charges for loading an event only for its signer (`NOS-231`). Over the limit, the count
     /// continues without a sketch.
     fn charge_signer(&mut self, read_max: u64) {
         self.signers += u64::from(self.sketch.is_some());

@@ -1,4 +1,4 @@
-//! Sends requests to the deciding node, and answers those of other nodes (`GRP-7`).
+//! Sends requests to the deciding node, and answers those of other nodes (`GRP-211`).
 
 use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc};
 

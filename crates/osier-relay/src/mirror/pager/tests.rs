@@ -107,7 +107,7 @@ fn paging_reads_every_event_at_any_page_size() {
     }
 }
 
-/// NOS-72: a second with more events than a page is never reported as complete, whatever the page
+/// NOS-244: a second with more events than a page is never reported as complete, whatever the page
 /// cap and wherever that second lies.
 #[test]
 fn a_dense_second_is_skipped_and_reported() {
@@ -200,7 +200,7 @@ fn hints_end_paging() {
     assert_eq!(pager.incomplete(), Some(DENSE));
 }
 
-/// NOS-72: the oldest event of an unsorted page proves nothing, unless the page is complete.
+/// NOS-244: the oldest event of an unsorted page proves nothing, unless the page is complete.
 #[test]
 fn unsorted_pages_cover_nothing() {
     for (count, incomplete) in [(3, None), (30, Some(UNSORTED))] {

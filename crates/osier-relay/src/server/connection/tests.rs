@@ -40,7 +40,7 @@ fn gets_ticks(handle: &ConnectionHandle) -> bool {
         .any(|event| matches!(event, ConnectionEvent::Tick))
 }
 
-/// NOS-47: a read is released when it is answered or closed, and the subscriptions when the client
+/// NOS-217: a read is released when it is answered or closed, and the subscriptions when the client
 /// leaves. The tests of `query::scan` show that a released read stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn ended_requests_release_their_reads_and_subscriptions() {

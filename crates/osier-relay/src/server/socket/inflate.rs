@@ -1,4 +1,4 @@
-//! Decompresses incoming messages (RFC 7692, section 7.2.2).
+//! Decompresses incoming messages (RFC 7692, section 7.2.2; `NOS-223`).
 
 use std::{cell::RefCell, io};
 

@@ -138,7 +138,7 @@ fn messages_survive_any_split_of_the_input() {
     }
 }
 
-/// NOS-41.
+/// NOS-223.
 #[test]
 fn invalid_compression_closes_the_connection() {
     use CloseReason::{NotDeflate, NotUtf8, Protocol};

@@ -91,7 +91,7 @@ fn pages_of_snapshots_and_of_later_writes_are_spared() {
     assert!(db.check_integrity().unwrap());
 }
 
-/// STO-25: a snapshot defeats every scrub until the store closes.
+/// STO-220: a snapshot defeats every scrub until the store closes.
 #[test]
 fn closing_clears_what_a_snapshot_kept() {
     let folder = tempfile::tempdir().unwrap();
@@ -107,7 +107,7 @@ fn closing_clears_what_a_snapshot_kept() {
     assert!(!open(folder.path()).take_scrub_flag());
 }
 
-/// STO-25
+/// STO-220
 #[test]
 fn a_crash_does_not_cancel_a_scrub() {
     let folder = tempfile::tempdir().unwrap();
