@@ -37,8 +37,8 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// Whether two checkpoints of one store come from different copies of it. A later run of the
-    /// same copy would have begun with all that the earlier one had.
+    /// Whether two checkpoints of one store come from different copies of it (`CMP-208`). A later
+    /// run of the same copy would have begun with all that the earlier one had.
     pub fn diverges_from(&self, other: &Self) -> bool {
         self.run != other.run
             && self.run_start < other.version.position

@@ -76,6 +76,7 @@ pub fn decode_canonical<T: Serialize + DeserializeOwned>(
 mod tests {
     use super::*;
 
+    /// `ENV-2`.
     #[test]
     fn long_varint_and_trailing_bytes_are_refused() {
         assert_eq!(decode_canonical::<u64>("n", &[5], 10), Ok(5));

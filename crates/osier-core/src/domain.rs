@@ -1,4 +1,4 @@
-//! Domain separation: every hash and signature has a context of its own (`ENV-2`).
+//! Domain separation: every hash and signature has a context of its own (`ENV-202`).
 
 use std::sync::OnceLock;
 

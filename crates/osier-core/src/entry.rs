@@ -89,7 +89,7 @@ impl SignedEntry {
         self.0.size()
     }
 
-    /// Verifies the entry's own signature strictly (`ENT-1`).
+    /// Verifies the entry's own signature strictly (`ENV-3`).
     pub(crate) fn check_signature(&self, keys: &mut KeyCache) -> Result<(), SignatureInvalid> {
         let author = self.0.header().author;
         let bytes = self.0.header_bytes();
@@ -183,7 +183,7 @@ impl Entry {
         self.items().iter().all(|item| item.bytes().is_some())
     }
 
-    /// The key in range order, with the time clamped to [`OrderKey::TIME_MAX`] (`ENT-14`).
+    /// The key in range order, with the time clamped to [`OrderKey::TIME_MAX`] (`ENT-205`).
     pub fn order_key(&self) -> OrderKey {
         OrderKey {
             time: self.0.header.time.min(OrderKey::TIME_MAX),
@@ -206,7 +206,7 @@ impl Entry {
         }
     }
 
-    /// Like [`Self::to_wire`], with the items of these numbers dropped.
+    /// Like [`Self::to_wire`], with the items of these numbers dropped (`ENT-202`).
     #[doc(hidden)]
     pub fn to_wire_without(&self, gone: &BTreeMap<u16, DropReason>) -> WireEntry {
         let mut wire = self.to_wire();

@@ -1,4 +1,4 @@
-//! `Signed<T>` has no payload accessor; only verifying it yields a `Verified<T>` (`ENV-3`).
+//! `Signed<T>` has no payload accessor; only verifying it yields a `Verified<T>` (`ENV-203`).
 
 use std::{collections::BTreeMap, fmt, marker::PhantomData, ops::Deref};
 
@@ -84,7 +84,7 @@ impl fmt::Debug for NodeSecret {
     }
 }
 
-/// The message to sign: the context, then BLAKE3 of the bytes (`ENV-2`).
+/// The message to sign: the context, then BLAKE3 of the bytes (`ENV-3`).
 fn signed_message(domain: Domain, bytes: &[u8]) -> Vec<u8> {
     let mut message = domain.context().as_bytes().to_vec();
     message.extend_from_slice(blake3::hash(bytes).as_bytes());

@@ -7,7 +7,7 @@ use crate::{
     id::{EntryHash, NodeId},
 };
 
-/// Proof that an author wrote two entries with one seq. Both are held.
+/// Proof that an author wrote two entries with one seq (`ENT-204`). Both are held.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct ForkProof {
     /// The author of both entries.

@@ -95,7 +95,7 @@ macro_rules! id {
 }
 
 id!(
-    /// Identifies a topic (`ENT-22`). Derived from its owner, secret and name.
+    /// Identifies a topic (`ENT-206`). Derived from its owner, secret and name.
     TopicId,
     32
 );
@@ -148,7 +148,7 @@ impl EntryHash {
 }
 
 impl NodeId {
-    /// The owner of a public topic: nobody (`ENT-22`).
+    /// The owner of a public topic: nobody (`ENT-206`).
     pub const NOBODY: Self = Self([0; 32]);
 }
 

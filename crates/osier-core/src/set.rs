@@ -94,7 +94,7 @@ impl FromIterator<EntryHash> for SetSum {
     }
 }
 
-/// An entry's key in range order: its timestamp, then its hash (`ENT-14`).
+/// An entry's key in range order: its timestamp, then its hash (`ENT-205`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[deny(missing_docs)]
 pub struct OrderKey {

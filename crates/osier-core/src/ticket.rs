@@ -37,7 +37,7 @@ impl TopicSecret {
         &self.0
     }
 
-    /// The secret of a public topic: everybody can derive it from the name (`ENT-22`).
+    /// The secret of a public topic: everybody can derive it from the name (`ENT-206`).
     pub fn public(name: &str) -> Self {
         Self(Domain::PublicTopic.hash(&[name.as_bytes()]))
     }
@@ -69,7 +69,7 @@ impl TopicKeys {
         Self::of(Writing::Open, owner, secret, name)
     }
 
-    /// Derives a topic's keys (`ENT-40`). `writing` is part of the topic's identity.
+    /// Derives a topic's keys (`ENT-206`). `writing` is part of the topic's identity.
     pub fn of(writing: Writing, owner: NodeId, secret: &TopicSecret, name: &str) -> Self {
         let secret_hash = blake3::hash(secret.as_bytes());
         let domain = match writing {
@@ -292,6 +292,7 @@ impl fmt::Display for Ticket {
 impl FromStr for Ticket {
     type Err = TicketInvalid;
 
+    /// Reads a pasted ticket, ignoring case and the characters that mail inserts (`ENT-207`).
     fn from_str(text: &str) -> Result<Self, TicketInvalid> {
         // Mail wraps long lines, quotes them with `>` and marks soft breaks with `=`.
         let text = text.replace(|c: char| c.is_whitespace() || c == '>' || c == '=', "");

@@ -74,7 +74,7 @@ impl Instant {
     }
 }
 
-/// Unix time in milliseconds, for display and range order; never for validity or trust (`ENT-1`).
+/// Unix time in milliseconds, for display and range order; never for validity or trust (`ENT-201`).
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]

@@ -60,7 +60,7 @@ pub enum WriteAccess {
     UpTo(Option<(Seq, EntryHash)>),
 }
 
-/// A cursor that walks back along the chain that a revocation preserves (`ENT-40`). It points at
+/// A cursor that walks back along the chain that a revocation preserves (`ENT-210`). It points at
 /// the latest missing entry. Earlier entries count until they can be told apart from forks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RevocationPoint {
@@ -113,6 +113,7 @@ mod tests {
     use super::*;
     use crate::testing::Chain;
 
+    /// `ENT-210`.
     #[test]
     fn a_revocation_follows_the_chain_and_rejects_forks() {
         let mut chain = Chain::new(1);

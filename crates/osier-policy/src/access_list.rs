@@ -1,4 +1,4 @@
-//! The combined effect of the owner's control records, independent of arrival order (`ENT-33`).
+//! The combined effect of the owner's control records, independent of arrival order (`ENT-208`).
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::{
 /// A record's position in the owner's chain. The later record wins.
 type Position = (Seq, EntryHash);
 
-/// Current grants, buckets and manifest (`ENT-33`). Pass in only the owner's records.
+/// Current grants, buckets and manifest (`ENT-208`). Pass in only the owner's records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessList {
     /// The latest record for each node; `None` is a revocation.
@@ -23,7 +23,7 @@ pub struct AccessList {
 }
 
 impl AccessList {
-    /// Rebuilds the list from stored control entries, skipping any that do not parse.
+    /// Rebuilds the list from stored control entries, skipping any that do not parse (`ENT-209`).
     pub fn read<'a>(kept: impl IntoIterator<Item = (Seq, EntryHash, &'a [u8])>) -> Self {
         let mut list = Self::default();
         for (seq, hash, item) in kept {
@@ -67,7 +67,7 @@ impl AccessList {
         newer
     }
 
-    /// The granted nodes, ordered by id (`ENT-33`).
+    /// The granted nodes, ordered by id (`ENT-208`).
     pub fn grants(&self) -> impl Iterator<Item = (NodeId, Standing)> + '_ {
         let standings = self.standings.iter();
         standings.filter_map(|(node, (_, standing))| Some((*node, (*standing)?)))
@@ -153,7 +153,7 @@ mod tests {
         list
     }
 
-    /// `ENT-33`: the order of records does not matter.
+    /// `ENT-208`: the order of records does not matter.
     #[test]
     fn records_apply_in_any_order() {
         let said = vec![

@@ -4,7 +4,7 @@ use osier_core::{Duration, Instant};
 
 use crate::limit;
 
-/// Exponential backoff for one provider (`POL-17`).
+/// Exponential backoff for one provider (`POL-219`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Backoff {
     failures: u32,
@@ -63,7 +63,7 @@ mod tests {
         at.since(now).as_millis()
     }
 
-    /// `POL-17`: doubles, and is capped.
+    /// `POL-219`: doubles, and is capped.
     #[test]
     fn wait_doubles_up_to_a_minute() {
         let mut backoff = Backoff::default();
@@ -77,7 +77,7 @@ mod tests {
         }
     }
 
-    /// `POL-17`: between half of the wait and all of it, and both ends are met.
+    /// `POL-219`: between half of the wait and all of it, and both ends are met.
     #[test]
     fn jitter_spreads_over_the_upper_half() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
@@ -91,7 +91,7 @@ mod tests {
         assert_eq!(start_jitter(most), limit::START_JITTER_MAX);
     }
 
-    /// `POL-17`: the provider's own pacing is a floor, with jitter on top, and is itself capped.
+    /// `POL-219`: the provider's own pacing is a floor, with jitter on top, and is itself capped.
     #[test]
     fn retry_after_is_honoured() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
@@ -110,7 +110,7 @@ mod tests {
         );
     }
 
-    /// `POL-17`: only a stable minute starts it afresh, however often the link was up before.
+    /// `POL-219`: only a stable minute starts it afresh, however often the link was up before.
     #[test]
     fn only_a_stable_minute_resets() {
         let mut backoff = Backoff::default();

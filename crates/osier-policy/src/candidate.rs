@@ -10,7 +10,7 @@ use crate::{
     verdict::AgreementGroup,
 };
 
-/// The number of trusted, connected providers whose outcome is still open (`POL-6`).
+/// The number of trusted, connected providers whose outcome is still open (`POL-210`).
 pub fn still_pending<P: Proof>(facts: &Facts<P>) -> u32 {
     count(&open(&candidates(facts)))
 }
@@ -49,13 +49,13 @@ pub(crate) struct Candidate<'a, P> {
 }
 
 impl<'a, P: Proof> Candidate<'a, P> {
-    /// Its proof, which only counts while it is connected (`POL-2`).
+    /// Its proof, which only counts while it is connected (`POL-202`).
     pub(crate) fn proof(&self) -> Option<&'a P> {
         self.provider.proof()
     }
 
-    /// The coverage that its proof supports (`POL-5`). Only an archive promises to keep everything,
-    /// so only an archive yields `Complete`. An incomplete archive yields `None`.
+    /// The coverage that its proof supports (`POL-208`). Only an archive promises to keep
+    /// everything, so only an archive yields `Complete`. An incomplete archive yields `None`.
     pub(crate) fn coverage(&self) -> Option<Coverage> {
         let proof = self.proof()?;
         match proof.coverage() {
@@ -69,7 +69,7 @@ impl<'a, P: Proof> Candidate<'a, P> {
         }
     }
 
-    /// Whether it may still drain by itself (`POL-6`).
+    /// Whether it may still drain by itself (`POL-209`).
     pub(crate) const fn is_open(&self) -> bool {
         self.provider.connected && self.provider.outcome.is_open()
     }
@@ -79,13 +79,13 @@ impl<'a, P: Proof> Candidate<'a, P> {
         self.proof().is_some() && self.coverage().is_none()
     }
 
-    /// Whether it counts towards the size of a majority (`POL-17`). Silent providers do not.
+    /// Whether it counts towards the size of a majority (`POL-216`). Silent providers do not.
     pub(crate) const fn has_vote(&self) -> bool {
         self.provider.connected && !matches!(self.provider.outcome, Outcome::Silent { .. })
     }
 }
 
-/// Every trusted provider, best first: by rank, then role, then node id (`POL-17`).
+/// Every trusted provider, best first: by rank, then role, then node id (`POL-201`).
 pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
     let trusted = facts.providers.iter().filter_map(|(node, provider)| {
         Some(Candidate {
@@ -133,7 +133,7 @@ pub(crate) fn open<'a, P: Proof + 'a>(
         .collect()
 }
 
-/// The drained candidate that reaches back furthest; ties go to the best (`POL-6`).
+/// The drained candidate that reaches back furthest; ties go to the best (`POL-209`).
 pub(crate) fn deepest<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Option<&'a Candidate<'a, P>> {
@@ -143,7 +143,7 @@ pub(crate) fn deepest<'a, P: Proof + 'a>(
         .min_by_key(|candidate| candidate.coverage()?.floor())
 }
 
-/// Groups drained candidates by state hash, keeping the best first (`POL-6`).
+/// Groups drained candidates by state hash, keeping the best first (`POL-209`).
 pub(crate) fn groups_by_state<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<AgreementGroup> {

@@ -1,4 +1,4 @@
-//! Deadlines for slow and silent providers, and for finding one (`POL-17`).
+//! Deadlines for slow and silent providers, and for finding one (`POL-214`, `POL-215`).
 
 use osier_core::{Duration, Instant};
 
@@ -15,7 +15,7 @@ pub const HEDGE_AFTER_START: Duration = Duration::from_secs(1);
 /// How long to wait for a trusted provider. "None found" must not precede "silent".
 pub const NO_PROVIDER_AFTER: Duration = Duration::from_secs(5);
 
-/// How long an untrusted provider's evidence is kept in case its grant arrives (`POL-2`).
+/// How long an untrusted provider's evidence is kept in case its grant arrives (`POL-203`).
 pub const UNTRUSTED_MARKER_TTL: Duration = Duration::from_secs(60);
 
 const _: () = assert!(HEDGE_AFTER_PROGRESS.as_nanos() < SILENT_AFTER.as_nanos());
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
     use crate::testing::at_ms;
 
-    /// `POL-17`: only five seconds without progress are a failure, however late they come.
+    /// `POL-215`: only five seconds without progress are a failure, however late they come.
     #[test]
     fn silence_is_five_seconds_after_the_last_progress() {
         for (progress, silent) in [(0, 5_000), (4_400, 9_400), (60_000, 65_000)] {
@@ -52,7 +52,7 @@ mod tests {
         }
     }
 
-    /// `POL-17`: whichever is later.
+    /// `POL-218`: whichever is later.
     #[test]
     fn a_hedge_is_the_later_of_both() {
         let table = [(0, 0, 1_000), (0, 500, 1_000), (0, 501, 1_001)];

@@ -67,7 +67,7 @@ pub enum Contiguous {
 }
 
 impl Contiguous {
-    /// Whether `coverage` connects to the local history without a gap (`POL-6`).
+    /// Whether `coverage` connects to the local history without a gap (`POL-209`).
     pub fn is_reached_by(&self, coverage: &Coverage) -> bool {
         match (coverage, self) {
             (Coverage::Complete, _) | (_, Self::Nothing) => true,
@@ -76,7 +76,7 @@ impl Contiguous {
     }
 }
 
-/// Whether the node is still waiting for providers to connect (`POL-17`).
+/// Whether the node is still waiting for providers to connect (`POL-214`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ProviderWait {
     /// Failure is deferred, since trusted providers may still connect.
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
     use crate::testing::at_ms;
 
-    /// `POL-17`.
+    /// `POL-214`.
     #[test]
     fn the_provider_wait_ends_after_five_seconds() {
         let start = at_ms(700);

@@ -1,5 +1,5 @@
 //! What a node knows of each archive's store: the newest checkpoint, how much of it is held here,
-//! and whether the store was seen to go away (`POL-5`).
+//! and whether the store was seen to go away (`POL-204`, `POL-205`).
 //!
 //! The caller feeds in only checkpoints of trusted archives, and of this node's earlier stores.
 //!
@@ -31,7 +31,7 @@ use crate::limit::{LEDGER_STORES_MAX, SEQUENCES_PER_RUN};
 /// The version of the stored form.
 const FORMAT: u8 = 1;
 
-/// Whether this node has all that another may hold. Worse ones sort later.
+/// Whether this node has all that another may hold (`POL-204`). Worse ones sort later.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Account {
     /// Each of its stores is covered, and is in reach or was seen to go away. A node that was never
@@ -67,7 +67,7 @@ pub struct Ledger {
     sequence: u64,
     records: BTreeMap<StoreKey, Record>,
     hints: BTreeMap<NodeId, Hint>,
-    /// The local log position up to which each source was asked for missing text (`CMP-43`).
+    /// The local log position up to which each source was asked for missing text (`CMP-209`).
     text_asked: BTreeMap<(NodeId, TextSource), u64>,
     recovery: Option<Recovery>,
     /// When a person last declared the history complete.
@@ -203,7 +203,8 @@ impl Ledger {
 
 /// Updates about the stores of other nodes.
 impl Ledger {
-    /// Remembers a checkpoint, whoever delivered it. An older one never replaces a newer.
+    /// Remembers a checkpoint, whoever delivered it (`CMP-206`). An older one never replaces a
+    /// newer.
     pub fn learn(&mut self, heard: &Heard) {
         let assigned = self.assign_store(heard);
         let is_new_copy =

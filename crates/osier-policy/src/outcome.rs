@@ -7,7 +7,7 @@ use osier_core::{Completeness, Coverage, Instant, OrderKey, SessionId, StateHash
 
 use crate::deadline::hedge_at;
 
-/// Evidence that a provider's whole snapshot is stored locally (`POL-2`).
+/// Evidence that a provider's whole snapshot is stored locally (`POL-202`).
 pub trait Proof: Clone + Debug + Eq {
     fn session(&self) -> SessionId;
 
@@ -41,19 +41,19 @@ pub enum Outcome<P> {
         /// The provider's requested retry time; `None` means "do not retry".
         retry_at: Option<Instant>,
     },
-    /// It missed its deadline (`POL-17`). A late marker still makes it `Drained`.
+    /// It missed its deadline (`POL-216`). A late marker still makes it `Drained`.
     Silent { phase: Phase },
     /// The dial or the connection failed.
     Lost,
 }
 
 impl<P> Outcome<P> {
-    /// Whether the provider may still drain without being asked again (`POL-6`).
+    /// Whether the provider may still drain without being asked again (`POL-209`).
     pub const fn is_open(&self) -> bool {
         matches!(self, Self::Unasked | Self::Streaming { .. })
     }
 
-    /// Whether the session is slow enough to ask another provider in parallel (`POL-17`).
+    /// Whether the session is slow enough to ask another provider in parallel (`POL-218`).
     pub fn is_slow(&self, now: Instant) -> bool {
         match self {
             Self::Streaming {
@@ -65,7 +65,7 @@ impl<P> Outcome<P> {
         }
     }
 
-    /// Whether it streams at a pace that would take more than an hour (`POL-17`).
+    /// Whether it streams at a pace that would take more than an hour (`POL-209`).
     pub const fn is_crawling(&self) -> bool {
         matches!(
             self,

@@ -1,4 +1,4 @@
-//! Chooses the providers to ask (`POL-17`).
+//! Chooses the providers to ask (`POL-218`).
 //!
 //! The best ranked one transfers alone, and the next steps in if it fails or is slow. The others
 //! are asked once it has drained, when they usually have nothing left to send.
@@ -108,7 +108,7 @@ pub fn wake_at<P>(facts: &Facts<P>, now: Instant) -> Option<Instant> {
     times.filter(|at| *at > now).min()
 }
 
-/// Whether a provider may be asked now (`POL-17`).
+/// Whether a provider may be asked now (`POL-219`).
 fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
     let is_paced = provider.ask_after.is_some_and(|at| at > now);
     if !provider.connected || is_paced {
@@ -122,7 +122,7 @@ fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
     }
 }
 
-/// Falls back to untrusted peers, from which a new node can learn the grants (`POL-2`). Their
+/// Falls back to untrusted peers, from which a new node can learn the grants (`POL-203`). Their
 /// entries are authenticated as usual, but their markers do not count.
 fn untrusted<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
     let untrusted = || {

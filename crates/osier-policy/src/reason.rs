@@ -8,7 +8,7 @@ use crate::{
     rule::Rule,
 };
 
-/// Why no provider can make the topic complete now (`POL-6`).
+/// Why no provider can make the topic complete now (`POL-210`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Failure {
     /// No trusted provider connected before the provider wait ended.
@@ -17,7 +17,7 @@ pub enum Failure {
     Exhausted,
 }
 
-/// Why one trusted provider did not satisfy the rule (`POL-6`). Most mirror an [`Outcome`].
+/// Why one trusted provider did not satisfy the rule (`POL-210`). Most mirror an [`Outcome`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
     /// Not connected, without a failed session.
@@ -35,13 +35,13 @@ pub enum Reason {
     Incomplete,
     /// Drained and complete as far as it knows, but another archive has announced more (`POL-5`).
     Outdone,
-    /// Drained, but there is a gap between its floor and the local history (`POL-6`).
+    /// Drained, but there is a gap between its floor and the local history (`POL-209`).
     TooShallow {
         floor: OrderKey,
     },
-    /// Drained, but too few providers agree with it (`POL-6`).
+    /// Drained, but too few providers agree with it (`POL-209`).
     NotEnough,
-    /// The rule counts only another role (`POL-6`).
+    /// The rule counts only another role (`POL-209`).
     RoleNotCounted,
 }
 

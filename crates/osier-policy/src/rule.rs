@@ -16,14 +16,15 @@ use crate::{
 /// When a topic's history is complete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Rule {
-    /// An archive has drained or, failing that, a provider that reaches back far enough (`POL-6`).
+    /// An archive has drained or, failing that, a provider that reaches back far enough
+    /// (`POL-209`).
     #[default]
     StorageFirst,
-    /// Any trusted provider has drained (`POL-6`). Fast, but coverage may be partial.
+    /// Any trusted provider has drained (`POL-209`). Fast, but coverage may be partial.
     FirstTrusted,
-    /// More than half of the connected trusted providers drained in the same state (`POL-6`).
+    /// More than half of the connected trusted providers drained in the same state (`POL-209`).
     StrictMajority,
-    /// A fixed number of providers drained in the same state (`POL-6`).
+    /// A fixed number of providers drained in the same state (`POL-209`).
     Quorum {
         /// The number of providers that must agree.
         n: NonZeroU32,
@@ -47,7 +48,7 @@ impl Rule {
         }
     }
 
-    /// Whether providers with this role count towards the rule (`POL-6`).
+    /// Whether providers with this role count towards the rule (`POL-209`).
     pub(crate) fn counts(self, role: Role) -> bool {
         match self {
             Self::Quorum { role: asked, .. } => asked.is_none_or(|asked| asked == role),
@@ -63,13 +64,13 @@ impl Rule {
         }
     }
 
-    /// Whether `agreeing` nodes in one state outvote `ahead` nodes that announced more (`POL-6`).
+    /// Whether `agreeing` nodes in one state outvote `ahead` nodes that announced more (`POL-206`).
     /// Otherwise one liar could block a topic that has a majority against it.
     pub(crate) const fn outvotes(self, agreeing: usize, ahead: usize) -> bool {
         self.requires_agreement() && agreeing > ahead
     }
 
-    /// Whether a disagreement can keep it from being satisfied (`POL-6`).
+    /// Whether a disagreement can keep it from being satisfied (`POL-209`).
     pub(crate) const fn requires_agreement(self) -> bool {
         matches!(self, Self::StrictMajority | Self::Quorum { .. })
     }
@@ -116,7 +117,8 @@ fn storage_first<'a, P: Proof + 'a>(
     }
 }
 
-/// Picks the deepest drained provider (`POL-6`). Picking the earliest would depend on event order.
+/// Picks the deepest drained provider (`POL-209`). Picking the earliest would depend on event
+/// order.
 fn first_trusted<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleResult<'a, P> {
     match candidate::deepest(candidates) {
         Some(candidate) => RuleResult::Synced(candidate),

@@ -1,4 +1,5 @@
-//! Completion of a space: the topics listed in the manifest of a control topic (`POL-6`).
+//! Completion of a space: the topics listed in the manifest of a control topic (`POL-212`,
+//! `POL-213`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,7 +73,7 @@ pub enum SpaceVerdict {
     },
 }
 
-/// Combines the states of a space's topics (`POL-6`).
+/// Combines the states of a space's topics (`POL-213`).
 pub fn space_verdict(facts: &SpaceFacts) -> SpaceVerdict {
     match facts.control {
         TopicState::Pending => return SpaceVerdict::ControlPending,
@@ -150,7 +151,7 @@ pub enum Shortfall {
     NoManifest,
 }
 
-/// The topics that keep a space from being complete, the control topic first (`POL-6`). The space
+/// The topics that keep a space from being complete, the control topic first (`POL-212`). The space
 /// is complete if there are none. A topic missing from `histories` is pending.
 pub fn space_shortfalls(
     control: TopicId,
@@ -207,7 +208,7 @@ pub enum WithdrawReason {
     ControlBehind,
 }
 
-/// Returns the change to report, if any (`POL-6`).
+/// Returns the change to report, if any (`POL-213`).
 pub fn space_change(before: &SpaceVerdict, after: &SpaceVerdict) -> Option<SpaceChange> {
     if let SpaceVerdict::Synced {
         version,

@@ -10,7 +10,7 @@ use osier_core::{NodeId, Role};
 
 use crate::{access_list::AccessList, limit};
 
-/// The trusted nodes of one topic (`POL-6`). Answers do not depend on the order of edits.
+/// The trusted nodes of one topic (`POL-2`). Answers do not depend on the order of edits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustList {
     own: BTreeMap<NodeId, LocalTrust>,
@@ -150,7 +150,7 @@ pub enum TrustSource {
     Owner,
 }
 
-/// A trusted node's rank and role (`POL-17`). Smaller is better, comparing rank first.
+/// A trusted node's rank and role (`POL-201`). Smaller is better, comparing rank first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Standing {
     /// Decides who is asked first and who wins a disagreement.

@@ -36,13 +36,13 @@ pub enum Verdict<P> {
         convergence: Convergence,
         still_pending: u32,
     },
-    /// The rule requires agreement, and the providers have finished without it (`POL-6`).
+    /// The rule requires agreement, and the providers have finished without it (`POL-210`).
     Diverged {
         /// At least two, best first.
         camps: Vec<AgreementGroup>,
         still_pending: u32,
     },
-    /// No provider is left that could satisfy the rule (`POL-6`).
+    /// No provider is left that could satisfy the rule (`POL-210`).
     Failed {
         failure: Failure,
         /// One for each trusted provider, best first.
@@ -52,7 +52,7 @@ pub enum Verdict<P> {
 }
 
 impl<P> Verdict<P> {
-    /// The number of trusted, connected providers whose outcome is open (`POL-6`).
+    /// The number of trusted, connected providers whose outcome is open (`POL-210`).
     pub const fn still_pending(&self) -> u32 {
         match self {
             Self::Pending { still_pending, .. }
@@ -74,7 +74,7 @@ pub enum Voucher<P> {
     },
 }
 
-/// Whether the drained trusted providers hold the same history (`POL-6`).
+/// Whether the drained trusted providers hold the same history (`POL-210`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Convergence {
     /// All of them do.
@@ -141,7 +141,7 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     }
 }
 
-/// Whether the voucher says "complete" although an archive has announced more (`POL-5`).
+/// Whether the voucher says "complete" although an archive has announced more (`POL-5`, `POL-206`).
 fn is_outdone<P: Proof>(
     rule: Rule,
     voucher: &Candidate<'_, P>,
@@ -184,7 +184,7 @@ fn outdone<P: Proof>(
 }
 
 /// Whether to defer failure: during the provider wait, a provider may still connect, gain trust,
-/// or finish its own sync (`POL-17`).
+/// or finish its own sync (`POL-214`).
 fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], provider_wait: ProviderWait) -> bool {
     let connected = candidates
         .iter()
@@ -244,7 +244,7 @@ fn synced<P: Proof>(
     }
 }
 
-/// Considers all drained trusted providers, even those that the rule ignores (`POL-6`).
+/// Considers all drained trusted providers, even those that the rule ignores (`POL-210`).
 fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
@@ -274,7 +274,7 @@ fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u
     failed(rule, candidates, still_pending)
 }
 
-/// Lists why each trusted provider fell short (`POL-6`).
+/// Lists why each trusted provider fell short (`POL-210`).
 fn failed<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
     let why = |candidate: &Candidate<'_, P>| {
         if rule.counts(candidate.standing.role) {

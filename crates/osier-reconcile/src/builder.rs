@@ -65,7 +65,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         self.skipping = true;
     }
 
-    /// Skips the range if the fingerprints match, and otherwise lists or splits it (`REC-1`).
+    /// Skips the range if the fingerprints match, and otherwise lists or splits it (`REC-204`).
     pub(crate) fn compare(
         &mut self,
         upper: &Bound,
@@ -85,7 +85,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         self.split(upper, ranks, self.split.buckets_for(count))
     }
 
-    /// Answers an id list with as many of our ids as fit, and returns the rank reached (`REC-1`).
+    /// Answers an id list with as many of our ids as fit, and returns the rank reached (`REC-204`).
     /// Reads only the items that it sends.
     pub(crate) fn list(&mut self, upper: &Bound, ranks: Range<u64>) -> Result<u64, S::Error> {
         let capacity = self.limit.truncate_at().saturating_sub(self.out.len()) / 32;
@@ -110,7 +110,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
     }
 
     /// Finishes a range. If the frame is now too long, rewinds to the last checkpoint, covers the
-    /// remainder with one fingerprint and breaks (`REC-1`).
+    /// remainder with one fingerprint and breaks (`REC-205`).
     pub(crate) fn close(&mut self, upper: &Bound, rank: u64) -> Result<ControlFlow<()>, S::Error> {
         if self.out.len() > self.limit.truncate_at() {
             self.out.rewind(self.kept);

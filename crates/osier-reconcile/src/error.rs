@@ -20,12 +20,12 @@ pub enum ReconcileError<E: Error + 'static> {
     Ended,
 }
 
-/// A protocol rule that a well-formed frame broke (`REC-1`).
+/// A protocol rule that a well-formed frame broke (`REC-206`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Misbehaved {
     #[error("the reply reopens a range that was settled")]
     Reopened,
-    /// Nothing was settled for [`crate::STALL_ROUNDS_MAX`] rounds. Rule REC-1.
+    /// Nothing was settled for [`crate::STALL_ROUNDS_MAX`] rounds. Rule REC-206.
     #[error("no progress in {rounds} rounds")]
     Stalled { rounds: u32 },
     #[error("more than {rounds} rounds")]

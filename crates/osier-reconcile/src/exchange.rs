@@ -188,7 +188,7 @@ impl Responder {
         self.rounds
     }
 
-    /// Answers a frame. The reply to an unsupported version is our version byte alone (`REC-1`).
+    /// Answers a frame. The reply to an unsupported version is our version byte alone (`REC-201`).
     pub fn answer<S: Storage + ?Sized>(
         &mut self,
         storage: &S,

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 /// An opaque identifier, ordered lexicographically.
 pub type Id = [u8; 32];
 
-/// A set element, ordered by time and then by id (`REC-1`).
+/// A set element, ordered by time and then by id (`REC-202`).
 ///
 /// Items at time [`u64::MAX`] are ignored: that time is reserved for [`Bound::INFINITY`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -21,7 +21,7 @@ pub struct Progress {
     pub need: Vec<Id>,
 }
 
-/// Tracks the *edge*, the start of the leftmost open range.
+/// Tracks the *edge*, the start of the leftmost open range (`REC-206`).
 ///
 /// That range is never truncated and both sides split it every round. With an honest peer the edge
 /// therefore never retreats, and advances at least every [`STALL_ROUNDS_MAX`] rounds.
@@ -133,7 +133,7 @@ impl RoundDiff {
     }
 }
 
-/// Reported ids that may come up again (`REC-1`).
+/// Reported ids that may come up again (`REC-207`).
 ///
 /// The closing fingerprint of a truncated frame also covers settled ranges, which reopens them.
 /// Ranges left of the edge never reopen, so their ids are forgotten.

@@ -5,7 +5,7 @@ use crate::{
     limit::{QUICK_BUCKET_ITEMS, QUICK_BUCKETS_MAX, QUICK_LIST_BELOW},
 };
 
-/// Each side picks its own strategy; the wire format is the same (`REC-1`).
+/// Each side picks its own strategy; the wire format is the same (`REC-204`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Split {
     /// Matches the reference implementation.

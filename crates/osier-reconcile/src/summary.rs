@@ -91,7 +91,7 @@ impl Summary {
         };
     }
 
-    /// Hashes the little-endian sum followed by the count as a varint (`REC-1`).
+    /// Hashes the little-endian sum followed by the count as a varint (`REC-203`).
     pub fn fingerprint(&self) -> Fingerprint {
         let mut count = Vec::with_capacity(varint::BYTES_MAX);
         varint::write(&mut count, self.count);
@@ -167,6 +167,7 @@ mod tests {
         );
     }
 
+    /// `REC-203`.
     #[test]
     fn fingerprint_of_nothing_is_the_known_one() {
         // SHA-256 of 33 zero bytes: the sum, then the count.

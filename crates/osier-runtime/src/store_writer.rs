@@ -364,6 +364,7 @@ mod tests {
         assert_eq!(outcomes[0][0].holes, 0);
     }
 
+    /// `ENT-204`.
     #[test]
     fn a_fork_is_reported_once() {
         let (mut writer, _store) = writer();

@@ -137,7 +137,7 @@ fn load(
         .tokens(topic)
         .map_err(failed("reading resume tokens"))?;
     let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
-    // ENT-40: our chain continues after revoked entries too, or it would fork.
+    // ENT-214: our chain continues after revoked entries too, or it would fork.
     let cut_off = store
         .cut_off_tip(topic, me)
         .map_err(failed("reading revoked entries"))?;

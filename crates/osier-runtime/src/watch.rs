@@ -267,6 +267,7 @@ mod tests {
         }
     }
 
+    /// `CMP-215`.
     #[test]
     fn a_slow_watcher_is_told_how_many_it_missed_and_then_the_state() {
         let mut watchers = Watchers::new(SharedCounters::default());

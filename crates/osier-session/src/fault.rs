@@ -1,4 +1,4 @@
-//! Session errors, classified by who is to blame, and their close codes (`SES-12`).
+//! Session errors, classified by who is to blame, and their close codes (`SES-215`).
 
 use osier_core::Malformed;
 
@@ -146,7 +146,7 @@ impl Rule {
     }
 }
 
-/// The QUIC error code for closing a stream or connection (`SES-12`).
+/// The QUIC error code for closing a stream or connection (`SES-215`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u32)]
 pub enum CloseCode {

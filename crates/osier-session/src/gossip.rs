@@ -1,4 +1,4 @@
-//! Signed gossip messages (`GOS-4`, `GOS-8`, `GOS-10`). They are hints; sessions provide
+//! Signed gossip messages (`GOS-4`, `GOS-201`, `GOS-10`). They are hints; sessions provide
 //! reliability.
 
 use bytes::Bytes;
@@ -33,7 +33,7 @@ pub enum Gossip {
         kind: Kind,
         item: Bytes,
     },
-    /// An archive's watermark in a form that can be passed on (`CMP-42`).
+    /// An archive's watermark in a form that can be passed on (`GOS-205`).
     Checkpoint(Signed<Checkpoint>),
 }
 

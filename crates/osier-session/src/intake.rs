@@ -94,7 +94,7 @@ impl Intake {
         self.in_flight.batches.is_empty() && self.buffered.entries.is_empty()
     }
 
-    /// Backpressure: `false` while the disk is behind.
+    /// Backpressure: `false` while the disk is behind (`SES-210`).
     pub(crate) fn has_room(&self) -> bool {
         self.in_flight.batches.len() < INGEST_BATCHES_IN_FLIGHT_MAX
             && self.in_flight.bytes < INGEST_BYTES_IN_FLIGHT_MAX
@@ -113,7 +113,7 @@ impl Intake {
         Some(since.after(wait.clamp(FLUSH_AFTER, FLUSH_AFTER_MAX)))
     }
 
-    /// Whether the buffer is large or old enough to flush.
+    /// Whether the buffer is large or old enough to flush (`SES-211`).
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         let buffered = &self.buffered;
         buffered.entries.len() >= FLUSH_ENTRIES

@@ -42,8 +42,9 @@ pub const RESUME_SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// A longer resume token is unserviceable.
 pub const TOKEN_BYTES_MAX: usize = 256;
 
-/// Entries that await an authenticating successor. On overflow the oldest are evicted and the
-/// session is cut, without blame: the author made the run. Each retry recovers this many more.
+/// Entries that await an authenticating successor (`SES-212`). On overflow the oldest are evicted
+/// and the session is cut, without blame: the author made the run. Each retry recovers this many
+/// more.
 pub const UNAUTHENTIC_MAX: usize = 1024;
 
 /// The same limit in bytes, so that large bodies cannot fill memory.
@@ -128,7 +129,7 @@ pub const SESSION_AGE_MAX_MS: u64 = 12 * 60_000;
 /// The fewest bytes that count as progress. Dripping bytes fails this; a 1 KiB/s link passes.
 pub const PROGRESS_BYTES_MIN: usize = 512;
 
-/// Throttles progress reports without entries, well within the 500 ms timeout (`POL-17`).
+/// Throttles progress reports without entries, well within the 500 ms timeout (`POL-215`).
 pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
 /// Keep-alive interval while the provider compares: twice per 500 ms timeout.

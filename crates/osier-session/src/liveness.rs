@@ -73,7 +73,7 @@ impl Liveness {
         }
     }
 
-    /// Returns whether the bytes count as progress (`SES-13`). Keep-alives never add up to any.
+    /// Returns whether the bytes count as progress (`SES-213`). Keep-alives never add up to any.
     pub(crate) fn on_bytes(&mut self, bytes: Moved, now: Instant) -> bool {
         self.on_received(now);
         let is_progress = match bytes {
@@ -156,7 +156,7 @@ mod tests {
         }
     }
 
-    /// `SES-13`: a side that only says that it is there is given up, however much it says.
+    /// `SES-213`: a side that only says that it is there is given up, however much it says.
     #[test]
     fn keep_alives_never_count_as_progress() {
         let start = Instant::START;

@@ -1,5 +1,5 @@
-//! Session messages (`SES-1`). The order of variants and fields is the wire format: append only,
-//! and add a golden vector for each variant.
+//! Session messages (`SES-1`, `ENV-201`). The order of variants and fields is the wire format:
+//! append only, and add a golden vector for each variant.
 
 pub use osier_core::RefuseReason;
 use osier_core::{

@@ -62,6 +62,7 @@ impl From<&HelloAck> for Started {
     }
 }
 
+/// Entries to store, in one transaction with the token that covers them (`CMP-205`).
 #[derive(Debug)]
 pub struct Ingest {
     /// Ascending within the session.
@@ -72,7 +73,7 @@ pub struct Ingest {
     pub token: Option<Token>,
 }
 
-/// The end of a client session (`CMP-8`). Only `Drained` can make anything complete.
+/// The end of a client session (`CMP-204`, `SES-205`). Only `Drained` can make anything complete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientEnd {
     /// Everything that the provider's snapshot holds is stored here, and that has been checked.

@@ -5,7 +5,8 @@ use subtle::{Choice, ConditionallySelectable, ConstantTimeEq};
 
 use crate::message::Hello;
 
-/// Finds the topic whose secret a `Hello` proves. `binding` is exported from the TLS session.
+/// Finds the topic whose secret a `Hello` proves (`SES-203`). `binding` is exported from the TLS
+/// session.
 ///
 /// Always tries every topic, so that timing reveals nothing.
 pub fn find_topic<'a>(
@@ -52,7 +53,7 @@ mod tests {
         TopicKeys::derive(secret(1).node_id(), &TopicSecret::from_bytes([3; 32]), name)
     }
 
-    /// SES-2: the proof names the topic only to who holds its secret, on this connection.
+    /// SES-2, SES-203: the proof names the topic only to who holds its secret, on this connection.
     #[test]
     fn a_topic_is_found_by_its_secret_only() {
         let client = secret(5).node_id();

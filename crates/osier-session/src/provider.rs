@@ -119,7 +119,7 @@ impl std::fmt::Debug for ProviderSession {
 }
 
 impl ProviderSession {
-    /// Takes a snapshot and queues `HelloAck`, or returns the refusal to send (`SES-5`).
+    /// Takes a snapshot and queues `HelloAck`, or returns the refusal to send (`SES-204`).
     #[expect(
         clippy::needless_pass_by_value,
         reason = "a request is answered once, so it is given away"

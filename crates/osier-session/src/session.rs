@@ -13,13 +13,13 @@ use crate::{
 /// - call [`Self::work`] while [`Self::has_work`], after I/O and timers, so keep-alives get out;
 /// - stop reading while its unwritten output exceeds a limit of at least
 ///   [`OUTBOX_BYTES_MIN`](crate::limit::OUTBOX_BYTES_MIN), in case the peer never reads;
-/// - continue until [`Self::is_over`], after which inputs are ignored (`SES-12`).
+/// - continue until [`Self::is_over`], after which inputs are ignored (`SES-214`).
 pub trait Session {
     /// Handles the next message from the peer.
     fn handle(&mut self, message: Message, now: Instant);
 
     /// Reports bytes transferred, so that a large message on a slow link counts as progress
-    /// (`SES-13`). For reads, call this after handling the complete messages.
+    /// (`SES-213`). For reads, call this after handling the complete messages.
     fn stream_moved(&mut self, bytes: Moved, now: Instant);
 
     /// Runs one slice of a long computation. Returns `false` if there was none.
@@ -27,7 +27,7 @@ pub trait Session {
 
     fn has_work(&self) -> bool;
 
-    /// Before [`Self::durable`], reports the entries whose authors lack write access (`ENT-40`).
+    /// Before [`Self::durable`], reports the entries whose authors lack write access (`ENT-211`).
     fn withheld(&mut self, entries: Vec<EntryHash>) {
         let _ = entries;
     }

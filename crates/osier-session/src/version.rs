@@ -1,4 +1,4 @@
-//! Wire versions (`SES-5`).
+//! Wire versions (`SES-201`).
 //!
 //! | version | what it added |
 //! | --- | --- |

@@ -142,7 +142,7 @@ pub trait View: Send {
         Ok(None)
     }
 
-    /// The owner's control entries below `floor`, in chain order (`SES-9`).
+    /// The owner's control entries below `floor`, in chain order (`SES-209`).
     fn control_below(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }

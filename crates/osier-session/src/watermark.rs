@@ -1,4 +1,4 @@
-//! Watermarks let peers notice that they are behind (`GOS-4`). They never prove completion.
+//! Watermarks let peers notice that they are behind (`GOS-204`). They never prove completion.
 
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@
 
 use osier_core::{NodeId, TopicId};
 
-/// The result of sending an ephemeral item (`GOS-10`). Delivery is never confirmed.
+/// The result of sending an ephemeral item (`GOS-209`). Delivery is never confirmed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PassedOn {
     /// Handed to the gossip swarm.
@@ -71,7 +71,7 @@ pub enum CommandError {
     /// This node has not joined the topic, or has left it.
     #[error("this node does not take part in topic {0}; join it with a ticket first")]
     UnknownTopic(TopicId),
-    /// The topic requires a grant, and this node has none (`ENT-40`).
+    /// The topic requires a grant, and this node has none (`ENT-213`).
     #[error("{0}")]
     MayNotWrite(NotGranted),
     /// The command makes no sense, such as an entry that is too large.

@@ -22,7 +22,7 @@ pub enum SyncEvent {
         /// Whether they were backfilled or arrived live.
         phase: EntryPhase,
     },
-    /// A session with a provider has begun. It has exactly one end: `SyncEnded` (`CMP-30`).
+    /// A session with a provider has begun. It has exactly one end: `SyncEnded` (`CMP-212`).
     SyncStarted {
         /// The provider.
         provider: NodeId,
@@ -105,7 +105,7 @@ pub enum SyncEvent {
         /// The other.
         other: EntryHash,
     },
-    /// A revocation removed entries that were already delivered (`ENT-40`), so read the log again.
+    /// A revocation removed entries that were already delivered (`ENT-212`), so read the log again.
     /// A later grant delivers them again, at new positions.
     Withdrawn {
         /// How many.
@@ -121,7 +121,7 @@ pub enum SyncEvent {
         /// The provider.
         provider: NodeId,
     },
-    /// The watcher was too slow and missed events. A fresh state follows (`CMP-30`).
+    /// The watcher was too slow and missed events. A fresh state follows (`CMP-215`).
     Lagged {
         /// How many events were left out. Entries never are.
         missed: u64,

@@ -49,7 +49,7 @@ pub struct TopicState {
     pub providers: Vec<ProviderState>,
     /// The providers being waited for, best first.
     pub waiting: Vec<NodeId>,
-    /// Time left to find a provider (`POL-17`). `None` when not searching.
+    /// Time left to find a provider (`POL-214`). `None` when not searching.
     pub search_ms: Option<u64>,
     /// Why the topic is behind, if it is.
     pub behind: Option<BehindState>,

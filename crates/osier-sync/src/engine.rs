@@ -182,7 +182,7 @@ impl Engine {
             Input::Pruned(report) => report.topic,
             Input::Session { key, .. } => self.routes.session(*key)?.topic,
             Input::Durable { batch, .. } => self.routes.end_batch(*batch)?,
-            // A request identifies its topic only by proving knowledge of the secret (`SES-2`).
+            // A request identifies its topic only by proving knowledge of the secret (`SES-203`).
             Input::SessionRequested {
                 peer,
                 binding,

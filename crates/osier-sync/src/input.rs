@@ -230,7 +230,7 @@ pub struct TopicReport {
     pub summary: Summary,
     pub last: Lsn,
     pub holes: u64,
-    /// Entries whose authors lack write access, at least for now (`ENT-40`).
+    /// Entries whose authors lack write access, at least for now (`ENT-211`).
     pub withheld: Vec<EntryHash>,
     /// Entries removed by a revocation.
     pub removed: Vec<EntryHash>,

@@ -1,4 +1,4 @@
-//! Looks up the tips of checkpoints in the store, for the engine, which cannot read it (`CMP-42`).
+//! Looks up the tips of checkpoints in the store, for the engine, which cannot read it (`CMP-207`).
 
 use osier_core::TopicId;
 use osier_policy::TipsToCheck;

@@ -63,8 +63,8 @@ pub const COMPLETE_SAVE_EVERY_MS: u64 = 60_000;
 /// transaction, and a crash only moves `since` back this far.
 pub const LEDGER_SAVE_EVERY: Duration = Duration::from_secs(60);
 
-/// How long "complete" outlasts a checkpoint that is not covered yet. Its entries are usually on
-/// their way, or its tips are being looked up.
+/// How long "complete" outlasts a checkpoint that is not covered yet (`POL-206`). Its entries are
+/// usually on their way, or its tips are being looked up.
 pub const ANNOUNCEMENT_SETTLE: Duration = Duration::from_secs(1);
 
 /// Minimum gap between two lookups of the same tips.
@@ -162,7 +162,8 @@ pub const DIVERGENCE_AFTER: Duration = Duration::from_secs(1);
 /// Minimum gap between such checks per provider: on a busy topic they always differ a little.
 pub const DIVERGENCE_GAP: Duration = Duration::from_secs(10);
 
-/// How long a session waits for the local disk before reporting it. Matches a provider's timeout.
+/// How long a session waits for the local disk before reporting it (`POL-217`). Matches a
+/// provider's timeout.
 pub const DISK_SLOW: Duration = Duration::from_secs(5);
 
 /// Retry delay for a failed provider while another one is transferring.
@@ -196,21 +197,23 @@ pub const SLICE_DURATION: Duration = Duration::from_secs(1);
 /// The providers' head start before an empty node reads a bucket: enough for a direct dial.
 pub const BUCKET_COLD_START: Duration = Duration::from_millis(250);
 
-/// How often a node that relies on a bucket looks for a newer checkpoint. Requests cost money.
+/// How often a node that relies on a bucket looks for a newer checkpoint (`POL-223`). Requests cost
+/// money.
 pub const BUCKET_POLL: Duration = Duration::from_secs(60);
 
 /// Time without progress after which a download is reported as stalled; after twice this it starts
-/// again. Storage services ask for pauses of many seconds.
+/// again (`POL-222`). Storage services ask for pauses of many seconds.
 pub const BUCKET_STALLED: Duration = Duration::from_secs(30);
 
 /// Minimum gap between a session's progress events.
 pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
-/// Outgoing ephemeral items per topic; overflowing gossip's queues would force a resync. Excess
-/// items are not sent, and the caller is told.
+/// Outgoing ephemeral items per topic; overflowing gossip's queues would force a resync
+/// (`GOS-208`). Excess items are not sent, and the caller is told.
 pub const EPHEMERAL_SENT: Rate = Rate::per_second(200, 100);
 
-/// Incoming items per signer and topic, doubled because gossip is bursty. The excess is dropped.
+/// Incoming items per signer and topic, doubled because gossip is bursty (`GOS-208`). The excess is
+/// dropped.
 pub const EPHEMERAL_RECEIVED: Rate = Rate::per_second(400, 200);
 
 /// How long an archive waits for a new untrusted peer to open the session. A joiner needs only a

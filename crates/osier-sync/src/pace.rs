@@ -1,4 +1,4 @@
-//! Detects transfers that make progress but are too slow to wait for (`POL-17`).
+//! Detects transfers that make progress but are too slow to wait for (`POL-218`).
 
 use osier_core::Duration;
 use osier_policy::HEDGE_AFTER_START;

@@ -1,4 +1,4 @@
-//! Gossip sequence numbers (`GOS-4`). They follow the signer's clock, so they keep growing across
+//! Gossip sequence numbers (`GOS-202`). They follow the signer's clock, so they keep growing across
 //! restarts and expose replayed messages.
 
 use osier_core::{Duration, Instant, Timestamp};
@@ -57,7 +57,7 @@ impl ReplayFilter {
 mod tests {
     use super::*;
 
-    /// `GOS-4`: whatever the clock does, no number comes twice in a life; over lives they grow.
+    /// `GOS-202`: whatever the clock does, no number comes twice in a life; over lives they grow.
     #[test]
     fn numbers_grow_with_the_clock_and_without_it() {
         let mut sequencer = Sequencer::new(7);

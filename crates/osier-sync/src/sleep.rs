@@ -1,4 +1,4 @@
-//! Notices that the node was not running, as after a suspension or in a paused machine (`POL-5`).
+//! Notices that the node was not running, as after a suspension or in a paused machine (`POL-205`).
 
 use osier_core::Duration;
 

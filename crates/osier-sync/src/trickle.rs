@@ -1,5 +1,5 @@
 //! Schedules watermarks with Trickle, RFC 6206: frequent after a change, rare while all agree, and
-//! suppressed when others have sent the same (`GOS-8`).
+//! suppressed when others have sent the same (`GOS-204`).
 //!
 //! Trickle assumes instant broadcast. Gossip takes several hops, so duplicates grow with the swarm.
 //! A node that hears too many therefore lengthens its minimum interval.
@@ -213,7 +213,7 @@ mod tests {
         timer.shortest()
     }
 
-    /// `GOS-8`: many at once make a node slow, being needed makes it fast again.
+    /// `GOS-204`: many at once make a node slow, being needed makes it fast again.
     #[test]
     fn duplicates_lengthen_the_interval() {
         let mut timer = Trickle::new(Instant::START, true, 3);

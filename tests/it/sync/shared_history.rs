@@ -8,7 +8,7 @@ fn lines(range: std::ops::Range<u32>) -> Vec<String> {
     range.map(|n| format!("{{\"n\":{n}}}")).collect()
 }
 
-/// The main path: join by ticket, progress, entries, `HistorySynced`, then live entries.
+/// The main path: join by ticket, progress, entries, `HistorySynced`, then live entries (`CMP-30`).
 #[test]
 fn a_joiner_sees_every_entry_before_synced_and_then_live_ones() {
     let writer = Node::start();

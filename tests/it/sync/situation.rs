@@ -322,7 +322,7 @@ fn a_newcomer_learns_from_an_untrusted_member_how_far_history_is_proven() {
     assert!(is_step(&status, "reach_archives", &owner_id), "{status}");
 }
 
-/// POL-17.
+/// POL-215.
 #[test]
 fn a_short_silence_in_a_download_is_no_failure() {
     let owner = Node::start();

@@ -1,4 +1,4 @@
-//! Tickets of the wrong kind, from mail, and across versions (`ENT-22`).
+//! Tickets of the wrong kind, from mail, and across versions (`ENT-22`, `ENT-207`).
 
 use crate::support::{
     fails, json,

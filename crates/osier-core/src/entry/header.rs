@@ -104,7 +104,7 @@ impl EntryHeader {
         &self.deps
     }
 
-    /// `prev`, then `deps` (`ENT-10`). The entry is valid even if these are missing.
+    /// `prev`, then `deps` (`ENT-203`). The entry is valid even if these are missing.
     pub fn links(&self) -> impl Iterator<Item = EntryHash> + '_ {
         self.prev.into_iter().chain(self.deps.iter().copied())
     }

@@ -60,7 +60,7 @@ proptest! {
         prop_assert!(read.header().deps().len() <= limit::ENTRY_DEPS_MAX);
     }
 
-    /// Dropping any items changes neither hash nor authenticity (ENT-1).
+    /// Dropping any items changes neither hash nor authenticity (ENT-202).
     #[test]
     fn dropping_items_keeps_the_identity_of_an_entry(draft in draft(), drop in any::<u32>()) {
         let made = draft.sign(&secret(1)).expect("a legal draft");
@@ -142,7 +142,8 @@ fn a_flood_of_items_is_refused_while_it_is_read() {
     assert!(refused.is_err());
 }
 
-/// ENT-1: every timestamp is valid. A clock before 1970 stamps 0.
+/// ENT-201: every timestamp is valid. A clock before 1970 stamps 0. ENT-205: the highest time
+/// is kept free in range order.
 #[test]
 fn no_clock_makes_an_entry_invalid_or_stops_the_next() {
     let mut chain = Chain::new(1);

@@ -25,6 +25,7 @@ prop_compose! {
 }
 
 proptest! {
+    /// `ENT-207`.
     #[test]
     fn a_ticket_parses_in_any_case_and_with_whitespace(ticket in ticket()) {
         let text = ticket.to_string();
@@ -52,7 +53,7 @@ proptest! {
     }
 }
 
-/// ENT-22.
+/// ENT-207.
 #[test]
 fn truncated_and_foreign_text_give_different_errors() {
     let text = Ticket::public("commons").expect("a short name").to_string();
@@ -66,7 +67,7 @@ fn truncated_and_foreign_text_give_different_errors() {
     assert_eq!("hello".parse::<Ticket>(), Err(TicketInvalid::Prefix));
 }
 
-/// ENT-22, ENT-40: the id binds owner, secret, name and who may write.
+/// `ENT-206`: the id binds owner, secret, name and who may write.
 #[test]
 fn another_owner_secret_or_name_is_another_topic() {
     let node = |n| secret(n).node_id();
@@ -88,7 +89,7 @@ fn another_owner_secret_or_name_is_another_topic() {
     );
 }
 
-/// ENT-22: the name is enough to join a public topic.
+/// ENT-206: the name is enough to join a public topic.
 #[test]
 fn a_public_topic_follows_from_its_name() {
     let one = Ticket::public("commons").expect("a short name");

@@ -1,4 +1,4 @@
-//! The ledger, told as what happens to the archives of a topic (`POL-5`, `CMP-42`).
+//! The ledger, told as what happens to the archives of a topic (`POL-204`, `CMP-206`, `CMP-207`).
 
 mod departure;
 mod inherit;
@@ -119,6 +119,7 @@ fn an_unknown_node_is_settled() {
     assert!(!ledger.has_uncovered() && !ledger.has_signed(id(A)));
 }
 
+/// `CMP-206`.
 #[test]
 fn an_announcement_outlives_its_download_and_a_restart() {
     let mut ledger = ledger();
@@ -190,6 +191,7 @@ fn a_later_checkpoint_of_the_same_history_is_covered_at_once() {
     assert_eq!(ledger.since(id(A)), Some(at(200)));
 }
 
+/// `POL-206`.
 #[test]
 fn news_from_a_drained_archive_is_on_its_way_only_while_that_process_is_in_reach() {
     let mut ledger = ledger();
@@ -207,6 +209,7 @@ fn news_from_a_drained_archive_is_on_its_way_only_while_that_process_is_in_reach
     assert_eq!(ledger.account(id(A), true), Account::Ahead);
 }
 
+/// `CMP-207`.
 #[test]
 fn an_equal_history_covers_a_checkpoint_from_any_source() {
     let mut ledger = ledger();
@@ -317,7 +320,7 @@ fn a_node_that_is_no_longer_trusted_blocks_nothing() {
     assert_eq!(ledger.text_asked(id(B), TextSource::Node), 4);
 }
 
-/// `CMP-43`.
+/// `CMP-209`.
 #[test]
 fn text_is_asked_of_each_source_once() {
     let mut ledger = ledger();
@@ -357,6 +360,7 @@ fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
     );
 }
 
+/// `CMP-208`.
 #[test]
 fn a_diverged_copy_does_not_cover_the_original() {
     let mut ledger = ledger();
@@ -391,7 +395,7 @@ fn a_declaration_covers_the_last_checkpoints_of_that_run_but_not_a_new_run() {
     assert_eq!(ledger.account(id(A), false), Account::Open);
 }
 
-/// `CMP-43`: filling in text moves an entry, so the log grows while the count does not.
+/// `CMP-209`: filling in text moves an entry, so the log grows while the count does not.
 #[test]
 fn an_archive_that_has_gained_text_is_asked_again() {
     let mut ledger = ledger();

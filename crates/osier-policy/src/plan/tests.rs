@@ -17,7 +17,7 @@ fn next(facts: &TestFacts, now_ms: u64) -> Vec<NodeId> {
     next_to_ask(Rule::StorageFirst, facts, at_ms(now_ms), 8)
 }
 
-/// Whether a session is past its deadline (`POL-17`).
+/// Whether a session is past its deadline (`POL-215`).
 fn is_expired(outcome: &TestOutcome, now: Instant) -> bool {
     let Outcome::Streaming { last_progress, .. } = outcome else {
         return false;
@@ -29,7 +29,7 @@ fn set(facts: &mut TestFacts, n: u64, outcome: TestOutcome) {
     facts.providers.get_mut(&node(n)).unwrap().outcome = outcome;
 }
 
-/// `POL-17`: providers are ordered by rank, then role, then node id.
+/// `POL-201`: providers are ordered by rank, then role, then node id.
 #[test]
 fn best_is_asked_alone() {
     let mut facts = facts([
@@ -45,7 +45,7 @@ fn best_is_asked_alone() {
     assert_eq!(next(&facts, 0), []);
 }
 
-/// `POL-17`: a healthy first stream runs alone. The other providers then verify, required ones
+/// `POL-218`: a healthy first stream runs alone. The other providers then verify, required ones
 /// first.
 #[test]
 fn others_verify_once_the_first_is_done() {
@@ -69,7 +69,7 @@ fn others_verify_once_the_first_is_done() {
     assert_eq!(next_to_ask(Rule::FirstTrusted, &facts, at_ms(0), 0), []);
 }
 
-/// `POL-17`: a slow first second or a later pause adds one more provider at a time.
+/// `POL-218`: a slow first second or a later pause adds one more provider at a time.
 #[test]
 fn slow_first_is_hedged() {
     let mut facts = facts([
@@ -89,7 +89,8 @@ fn slow_first_is_hedged() {
     assert_eq!(next(&facts, 2_500), [node(3)]);
 }
 
-/// `POL-17`: a pause in a download brings in a second provider, but fails only after five seconds.
+/// `POL-215`, `POL-218`: a pause in a download brings in a second provider, but fails only after
+/// five seconds.
 #[test]
 fn a_pause_is_hedged_long_before_it_is_a_failure() {
     let paused = provider(1, Role::Archive, streaming_since(0, 60_000));
@@ -98,7 +99,7 @@ fn a_pause_is_hedged_long_before_it_is_a_failure() {
     assert_eq!(wake_at(&facts, at_ms(60_500)), Some(at_ms(65_000)));
 }
 
-/// `POL-17`: an untried provider precedes a failed one of any rank.
+/// `POL-218`: an untried provider precedes a failed one of any rank.
 #[test]
 fn next_in_rank_follows_a_failure() {
     let ends = [
@@ -124,7 +125,7 @@ fn next_in_rank_follows_a_failure() {
     }
 }
 
-/// `POL-17`: a required provider verifies first, even after a failure.
+/// `POL-218`: a required provider verifies first, even after a failure.
 #[test]
 fn a_required_provider_is_retried_before_others_verify() {
     let mut facts = facts([
@@ -137,7 +138,7 @@ fn a_required_provider_is_retried_before_others_verify() {
     assert_eq!(next(&facts, 1), [node(4), node(3), node(2)]);
 }
 
-/// `POL-17`: a retry waits for both the provider's delay and ours.
+/// `POL-219`: a retry waits for both the provider's delay and ours.
 #[test]
 fn retry_times_are_kept() {
     let refused = |retry_at| Outcome::Refused {
@@ -162,7 +163,7 @@ fn retry_times_are_kept() {
     assert_eq!(wake_at(&facts, at_ms(4_000)), None);
 }
 
-/// `POL-2`: untrusted peers are a last resort, asked one at a time, and never block others.
+/// `POL-203`: untrusted peers are a last resort, asked one at a time, and never block others.
 #[test]
 fn untrusted_peers_are_asked_last() {
     let mut facts = facts([

@@ -27,7 +27,7 @@ fn facts(version: u64, topics: &[(u8, TopicState)]) -> SpaceFacts {
     }
 }
 
-/// `POL-6`: each state of the control topic and of two topics.
+/// `POL-213`: each state of the control topic and of two topics.
 #[test]
 fn whole_table() {
     for control in [Pending, Synced, Degraded] {
@@ -60,7 +60,7 @@ fn whole_table() {
     }
 }
 
-/// `POL-6`: a space waits for unjoined topics and ignores unlisted ones.
+/// `POL-213`: a space waits for unjoined topics and ignores unlisted ones.
 #[test]
 fn only_the_manifest_counts() {
     let mut facts = facts(1, &[(1, Synced), (2, Synced)]);
@@ -83,7 +83,7 @@ fn only_the_manifest_counts() {
     assert_eq!(space_verdict(&facts), empty);
 }
 
-/// Row "manifest grows while joining", `POL-6`: synced, withdrawn with the reason, synced again.
+/// Row "manifest grows while joining", `POL-213`: synced, withdrawn with the reason, synced again.
 #[test]
 fn manifest_grows() {
     let steps = [
@@ -121,7 +121,7 @@ fn manifest_grows() {
     }
 }
 
-/// `POL-6`: the other reasons.
+/// `POL-213`: the other reasons.
 #[test]
 fn withdrawn_when_something_falls_behind() {
     let synced = space_verdict(&facts(1, &[(1, Synced)]));
@@ -140,7 +140,7 @@ fn withdrawn_when_something_falls_behind() {
     }
 }
 
-/// `POL-6`: only a complete control topic with complete topics makes a complete space.
+/// `POL-212`: only a complete control topic with complete topics makes a complete space.
 #[test]
 fn every_shortfall_of_any_topic_is_named() {
     use Shortfall::{AsOf, Diverged, Failed, Floor};

@@ -75,7 +75,7 @@ fn entries_lists_the_trusted_nodes() {
     }
 }
 
-/// `POL-6`: the grants kept at the limit do not depend on order.
+/// `POL-2`: the grants kept at the limit do not depend on order.
 #[test]
 fn grants_beyond_the_bound_are_the_worst() {
     let many = limit::TRUST_GRANTS_MAX + 3;
@@ -94,7 +94,7 @@ fn grants_beyond_the_bound_are_the_worst() {
     assert!(forwards.trusted(node(3)).is_some());
 }
 
-/// `POL-6`: of two standings for one node the better counts, in either order.
+/// `POL-2`: of two standings for one node the better counts, in either order.
 #[test]
 fn better_of_two_grants_counts() {
     let mut list = TrustList::new(NodeId::NOBODY);

@@ -27,7 +27,7 @@ const ABOUT: &[&str] = &[
     "nay: it is not read.",
 ];
 
-/// STO-22, POL-5.
+/// STO-22, CMP-206.
 #[test]
 fn ledger_vectors_hold() {
     let mut file = File::open("ledger.json", ABOUT);

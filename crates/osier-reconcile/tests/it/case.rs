@@ -9,6 +9,7 @@ use crate::support::{
     Engine, Sets, assert_difference, length, limit, reason, rounds_enough, run, run_ours,
 };
 
+/// `REC-1`.
 #[test]
 fn case_ng_07_malformed_frames_are_refused_with_a_reason() {
     let set = Sets::new(7, 100, 0, 0, 10).left;
@@ -49,6 +50,7 @@ fn case_ng_07_malformed_frames_are_refused_with_a_reason() {
     assert_eq!(responder.answer(&set, &first).unwrap(), [VERSION]);
 }
 
+/// `REC-201`.
 #[test]
 fn case_ng_07_a_foreign_version_is_answered_with_ours() {
     let set = Sets::new(7, 100, 0, 0, 10).left;
@@ -67,6 +69,7 @@ fn case_ng_07_a_foreign_version_is_answered_with_ours() {
     }
 }
 
+/// `REC-202`.
 #[test]
 fn case_ng_09_equal_times_are_ordered_by_unsigned_bytes() {
     // Enough items in one second for both splits and lists, with the four first bytes that a
@@ -103,6 +106,7 @@ fn case_ng_09_equal_times_are_ordered_by_unsigned_bytes() {
     }
 }
 
+/// `REC-205`.
 #[test]
 fn case_ng_10_a_very_large_and_a_small_set_meet_in_small_frames() {
     let sets = Sets::new(10, 5, 99_995, 5, 1 << 40);

@@ -47,6 +47,7 @@ prop_compose! {
 proptest! {
     #![proptest_config(cases(48))]
 
+    /// `REC-204`.
     #[test]
     fn every_pairing_sends_the_same_frames_and_finds_the_difference(
         sets in sets(),

@@ -38,6 +38,7 @@ fn broken(outcome: &Outcome) -> Option<Misbehaved> {
     }
 }
 
+/// `REC-206`.
 #[test]
 fn a_stalling_peer_ends_the_exchange() {
     let set = Sets::new(1, 10_000, 0, 0, 1_000).left;
@@ -68,6 +69,7 @@ fn a_slow_peer_hits_the_round_limit() {
     assert_eq!((rounds, broken(&outcome)), (500, Some(rule)));
 }
 
+/// `REC-206`.
 #[test]
 fn a_settled_range_is_not_opened_again() {
     let set = Sets::new(1, 100, 0, 0, 1_000).left;
@@ -83,6 +85,7 @@ fn a_settled_range_is_not_opened_again() {
     assert_eq!((rounds, broken(&outcome)), (2, Some(Misbehaved::Reopened)));
 }
 
+/// `REC-207`.
 #[test]
 fn an_id_listed_twice_in_a_reply_is_needed_once() {
     let set = Sets::new(1, 10, 0, 0, 1_000).left;

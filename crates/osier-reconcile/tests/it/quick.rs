@@ -1,4 +1,4 @@
-//! The quick responder over a chunked storage, as the relay uses it (`REC-1`).
+//! The quick responder over a chunked storage, as the relay uses it (`REC-204`).
 
 use std::{convert::Infallible, ops::Range};
 

@@ -51,12 +51,12 @@ pub enum ReadGoal {
     /// To fetch whatever is missing.
     Entries {
         last: Option<LastRead>,
-        /// The bucket was already searched for the missing text of entries up to here (`CMP-43`).
+        /// The bucket was already searched for the missing text of entries up to here (`CMP-209`).
         text_after: Lsn,
     },
 }
 
-/// The newest marker seen from a writer.
+/// The newest marker seen from a writer (`CMP-211`).
 #[derive(Debug, Clone)]
 pub struct LastRead {
     pub time: Timestamp,

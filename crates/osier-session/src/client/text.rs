@@ -1,4 +1,4 @@
-//! Asks the provider for the text of entries that arrived without it (`CMP-43`).
+//! Asks the provider for the text of entries that arrived without it (`CMP-209`).
 //!
 //! The request is part of the repair after the marker, so every release can answer it.
 

@@ -40,7 +40,7 @@ use crate::{
     window,
 };
 
-/// A marker that belongs to this session and awaits verification.
+/// A marker that belongs to this session and awaits verification (`CMP-202`).
 #[derive(Debug)]
 pub(super) struct ParkedMarker {
     signed: SignedMarker,
@@ -95,7 +95,7 @@ impl ParkedMarker {
     }
 }
 
-/// The client's single chance to request missing entries after the marker (`CMP-8`).
+/// The client's single chance to request missing entries after the marker (`CMP-203`).
 #[derive(Debug)]
 pub(super) enum Repair {
     Unused,
@@ -324,7 +324,7 @@ impl Granted {
     }
 
     /// Checks on a fresh snapshot that we have the provider's heads and no extra holes (`CMP-8`),
-    /// and asks for missing text on the way (`CMP-43`).
+    /// and asks for missing text on the way (`CMP-209`).
     fn check_heads_and_holes(
         &mut self,
         counted: Counted,

@@ -127,7 +127,8 @@ impl ProviderSession {
         total == self.ours.set
     }
 
-    /// Plans the tips and control records that the client needs but that lie below the window.
+    /// Plans the tips and control records that the client needs but that lie below the window
+    /// (`SES-209`).
     fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), Fault> {
         let Some(window) = self.window else {
             return Ok(());

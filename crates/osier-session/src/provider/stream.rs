@@ -49,7 +49,7 @@ impl LogFlow {
     }
 }
 
-/// The client's single chance to request missing entries after the marker (`CMP-8`).
+/// The client's single chance to request missing entries after the marker (`CMP-203`).
 #[derive(Debug)]
 pub(super) enum Repair {
     Unused,
@@ -61,6 +61,7 @@ pub(super) enum Repair {
 }
 
 impl ProviderSession {
+    /// The next message to send. The marker comes only after every planned entry (`CMP-201`).
     pub(super) fn next_bulk(&mut self) -> Result<Option<Message>, Fault> {
         if let Some(batch) = self.next_flow()? {
             return Ok(Some(Message::Entries(batch)));

@@ -29,7 +29,7 @@ pub(super) struct Uploads {
     wanted: Wanted,
     intake: Intake,
     ended: bool,
-    /// Whether any upload was not stored because its author lacks write access (`ENT-40`).
+    /// Whether any upload was not stored because its author lacks write access (`ENT-211`).
     withheld: bool,
 }
 

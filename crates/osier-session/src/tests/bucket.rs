@@ -1,4 +1,4 @@
-//! `CMP-41`, `CMP-43`: what a read of a bucket fetches for each goal.
+//! `CMP-41`, `CMP-209`: what a read of a bucket fetches for each goal.
 
 use osier_core::{Checkpoint, Completeness, Instant, Timestamp};
 
@@ -128,6 +128,7 @@ fn only_missing_parts_are_fetched_and_only_once() {
     assert_eq!(second.announced, first.announced);
 }
 
+/// `CMP-211`.
 #[test]
 fn an_older_marker_is_a_rollback() {
     let last = Some(LastRead {

@@ -126,8 +126,8 @@ fn badly_signed_entries_wait_for_their_successor() {
     }
 }
 
-/// A run of bad signatures exceeds the pending limit. Neither side is blamed, and each session
-/// works down the run until they converge.
+/// A run of bad signatures exceeds the pending limit (`SES-212`). Neither side is blamed, and each
+/// session works down the run until they converge.
 #[test]
 fn a_hostile_run_of_bad_signatures_is_overcome_session_by_session() {
     let mut author = chain(3);
@@ -310,7 +310,7 @@ fn uploads_other_than_the_wanted_are_a_fault() {
     assert_eq!(provider_rule(&pair), Rule::NotAsked);
 }
 
-/// CMP-8: a client asks again once, in order, and within bounds.
+/// CMP-203: a client asks again once, in order, and within bounds.
 #[test]
 fn a_greedy_repair_is_a_fault() {
     for (hashes, last) in [

@@ -96,7 +96,7 @@ fn client_restarts_with_parked_marker() {
     assert_eq!(pair.evidence().received(), 6);
 }
 
-/// Entries and their token commit atomically.
+/// Entries and their token commit atomically (`CMP-205`).
 #[test]
 fn client_restarts_after_marker_before_persist() {
     let (client, provider) = stores(&[], &entries(3, 20));
@@ -285,6 +285,7 @@ fn a_batch_that_is_not_stored_ends_the_session_as_our_own_fault() {
     ));
 }
 
+/// `SES-204`.
 #[test]
 fn a_provider_whose_store_cannot_be_read_refuses() {
     let (client, provider) = stores(&[], &entries(3, 5));
@@ -301,6 +302,7 @@ fn a_provider_whose_store_cannot_be_read_refuses() {
     assert!(*retry_after_ms > 0);
 }
 
+/// `SES-203`.
 #[test]
 fn a_client_without_the_secret_learns_nothing() {
     let (client, provider) = stores(&[], &entries(3, 5));
@@ -319,6 +321,7 @@ fn a_client_without_the_secret_learns_nothing() {
     assert_eq!(pair.client_end(), &refused);
 }
 
+/// `CMP-201`.
 #[test]
 fn a_cancelled_provider_says_why() {
     let (client, provider) = stores(&[], &entries(3, 5));
@@ -355,7 +358,7 @@ fn a_replay_node_without_entries_is_drained_at_once() {
     assert!(pair.client.is_over());
 }
 
-/// SES-13: bytes of a large message count as progress, but a single-byte trickle does not. Both
+/// SES-213: bytes of a large message count as progress, but a single-byte trickle does not. Both
 /// show liveness.
 #[test]
 fn bytes_that_move_are_progress() {

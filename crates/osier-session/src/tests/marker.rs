@@ -30,7 +30,7 @@ fn broken_rule(pair: &Pair) -> Rule {
     }
 }
 
-/// WI-07, first half: the marker overtakes its data, which then comes in reverse.
+/// WI-07, first half: the marker overtakes its data, which then comes in reverse (`CMP-202`).
 #[test]
 fn marker_before_entries_is_parked_until_they_land() {
     let theirs = large_entries(3, 9);
@@ -70,6 +70,7 @@ fn marker_with_no_entries_states_that_nothing_was_sent() {
     assert_eq!(pair.evidence().received(), 0);
 }
 
+/// `SES-214`, `CMP-8`.
 #[test]
 fn marker_twice_ends_the_session_once() {
     let (config, _) = empty_client(&entries(3, 5));
@@ -125,7 +126,7 @@ fn flood_of_markers() {
     assert_eq!(pair.evidence().received(), 5);
 }
 
-/// Without a marker, the session times out instead of draining.
+/// Without a marker, the session times out instead of draining (`SES-205`, `CMP-204`).
 #[test]
 fn marker_that_never_comes() {
     let (config, client) = empty_client(&entries(3, 5));
@@ -173,7 +174,7 @@ fn marker_by_another_signer_is_rejected() {
     assert_eq!(broken_rule(&pair), Rule::MarkerSigner);
 }
 
-/// Each session needs a fresh marker, even for the same client and topic.
+/// Each session needs a fresh marker, even for the same client and topic (`SES-202`, `CMP-6`).
 #[test]
 fn marker_replayed_after_reconnect_is_rejected() {
     let (config, client) = empty_client(&entries(3, 5));
@@ -271,6 +272,7 @@ fn dropped_batch_in_the_middle_is_asked_for_and_then_cut() {
     ));
 }
 
+/// `CMP-203`.
 #[test]
 fn a_single_dropped_entry_is_repaired() {
     let theirs = entries(3, 12);
@@ -335,7 +337,7 @@ fn marker_for_another_snapshot_or_with_other_digests_is_a_fault() {
     }
 }
 
-/// A link to a nonexistent entry is counted but blocks nothing.
+/// A link to a nonexistent entry is counted but blocks nothing (`ENT-203`, `CMP-8`).
 #[test]
 fn dep_and_prev_that_never_existed_are_dangling() {
     let mut author = chain(3);
@@ -400,14 +402,14 @@ fn a_hole_that_opens_after_asking_does_not_cut() {
     );
 }
 
-/// CMP-8: an answer must account for every requested hole.
+/// CMP-203: an answer must account for every requested hole.
 #[test]
 fn an_answer_that_says_nothing_of_a_hole_is_cut() {
     let pair = asking(|_, _| Vec::new());
     assert_eq!(cut(&pair), CutReason::Holes { open: 1 });
 }
 
-/// A disconnect while awaiting the answer is not a violation.
+/// A disconnect while awaiting the answer is not a violation (`CMP-204`).
 #[test]
 fn a_break_during_marker_verification_is_a_lost_connection() {
     let mut author = chain(3);

@@ -79,7 +79,8 @@ fn a_token_fetches_only_new_entries() {
     assert_equal(&client, &provider);
 }
 
-/// A client followed gossip after its token, was cut off, and comes back: still one round trip.
+/// A client followed gossip after its token, was cut off, and comes back: still one round trip
+/// (`CMP-20`).
 #[test]
 fn a_token_still_resumes_after_gossip_added_entries() {
     let all = entries(3, 60);

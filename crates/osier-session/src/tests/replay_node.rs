@@ -42,7 +42,8 @@ fn a_replay_node_takes_only_entries_above_its_floor() {
     assert_eq!(run(&replay, &archive).stored, 0);
 }
 
-/// A tip below the floor is part of the state, so it is sent although ranges exclude it.
+/// A tip below the floor is part of the state, so it is sent although ranges exclude it
+/// (`SES-209`).
 #[test]
 fn tips_below_the_floor_are_transferred() {
     let all = time_sorted();

@@ -1,4 +1,4 @@
-//! `CMP-43`: a session asks for the text of entries that arrived without it.
+//! `CMP-209`: a session asks for the text of entries that arrived without it.
 
 use super::*;
 use crate::{ClientEnd, Lsn, TextRequest, View, limit::WANT_HASHES_MAX, testing::without_text};

@@ -1,4 +1,4 @@
-//! SES-5: both wire versions interoperate.
+//! SES-201: both wire versions interoperate.
 
 use osier_core::{Away, Completeness, Timestamp};
 

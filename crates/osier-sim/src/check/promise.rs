@@ -49,7 +49,7 @@ impl Checks {
         }
     }
 
-    /// Extends the deadline while a bucket is being read (`POL-40`).
+    /// Extends the deadline while a bucket is being read (`POL-222`).
     pub(crate) fn awaits_bucket(&mut self, node: NodeIndex, topic: TopicId, until: Time) {
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {
             watch.bucket_due = until + self.slack;
@@ -256,7 +256,7 @@ impl EventCheck {
             SyncEvent::SyncEnded {
                 session, outcome, ..
             } => {
-                // That was progress, and the other archives are still to be asked (`POL-6`).
+                // That was progress, and the other archives are still to be asked (`POL-209`).
                 if *outcome == <&str>::from(ProviderOutcome::Drained) {
                     self.due_max = now + ANSWER;
                 }

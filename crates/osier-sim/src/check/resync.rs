@@ -1,4 +1,4 @@
-//! After `Behind`, only a session that starts later can make a topic synced again (`CMP-33`).
+//! After `Behind`, only a session that starts later can make a topic synced again (`CMP-216`).
 
 use std::collections::BTreeSet;
 

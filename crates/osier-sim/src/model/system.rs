@@ -35,7 +35,7 @@ pub enum Failure {
     /// The application waits past its deadline (`POL-17`).
     #[strum(to_string = "missed deadline: {0}")]
     Overdue(String),
-    /// A session does not end exactly once (`CMP-30`).
+    /// A session does not end exactly once (`CMP-212`).
     #[strum(to_string = "unbalanced session events: {0}")]
     Ends(String),
 }

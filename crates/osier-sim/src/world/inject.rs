@@ -208,7 +208,7 @@ impl World {
         let topic = self.topic(0);
         let mut summary = self.nodes[from].storage.view(topic).summary();
         change(&mut summary);
-        // The sequence number must exceed all that the node has used (`GOS-4`).
+        // The sequence number must exceed all that the node has used (`GOS-202`).
         let wall = self.nodes[from].clock.read(self.now).wall;
         self.next_command += 1;
         let sequence = (wall.as_millis() + 1) * 1_000 + self.next_command;

@@ -1,4 +1,4 @@
-//! An operator who does what the status says, and nothing else (`CMP-44`).
+//! An operator who does what the status says, and nothing else (`CMP-210`).
 
 use osier_core::{NodeId, Role};
 use osier_status::NextStep;

@@ -64,7 +64,7 @@ impl World {
         let Some(state) = self.topic_state(index, topic) else {
             return;
         };
-        // A node reports no more than it holds itself (`CMP-30`).
+        // A node reports no more than it holds itself (`CMP-213`).
         let held = state.coverage;
         if !held.reaches(&reported) {
             self.fail(format!("n{index} reports {reported:?} and holds {held:?}"));

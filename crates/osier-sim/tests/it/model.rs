@@ -1,6 +1,6 @@
 //! Model checking of `osier_sim::model`. On every path within a fault budget, "complete" is true
-//! (`CMP-8`), deadlines hold (`POL-17`) and each session ends once (`CMP-30`). "Complete" must also
-//! be reachable.
+//! (`CMP-8`), deadlines hold (`POL-17`) and each session ends once (`CMP-212`). "Complete" must
+//! also be reachable.
 //!
 //! `OSIER_MODEL_DEEP=1` allows one more fault of each kind, and takes minutes to hours.
 
@@ -158,7 +158,7 @@ fn every_lie_of(liar: usize) {
     };
     for lie in Lie::iter().filter(|lie| !endless(lie)) {
         let budget = Budget {
-            // An archive that has begun to send is waited for, beside the honest one (`POL-6`).
+            // An archive that has begun to send is waited for, beside the honest one (`POL-209`).
             idle_waits: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),
             ..Budget::default()
         };

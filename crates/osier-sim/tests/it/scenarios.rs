@@ -175,7 +175,7 @@ fn case_ir_04_two_islands_become_one() {
     reaches(&mut world, 6, 30, 20 * SEC);
 }
 
-/// CMP-30: a replay node reports only its own coverage, and blames no provider for its floor.
+/// CMP-213: a replay node reports only its own coverage, and blames no provider for its floor.
 #[test]
 fn a_replay_node_reports_only_its_own_coverage() {
     let replay_node = NodeSpec::replay(10).trusting(0, 10, Role::Archive);

@@ -40,7 +40,7 @@ impl Topic {
         self.role == Role::Archive && self.is_archive(me)
     }
 
-    /// Returns why `node` lacks write access, if it does (`ENT-40`).
+    /// Returns why `node` lacks write access, if it does (`ENT-213`).
     pub(super) fn write_denial(&self, node: NodeId) -> Option<NotGranted> {
         let owner = self.ticket.owner();
         let why = match self.access.grant(node) {
@@ -84,7 +84,7 @@ impl Topic {
         records.collect()
     }
 
-    /// Applies grants and revocations, which also affect running sessions (`POL-6`).
+    /// Applies grants and revocations, which also affect running sessions (`POL-202`).
     pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
@@ -98,7 +98,7 @@ impl Topic {
         }
     }
 
-    /// Counts the existing evidence of newly trusted providers, unless it is too old (`POL-2`).
+    /// Counts the existing evidence of newly trusted providers, unless it is too old (`POL-203`).
     fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
         let mut new_archives = Vec::new();
         let last_loss = self.completion.last_loss;

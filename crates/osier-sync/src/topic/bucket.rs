@@ -320,7 +320,8 @@ impl Topic {
         }
     }
 
-    /// Records in the ledger that a bucket's whole snapshot is held, with all of its text.
+    /// Records in the ledger that a bucket's whole snapshot is held, with all of its text
+    /// (`POL-224`).
     fn cover_snapshot(&mut self, writer: NodeId, snapshot: &BucketEvidence, me: NodeId) {
         if writer == me {
             self.own_bucket.is_ahead = false;

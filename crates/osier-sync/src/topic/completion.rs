@@ -1,7 +1,7 @@
 //! Evaluates completion, reports it to watchers, and opens the sessions that it still needs.
 //!
 //! The verdict is a pure function of the facts. This module remembers the last report, so that each
-//! change is emitted once (`CMP-30`).
+//! change is emitted once (`CMP-214`).
 //!
 //! | module | what it decides |
 //! | --- | --- |
@@ -62,7 +62,7 @@ pub(super) struct Completion {
     pub(super) last_loss: Option<Instant>,
     /// How far history was contiguous before the current sessions.
     contiguous: Contiguous,
-    /// When the topic opened, or its last trusted provider left (`POL-17`).
+    /// When the topic opened, or its last trusted provider left (`POL-214`).
     pub(super) waiting_since: Instant,
     /// Whether a trusted provider can be reached.
     pub(super) has_provider: bool,
@@ -431,7 +431,7 @@ impl Topic {
             osier_policy::Convergence::Unverified => Convergence::Unverified,
         };
 
-        // Never report more than the local store covers (`CMP-30`).
+        // Never report more than the local store covers (`CMP-213`).
         let own = self.held.summary.coverage;
         Synced {
             provider,
@@ -458,7 +458,7 @@ impl Topic {
             reported @ Report::Synced(synced) if self.is_still_vouched_for(synced, cx) => {
                 reported.clone()
             }
-            // Neither a retry nor a new wait for providers ends a failure (`POL-17`).
+            // Neither a retry nor a new wait for providers ends a failure (`POL-220`).
             Report::Failed if !self.has_active_provider(waiting) => Report::Failed,
             _ => Report::Syncing,
         }
@@ -577,7 +577,8 @@ fn withdrawal(before: &Report, now: &Report) -> Option<BehindCause> {
     }
 }
 
-/// Reports "synced", unless that would repeat the current report. `own` is the local coverage.
+/// Reports "synced", unless that would repeat the current report (`CMP-213`, `CMP-214`). `own` is
+/// the local coverage.
 fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report, Vec<SyncEvent>) {
     // A replay node's floor rises constantly, which is not news.
     let by_own_floor = new.coverage == own && !own.is_complete();

@@ -1,4 +1,4 @@
-//! Sends and receives gossip (`GOS-4`). It is best effort; sessions repair any loss.
+//! Sends and receives gossip (`GOS-201`). It is best effort; sessions repair any loss.
 
 use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
 use osier_session::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
@@ -12,7 +12,7 @@ use crate::{
     topic::peers::claim::{Claim, agree},
 };
 
-/// How much a matching watermark counts towards suppressing ours (`GOS-8`).
+/// How much a matching watermark counts towards suppressing ours (`GOS-204`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WatermarkWeight {
     /// One suppresses ours.
@@ -24,7 +24,7 @@ enum WatermarkWeight {
 }
 
 impl Topic {
-    /// Broadcasts durable local entries, or only announces those that are too large (`GOS-4`).
+    /// Broadcasts durable local entries, or only announces those that are too large (`GOS-203`).
     pub(super) fn gossip_own(&mut self, entries: Vec<Verified<Entry>>, cx: &mut Context<'_>) {
         // Nobody would hear it, and a new neighbour is sent a watermark.
         if self.neighbors() == 0 {
@@ -96,7 +96,8 @@ impl Topic {
         self.schedule_watermark(cx);
     }
 
-    /// Handles incoming gossip. Invalid messages blame nobody: the last hop only forwarded them.
+    /// Handles incoming gossip (`GOS-206`). Invalid messages blame nobody: the last hop only
+    /// forwarded them.
     pub(super) fn on_gossip(&mut self, bytes: &[u8], cx: &mut Context<'_>) {
         let Ok(message) = decode_gossip(bytes, GOSSIP_PAYLOAD_BYTES_MAX, cx.keys) else {
             return;

@@ -1,4 +1,4 @@
-//! When a topic falls behind, and when it catches up (`CMP-33`).
+//! When a topic falls behind, and when it catches up (`CMP-33`, `CMP-216`).
 
 use osier_core::{Entry, EntryHash, Role, Seq, StateHash, Verified, testing::Chain};
 use osier_session::{
@@ -40,7 +40,8 @@ fn an_announced_entry_stays_missing_after_a_matching_watermark() {
     assert_eq!(count_behind(&mut harness), 1);
 }
 
-/// A session is no evidence about a later loss, even if another session has since repaired it.
+/// A session is no evidence about a later loss, even if another session has since repaired it
+/// (`CMP-216`).
 #[test]
 fn a_session_that_predates_a_loss_does_not_count() {
     let mut harness = Harness::open(2, 1, Role::Peer);
@@ -70,7 +71,7 @@ fn a_session_that_predates_a_loss_does_not_count() {
     assert_eq!(outcome, Some("overtaken"));
 }
 
-/// `CMP-33`: an audit fetches extra entries from one provider while the other catches up too.
+/// `CMP-33`: a comparison fetches extra entries from one provider while the other catches up too.
 /// Agreement is reported again, and the synced state is never withdrawn.
 #[test]
 fn a_healed_partition_does_not_report_behind() {

@@ -173,7 +173,7 @@ fn watermark_behind() {
     assert_eq!(harness.count_opened(), 0, "once a minute at most");
 }
 
-/// An untrusted claim does not cause `Behind`.
+/// An untrusted claim does not cause `Behind` (`GOS-201`).
 #[test]
 fn watermark_forged() {
     let mut harness = Harness::open(1, 1, Role::Archive);

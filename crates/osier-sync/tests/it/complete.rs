@@ -296,6 +296,7 @@ fn a_loss_withdraws_completeness_until_an_archive_has_drained() {
     );
 }
 
+/// `POL-207`.
 #[test]
 fn an_away_time_does_not_advance_without_a_session() {
     let mut home = Harness::open(2, 1, Role::Archive);

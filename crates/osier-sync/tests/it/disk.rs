@@ -36,7 +36,7 @@ fn receiving() -> (Harness, SessionKey) {
     (harness, key)
 }
 
-/// `POL-17`: a wait is reported even if the provider is not to blame.
+/// `POL-217`: a wait is reported even if the provider is not to blame.
 #[test]
 fn a_stalled_disk_is_reported_once() {
     let (mut harness, _) = receiving();

@@ -1,4 +1,4 @@
-//! Providers that disagree (`POL-6`), and peers that become trusted.
+//! Providers that disagree (`POL-211`), and peers that become trusted.
 
 use osier_core::{NodeId, Role, testing::Chain};
 use osier_policy::Rule;

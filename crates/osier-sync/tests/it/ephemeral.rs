@@ -65,7 +65,7 @@ impl Harness {
     }
 }
 
-/// GOS-10: the publisher learns of an oversized item, an exceeded rate, or a lack of neighbours.
+/// GOS-209: the publisher learns of an oversized item, an exceeded rate, or a lack of neighbours.
 #[test]
 fn an_ephemeral_item_is_passed_on_or_its_publisher_is_told() {
     let mut harness = Harness::open(1, 1, Role::Archive);
@@ -88,7 +88,7 @@ fn an_ephemeral_item_is_passed_on_or_its_publisher_is_told() {
     assert_eq!(harness.send_ephemeral(10), (PassedOn::Sent, 1));
 }
 
-/// GOS-10: the rate limit is per signer. GOS-4: our own messages and those of other topics are
+/// GOS-208: the rate limit is per signer. GOS-206: our own messages and those of other topics are
 /// dropped.
 #[test]
 fn ephemeral_items_are_heard_up_to_a_rate_of_each_signer() {

@@ -1,4 +1,4 @@
-//! Provider selection and failover (`POL-17`).
+//! Provider selection and failover (`POL-218`).
 
 use std::collections::VecDeque;
 
@@ -66,7 +66,7 @@ fn a_dial_cancelled_as_redundant_is_retried() {
     assert_eq!(harness.next_opened().map(|(node, _)| node), Some(node(1)));
 }
 
-/// `POL-17`: a postponed provider is not silent. Regression: its deadline kept running, so it was
+/// `POL-215`: a postponed provider is not silent. Regression: its deadline kept running, so it was
 /// excluded from the majority as soon as it was asked.
 #[test]
 fn a_postponed_provider_gets_its_full_timeout() {
@@ -102,7 +102,7 @@ fn a_postponed_provider_gets_its_full_timeout() {
     );
 }
 
-/// `POL-17`: a short pause is no failure, and a provider that resumes after a long one counts
+/// `POL-215`: a short pause is no failure, and a provider that resumes after a long one counts
 /// again.
 #[test]
 fn only_a_long_pause_is_a_failure() {

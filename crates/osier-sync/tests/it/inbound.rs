@@ -35,7 +35,7 @@ impl Harness {
     }
 }
 
-/// `SES-5`: a restarted peer is served at once, and repeated requests take no extra slots. Its
+/// `SES-207`: a restarted peer is served at once, and repeated requests take no extra slots. Its
 /// first session continues, since it may still receive uploads.
 #[test]
 fn a_new_request_replaces_an_earlier_session() {
@@ -72,7 +72,7 @@ fn a_flood_of_signers_is_bounded_and_evicts_no_active_peer() {
     harness.fail_dial(key);
 }
 
-/// `SES-5`: on a simultaneous open, the smaller node id's session wins.
+/// `SES-206`: on a simultaneous open, the smaller node id's session wins.
 #[test]
 fn both_dial_at_once() {
     let (small, large) = if node(1) < node(2) { (1, 2) } else { (2, 1) };
@@ -88,7 +88,7 @@ fn both_dial_at_once() {
     }
 }
 
-/// `POL-17`: the joiner's own session moves what either side lacks.
+/// `POL-218`: the joiner's own session moves what either side lacks.
 #[test]
 fn an_archive_lets_a_stranger_ask_first() {
     let mut harness = Harness::open(1, 1, Role::Archive);

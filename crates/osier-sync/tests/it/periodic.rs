@@ -1,4 +1,4 @@
-//! Periodic comparisons (`GOS-8`).
+//! Periodic comparisons (`GOS-210`).
 
 use osier_core::{Entry, NodeId, Role, Verified, testing::Chain};
 use osier_session::{Mode, testing::PairConfig};

@@ -1,4 +1,5 @@
-//! Waiting for providers: when they are asked, and what is reported if none answers (`POL-17`).
+//! Waiting for providers: when they are asked, and what is reported if none answers (`POL-17`,
+//! `POL-214`).
 
 use osier_core::{Duration, Instant, Role};
 use osier_session::ClientEnd;
@@ -7,7 +8,7 @@ use osier_sync::{Input, Output, SessionEvent};
 
 use crate::harness::{Harness, node, token};
 
-/// `POL-17`: a restarted node waits a random time; a new member asks at once.
+/// `POL-219`: a restarted node waits a random time; a new member asks at once.
 #[test]
 fn sessions_after_a_restart_are_jittered() {
     assert_eq!(Harness::open(2, 1, Role::Peer).count_opened(), 1);
@@ -24,7 +25,7 @@ fn sessions_after_a_restart_are_jittered() {
     assert!((3..17).contains(&early), "{early} of 20 within 100 ms");
 }
 
-/// case PL-09: no network at all ends in its own explicit state, at the deadline.
+/// case PL-09: no network at all ends in its own explicit state, at the deadline (`POL-17`).
 #[test]
 fn case_pl_09_without_any_provider_the_topic_fails_and_says_so() {
     let mut harness = Harness::open(2, 0, Role::Peer);
@@ -142,7 +143,7 @@ fn the_provider_wait_counts_down_without_a_provider() {
     assert_eq!(state.search_ms, Some(3_000));
 }
 
-/// `POL-17`: a provider still times out if it keeps superseding our sessions without opening its
+/// `POL-215`: a provider still times out if it keeps superseding our sessions without opening its
 /// own.
 #[test]
 fn endlessly_superseded_sessions_time_out() {

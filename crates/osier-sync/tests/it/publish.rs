@@ -5,6 +5,7 @@ use osier_sync::{Output, Reply};
 
 use crate::harness::Harness;
 
+/// `GOS-203`.
 #[test]
 fn a_write_is_answered_and_gossiped_only_when_durable() {
     let mut harness = Harness::open(1, 1, Role::Archive);
@@ -46,7 +47,7 @@ fn nothing_is_signed_for_gossip_without_a_neighbour() {
     );
 }
 
-/// case IR-01: an entry too large for gossip is announced, then fetched by a session.
+/// case IR-01: an entry too large for gossip is announced, then fetched by a session (`GOS-203`).
 #[test]
 fn case_ir_01_an_entry_over_the_payload_room_is_announced() {
     let mut harness = Harness::open(1, 1, Role::Archive);

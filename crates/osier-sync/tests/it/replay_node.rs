@@ -79,7 +79,7 @@ fn a_local_entry_is_stamped_after_the_entries_in_flight() {
     assert_eq!(times, [ahead, ahead + 1]);
 }
 
-/// A replay node's reported state tracks pruning after a commit (`CMP-30`). Reports about a
+/// A replay node's reported state tracks pruning after a commit (`CMP-213`). Reports about a
 /// previous log are ignored.
 #[test]
 fn coverage_follows_pruning_after_a_commit() {

@@ -1,4 +1,4 @@
-//! Replayed gossip (`GOS-4`).
+//! Replayed gossip (`GOS-207`).
 
 use osier_core::{EntryHash, Role, Seq};
 use osier_session::{Gossip, Mode};

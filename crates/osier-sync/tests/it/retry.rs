@@ -1,4 +1,4 @@
-//! A failure stays reported through retries, until the provider answers (`POL-17`).
+//! A failure stays reported through retries, until the provider answers (`POL-220`).
 
 use osier_core::Role;
 use osier_session::{ClientEnd, Mode, RefuseReason};

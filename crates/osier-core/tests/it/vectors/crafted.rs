@@ -1,4 +1,4 @@
-//! Signatures that some verifiers accept and ours must reject (`ENT-1`).
+//! Signatures that some verifiers accept and ours must reject (`ENV-3`).
 
 use curve25519_dalek::{
     EdwardsPoint, Scalar,

@@ -55,7 +55,7 @@ const DOMAINS: [Domain; 23] = [
     Domain::CheckpointV2,
 ];
 
-/// ENV-2, ENV-3: contexts, canonical form and verification failures.
+/// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.
 #[test]
 fn envelope_vectors_hold() {
     let mut file = File::open("envelope.json", ABOUT);
@@ -70,7 +70,7 @@ fn envelope_vectors_hold() {
     file.close();
 }
 
-/// ENV-2: contexts are unique and prefix-free, so one cannot be mistaken for another.
+/// ENV-202: contexts are unique and prefix-free, so one cannot be mistaken for another.
 #[test]
 fn the_context_vectors_are_free_of_prefixes() {
     for (at, one) in DOMAINS.iter().enumerate() {
@@ -162,7 +162,7 @@ fn envelopes() -> Vec<Value> {
     ]
 }
 
-/// ENV-3: checks run in order: size, signature, content.
+/// ENV-203: checks run in order: size, signature, content.
 #[test]
 fn a_payload_too_long_for_a_vector_is_refused_unread() {
     let big = vec![0; limit::ENVELOPE_PAYLOAD_BYTES_MAX + 1];

@@ -13,7 +13,7 @@ const ABOUT: &[&str] = &[
     "proof: of holding the secret of the first ticket, for a connection and a request.",
 ];
 
-/// ENT-22, and SES-2 for the proof.
+/// ENT-22, ENT-206, and SES-2 for the proof.
 #[test]
 fn ticket_vectors_hold() {
     let mut file = File::open("ticket.json", ABOUT);

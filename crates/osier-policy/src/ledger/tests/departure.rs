@@ -10,6 +10,7 @@ fn in_sync() -> Ledger {
     ledger
 }
 
+/// `POL-205`.
 #[test]
 fn a_store_that_was_seen_to_leave_stays_settled() {
     let mut ledger = in_sync();
@@ -22,6 +23,7 @@ fn a_store_that_was_seen_to_leave_stays_settled() {
     assert_eq!(ledger.covers(), [cover_of(&last, Sequel::Left)]);
 }
 
+/// `POL-205`.
 #[test]
 fn a_node_that_was_not_running_sees_no_departure() {
     let mut suspended = in_sync();

@@ -9,6 +9,7 @@ fn listing(node: u8, listed: &Heard, sequel: Sequel) -> Heard {
     })
 }
 
+/// `CMP-207`.
 #[test]
 fn a_list_counts_once_its_checkpoint_is_covered() {
     let owner = signed(A, 5, 100);

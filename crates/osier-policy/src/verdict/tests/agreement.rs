@@ -9,8 +9,8 @@ use crate::{
     verdict,
 };
 
-/// Row "two providers disagree", `POL-6`: both groups are reported, and the rule decides whether
-/// the topic is still synced.
+/// Row "two providers disagree", `POL-209`, `POL-210`: both groups are reported, and the rule
+/// decides whether the topic is still synced.
 #[test]
 fn two_providers_disagree() {
     let facts = facts([
@@ -42,7 +42,7 @@ fn two_providers_disagree() {
     }
 }
 
-/// Row "majority disagrees with the best rank", `POL-6`: the majority wins, and its best member
+/// Row "majority disagrees with the best rank", `POL-209`: the majority wins, and its best member
 /// vouches.
 #[test]
 fn majority_disagrees_with_the_best_rank() {
@@ -70,7 +70,7 @@ fn majority_disagrees_with_the_best_rank() {
     );
 }
 
-/// `POL-6`: all drained providers of the role count, and the better of two groups wins.
+/// `POL-209`: all drained providers of the role count, and the better of two groups wins.
 #[test]
 fn quorum_counts_a_role() {
     let mut facts = facts([
@@ -99,7 +99,7 @@ fn quorum_counts_a_role() {
     assert_eq!(failure(&ended), Some((Failure::Exhausted, &reasons[..])));
 }
 
-/// `POL-6`: the number of agreeing providers.
+/// `POL-210`: the number of agreeing providers.
 #[test]
 fn convergence_counts_providers_drained_in_the_same_state() {
     let archive = |outcome| provider(1, Role::Archive, outcome);

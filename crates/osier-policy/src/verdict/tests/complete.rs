@@ -210,6 +210,7 @@ fn an_older_archive_cannot_confirm_after_another_announced_more() {
     assert_eq!(confirming_archive(&facts), Some(node(1)));
 }
 
+/// `POL-206`.
 #[test]
 fn a_majority_outvotes_an_announcement_but_a_tie_does_not() {
     let agreeing = |n| (node(n), trusted(drained(COMPLETE, 1)));

@@ -163,7 +163,7 @@ fn compare(facts: &mut TestFacts, rules: &[Rule]) {
     }
 }
 
-/// `POL-2`, `POL-5`, `POL-6`: a verdict relies on an eligible voucher.
+/// `POL-202`, `POL-5`, `POL-209`: a verdict relies on an eligible voucher.
 fn assert_truthful(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let trusted = facts.providers.values().filter(|p| p.trust.is_some());
     let open = trusted
@@ -192,8 +192,8 @@ fn assert_truthful(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     assert!(proof.coverage.reaches(coverage));
 }
 
-/// `POL-17`, `POL-6`: every wait can end, and every failure has reasons. An awaited provider is in
-/// a session, about to be asked, or queued behind one that is.
+/// `POL-17`, `POL-210`: every wait can end, and every failure has reasons. An awaited provider is
+/// in a session, about to be asked, or queued behind one that is.
 fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let streams = |p: &TestProvider| matches!(p.outcome, Outcome::Streaming { .. });
     let is_busy = facts.providers.values().any(|p| p.connected && streams(p));

@@ -10,7 +10,7 @@ use crate::{
     verdict,
 };
 
-/// Row "replay only", `POL-5`: the floor is reported even if nothing was pruned.
+/// Row "replay only", `POL-208`: the floor is reported even if nothing was pruned.
 #[test]
 fn replay_only_is_never_complete() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(50), 1)))]);
@@ -24,7 +24,7 @@ fn replay_only_is_never_complete() {
     }
 }
 
-/// `POL-6`: a replay node whose floor is above the local history leaves a reported gap.
+/// `POL-209`: a replay node whose floor is above the local history leaves a reported gap.
 #[test]
 fn a_floor_above_the_held_history_is_too_shallow() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(150), 1)))]);
@@ -41,7 +41,7 @@ fn a_floor_above_the_held_history_is_too_shallow() {
     assert_eq!(said(&storage_first(&facts)), Some((node(2), from(10))));
 }
 
-/// Row "archive appears later", `POL-6`: from a floor, pending, complete.
+/// Row "archive appears later", `POL-209`: from a floor, pending, complete.
 #[test]
 fn archive_that_appears_later_completes() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(50), 1)))]);
@@ -59,7 +59,7 @@ fn archive_that_appears_later_completes() {
     assert_eq!(said(&storage_first(&facts)), Some((node(2), COMPLETE)));
 }
 
-/// Row "archive dies, replay remains", `POL-2`, `POL-6`: in whatever way it dies.
+/// Row "archive dies, replay remains", `POL-202`, `POL-209`: in whatever way it dies.
 #[test]
 fn replay_remains_when_the_archive_dies() {
     let ends = [
@@ -88,7 +88,7 @@ fn replay_remains_when_the_archive_dies() {
     assert_eq!(verdict.still_pending(), 0);
 }
 
-/// Row "provider never answers", `POL-17`: its deadline frees the rule, and a late marker counts.
+/// Row "provider never answers", `POL-216`: its deadline frees the rule, and a late marker counts.
 #[test]
 fn silent_provider_steps_aside_until_its_marker_comes() {
     let silent = || Outcome::Silent {
@@ -133,7 +133,7 @@ fn counts(trust: &TrustList) -> Option<NodeId> {
     said(&storage_first(&facts)).map(|(node, _)| node)
 }
 
-/// A drained provider counts from the moment it is trusted (`POL-2`).
+/// A drained provider counts from the moment it is trusted (`POL-203`).
 #[test]
 fn grant_during_session() {
     let mut trust = TrustList::new(node(1));
@@ -163,7 +163,7 @@ fn trust_list_edited_during_session() {
     assert_eq!(counts(&trust), None, "denied here");
 }
 
-/// Row "no network, then network", `POL-17`, `POL-6`: searching, not found, then found.
+/// Row "no network, then network", `POL-214`, `POL-210`: searching, not found, then found.
 #[test]
 fn no_network_then_network() {
     let mut owner = provider(100, Role::Archive, Outcome::Unasked);
@@ -181,7 +181,7 @@ fn no_network_then_network() {
     assert_eq!(said(&storage_first(&facts)), Some((node(1), COMPLETE)));
 }
 
-/// `POL-17`: one refusal is not final while another provider may connect.
+/// `POL-214`: one refusal is not final while another provider may connect.
 #[test]
 fn failure_is_deferred_while_another_provider_may_connect() {
     let mut late = provider(2, Role::Archive, Outcome::Unasked);

@@ -104,8 +104,8 @@ fn own_word_waits_for(all: &[Row<'_>], facts: &TestFacts) -> Option<Vec<NodeId>>
     Some(awaited.map(|(node, _)| *node).collect())
 }
 
-/// `POL-5`: nothing is complete while announced entries are missing, unless the rule goes by votes
-/// and more nodes agree with the voucher than have announced such entries.
+/// `POL-5`, `POL-206`: nothing is complete while announced entries are missing, unless the rule
+/// goes by votes and more nodes agree with the voucher than have announced such entries.
 fn is_contradicted(rule: Rule, all: &[Row<'_>], voucher: Row<'_>, mine: Account) -> bool {
     let is_ahead = |row: &&Row<'_>| row.provider.account == Account::Ahead;
     let against = all.iter().filter(is_ahead).count() + usize::from(mine == Account::Ahead);
@@ -231,7 +231,7 @@ impl<'a> Row<'a> {
     }
 }
 
-/// `POL-17`: rank, then archive before replay before peer, then node id.
+/// `POL-201`: rank, then archive before replay before peer, then node id.
 fn compare(a: &Row<'_>, b: &Row<'_>) -> Ordering {
     let place = |role: Role| match role {
         Role::Archive => 1,
@@ -250,7 +250,7 @@ fn best_first<'a>(rows: &[Row<'a>]) -> Vec<Row<'a>> {
     rows
 }
 
-/// `POL-6`: the lowest floor, then the best.
+/// `POL-209`: the lowest floor, then the best.
 fn deepest<'a>(rows: &[Row<'a>]) -> Option<Row<'a>> {
     let order = |a: &Row<'a>, b: &Row<'a>| a.floor().cmp(&b.floor()).then(compare(a, b));
     rows.iter().copied().min_by(order)

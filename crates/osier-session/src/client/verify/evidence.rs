@@ -101,7 +101,7 @@ impl Evidence {
         &self.completeness
     }
 
-    /// The local log position up to which the provider has no text that is missing (`CMP-43`).
+    /// The local log position up to which the provider has no text that is missing (`CMP-209`).
     pub fn text_asked(&self) -> Lsn {
         self.text_asked
     }

@@ -1,4 +1,4 @@
-//! Entries received but not stored because their authors lack write access (`ENT-40`). Unless a
+//! Entries received but not stored because their authors lack write access (`ENT-211`). Unless a
 //! grant arrives later in the session, it ends as cut, without blame.
 
 use std::collections::BTreeSet;

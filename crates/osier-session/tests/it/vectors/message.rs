@@ -16,7 +16,7 @@ const ABOUT: &[&str] = &[
     "frames: a message and the length before it; what is left is what a reader still waits for.",
 ];
 
-/// SES-1.
+/// SES-1, ENV-201.
 #[test]
 fn message_vectors_hold() {
     let mut file = File::open("message.json", ABOUT);

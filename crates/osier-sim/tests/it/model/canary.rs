@@ -54,7 +54,7 @@ fn finds_a_missed_deadline() {
     assert!(matches!(found.failure, Some((Failure::Overdue(_), _))));
 }
 
-/// `CMP-30`: a session's end is never reported.
+/// `CMP-212`: a session's end is never reported.
 #[test]
 fn finds_a_session_without_an_end() {
     let found = found(Canary::LostEnd, Budget::default());

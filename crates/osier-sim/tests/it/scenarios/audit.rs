@@ -1,4 +1,4 @@
-//! Audits: periodic sessions without a hint (`GOS-8`).
+//! Periodic comparisons: sessions without a hint (`GOS-210`).
 
 use osier_core::Role;
 use osier_sim::{NodeSpec, SEC};
@@ -6,7 +6,7 @@ use osier_status::SyncEvent;
 
 use super::support::{entries, no_violation, reaches, sessions_begun, start_all, world};
 
-/// GOS-8: the swarm splits without any lag, lost provider or hint. An audit notices within a
+/// GOS-210: the swarm splits without any lag, lost provider or hint. A comparison notices within a
 /// minute.
 #[test]
 fn islands_of_gossip_are_joined_by_an_audit() {
@@ -30,7 +30,8 @@ fn islands_of_gossip_are_joined_by_an_audit() {
     }
 }
 
-/// Audits emit no events while nodes agree, and are skipped if gossip shows agreement.
+/// `GOS-210`, `CMP-214`: comparisons emit no events while nodes agree, and are skipped if gossip
+/// shows agreement.
 #[test]
 fn an_idle_topic_costs_no_sessions() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -71,7 +72,8 @@ fn a_deaf_client_audits_ever_less_often() {
     assert_eq!(news.collect::<Vec<_>>(), []);
 }
 
-/// `GOS-4`: replaying one island's old gossip to the other does not suppress the audit.
+/// `GOS-207`, `GOS-210`: replaying one island's old gossip to the other does not suppress the
+/// periodic comparison.
 #[test]
 fn replayed_gossip_does_not_suppress_audits() {
     let mut specs = vec![NodeSpec::peer(); 6];

@@ -53,6 +53,7 @@ fn has_failed_with(world: &World, text: &str) -> bool {
     })
 }
 
+/// `POL-222`.
 #[test]
 fn a_download_that_outlasts_the_provider_wait_completes_without_failing() {
     let mut world = uploaded(600, 1);
@@ -93,6 +94,7 @@ fn a_reachable_archive_comes_first() {
     assert_eq!(bucket(&world).expected, Some(0));
 }
 
+/// `POL-222`.
 #[test]
 fn damage_is_reported_and_never_trusted() {
     for kind in Damage::iter().filter(|kind| *kind != Damage::RolledBack) {
@@ -109,6 +111,7 @@ fn damage_is_reported_and_never_trusted() {
     }
 }
 
+/// `POL-223`, `CMP-211`.
 #[test]
 fn polls_fetch_new_entries_and_a_rollback_is_rejected_after_a_crash() {
     let mut world = uploaded(30, 1);
@@ -127,6 +130,7 @@ fn polls_fetch_new_entries_and_a_rollback_is_rejected_after_a_crash() {
     assert!(has_failed_with(&world, "rolled back"));
 }
 
+/// `POL-221`.
 #[test]
 fn a_checkpoint_is_stale_once_an_archive_was_seen_with_more() {
     let mut world = uploaded(30, 1);
@@ -142,7 +146,7 @@ fn a_checkpoint_is_stale_once_an_archive_was_seen_with_more() {
     );
 }
 
-/// The grant is in the bucket itself.
+/// The grant is in the bucket itself (`POL-221`).
 #[test]
 fn only_a_granted_archive_confirms() {
     for role in [Role::Archive, Role::Peer] {
@@ -173,7 +177,7 @@ fn only_a_granted_archive_confirms() {
     }
 }
 
-/// `ENT-33`.
+/// `ENT-208`.
 #[test]
 fn the_owner_names_and_withdraws_a_bucket() {
     for (in_ticket, url) in [(0, Some("sim:".to_owned())), (1, None)] {
@@ -190,6 +194,7 @@ fn the_owner_names_and_withdraws_a_bucket() {
     }
 }
 
+/// `POL-224`.
 #[test]
 fn an_owner_restored_from_its_bucket_confirms_nothing_by_itself() {
     let mut world = uploaded(30, 1);
@@ -206,6 +211,7 @@ fn an_owner_restored_from_its_bucket_confirms_nothing_by_itself() {
     reaches(&mut world, JOINER, 30, 30 * SEC);
 }
 
+/// `CMP-211`.
 #[test]
 fn a_checkpoint_from_the_future_is_refused() {
     let mut world = uploaded(5, 1);

@@ -172,8 +172,8 @@ fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
     );
 }
 
-/// case PL-05: every node stores and reports a fork before it is complete. Other authors are
-/// unaffected.
+/// case PL-05: every node stores and reports a fork before it is complete (`ENT-204`). Other
+/// authors are unaffected.
 #[test]
 fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     let mut world = world(vec![
@@ -223,7 +223,7 @@ fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
 }
 
 /// case PL-06: a provider never serves an empty view at startup, whatever the start order and disk
-/// latency.
+/// latency (`SES-205`).
 #[test]
 fn case_pl_06_a_provider_that_starts_never_serves_nothing() {
     for (first, then) in [(0, 1), (1, 0)] {
@@ -302,7 +302,7 @@ fn case_pl_11_a_restart_is_met_with_few_sessions() {
 }
 
 /// case PL-13: progress reaches what it announces and never goes back, also while more is written
-/// and when the client comes back half-way.
+/// and when the client comes back half-way (`CMP-212`).
 #[test]
 fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer()];

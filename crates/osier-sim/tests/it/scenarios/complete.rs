@@ -1,4 +1,4 @@
-//! What "complete" means when archives come and go (`POL-5`, `POL-6`, `STO-22`).
+//! What "complete" means when archives come and go (`POL-5`, `POL-209`, `STO-22`).
 
 use osier_core::{Coverage, Role};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
@@ -202,6 +202,7 @@ fn an_owner_that_restarts_compares_with_its_peers_first() {
     }
 }
 
+/// `POL-207`.
 #[test]
 fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
     for leave in [World::stop, World::crash] {

@@ -35,7 +35,8 @@ fn shortfalls(world: &World, node: usize) -> Vec<(osier_core::TopicId, Shortfall
     )
 }
 
-/// Situation 8 (`POL-6`): an archive has the control topic, and only a replay node has the channel.
+/// Situation 8 (`POL-212`): an archive has the control topic, and only a replay node has the
+/// channel.
 #[test]
 fn a_space_whose_channel_has_a_floor_is_not_complete() {
     let owner = 0;

@@ -78,7 +78,7 @@ fn an_archive_without_a_grant_is_a_stranger() {
     assert!(world.events(2, 0).iter().any(|(_, event)| failed(event)));
 }
 
-/// A revoked provider no longer counts, even after it drained (`POL-6`).
+/// A revoked provider no longer counts, even after it drained (`POL-202`).
 #[test]
 fn a_revoked_archive_no_longer_counts() {
     let mut world = three();
@@ -102,7 +102,7 @@ fn a_revoked_archive_no_longer_counts() {
     assert!(standing.is_some_and(|provider| !provider.trusted));
 }
 
-/// A grant survives a restart, and the pruning of its entry (`ENT-33`).
+/// A grant survives a restart, and the pruning of its entry (`ENT-209`).
 #[test]
 fn a_replay_node_that_restarts_still_knows_the_grant() {
     let specs = vec![

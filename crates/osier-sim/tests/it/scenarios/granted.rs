@@ -90,7 +90,7 @@ fn an_outsider_is_counted_nowhere() {
     );
 }
 
-/// A write is refused until the node is granted.
+/// A write is refused until the node is granted (`ENT-213`).
 #[test]
 fn a_grant_lets_a_node_write() {
     let mut world = granted(vec![
@@ -109,7 +109,7 @@ fn a_grant_lets_a_node_write() {
     agree(&mut world, &[0, 1, 2], 4);
 }
 
-/// An entry that overtakes its grant waits, and counts when the grant comes.
+/// An entry that overtakes its grant waits, and counts when the grant comes (`ENT-211`, `ENT-212`).
 #[test]
 fn an_entry_that_overtakes_its_grant_waits() {
     let mut world = granted(vec![
@@ -134,7 +134,8 @@ fn an_entry_that_overtakes_its_grant_waits() {
     agree(&mut world, &[0, 1, 2], 6);
 }
 
-/// `ENT-40`: a late revocation removes accepted entries everywhere, and a new grant restores them.
+/// `ENT-210`, `ENT-212`: a late revocation removes accepted entries everywhere, and a new grant
+/// restores them.
 #[test]
 fn a_late_revocation_leaves_the_same_everywhere() {
     let mut world = granted(vec![
@@ -171,7 +172,8 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     }
 }
 
-/// A node that restarts after it was revoked and granted again goes on from its own last entry.
+/// A node that restarts after it was revoked and granted again goes on from its own last entry
+/// (`ENT-214`).
 #[test]
 fn a_writer_that_restarts_between_goes_on() {
     let mut world = granted(vec![NodeSpec::archive(), NodeSpec::peer()]);
@@ -191,7 +193,7 @@ fn a_writer_that_restarts_between_goes_on() {
     agree(&mut world, &[0, 1], 8);
 }
 
-/// `ENT-33`: a replay node serves grants that are older than its floor.
+/// `ENT-209`: a replay node serves grants that are older than its floor.
 #[test]
 fn a_joiner_learns_the_grants_from_a_replay_node() {
     let replay_node = NodeSpec::replay(5);

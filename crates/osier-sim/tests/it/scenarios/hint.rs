@@ -1,4 +1,4 @@
-//! Watermarks: ahead, behind, forged (`GOS-4`, `GOS-8`).
+//! Watermarks: ahead, behind, forged (`GOS-204`, `GOS-8`).
 
 use osier_core::{EntryHash, StateHash};
 use osier_sim::{NodeSpec, SEC, World};
@@ -87,7 +87,7 @@ fn watermark_forged() {
     assert!(is_behind_by_a_watermark(&world, 1));
 }
 
-/// GOS-8: the archive syncs with a node whose watermarks stay stale, ahead of the next audit.
+/// GOS-8: the archive syncs with a node whose watermarks stay stale, before a periodic comparison.
 #[test]
 fn a_stale_peer_is_nudged() {
     let mut world = three();

@@ -178,7 +178,7 @@ fn truncated_as_complete() {
     never_counts(Lie::Truncates);
 }
 
-/// CMP-8, POL-17: a marker still counts after the deadline.
+/// CMP-8, POL-216: a marker still counts after the deadline.
 #[test]
 fn marker_that_is_late() {
     let mut world = alone_with_liar(Lie::LateMarker, |_| {});
@@ -202,7 +202,7 @@ fn marker_that_never_comes() {
     )));
 }
 
-/// SES-13: keep-alives are not progress.
+/// SES-213: keep-alives are not progress.
 #[test]
 fn keep_alives_instead_of_a_marker() {
     let mut world = alone_with_liar(Lie::FloodsKeepAlives, |_| {});

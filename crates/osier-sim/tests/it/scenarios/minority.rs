@@ -106,7 +106,7 @@ impl Minority {
     }
 }
 
-/// POL-6: no lying minority causes a false completion.
+/// POL-209: no lying minority causes a false completion.
 #[test]
 fn strict_majority_is_never_wrong() {
     for seed in 0..58 {
@@ -123,7 +123,7 @@ fn strict_majority_is_never_wrong() {
     }
 }
 
-/// POL-6: lies about the transfer never complete a topic. A lie of omission holds only until the
+/// POL-209: lies about the transfer never complete a topic. A lie of omission holds only until the
 /// next provider is asked.
 #[test]
 fn storage_first_is_wrong_only_until_the_next_is_asked() {

@@ -1,5 +1,5 @@
-//! Markers of providers that are not trusted yet, and trust that changes under way (`POL-6`,
-//! `POL-2`).
+//! Markers of providers that are not trusted yet, and trust that changes under way (`POL-203`,
+//! `POL-202`).
 
 use osier_core::{Control, NodeId, Role, SessionId};
 use osier_sim::{MS, NodeSpec, SEC, Time, World};
@@ -82,7 +82,7 @@ fn syncs_in_new_session(world: &mut World, provider: NodeId, session: SessionId)
     assert_ne!(with, Some(session), "another session vouches");
 }
 
-/// `POL-2`: a marker that came before its signer was trusted counts for 60 s.
+/// `POL-203`: a marker that came before its signer was trusted counts for 60 s.
 #[test]
 fn a_grant_after_59_seconds_finds_the_marker() {
     let mut world = strangers();
@@ -96,7 +96,7 @@ fn a_grant_after_59_seconds_finds_the_marker() {
     assert_eq!(vouched(&world, 2), Some((archive, Some(session))));
 }
 
-/// `POL-2`: after that it is dropped, and the provider is asked again.
+/// `POL-203`: after that it is dropped, and the provider is asked again.
 #[test]
 fn a_grant_after_61_seconds_asks_again() {
     let mut world = strangers();
@@ -109,7 +109,7 @@ fn a_grant_after_61_seconds_asks_again() {
     assert!(sessions(&world, 2, archive).len() > before);
 }
 
-/// `CMP-33`: nor does it count when gossip was lost after its session began, although nobody was
+/// `POL-203`: nor does it count when gossip was lost after its session began, although nobody was
 /// trusted then who could have been asked.
 #[test]
 fn gossip_lag_invalidates_a_parked_marker() {
@@ -160,7 +160,7 @@ fn under_way() -> World {
     world
 }
 
-/// `POL-6`: a grant in the middle of the session of a stranger makes its end count.
+/// `POL-203`: a grant in the middle of the session of a stranger makes its end count.
 #[test]
 fn a_grant_during_a_session_counts() {
     let mut world = under_way();
@@ -176,7 +176,7 @@ fn a_grant_during_a_session_counts() {
     assert_eq!(vouched(&world, 2).map(|(by, _)| by), Some(archive));
 }
 
-/// `POL-6`: a session does not count if trust is revoked during it, by the owner or locally.
+/// `POL-202`: a session does not count if trust is revoked during it, by the owner or locally.
 #[test]
 fn trust_taken_back_during_a_session_does_not_count() {
     for by_owner in [true, false] {

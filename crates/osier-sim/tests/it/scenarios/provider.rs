@@ -1,4 +1,4 @@
-//! Providers that restart, never end, disagree, or keep only the newest (`POL-5`, `POL-6`).
+//! Providers that restart, never end, disagree, or keep only the newest (`POL-5`, `POL-209`).
 
 use osier_core::{Coverage, Role, testing::Chain};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
@@ -52,7 +52,7 @@ fn never_ending_stream() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Syncing));
 }
 
-/// POL-17: an endless or dripping stream does not block an honest provider. What an archive has
+/// POL-218: an endless or dripping stream does not block an honest provider. What an archive has
 /// announced counts for as long as it is trusted (`POL-5`).
 #[test]
 fn an_endless_stream_does_not_block_other_providers() {
@@ -107,7 +107,7 @@ fn disagreeing(archives: usize, liar_rank: u16) -> World {
     world
 }
 
-/// POL-6: a divergence is compared again when either side changes, and not before.
+/// POL-211: a divergence is compared again when either side changes, and not before.
 #[test]
 fn divergence_is_rechecked_when_either_side_changes() {
     for is_local in [true, false] {
@@ -244,7 +244,7 @@ fn equal_topic() {
     assert!(bytes < 4_096, "{bytes}");
 }
 
-/// Pruning does not affect a session's snapshot or its reported floor.
+/// Pruning does not affect a session's snapshot or its reported floor (`SES-204`).
 #[test]
 fn pruning_during_a_session() {
     let replay_node = NodeSpec::replay(40).trusting(0, 10, Role::Archive);
@@ -311,7 +311,7 @@ fn author_with_a_dep_or_prev_that_never_existed() {
     assert_eq!(Some(said.dangling), holes(2));
 }
 
-/// POL-6: a write between two sessions is not a divergence.
+/// POL-211: a write between two sessions is not a divergence.
 #[test]
 fn writes_during_a_join_are_no_disagreement() {
     for rule in [Rule::StrictMajority, Rule::StorageFirst] {

@@ -22,7 +22,7 @@ const AUTHOR: u64 = 77;
 const OLD: u64 = 1_000;
 const RECENT: u64 = 1_700_000_010_000;
 
-/// `POL-17`: a dial that is cancelled because another provider is sending must be retried.
+/// `POL-219`: a dial that is cancelled because another provider is sending must be retried.
 #[test]
 fn dial_cancelled_for_a_faster_provider_is_retried() {
     // Several seeds, because some dials fail at once instead of hanging.
@@ -124,7 +124,8 @@ fn returning_stranger_is_asked_once_trusted() {
     assert_eq!(vouchers(&world, 2).last(), Some(&world.node_id(1)));
 }
 
-/// `SES-9`: a replay node misses a grant, and later entries of the owner raise its floor above it.
+/// `SES-209`: a replay node misses a grant, and later entries of the owner raise its floor above
+/// it.
 #[test]
 fn replay_node_fetches_a_missed_grant_below_its_floor() {
     let mut world = tuned(archive_and_replay_node(), |knobs| knobs.granted = 1);
@@ -292,7 +293,7 @@ fn revoke(world: &mut World) {
     world.publish_control(0, 0, &Control::Revoke { node, last: None });
 }
 
-/// `POL-17`: a wall clock that jumps during the wait for a provider does not prolong it.
+/// `POL-214`: a wall clock that jumps during the wait for a provider does not prolong it.
 #[test]
 fn a_clock_jump_does_not_put_off_the_failure() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);

@@ -55,7 +55,7 @@ fn another_replay_node_is_not_a_replica() {
     no_violation(&world);
 }
 
-/// Audits confirm a writing replay node's entries as replicated, so it can prune them.
+/// Periodic comparisons confirm a writing replay node's entries as replicated, so it can prune.
 #[test]
 fn a_replay_node_that_keeps_writing_stays_small() {
     let replay_node = NodeSpec::replay(6).trusting(0, 10, Role::Archive);

@@ -56,7 +56,7 @@ fn space(world: &World, node: usize, manifest: &SpaceManifest) -> SpaceVerdict {
     })
 }
 
-/// POL-6: "space synced" is withdrawn and repeated when the manifest grows.
+/// POL-213: "space synced" is withdrawn and repeated when the manifest grows.
 #[test]
 fn manifest_grows_while_joining() {
     let mut owner = NodeSpec::archive();
@@ -150,7 +150,7 @@ const EQUAL_BYTES: u64 = 2_048;
 /// Hedging may duplicate the entries in flight: a stream window plus a batch.
 const TWICE_MAX: u64 = (64 * 1024 + 256 * 1024) / BODY_BYTES as u64 + 1;
 
-/// POL-17: the best one carries the bulk. The others verify by equal summaries, the liar too.
+/// POL-218: the best one carries the bulk. The others verify by equal summaries, the liar too.
 #[test]
 fn best_provider_carries_the_bulk() {
     let world = first_join([0, 1, 2], [None, Some(Lie::WrongLast)], |_| {});

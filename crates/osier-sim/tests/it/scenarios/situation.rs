@@ -166,7 +166,7 @@ fn an_announcement_outlives_its_archive_and_a_restart() {
     assert_eq!(complete(&world, ARCHIVE), None, "the joiner has told it");
 }
 
-/// `CMP-44`: a declaration on an archive that nobody trusts would help nobody else.
+/// `CMP-210`: a declaration on an archive that nobody trusts would help nobody else.
 #[test]
 fn an_archive_without_a_grant_leaves_the_decision_to_the_owner() {
     let mut world = in_ticket(&[OWNER], 0);
@@ -189,7 +189,7 @@ fn an_archive_without_a_grant_leaves_the_decision_to_the_owner() {
     assert_eq!(next_step(&world, OWNER), Some(NextStep::DeclareComplete));
 }
 
-/// `CMP-44`: a declaration now would let the owner fork its chain.
+/// `CMP-210`: a declaration now would let the owner fork its chain.
 #[test]
 fn a_declaration_is_not_suggested_while_a_member_may_hold_more() {
     let mut world = two_archives();

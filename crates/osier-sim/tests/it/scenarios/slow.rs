@@ -1,4 +1,4 @@
-//! Providers that are silent, and those that are only slow (`POL-17`, `SES-13`).
+//! Providers that are silent, and those that are only slow (`POL-215`, `SES-213`).
 
 use osier_core::Role;
 use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC};
@@ -53,7 +53,7 @@ fn one_entry_each_400_ms() {
     )));
 }
 
-/// SES-13: a partly received frame counts as progress.
+/// SES-213: a partly received frame counts as progress.
 #[test]
 fn a_batch_on_a_slow_link_is_no_silence() {
     let slow = |knobs: &mut Knobs| {
@@ -73,8 +73,8 @@ fn a_batch_on_a_slow_link_is_no_silence() {
     )));
 }
 
-/// SES-13: keep-alives cover a slow comparison on either side. Takes seconds, because it needs a
-/// long history.
+/// SES-13, SES-213: keep-alives cover a slow comparison on either side. Takes seconds, because it
+/// needs a long history.
 #[test]
 fn a_slow_comparison_is_no_silence() {
     for writer in [0, 1] {
@@ -115,8 +115,8 @@ fn a_slow_comparison_is_no_silence() {
     }
 }
 
-/// `CMP-33`: during a 20 s burst that gossip cannot follow, resyncs are backed off, and finish soon
-/// after the last entry.
+/// `CMP-217`: during a 20 s burst that gossip cannot follow, resyncs are backed off, and finish
+/// soon after the last entry.
 #[test]
 fn a_long_burst_causes_only_occasional_resyncs() {
     let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], |_| {});

@@ -72,13 +72,13 @@ fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     assert_eq!(stats.resumed_equal, CLIENTS);
 }
 
-/// `POL-17`: clients spread their retries and honour the archive's retry delay.
+/// `POL-219`: clients spread their retries and honour the archive's retry delay.
 #[test]
 fn the_archive_restarts() {
     storm("the archive restarts", 0..=0, 3 * SEC);
 }
 
-/// `POL-17`: restarted clients spread their requests and resume by token.
+/// `POL-219`: restarted clients spread their requests and resume by token.
 #[test]
 fn all_clients_restart() {
     storm("all clients restart", 1..=CLIENTS, 2 * SEC);

@@ -2,7 +2,7 @@
 
 use osier_sim::crowd::measure;
 
-/// `GOS-8`. Takes about 30 s: a thousand engines each verify every broadcast.
+/// `GOS-204`. Takes about 30 s: a thousand engines each verify every broadcast.
 #[test]
 fn traffic_per_node_is_flat_in_swarm_size() {
     let small = measure(100, 1);

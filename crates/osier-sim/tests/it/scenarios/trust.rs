@@ -1,4 +1,4 @@
-//! Trust that changes while a session is under way (`POL-6`, `POL-2`).
+//! Trust that changes while a session is under way (`POL-202`, `POL-203`).
 
 use osier_core::{Control, Role};
 use osier_sim::{NodeSpec, SEC, World};

@@ -1,4 +1,5 @@
-//! What a bucket's verified snapshot is worth, and what watchers are told of it (`POL-40`).
+//! What a bucket's verified snapshot is worth, and what watchers are told of it (`POL-40`,
+//! `POL-221`).
 //!
 //! It speaks of the past. Any amount may have been written since, so a node that relies on one
 //! must not confirm the history to others.

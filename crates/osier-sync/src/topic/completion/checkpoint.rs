@@ -67,7 +67,8 @@ pub(crate) const fn currency(completeness: &Completeness) -> Currency {
 }
 
 impl Topic {
-    /// Describes what is durable now. A snapshot that is taken afterwards holds all of it.
+    /// Describes what is durable now (`SES-208`). A snapshot that is taken afterwards holds all of
+    /// it.
     pub(crate) fn sign_checkpoint(
         &mut self,
         completeness: &Completeness,
@@ -122,7 +123,8 @@ impl Topic {
         }
     }
 
-    /// Gossips a checkpoint if this node is an archive and has news, or has been quiet for long.
+    /// Gossips a checkpoint if this node is an archive and has news, or has been quiet for long
+    /// (`GOS-205`).
     pub(crate) fn gossip_checkpoint(&mut self, cx: &mut Context<'_>) {
         // What a node holds while it is still filling up is of no use to others.
         let is_archive = self.role == Role::Archive || self.is_archive(cx.me);

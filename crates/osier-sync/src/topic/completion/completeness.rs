@@ -124,7 +124,8 @@ impl Topic {
             .filter(|time| *time > Timestamp::default())
     }
 
-    /// The archives that this node has no valid session with, and those that its voucher lists.
+    /// The archives that this node has no valid session with, and those that its voucher lists
+    /// (`POL-207`).
     pub(crate) fn away(&self, of_voucher: &[Away]) -> Vec<Away> {
         self.list_away(of_voucher, |node, peer| {
             let is_drained = peer.is_reached() && peer.proof().is_some();

@@ -1,4 +1,4 @@
-//! Finds out which checkpoints this node covers, and stores the ledger (`CMP-42`).
+//! Finds out which checkpoints this node covers, and stores the ledger (`CMP-206`, `CMP-207`).
 //!
 //! A session proves it for its own snapshot. Otherwise the local state hash does, or a lookup of
 //! the checkpoint's tips. The ledger adds what the covered checkpoints say of each other.

@@ -1,4 +1,4 @@
-//! How far the history is proven, and the one step that would complete it (`CMP-44`).
+//! How far the history is proven, and the one step that would complete it (`CMP-44`, `CMP-210`).
 
 use osier_core::{Away, Completeness, NodeId, Role};
 use osier_policy::Account;

@@ -25,7 +25,7 @@ impl Topic {
         self.renew_store(cx);
     }
 
-    /// Every archive is asked for the text again, as if it had never arrived (`CMP-43`).
+    /// Every archive is asked for the text again, as if it had never arrived (`CMP-209`).
     pub(crate) fn on_text_lost(&mut self, missing: MissingText, cx: &mut Context<'_>) {
         self.held.missing_text = missing;
         self.ledger.forget_text_asked();

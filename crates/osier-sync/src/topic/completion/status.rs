@@ -75,7 +75,7 @@ impl Topic {
     }
 }
 
-/// The disagreeing groups, even if the rule is satisfied (`POL-6`).
+/// The disagreeing groups, even if the rule is satisfied (`POL-210`).
 fn agreement_groups(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeId>)> {
     match verdict {
         Verdict::Synced {

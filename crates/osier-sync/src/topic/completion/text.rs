@@ -1,4 +1,4 @@
-//! Makes sure that the archives are asked for text that arrived missing (`CMP-43`).
+//! Makes sure that the archives are asked for text that arrived missing (`CMP-209`).
 
 use osier_core::NodeId;
 use osier_policy::TextSource;

@@ -1,4 +1,4 @@
-//! Resyncing after a sign that entries may be missing (`CMP-33`).
+//! Resyncing after a sign that entries may be missing (`CMP-33`, `CMP-216`).
 //!
 //! Only a session that starts after the latest such sign can make the topic synced again.
 
@@ -21,7 +21,7 @@ pub(crate) struct Behind {
     pub(crate) lag_entries: u64,
 }
 
-/// Backs off resyncs of a topic that falls behind soon after it has caught up (`CMP-33`).
+/// Backs off resyncs of a topic that falls behind soon after it has caught up (`CMP-217`).
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct ResyncBackoff {
     count: u32,
@@ -153,6 +153,7 @@ mod tests {
         Instant::from_nanos(0).after(Duration::from_millis(ms))
     }
 
+    /// `CMP-217`.
     #[test]
     fn resync_backoff_doubles_to_a_cap_and_resets() {
         let mut backoff = ResyncBackoff::default();

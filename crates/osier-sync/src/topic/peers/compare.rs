@@ -20,9 +20,9 @@ enum ResyncReason {
     Changed,
     /// It has given this node's connection to another process with the same key.
     Replaced,
-    /// Both are archives, and their checkpoints of each other are getting old (`CMP-42`).
+    /// Both are archives, and their checkpoints of each other are getting old (`CMP-44`).
     Refresh,
-    /// Trusted providers disagree, perhaps only because of a write between sessions (`POL-6`).
+    /// Trusted providers disagree, perhaps only because of a write between sessions (`POL-211`).
     Differs,
     /// It holds less and does not catch up, so gossip may not reach it (`GOS-8`).
     Stale,
@@ -296,7 +296,7 @@ impl Topic {
         cx.wake_at(TopicTimer::Periodic, cx.schedule.coalesce(at, cx.now));
     }
 
-    /// Verifies the least recently asked provider, unless gossip shows that it agrees (`GOS-8`).
+    /// Verifies the least recently asked provider, unless gossip shows that it agrees (`GOS-210`).
     /// This catches gossip partitions, inside which everything looks consistent. A replay node with
     /// unreplicated entries always needs the session (`STO-12`).
     pub(crate) fn periodic_due(&mut self, cx: &mut Context<'_>) {

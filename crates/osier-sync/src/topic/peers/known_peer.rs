@@ -51,7 +51,7 @@ impl Topic {
         self.peers.remove(&me);
     }
 
-    /// Jitters the first sessions after a restart (`POL-17`). A new member has no tokens and asks
+    /// Jitters the first sessions after a restart (`POL-219`). A new member has no tokens and asks
     /// at once.
     pub(crate) fn pace_restart(&mut self, cx: &mut Context<'_>) {
         let at = cx.now.after(start_jitter(cx.random_u64()));
@@ -60,7 +60,7 @@ impl Topic {
                 peer.retry_at = Some(at);
             }
         }
-        // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-17`).
+        // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-219`).
         if self.is_trusted_archive(cx.me) {
             let at = cx.after_jittered(KNOWN_PEER_ASKS_FIRST);
             for node in self.peers_where(|id, peer| peer.may_be_ahead && !self.trusts(id)) {

@@ -118,7 +118,7 @@ impl Topic {
         }
     }
 
-    /// The node was not running, so it did not see who came and went (`POL-5`). Its links may be
+    /// The node was not running, so it did not see who came and went (`POL-205`). Its links may be
     /// dead, and only new sessions can tell.
     pub(crate) fn on_wake(&mut self, cx: &mut Context<'_>) {
         self.run.awake_since = cx.now;
@@ -138,7 +138,7 @@ impl Topic {
     }
 
     /// An archive lets an untrusted peer ask first: simultaneous sessions would transfer the
-    /// history twice (`POL-17`).
+    /// history twice (`POL-218`).
     pub(crate) fn let_ask_first(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
@@ -169,7 +169,7 @@ impl Topic {
                 && !peer.is_connected()
                 && peer.session.is_none()
                 && peer.retry_at.is_none()
-                // A refusal without a retry time is final (`POL-17`).
+                // A refusal without a retry time is final (`POL-219`).
                 && !matches!(peer.outcome, Outcome::Refused { retry_at: None, .. })
             {
                 // Its connection may have closed while its last session was settling.
@@ -213,7 +213,7 @@ impl Topic {
         // Optional providers wait for a free slot: hundreds of writers may be offline.
         let lacks_slot =
             self.is_full() && !standing.is_some_and(|standing| self.rule.needs(standing.role));
-        // Another provider may already be sending the same entries (`POL-17`).
+        // Another provider may already be sending the same entries (`POL-218`).
         let is_redundant = standing.is_some()
             && self
                 .peers

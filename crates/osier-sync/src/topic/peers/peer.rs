@@ -73,7 +73,7 @@ pub(crate) struct Peer {
     pub(crate) outcome: Outcome<Drained>,
     /// The failure being retried, until the peer answers or the retry fails too.
     pub(crate) retrying: Option<Outcome<Drained>>,
-    /// The first unanswered request (`POL-17`). Superseded sessions do not extend the deadline.
+    /// The first unanswered request (`POL-215`). Superseded sessions do not extend the deadline.
     pub(crate) unanswered: Option<Instant>,
     pub(crate) session: Option<OutboundSession>,
     pub(crate) progress: SessionProgress,
@@ -126,7 +126,7 @@ impl Peer {
         }
     }
 
-    /// The outcome to show. Asking again reveals nothing new about a peer (`POL-17`).
+    /// The outcome to show. Asking again reveals nothing new about a peer (`POL-220`).
     pub(crate) fn reported_outcome(&self) -> &Outcome<Drained> {
         match (&self.retrying, &self.outcome) {
             (Some(failure), outcome) if outcome.is_open() => failure,
@@ -156,8 +156,8 @@ impl Peer {
         }
     }
 
-    /// Discards evidence gathered while the peer was untrusted, if it has expired (`POL-2`) or
-    /// predates a sign of loss (`CMP-33`).
+    /// Discards evidence gathered while the peer was untrusted, if it has expired (`POL-203`) or
+    /// predates a sign of loss (`CMP-216`).
     pub(crate) fn drop_old_marker(&mut self, now: Instant, last_loss: Option<Instant>) {
         let is_old = self.proof().is_some_and(|proof| {
             now > proof.ended.after(UNTRUSTED_MARKER_TTL)
@@ -169,7 +169,7 @@ impl Peer {
         }
     }
 
-    /// Detects replayed gossip (`GOS-4`). Entries and checkpoints are idempotent, and ephemeral
+    /// Detects replayed gossip (`GOS-207`). Entries and checkpoints are idempotent, and ephemeral
     /// items rate-limited.
     pub(crate) fn is_replay(&mut self, message: &GossipMessage, now: Instant) -> bool {
         let [holdings, role] = &mut self.replay_filters;

@@ -62,7 +62,7 @@ impl Topic {
         if is_full && self.session_to_replace(client).is_none() {
             return overloaded;
         }
-        // One session per pair (`SES-5`): a running one wins, else that of the smaller node id.
+        // One session per pair (`SES-206`): a running one wins, else that of the smaller node id.
         let peer = self.peers.get(&client).filter(|peer| peer.is_answering());
         let mine = peer.and_then(|peer| peer.session.as_ref());
         if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
@@ -76,7 +76,7 @@ impl Topic {
     }
 
     /// Whether another provider is already sending the entries that `client` would upload
-    /// (`POL-17`).
+    /// (`POL-218`).
     fn would_duplicate_transfer(&self, client: NodeId, cx: &Context<'_>) -> bool {
         self.trusts(client)
             && self.peers.iter().any(|(node, peer)| {
@@ -86,7 +86,7 @@ impl Topic {
             })
     }
 
-    /// The session that a new request replaces (`SES-5`). The client's oldest may still be
+    /// The session that a new request replaces (`SES-207`). The client's oldest may still be
     /// uploading, so this is its second.
     fn session_to_replace(&self, client: NodeId) -> Option<SessionKey> {
         let inbound = self.inbound.iter();

@@ -37,7 +37,7 @@ pub(crate) struct OutboundSession {
     pub(crate) last_progress: Instant,
     /// Whether this only re-checks a drained provider, whose evidence stays valid meanwhile.
     pub(crate) verifies: bool,
-    /// Whether the transfer is too slow to wait for (`POL-17`).
+    /// Whether the transfer is too slow to wait for (`POL-218`).
     is_crawling: bool,
     /// The wall clock at `opened`.
     pub(crate) opened_wall: Timestamp,
@@ -88,6 +88,7 @@ impl Topic {
             return;
         }
         let key = cx.next_session(provider, Side::Client);
+        // A random id is never reused, so no old marker can answer this request (`SES-202`).
         let request = RequestId::from_bytes(cx.random_bytes());
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
@@ -368,7 +369,7 @@ impl Topic {
         }
     }
 
-    /// Cancels slow sessions that would duplicate the transfer from `sender` (`POL-17`). Their
+    /// Cancels slow sessions that would duplicate the transfer from `sender` (`POL-218`). Their
     /// providers are asked again afterwards.
     fn cancel_slower_sessions(&mut self, sender: NodeId, cx: &mut Context<'_>) {
         if !self.is_transferring(sender, cx.now) {
@@ -408,7 +409,7 @@ impl Topic {
         peer.is_some_and(|peer| peer.outcome.is_streaming_well(now)) && self.trusts(node)
     }
 
-    /// Extends the session's deadline (`POL-17`).
+    /// Extends the session's deadline (`POL-215`).
     fn extend_deadline(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;

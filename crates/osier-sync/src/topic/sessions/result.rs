@@ -32,7 +32,7 @@ pub(crate) enum SessionResult {
     Lost(String),
     /// Something is missing, or the provider broke a rule.
     Cut(CutReason, DegradedReason),
-    /// Refused, with a retry delay in milliseconds; 0 means "do not retry" (`POL-17`).
+    /// Refused, with a retry delay in milliseconds; 0 means "do not retry" (`POL-219`).
     Refused(RefuseReason, u64, DegradedReason),
     Silent,
     /// Cancelled because another provider is sending the same entries.
@@ -55,7 +55,7 @@ impl Topic {
         cx.routes.forget_session(session.key);
         cx.cancel(TopicTimer::Silence(provider));
         // A superseded request is still unanswered, and its deadline keeps running. Otherwise a
-        // provider could stall this node for ever by superseding every session (`POL-17`).
+        // provider could stall this node for ever by superseding every session (`POL-215`).
         if !matches!(result, SessionResult::Superseded(_)) {
             peer.unanswered = None;
             peer.may_be_ahead = false;
@@ -81,7 +81,7 @@ impl Topic {
         };
         let granted = session.granted().map(|granted| granted.session);
         // Only a granted session has emitted `SyncStarted`, which needs exactly one `SyncEnded`
-        // (`CMP-30`).
+        // (`CMP-212`).
         if let Some(session) = granted {
             let ended = SyncEvent::SyncEnded {
                 provider,
@@ -135,7 +135,7 @@ impl Topic {
                 let degraded = DegradedReason::Timeout;
                 (Outcome::Silent { phase }, Some(degraded), backoff(None))
             }
-            // A refusal without a delay is final (`POL-17`).
+            // A refusal without a delay is final (`POL-219`).
             SessionResult::Refused(reason, 0, degraded) => {
                 let retry_at = None;
                 (Outcome::Refused { reason, retry_at }, Some(degraded), None)
@@ -210,7 +210,7 @@ impl Topic {
         if agrees {
             peer.comparison.agreed = Some(cx.now);
         }
-        // A snapshot from before the latest sign of loss proves nothing (`CMP-33`), and neither
+        // A snapshot from before the latest sign of loss proves nothing (`CMP-216`), and neither
         // does one whose provider has yet to be asked for missing text. The plan asks it again.
         if Some(session.opened) < last_loss || needs_text {
             return peer.reset_outcome();
