@@ -7,7 +7,7 @@ use osier_core::Instant;
 
 use crate::{
     checkpoints::Checkpoints,
-    fault::Rule,
+    fault::Violation,
     liveness::Liveness,
     message::Message,
     output::SessionOutput,
@@ -46,9 +46,9 @@ impl Channel {
         }
     }
 
-    pub(crate) fn on_peers(&mut self, peers: Vec<PeerAddress>) -> Result<(), Rule> {
+    pub(crate) fn on_peers(&mut self, peers: Vec<PeerAddress>) -> Result<(), Violation> {
         if std::mem::replace(&mut self.peers_received, true) {
-            return Err(Rule::PeersForm);
+            return Err(Violation::PeersForm);
         }
         peer_address::check(&peers)?;
         self.push(SessionOutput::Peers(peers));
@@ -68,9 +68,9 @@ impl Channel {
         }
     }
 
-    pub(crate) fn on_checkpoints(&mut self, checkpoints: Checkpoints) -> Result<(), Rule> {
+    pub(crate) fn on_checkpoints(&mut self, checkpoints: Checkpoints) -> Result<(), Violation> {
         if std::mem::replace(&mut self.checkpoints_received, true) {
-            return Err(Rule::CheckpointsForm);
+            return Err(Violation::CheckpointsForm);
         }
         checkpoints.check()?;
         self.push(SessionOutput::Checkpoints(checkpoints));

@@ -3,7 +3,7 @@
 use osier_core::{Checkpoint, Signed};
 use serde::{Deserialize, Serialize};
 
-use crate::{fault::Rule, limit::CHECKPOINTS_PASSED_ON_MAX};
+use crate::{fault::Violation, limit::CHECKPOINTS_PASSED_ON_MAX};
 
 /// Not yet verified: only the receiver's trust decides which are worth it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,14 +15,14 @@ pub struct Checkpoints {
 }
 
 impl Checkpoints {
-    pub(crate) fn check(&self) -> Result<(), Rule> {
+    pub(crate) fn check(&self) -> Result<(), Violation> {
         let is_too_long = |signed: &Signed<Checkpoint>| {
             signed.payload_bytes() > crate::limit::GOSSIP_PAYLOAD_BYTES_MAX
         };
         if self.passed_on.len() > CHECKPOINTS_PASSED_ON_MAX
             || self.passed_on.iter().chain([&self.own]).any(is_too_long)
         {
-            return Err(Rule::CheckpointsForm);
+            return Err(Violation::CheckpointsForm);
         }
         Ok(())
     }

@@ -34,7 +34,7 @@ use verify::{Counted, ParkedMarker, Repair, Verification};
 use crate::{
     channel::Channel,
     checkpoints::Checkpoints,
-    fault::{Fault, Incompatible, Rule},
+    fault::{Fault, Incompatible, Violation},
     intake::Intake,
     liveness::Moved,
     marker::FailureReason,
@@ -99,7 +99,7 @@ impl ClientConfig {
             &ack.proof,
         );
         if !proven {
-            return Err(Rule::Proof.into());
+            return Err(Violation::Proof.into());
         }
         Ok(())
     }
@@ -411,7 +411,7 @@ impl ClientSession {
 }
 
 /// Rejects a mode or window that contradicts the two summaries (`SES-5`).
-fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), Rule> {
+fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), Violation> {
     let theirs = &ack.summary;
     let possible = match ack.mode {
         Mode::Equal => ours.set == theirs.set && ours.state == theirs.state,
@@ -420,7 +420,7 @@ fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), R
         Mode::Heads | Mode::Ranges => true,
     };
     if !possible || (ack.token_unserviceable && !token_shown) {
-        return Err(Rule::Mode);
+        return Err(Violation::Mode);
     }
     // The window follows from the two floors. A provider that could choose it freely could leave
     // any part of the history out of the comparison.
@@ -431,7 +431,7 @@ fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), R
     if ack.window.map(|window| window.floor) == floor {
         Ok(())
     } else {
-        Err(Rule::Window)
+        Err(Violation::Window)
     }
 }
 

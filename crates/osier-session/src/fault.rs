@@ -10,7 +10,7 @@ pub enum Fault {
     #[error("the peer's bytes are malformed: {0}")]
     Malformed(#[from] MalformedBytes),
     #[error("the peer violated {id}: {0}", id = .0.id())]
-    PeerMisbehaved(#[from] Rule),
+    PeerMisbehaved(#[from] Violation),
     #[error("the peer is incompatible: {0}")]
     Incompatible(#[from] Incompatible),
     /// The local store failed.
@@ -39,7 +39,7 @@ pub enum Incompatible {
 
 /// A protocol violation by the peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Rule {
+pub enum Violation {
     #[error("unexpected {message} while {at}")]
     Unexpected {
         message: &'static str,
@@ -114,7 +114,7 @@ pub enum Rule {
     ReceivedSession,
 }
 
-impl Rule {
+impl Violation {
     /// The rule's id in `specs/`.
     pub const fn id(self) -> &'static str {
         match self {
@@ -172,7 +172,7 @@ impl CloseCode {
 
 impl Fault {
     pub(crate) fn unexpected(message: &'static str, at: &'static str) -> Self {
-        Rule::Unexpected { message, at }.into()
+        Violation::Unexpected { message, at }.into()
     }
 
     pub const fn close_code(&self) -> CloseCode {
@@ -207,7 +207,7 @@ impl From<osier_reconcile::ReconcileError<ViewError>> for Fault {
         match error {
             E::Malformed(malformed) => Self::Malformed(malformed.into()),
             E::Incompatible { version } => Incompatible::RangeVersion(version).into(),
-            E::Misbehaved(rule) => Rule::Ranges(rule).into(),
+            E::Misbehaved(rule) => Violation::Ranges(rule).into(),
             E::Storage(error) => Self::Local(error),
             E::Ended => Self::unexpected("Range", "no range exchange is open"),
         }

@@ -3,7 +3,7 @@
 use osier_core::{AuthorTips, EntryHash, Head, NodeId, Seq, SetSum, StateHash, state_hash};
 
 use crate::{
-    fault::Rule,
+    fault::Violation,
     limit::{CHAIN_PAGE, HEADS_MAX, PLANNED_HASHES_MAX},
     view::{View, ViewError},
 };
@@ -28,12 +28,12 @@ pub(crate) fn all_heads(view: &dyn View) -> Result<Option<Vec<Head>>, ViewError>
 }
 
 /// Checks that heads are sorted, unique and within the limit.
-pub(crate) fn check_form(heads: &[Head]) -> Result<(), Rule> {
+pub(crate) fn check_form(heads: &[Head]) -> Result<(), Violation> {
     let sorted = heads.is_sorted_by(|a, b| a < b);
     if sorted && heads.len() <= HEADS_MAX {
         Ok(())
     } else {
-        Err(Rule::HeadsForm)
+        Err(Violation::HeadsForm)
     }
 }
 

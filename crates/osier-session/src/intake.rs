@@ -13,7 +13,7 @@ use osier_core::{
 };
 
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     limit::{
         BATCH_ENTRIES_MAX, FLUSH_AFTER, FLUSH_AFTER_MAX, FLUSH_BYTES, FLUSH_BYTES_PACED,
         FLUSH_ENTRIES, FLUSH_ENTRIES_PER_MS, INGEST_BATCHES_IN_FLIGHT_MAX,
@@ -135,13 +135,13 @@ impl Intake {
     /// Checks a batch's size, encoding and topic.
     pub(crate) fn parse(&self, wire: Vec<WireEntry>) -> Result<Vec<SignedEntry>, Fault> {
         if wire.is_empty() || wire.len() > BATCH_ENTRIES_MAX {
-            return Err(Rule::BatchForm.into());
+            return Err(Violation::BatchForm.into());
         }
         let mut entries = Vec::with_capacity(wire.len());
         for entry in wire {
             let entry = SignedEntry::parse(entry)?;
             if entry.claimed_topic() != self.topic {
-                return Err(Rule::ForeignTopic.into());
+                return Err(Violation::ForeignTopic.into());
             }
             entries.push(entry);
         }
@@ -158,7 +158,7 @@ impl Intake {
         if let Some(token) = &token
             && token.0.len() > TOKEN_BYTES_MAX
         {
-            return Err(Rule::TokenForm.into());
+            return Err(Violation::TokenForm.into());
         }
         // The marker counts what the provider sent, so tally before authenticating.
         for entry in &batch {

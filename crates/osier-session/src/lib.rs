@@ -75,7 +75,7 @@ pub use bucket::{
 };
 pub use checkpoints::Checkpoints;
 pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
-pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Rule};
+pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
 pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
 pub use liveness::Moved;

@@ -4,7 +4,7 @@ use osier_core::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    fault::Rule,
+    fault::Violation,
     limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX, PEERS_SHARED_MAX},
 };
 
@@ -18,7 +18,7 @@ pub struct PeerAddress {
 }
 
 /// Checks a received list against the limits. The dialler validates the addresses.
-pub(crate) fn check(peers: &[PeerAddress]) -> Result<(), Rule> {
+pub(crate) fn check(peers: &[PeerAddress]) -> Result<(), Violation> {
     let is_bounded = |peer: &PeerAddress| {
         peer.addresses.len() <= ADDRESSES_PER_PEER_MAX
             && peer
@@ -29,6 +29,6 @@ pub(crate) fn check(peers: &[PeerAddress]) -> Result<(), Rule> {
     if peers.len() <= PEERS_SHARED_MAX && peers.iter().all(is_bounded) {
         Ok(())
     } else {
-        Err(Rule::PeersForm)
+        Err(Violation::PeersForm)
     }
 }

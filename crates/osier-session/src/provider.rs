@@ -32,7 +32,7 @@ use upload::Uploads;
 use crate::{
     channel::Channel,
     checkpoints::Checkpoints,
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     limit::VERSIONS_MAX,
     liveness::Moved,
     marker::{FailureReason, HistorySyncFailed},
@@ -343,7 +343,7 @@ impl ProviderSession {
             return Err(self.unexpected("Received"));
         }
         if received.session != self.config.session {
-            return Err(Rule::ReceivedSession.into());
+            return Err(Violation::ReceivedSession.into());
         }
         self.received = Some(received);
         Ok(())

@@ -9,7 +9,7 @@ use osier_reconcile::{Bound, Frame, FrameWriter, ReconcileError};
 use crate::{
     channel::Channel,
     client::ClientConfig,
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     intake::Intake,
     limit::{HEADS_MAX, RANGE_BUCKETS, SLICE_BATCHES_IN_FLIGHT_MAX},
     liveness::Moved,
@@ -159,7 +159,7 @@ impl SliceSession {
         let entries = self.intake.parse(batch.entries)?;
         let received = self.intake.arrived().count() + entries.len() as u64;
         if received > total || self.wanted.is_empty() {
-            return Err(Rule::TooManyEntries.into());
+            return Err(Violation::TooManyEntries.into());
         }
         self.intake.buffer(entries, None, now)
     }

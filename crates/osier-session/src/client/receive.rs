@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     channel::Channel,
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     heads::{self, TailsWalk, WalkStep},
     limit::{
         HOLES_MAX, PLANNED_HASHES_MAX, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WANT_HASHES_MAX,
@@ -109,7 +109,7 @@ impl Granted {
         heads::check_form(&theirs.heads)?;
         let stated = (self.ack.summary.state, self.ack.summary.authors);
         if heads::state_of(&theirs.heads) != stated {
-            return Err(Rule::HeadsState.into());
+            return Err(Violation::HeadsState.into());
         }
         self.remote.heads.clone_from(&theirs.heads);
         let Some(ours) = heads::all_heads(view)? else {
@@ -151,7 +151,7 @@ impl Granted {
             return Err(self.unexpected("Range"));
         }
         if frame.0.len() > RANGE_FRAME_BYTES_MAX {
-            return Err(Rule::RangeLong.into());
+            return Err(Violation::RangeLong.into());
         }
         if matches!(self.finding, Finding::HeadsAnswered) {
             // The provider fell back to ranges, so discard the plan based on heads.
@@ -174,21 +174,21 @@ impl Granted {
         }
         // Empty non-final requests could keep the session alive forever.
         if want.hashes.is_empty() && !want.last {
-            return Err(Rule::Want.into());
+            return Err(Violation::Want.into());
         }
         if want.hashes.len() > WANT_HASHES_MAX || !want.hashes.is_sorted_by(|a, b| a < b) {
-            return Err(Rule::Want.into());
+            return Err(Violation::Want.into());
         }
         for hash in &want.hashes {
             if !view.holds(hash)? {
-                return Err(Rule::Want.into());
+                return Err(Violation::Want.into());
             }
         }
         self.upload.plan_wanted(want.hashes, view)?;
         // An honest provider pauses at half of this limit.
         let is_too_much = self.upload.outstanding() > PLANNED_HASHES_MAX;
         if self.upload.wanted() > self.ours.set.count() || is_too_much {
-            return Err(Rule::Want.into());
+            return Err(Violation::Want.into());
         }
         if want.last {
             self.finding = Finding::Done;
@@ -208,7 +208,7 @@ impl Granted {
         }
         let possible = self.intake.arrived().count()..=self.ack.summary.set.count();
         if !possible.contains(&expect.entries) {
-            return Err(Rule::Expect.into());
+            return Err(Violation::Expect.into());
         }
         self.expected = Some(expect.entries);
         if self.mode == Mode::Heads {
@@ -230,7 +230,7 @@ impl Granted {
         }
         let has_token = matches!(self.mode, Mode::Empty | Mode::Resume) && !repairing;
         if batch.token.is_some() != has_token {
-            return Err(Rule::TokenForm.into());
+            return Err(Violation::TokenForm.into());
         }
         let entries = self.intake.parse(batch.entries)?;
         if repairing {
@@ -239,7 +239,7 @@ impl Granted {
             let most = self.expected.unwrap_or(self.ack.summary.set.count());
             let room = most.saturating_sub(self.intake.arrived().count());
             if entries.len() as u64 > room {
-                return Err(Rule::TooManyEntries.into());
+                return Err(Violation::TooManyEntries.into());
             }
         }
         if let Some(parked) = &mut self.parked {
@@ -255,7 +255,7 @@ impl Granted {
 
     fn on_holes(&mut self, holes: Vec<EntryHash>) -> Result<(), Fault> {
         if holes.len() > WANT_HASHES_MAX || !holes.is_sorted_by(|a, b| a < b) {
-            return Err(Rule::HolesForm.into());
+            return Err(Violation::HolesForm.into());
         }
         if self.parked.is_some() {
             let provider_has_pruned = !self.ack.summary.coverage.is_complete();
@@ -271,7 +271,7 @@ impl Granted {
             (_, None) => false,
         };
         if !follows || known.len() + holes.len() > HOLES_MAX {
-            return Err(Rule::HolesForm.into());
+            return Err(Violation::HolesForm.into());
         }
         known.extend(holes);
         Ok(())
@@ -292,7 +292,7 @@ impl Granted {
             return if parked.is(&marker) {
                 Ok(())
             } else {
-                Err(Rule::MarkerTwice.into())
+                Err(Violation::MarkerTwice.into())
             };
         }
         if !matches!(self.finding, Finding::Ranges(_) | Finding::Done) {

@@ -31,7 +31,7 @@ pub(crate) use withheld::Withheld;
 
 use super::{ClientConfig, Granted};
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     limit::{MARKER_PARKED, WANT_HASHES_MAX},
     marker::{HistorySyncComplete, SignedMarker, Streamed, lists_holes},
     message::{Message, Mode, Want, Window},
@@ -118,12 +118,12 @@ pub(super) enum Repair {
 
 impl Repair {
     /// Accepts each requested entry once, and no others.
-    pub(super) fn check(&mut self, entries: &[SignedEntry]) -> Result<(), Rule> {
+    pub(super) fn check(&mut self, entries: &[SignedEntry]) -> Result<(), Violation> {
         let Self::Asked {
             outstanding, links, ..
         } = self
         else {
-            return Err(Rule::NotAsked);
+            return Err(Violation::NotAsked);
         };
         // These entries can open new holes. Remember their links, to tell those holes from the ones
         // that gossip opens meanwhile.
@@ -131,7 +131,11 @@ impl Repair {
         let asked = entries
             .iter()
             .all(|entry| outstanding.remove(&entry.hash()));
-        if asked { Ok(()) } else { Err(Rule::NotAsked) }
+        if asked {
+            Ok(())
+        } else {
+            Err(Violation::NotAsked)
+        }
     }
 
     /// Handles the end of the reply, which lists the requested entries that the provider lacks.
@@ -139,18 +143,18 @@ impl Repair {
         &mut self,
         holes: Vec<EntryHash>,
         provider_has_pruned: bool,
-    ) -> Result<(), Rule> {
+    ) -> Result<(), Violation> {
         let Self::Asked {
             outstanding,
             links,
             was_counted,
         } = self
         else {
-            return Err(Rule::HolesForm);
+            return Err(Violation::HolesForm);
         };
         let lacking: BTreeSet<EntryHash> = holes.into_iter().collect();
         if !lacking.is_subset(outstanding) {
-            return Err(Rule::HolesForm);
+            return Err(Violation::HolesForm);
         }
         let owed = if *was_counted {
             let mut owed: BTreeSet<EntryHash> = outstanding.difference(&lacking).copied().collect();
@@ -272,7 +276,7 @@ impl Granted {
                 *role != Role::Replay && coverage.is_complete()
             };
             if sides.iter().all(keeps_all) {
-                return Err(Rule::Unauthentic.into());
+                return Err(Violation::Unauthentic.into());
             }
             return Ok(Count::Mismatch(CutReason::Unauthentic));
         }

@@ -13,7 +13,7 @@ use super::{
     stream::{Flow, LogFlow},
 };
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     heads::{self, Tails, TailsWalk, WalkStep},
     limit::{
         PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WORK_SLICE,
@@ -79,7 +79,7 @@ impl ProviderSession {
         };
         heads::check_form(&theirs.heads)?;
         if theirs.surplus.count() > self.theirs.set.count() {
-            return Err(Rule::Uploads.into());
+            return Err(Violation::Uploads.into());
         }
         let walk = TailsWalk::new(std::mem::take(ours), theirs.heads);
         self.finding = Finding::Comparing(Box::new(walk), theirs.surplus);
@@ -224,7 +224,7 @@ impl ProviderSession {
             return Err(self.unexpected("Range"));
         }
         if frame.len() > RANGE_FRAME_BYTES_MAX {
-            return Err(Rule::RangeLong.into());
+            return Err(Violation::RangeLong.into());
         }
         let storage = window::above(&*self.view, floor)?;
         let progress = ranges.initiator.reconcile(&storage, frame)?;
@@ -255,7 +255,7 @@ impl ProviderSession {
         let fresh: BTreeSet<EntryHash> = need.into_iter().collect();
         self.uploads.want(&fresh);
         if self.uploads.wanted() > self.theirs.set.count() {
-            return Err(Rule::RangeIds.into());
+            return Err(Violation::RangeIds.into());
         }
         let hashes: Vec<EntryHash> = fresh.into_iter().collect();
         let mut parts: Vec<Vec<EntryHash>> = hashes

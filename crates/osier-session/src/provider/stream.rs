@@ -9,7 +9,7 @@ use super::{
     finding::{Finding, held},
 };
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     heads,
     limit::{BATCH_BYTES_TARGET, BATCH_ENTRIES_MAX, HOLES_MAX, MARKER_HEADS_MAX, WANT_HASHES_MAX},
     marker::{HistorySyncComplete, Vouched, holes_digest, lists_holes},
@@ -227,7 +227,7 @@ impl ProviderSession {
         }
         let ascending = want.hashes.is_sorted_by(|a, b| a < b);
         if want.hashes.len() > WANT_HASHES_MAX || !ascending || !want.last {
-            return Err(Rule::Want.into());
+            return Err(Violation::Want.into());
         }
         let (found, lacking) = held(&*self.view, &want.hashes)?;
         let mut queue = SendQueue::default();

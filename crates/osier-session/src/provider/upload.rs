@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use osier_core::{EntryHash, Instant, SetSum, TopicId};
 
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     intake::Intake,
     message::Entries,
     output::Ingest,
@@ -109,15 +109,15 @@ impl Uploads {
         now: Instant,
     ) -> Result<Option<Ingest>, Fault> {
         if batch.token.is_some() {
-            return Err(Rule::TokenForm.into());
+            return Err(Violation::TokenForm.into());
         }
         let entries = self.intake.parse(batch.entries)?;
         match &mut self.wanted {
-            Wanted::Nothing => return Err(Rule::NotAsked.into()),
+            Wanted::Nothing => return Err(Violation::NotAsked.into()),
             Wanted::Sum(sum) => {
                 let room = sum.count().saturating_sub(self.intake.arrived().count());
                 if entries.len() as u64 > room {
-                    return Err(Rule::TooManyEntries.into());
+                    return Err(Violation::TooManyEntries.into());
                 }
             }
             Wanted::Hashes { outstanding, .. } => {
@@ -125,7 +125,7 @@ impl Uploads {
                     .iter()
                     .all(|entry| outstanding.remove(&entry.hash()));
                 if !asked {
-                    return Err(Rule::NotAsked.into());
+                    return Err(Violation::NotAsked.into());
                 }
             }
         }
@@ -134,14 +134,14 @@ impl Uploads {
     }
 
     /// Handles `UploadEnd`.
-    pub(super) fn end(&mut self) -> Result<(), Rule> {
+    pub(super) fn end(&mut self) -> Result<(), Violation> {
         let whole = match &self.wanted {
             Wanted::Nothing => false,
             Wanted::Sum(sum) => *sum == self.intake.arrived().set(),
             Wanted::Hashes { outstanding, .. } => outstanding.is_empty(),
         };
         if !self.is_open() || !whole {
-            return Err(Rule::Uploads);
+            return Err(Violation::Uploads);
         }
         self.ended = true;
         Ok(())
@@ -162,7 +162,7 @@ impl Uploads {
         let unsigned = self.ended && self.intake.is_settled() && self.intake.has_waiting();
         let excused = with_replay_node || self.withheld || self.intake.has_evicted();
         if unsigned && !excused {
-            return Err(Rule::Unauthentic.into());
+            return Err(Violation::Unauthentic.into());
         }
         Ok(())
     }

@@ -8,12 +8,12 @@ use osier_core::{
 
 use super::*;
 use crate::{
-    Checkpoints, ClientEnd, Fault, Gossip, GossipMessage, ProviderEnd, Rule, decode_gossip,
+    Checkpoints, ClientEnd, Fault, Gossip, GossipMessage, ProviderEnd, Violation, decode_gossip,
     encode_frame, encode_gossip,
     limit::{CHECKPOINTS_PASSED_ON_MAX, FRAME_BYTES_MAX, GOSSIP_PAYLOAD_BYTES_MAX},
 };
 
-const FAULT: Fault = Fault::PeerMisbehaved(Rule::CheckpointsForm);
+const FAULT: Fault = Fault::PeerMisbehaved(Violation::CheckpointsForm);
 
 /// The largest well-formed checkpoint.
 pub(super) fn largest() -> Checkpoint {

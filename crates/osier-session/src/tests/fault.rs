@@ -4,21 +4,21 @@ use osier_core::{EntryHash, SetSum, SignedEntry, testing::with_bad_signature};
 
 use super::*;
 use crate::{
-    fault::{Fault, MalformedBytes, Rule},
+    fault::{Fault, MalformedBytes, Violation},
     limit::UNAUTHENTIC_MAX,
     message::{Entries, Expect, Mode, Want},
     output::{ClientEnd, CutReason, ProviderEnd},
     token::Token,
 };
 
-fn client_rule(pair: &Pair) -> Rule {
+fn client_rule(pair: &Pair) -> Violation {
     match pair.client_end() {
         ClientEnd::Fault(Fault::PeerMisbehaved(rule)) => *rule,
         other => panic!("no rule: {other:?}"),
     }
 }
 
-fn provider_rule(pair: &Pair) -> Rule {
+fn provider_rule(pair: &Pair) -> Violation {
     match pair.provider_ends.as_slice() {
         [ProviderEnd::Fault(Fault::PeerMisbehaved(rule))] => *rule,
         other => panic!("no rule: {other:?}"),
@@ -43,19 +43,19 @@ fn with_batches(change: impl Fn(&mut Entries) + 'static) -> Pair {
 fn batches_that_break_a_rule_end_the_session() {
     assert_eq!(
         client_rule(&with_batches(|b| b.entries.clear())),
-        Rule::BatchForm
+        Violation::BatchForm
     );
     assert_eq!(
         client_rule(&with_batches(|b| b.token = None)),
-        Rule::TokenForm
+        Violation::TokenForm
     );
     let long = |b: &mut Entries| b.token = Some(Token(vec![0; 257]));
-    assert_eq!(client_rule(&with_batches(long)), Rule::TokenForm);
+    assert_eq!(client_rule(&with_batches(long)), Violation::TokenForm);
     let foreign = Chain::new(3).next(b"another topic").to_wire();
     let pair = with_batches(move |b| b.entries.push(foreign.clone()));
-    assert_eq!(client_rule(&pair), Rule::ForeignTopic);
+    assert_eq!(client_rule(&pair), Violation::ForeignTopic);
     let pair = with_batches(|b| b.entries.extend(b.entries.clone()));
-    assert_eq!(client_rule(&pair), Rule::TooManyEntries);
+    assert_eq!(client_rule(&pair), Violation::TooManyEntries);
     let bent = |b: &mut Entries| {
         let wire = osier_core::WireEntry::from_parts(vec![1, 2, 3].into(), &[0; 64], Vec::new());
         b.entries.push(wire);
@@ -100,7 +100,7 @@ fn an_unsigned_entry_is_the_providers_fault() {
     let bad = with_bad_signature(author.signed(b"bad"));
     let (client, provider) = stores(&[], &[good, bad.trust_stored()]);
     let pair = run(&client, &provider);
-    assert_eq!(client_rule(&pair), Rule::Unauthentic);
+    assert_eq!(client_rule(&pair), Violation::Unauthentic);
     assert_eq!(client.hashes(topic()).len(), 1);
 }
 
@@ -175,7 +175,7 @@ fn an_impossible_announcement_is_a_fault() {
             other => vec![other],
         },
     );
-    assert_eq!(client_rule(&pair), Rule::Expect);
+    assert_eq!(client_rule(&pair), Violation::Expect);
 }
 
 /// SES-5: a mode that the summaries rule out; SES-2: a provider without the secret.
@@ -197,7 +197,7 @@ fn an_answer_that_contradicts_itself_is_a_fault() {
             }
             vec![message]
         });
-        assert_eq!(client_rule(&pair), Rule::Mode);
+        assert_eq!(client_rule(&pair), Violation::Mode);
     }
     let (client, provider) = stores(&[], &entries(3, 5));
     let pair = run_tampered(
@@ -210,13 +210,13 @@ fn an_answer_that_contradicts_itself_is_a_fault() {
             other => vec![other],
         },
     );
-    assert_eq!(client_rule(&pair), Rule::Proof);
+    assert_eq!(client_rule(&pair), Violation::Proof);
 }
 
 /// SES-7: heads must be sorted and match the announced state.
 #[test]
 fn heads_that_do_not_fit_are_a_fault() {
-    for (reverse, rule) in [(true, Rule::HeadsForm), (false, Rule::HeadsState)] {
+    for (reverse, rule) in [(true, Violation::HeadsForm), (false, Violation::HeadsState)] {
         let all = [entries(3, 5), entries(4, 5)].concat();
         let (client, provider) = stores(&all[..2], &all);
         let pair = run_tampered(PairConfig::new(&client, &provider), move |message| {
@@ -268,7 +268,7 @@ fn uploads_that_were_not_asked_for_are_a_fault() {
         }
         other => vec![other],
     });
-    assert_eq!(provider_rule(&pair), Rule::TooManyEntries);
+    assert_eq!(provider_rule(&pair), Violation::TooManyEntries);
     let pair = client_tampered(config(), |message| match message {
         Message::Entries(mut batch) => {
             batch.entries.pop();
@@ -276,7 +276,7 @@ fn uploads_that_were_not_asked_for_are_a_fault() {
         }
         other => vec![other],
     });
-    assert_eq!(provider_rule(&pair), Rule::Uploads);
+    assert_eq!(provider_rule(&pair), Violation::Uploads);
     let pair = client_tampered(config(), |message| match message {
         Message::Heads(mut heads) => {
             heads.surplus = SetSum::from_parts(u64::MAX, [0; 32]);
@@ -284,7 +284,7 @@ fn uploads_that_were_not_asked_for_are_a_fault() {
         }
         other => vec![other],
     });
-    assert_eq!(provider_rule(&pair), Rule::Uploads);
+    assert_eq!(provider_rule(&pair), Violation::Uploads);
 }
 
 /// SES-11, by ranges: exactly the hashes that were wanted.
@@ -307,7 +307,7 @@ fn uploads_other_than_the_wanted_are_a_fault() {
             message => vec![message],
         },
     );
-    assert_eq!(provider_rule(&pair), Rule::NotAsked);
+    assert_eq!(provider_rule(&pair), Violation::NotAsked);
 }
 
 /// CMP-203: a client asks again once, in order, and within bounds.
@@ -327,6 +327,6 @@ fn a_greedy_repair_is_a_fault() {
                 message => vec![message],
             },
         );
-        assert_eq!(provider_rule(&pair), Rule::Want);
+        assert_eq!(provider_rule(&pair), Violation::Want);
     }
 }

@@ -5,7 +5,7 @@ use osier_core::{Coverage, Duration, Instant, OrderKey};
 use super::*;
 use crate::{
     Moved,
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     limit::{ALIVE_EVERY, PEER_SILENT, PEER_STALLED},
     marker::FailureReason,
     message::{Alive, Mode, Phase, RefuseReason},
@@ -134,7 +134,7 @@ fn never_ending_stream() {
             other => vec![other],
         },
     );
-    let rule = Fault::PeerMisbehaved(Rule::TooManyEntries);
+    let rule = Fault::PeerMisbehaved(Violation::TooManyEntries);
     assert_eq!(pair.client_end(), &ClientEnd::Fault(rule));
 }
 

@@ -4,7 +4,7 @@ use osier_core::{EntryHash, NodeId, RequestId, SessionId};
 
 use super::*;
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     marker::Streamed,
     message::Verdict,
     output::{ClientEnd, CutReason, ProviderEnd},
@@ -23,7 +23,7 @@ fn cut(pair: &Pair) -> CutReason {
 }
 
 /// The rule that the provider broke; it was told that its marker was rejected.
-fn broken_rule(pair: &Pair) -> Rule {
+fn broken_rule(pair: &Pair) -> Violation {
     match pair.client_end() {
         ClientEnd::Fault(Fault::PeerMisbehaved(rule)) => *rule,
         other => panic!("no fault: {other:?}"),
@@ -102,7 +102,7 @@ fn a_second_marker_that_differs_is_a_fault() {
             other => vec![other],
         });
         if differs {
-            assert_eq!(broken_rule(&pair), Rule::MarkerTwice);
+            assert_eq!(broken_rule(&pair), Violation::MarkerTwice);
         } else {
             assert!(matches!(cut(&pair), CutReason::Count { said: 6, .. }));
         }
@@ -144,16 +144,16 @@ fn marker_that_never_comes() {
 #[test]
 fn marker_of_another_session_topic_requester_or_request_is_rejected() {
     type Change = fn(&mut HistorySyncComplete);
-    let rows: [(Change, Rule); 4] = [
+    let rows: [(Change, Violation); 4] = [
         (
             |m| m.session = SessionId::from_bytes([9; 16]),
-            Rule::MarkerSession,
+            Violation::MarkerSession,
         ),
-        (|m| m.topic = TopicId::MIN, Rule::MarkerTopic),
-        (|m| m.requester = NodeId::NOBODY, Rule::MarkerRequester),
+        (|m| m.topic = TopicId::MIN, Violation::MarkerTopic),
+        (|m| m.requester = NodeId::NOBODY, Violation::MarkerRequester),
         (
             |m| m.request = RequestId::from_bytes([9; 16]),
-            Rule::MarkerRequest,
+            Violation::MarkerRequest,
         ),
     ];
     for (change, rule) in rows {
@@ -171,7 +171,7 @@ fn marker_by_another_signer_is_rejected() {
         Message::Complete(marker) => vec![changed(marker, 4, |_| ())],
         other => vec![other],
     });
-    assert_eq!(broken_rule(&pair), Rule::MarkerSigner);
+    assert_eq!(broken_rule(&pair), Violation::MarkerSigner);
 }
 
 /// Each session needs a fresh marker, even for the same client and topic (`SES-202`, `CMP-6`).
@@ -192,7 +192,7 @@ fn marker_replayed_after_reconnect_is_rejected() {
         Message::Complete(_) => vec![old.clone()],
         other => vec![other],
     });
-    assert_eq!(broken_rule(&pair), Rule::MarkerSession);
+    assert_eq!(broken_rule(&pair), Violation::MarkerSession);
 }
 
 #[test]
@@ -318,16 +318,19 @@ fn withheld_entry_is_never_drained() {
 #[test]
 fn marker_for_another_snapshot_or_with_other_digests_is_a_fault() {
     type Change = fn(&mut HistorySyncComplete);
-    let rows: [(Change, Rule); 6] = [
+    let rows: [(Change, Violation); 6] = [
         (
             |m| m.covers.set.insert(&EntryHash::MIN),
-            Rule::MarkerSnapshot,
+            Violation::MarkerSnapshot,
         ),
-        (|m| m.covers.authors += 1, Rule::MarkerSnapshot),
-        (|m| m.covers.heads.truncate(1), Rule::MarkerContent),
-        (|m| m.covers.hole_count = 1, Rule::MarkerContent),
-        (|m| m.covers.holes_digest[0] ^= 1, Rule::MarkerContent),
-        (|m| m.covers.holes.push(EntryHash::MIN), Rule::MarkerContent),
+        (|m| m.covers.authors += 1, Violation::MarkerSnapshot),
+        (|m| m.covers.heads.truncate(1), Violation::MarkerContent),
+        (|m| m.covers.hole_count = 1, Violation::MarkerContent),
+        (|m| m.covers.holes_digest[0] ^= 1, Violation::MarkerContent),
+        (
+            |m| m.covers.holes.push(EntryHash::MIN),
+            Violation::MarkerContent,
+        ),
     ];
     for (change, rule) in rows {
         let (config, _) = empty_client(&[entries(3, 2), entries(4, 2)].concat());

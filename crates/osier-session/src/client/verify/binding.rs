@@ -4,7 +4,7 @@ use osier_core::{EntryHash, KeyCache, NodeId, RequestId, SessionId, Signed, Topi
 
 use super::super::{ClientConfig, Granted};
 use crate::{
-    fault::{Fault, Rule},
+    fault::{Fault, Violation},
     heads,
     limit::{MARKER_HEADS_MAX, TOKEN_BYTES_MAX},
     marker::{
@@ -30,7 +30,7 @@ impl Granted {
         config: &ClientConfig,
     ) -> Result<HistorySyncComplete, Fault> {
         let verified = signed.verify(&mut KeyCache::new());
-        let (signer, marker) = verified.map_err(|_| Rule::MarkerSignature)?;
+        let (signer, marker) = verified.map_err(|_| Violation::MarkerSignature)?;
         let binding = Binding {
             signer,
             topic: marker.topic,
@@ -49,16 +49,16 @@ impl Granted {
             && covers.coverage == announced.coverage
             && covers.window == self.ack.window;
         if !same {
-            return Err(Rule::MarkerSnapshot.into());
+            return Err(Violation::MarkerSnapshot.into());
         }
         let listed = lists_holes(covers.hole_count, self.mode, &covers.coverage);
         if !is_consistent(covers, &self.remote.holes, listed)
             || !marker.completeness.is_well_formed()
         {
-            return Err(Rule::MarkerContent.into());
+            return Err(Violation::MarkerContent.into());
         }
         if marker.resume.0.len() > TOKEN_BYTES_MAX {
-            return Err(Rule::TokenForm.into());
+            return Err(Violation::TokenForm.into());
         }
         Ok(marker)
     }
@@ -70,7 +70,7 @@ impl Granted {
     ) -> Result<FailureReason, Fault> {
         let verified = signed
             .verify(&mut KeyCache::new())
-            .map_err(|_| Rule::MarkerSignature)?;
+            .map_err(|_| Violation::MarkerSignature)?;
         let binding = Binding {
             signer: verified.signer(),
             topic: verified.topic,
@@ -82,19 +82,19 @@ impl Granted {
         Ok(verified.reason)
     }
 
-    fn check_binding(&self, binding: &Binding, config: &ClientConfig) -> Result<(), Rule> {
+    fn check_binding(&self, binding: &Binding, config: &ClientConfig) -> Result<(), Violation> {
         // A valid signature shows only that somebody signed the marker at some time. The request
         // id is our own choice, so a marker from an earlier session cannot be replayed here.
         if binding.signer != config.provider {
-            Err(Rule::MarkerSigner)
+            Err(Violation::MarkerSigner)
         } else if binding.topic != config.topic {
-            Err(Rule::MarkerTopic)
+            Err(Violation::MarkerTopic)
         } else if binding.session != self.ack.session {
-            Err(Rule::MarkerSession)
+            Err(Violation::MarkerSession)
         } else if binding.requester != config.me {
-            Err(Rule::MarkerRequester)
+            Err(Violation::MarkerRequester)
         } else if binding.request != config.request {
-            Err(Rule::MarkerRequest)
+            Err(Violation::MarkerRequest)
         } else {
             Ok(())
         }
