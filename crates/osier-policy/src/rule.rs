@@ -1,7 +1,6 @@
 //! The completion rules and their text form.
 //!
-//! A new rule is a variant of [`Rule`] with an arm in `Rule::evaluate`. It also needs a text form
-//! here, a way to count the votes of buckets in `fallback`, and a failure reason in `reason`.
+//! [`Rule`] is public and frozen. `docs/architecture.md` says how a new rule is added beside it.
 
 use std::{fmt, num::NonZeroU32, str::FromStr};
 

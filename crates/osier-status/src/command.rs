@@ -80,7 +80,7 @@ pub enum CommandError {
     /// The queue of writes is full.
     #[error("too many writes are waiting for the disk; try again in a moment")]
     Overloaded,
-    /// The node has lost entries and has not got them back yet (`STO-22`).
+    /// The node has lost entries and has not got them back yet (`STO-212`).
     #[error(
         "this node has lost entries of the topic, perhaps its own, and a write before it has them \
          back could fork its chain"

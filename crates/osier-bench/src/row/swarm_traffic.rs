@@ -19,7 +19,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let cost = measure(nodes, 1);
         let hops = f64::from(cost.hops_max);
         let hops_max = 2.0 * (size as f64).log2();
-        // One session with each archive (`POL-6`).
+        // One session with each archive (`POL-209`).
         let sessions = cost.join_sessions as f64;
         let sessions_max = ARCHIVES as f64;
         for (what, value, unit, max) in [

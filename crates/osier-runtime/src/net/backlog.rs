@@ -1,4 +1,4 @@
-//! Slows a topic's downloads while it offloads more slowly than they arrive (`TIE-1`).
+//! Slows a topic's downloads while it offloads more slowly than they arrive (`TIE-202`).
 
 use osier_core::TopicId;
 use tokio::time::{Instant, sleep};

@@ -1,4 +1,4 @@
-//! Entries that lack write permission (`ENT-40`). They are never indexed, served or shown, and are
+//! Entries that lack write permission (`ENT-211`). They are never indexed, served or shown, and are
 //! re-evaluated when their author's access changes.
 //!
 //! Anyone with the topic's secret can send them, so space is limited. Entries over a limit are

@@ -1,4 +1,4 @@
-//! Moves revoked entries from the log to quarantine, as if they had never been accepted (`ENT-40`).
+//! Moves revoked entries from the log to quarantine, as if they had never been accepted (`ENT-212`).
 //!
 //! Unlike pruning, this can remove tips, whole authors and linked entries. It therefore rereads the
 //! affected chains, and every header of the topic to find the new holes.

@@ -17,7 +17,7 @@ use crate::{
 
 impl Store {
     /// Drops the items that `choose` returns, in one transaction, and returns how many were
-    /// dropped. Missing items are skipped. Entry hashes, chains and sums do not change (`ENT-1`).
+    /// dropped. Missing items are skipped. Entry hashes, chains and sums do not change (`ENT-202`).
     /// On error, all or none are dropped.
     pub fn drop_items(
         &self,

@@ -1,4 +1,4 @@
-//! The owner's control records (`ENT-33`). They are copied out of the log so that pruning cannot
+//! The owner's control records (`ENT-209`). They are copied out of the log so that pruning cannot
 //! change trust or access.
 
 use bytes::Bytes;

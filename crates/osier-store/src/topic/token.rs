@@ -1,4 +1,4 @@
-//! Providers' resume tokens, committed with the entries that they cover (`CMP-20`).
+//! Providers' resume tokens, committed with the entries that they cover (`CMP-205`).
 
 use osier_core::{NodeId, TopicId};
 use osier_session::{Token, limit::TOKEN_BYTES_MAX};

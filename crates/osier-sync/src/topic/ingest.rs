@@ -363,7 +363,7 @@ impl Topic {
     }
 }
 
-/// The entries that a replay node rejected as older than its floor (`STO-12`).
+/// The entries that a replay node rejected as older than its floor (`STO-222`).
 fn not_appended(pending: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
     let hashes = pending.links.iter().map(|link| &link.hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);

@@ -1,4 +1,4 @@
-//! Tracks which local entries have a replica (`STO-12`).
+//! Tracks which local entries have a replica (`STO-225`).
 //!
 //! A replay node that pruned the only copy of its own entry would leave a permanent hole. It
 //! therefore waits for a drained session with a node that never prunes: an inbound one, or an

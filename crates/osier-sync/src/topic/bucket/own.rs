@@ -1,4 +1,4 @@
-//! A node's own bucket shows whether the node was rolled back (`STO-22`).
+//! A node's own bucket shows whether the node was rolled back (`STO-212`).
 //!
 //! A complete node looks at the manifest when it starts. It reads the entries only if it has lost
 //! some, or if an upload finds that the bucket has more.

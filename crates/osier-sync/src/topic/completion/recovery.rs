@@ -1,4 +1,4 @@
-//! Recovery: this node has lost entries, or finds out that it has (`STO-22`).
+//! Recovery: this node has lost entries, or finds out that it has (`STO-212`).
 //!
 //! It takes a new store id, confirms nothing and does not write, since a write could fork its
 //! chain. Recovery ends when another archive confirms the history, or a person decides. The only
