@@ -75,7 +75,10 @@ impl Bucket {
     pub(crate) fn child(&self, name: &str) -> Self {
         Self {
             prefix: self.path(name),
-            directory: self.directory.as_ref().map(|it| it.join(name)),
+            directory: self
+                .directory
+                .as_ref()
+                .map(|directory| directory.join(name)),
             received_bytes: Arc::default(),
             ..self.clone()
         }
@@ -86,8 +89,10 @@ impl Bucket {
     }
 
     pub(crate) fn require_credentials(&self) -> Result<()> {
-        self.read_only
-            .map_or(Ok(()), |why| Err(BucketError::Denied(why.to_owned())))
+        match self.read_only {
+            Some(why) => Err(BucketError::Denied(why.to_owned())),
+            None => Ok(()),
+        }
     }
 
     pub(crate) async fn get(
@@ -170,7 +175,7 @@ impl Bucket {
             };
             let name = object.location.as_ref().strip_prefix(&prefix);
             let modified_ms = u64::try_from(object.last_modified.timestamp_millis());
-            listed.extend(name.filter(|it| !it.contains('/')).map(|name| Listed {
+            listed.extend(name.filter(|name| !name.contains('/')).map(|name| Listed {
                 name: name.to_owned(),
                 bytes: object.size,
                 modified: Timestamp::from_millis(modified_ms.unwrap_or(0)),

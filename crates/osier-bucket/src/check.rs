@@ -1,4 +1,4 @@
-//! Verifies an archive, by samples or in full.
+//! Verifies a topic's copy, by samples or in full.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use osier_core::{SetSum, WireEntry};

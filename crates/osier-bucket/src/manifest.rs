@@ -39,8 +39,11 @@ impl Manifest {
 
     /// How many entries the writer lists although it has lost them.
     pub fn lost_entries(&self) -> u64 {
-        let lost = self.segments.iter().filter(|it| it.is_placeholder());
-        lost.map(|it| it.span.set.count()).sum()
+        let lost = self
+            .segments
+            .iter()
+            .filter(|segment| segment.is_placeholder());
+        lost.map(|segment| segment.span.set.count()).sum()
     }
 
     /// The objects that the head refers to.

@@ -1,4 +1,4 @@
-//! The archives that hold one topic's offloaded entries (`TIE-1`, `TIE-2`).
+//! The bucket copies that hold one topic's offloaded entries (`TIE-1`, `TIE-2`).
 
 pub(crate) mod cache;
 pub(crate) mod lookup;
@@ -74,10 +74,10 @@ impl OffloadSources {
         *self.unopened.lock() = Some(why);
     }
 
-    /// Whether all archives have been absent or refused for a while, and none was ever read.
+    /// Whether all copies have been absent or refused for a while, and none was ever read.
     pub fn is_unusable(&self) -> bool {
         let lookups = self.lookups();
-        !lookups.is_empty() && lookups.iter().all(|it| it.manifest.is_unusable())
+        !lookups.is_empty() && lookups.iter().all(|lookup| lookup.manifest.is_unusable())
     }
 
     /// An offloaded entry that cannot be read any more. A node with one must not vouch.
@@ -95,7 +95,7 @@ impl OffloadSources {
         let lookups = self.lookups();
         let mut absent = Ok(None);
         if lookups.is_empty() {
-            return Err(self.no_archive());
+            return Err(self.no_source());
         }
         for lookup in &*lookups {
             match lookup.entry(key).await {
@@ -103,21 +103,25 @@ impl OffloadSources {
                     self.lost.lock().take_if(|lost| lost == key);
                     return Ok(Some(entry));
                 }
+                // The first error is kept: a copy that did not answer may still have the entry.
                 other => absent = absent.and(other),
             }
         }
+        // An entry counts as lost only if every copy has answered that it lacks the entry.
         if absent.is_ok() {
             self.lost.lock().get_or_insert(*key);
         }
         absent
     }
 
-    /// Reads entries back before the store lets them go, from the archives as they are now. It
+    /// Reads entries back before the store lets them go, from the buckets as they are now. It
     /// answers at least one key.
     pub async fn copies(&self, keys: &[OrderKey]) -> Result<Copies> {
         let current = self.reload_all().await?;
         let started = Instant::now();
-        let times = current.iter().map(|(_, it)| it.marker.time.as_millis());
+        let times = current
+            .iter()
+            .map(|(_, manifest)| manifest.marker.time.as_millis());
         let mut copies = Copies {
             revision: times.fold(0, u64::wrapping_add),
             entries: Vec::new(),
@@ -125,14 +129,14 @@ impl OffloadSources {
         let mut pass = Pass::new();
         let mut bytes = 0;
         for key in keys {
-            let copy = match first_copy(&current, key, &mut pass).await {
+            let entry = match read_back_from_any(&current, key, &mut pass).await {
                 Err(error) if copies.entries.is_empty() => return Err(error),
                 // The next step meets the error again, if it lasts.
                 Err(_) => break,
-                Ok(copy) => copy,
+                Ok(entry) => entry,
             };
-            bytes += copy.as_ref().map_or(0, |entry| entry.size());
-            copies.entries.push(copy);
+            bytes += entry.as_ref().map_or(0, |entry| entry.size());
+            copies.entries.push(entry);
             if bytes >= COPIES_BYTES_MAX || started.elapsed() >= COPIES_TIME_MAX {
                 break;
             }
@@ -154,16 +158,19 @@ impl OffloadSources {
         if let Some(lost) = self.lost() {
             self.entry(&lost).await?;
         }
-        failure.filter(|_| !has_usable).map_or(Ok(()), Err)
+        match failure {
+            Some(error) if !has_usable => Err(error),
+            _ => Ok(()),
+        }
     }
 
-    fn no_archive(&self) -> BucketError {
+    fn no_source(&self) -> BucketError {
         let unnamed = "no bucket is named any more; join the topic again with the bucket's URL";
         let unopened = self.unopened.lock().clone();
         BucketError::Invalid(unopened.unwrap_or_else(|| unnamed.to_owned()))
     }
 
-    /// The archives that can be read, with their manifests. Fails if there is none.
+    /// The copies that can be read, with their manifests. Fails if there is none.
     async fn reload_all(&self) -> Result<Vec<(Arc<Lookup>, Arc<Manifest>)>> {
         let mut current = Vec::new();
         let mut failure = None;
@@ -174,7 +181,7 @@ impl OffloadSources {
             }
         }
         if current.is_empty() {
-            return Err(failure.unwrap_or_else(|| self.no_archive()));
+            return Err(failure.unwrap_or_else(|| self.no_source()));
         }
         Ok(current)
     }
@@ -192,9 +199,9 @@ impl OffloadSources {
         if cached.is_none()
             && let Ok(permit) = Arc::clone(&self.prefetches).try_acquire_owned()
         {
-            let tier = Arc::clone(self);
+            let sources = Arc::clone(self);
             // The next attempt meets any error again.
-            runtime.spawn(async move { drop((tier.entry(&key).await, permit)) });
+            runtime.spawn(async move { drop((sources.entry(&key).await, permit)) });
         }
         cached
     }
@@ -208,8 +215,8 @@ impl OffloadSources {
         if let Some(entry) = self.cached(&key) {
             return Ok(Some(entry));
         }
-        let tier = Arc::clone(self);
-        self.wait(runtime, async move { tier.entry(&key).await })
+        let sources = Arc::clone(self);
+        self.wait(runtime, async move { sources.entry(&key).await })
     }
 
     /// Like [`Self::copies`], for a limited time.
@@ -218,9 +225,9 @@ impl OffloadSources {
         keys: &[OrderKey],
         runtime: &Handle,
     ) -> Result<Copies> {
-        let tier = Arc::clone(self);
+        let sources = Arc::clone(self);
         let keys = keys.to_vec();
-        self.wait(runtime, async move { tier.copies(&keys).await })
+        self.wait(runtime, async move { sources.copies(&keys).await })
     }
 
     fn cached(&self, key: &OrderKey) -> Found {
@@ -242,12 +249,12 @@ impl OffloadSources {
             return Err(error.clone());
         }
         let (sender, receiver) = mpsc::sync_channel(1);
-        let tier = Arc::clone(self);
+        let sources = Arc::clone(self);
         runtime.spawn(async move {
             let result = request.await;
             if result.is_ok() {
                 // The bucket was only slow.
-                *tier.paused.lock() = None;
+                *sources.paused.lock() = None;
             }
             drop(sender.send(result));
         });
@@ -261,14 +268,14 @@ impl OffloadSources {
     }
 }
 
-async fn first_copy(
-    archives: &[(Arc<Lookup>, Arc<Manifest>)],
+async fn read_back_from_any(
+    current: &[(Arc<Lookup>, Arc<Manifest>)],
     key: &OrderKey,
     pass: &mut Pass,
 ) -> Result<Found> {
     let mut absent = Ok(None);
-    for (lookup, manifest) in archives {
-        match lookup.copy(manifest, key, pass).await {
+    for (lookup, manifest) in current {
+        match lookup.read_back(manifest, key, pass).await {
             Ok(Some(entry)) => return Ok(Some(entry)),
             other => absent = absent.and(other),
         }

@@ -28,7 +28,7 @@ pub(crate) struct Stored {
 }
 
 impl TopicCopy {
-    /// Everything that the writer, whose key is `secret`, can get back from its own archive.
+    /// Everything that the writer, whose key is `secret`, can get back from its own copy.
     ///
     /// That is usually the manifest. If the head is lost, dated in the future or older than some
     /// segments, the marker is made here, and confirms nothing.
@@ -55,7 +55,7 @@ impl TopicCopy {
             }
             Err(error) if is_lost_head(&error) => {
                 let stored = self.stored_if_listable().await?;
-                let newest = stored.iter().map(|it| it.modified).max();
+                let newest = stored.iter().map(|object| object.modified).max();
                 let segments = self.describe_all(stored).await?;
                 if segments.is_empty() {
                     return Err(error);
@@ -72,9 +72,9 @@ impl TopicCopy {
 
     /// Describes the segments in the directory that are not among `listed`.
     pub(crate) async fn unlisted(&self, listed: &[Segment]) -> Result<Vec<Segment>> {
-        let names: BTreeSet<Hash> = listed.iter().map(|it| it.name).collect();
+        let names: BTreeSet<Hash> = listed.iter().map(|segment| segment.name).collect();
         let mut stored = self.stored().await?;
-        stored.retain(|it| !names.contains(&it.name));
+        stored.retain(|object| !names.contains(&object.name));
         self.describe_all(stored).await
     }
 
@@ -131,7 +131,7 @@ impl TopicCopy {
     /// Skips damaged segments. The others are in log order; of two that begin together, the longer
     /// comes first, and then the newer.
     async fn describe_all(&self, mut stored: Vec<Stored>) -> Result<Vec<Segment>> {
-        stored.sort_by_key(|it| Reverse(it.modified));
+        stored.sort_by_key(|object| Reverse(object.modified));
         let described = stream::iter(stored).map(|stored| async move {
             match self.describe(stored).await {
                 Err(error) if error.is_damage() => {
@@ -143,19 +143,23 @@ impl TopicCopy {
         });
         let found: Vec<Option<Segment>> = described.buffered(REQUESTS_MAX).try_collect().await?;
         let mut segments: Vec<Segment> = found.into_iter().flatten().collect();
-        segments.sort_by_key(|it| (it.span.first, Reverse(it.span.last)));
+        segments.sort_by_key(|segment| (segment.span.first, Reverse(segment.span.last)));
         Ok(segments)
     }
 
     /// The segments of an upload that never wrote its head, or whose head was rolled back.
     async fn later_than(&self, manifest: &Manifest) -> Result<Vec<Segment>> {
-        let names: BTreeSet<Hash> = manifest.segments.iter().map(|it| it.name).collect();
+        let names: BTreeSet<Hash> = manifest
+            .segments
+            .iter()
+            .map(|segment| segment.name)
+            .collect();
         let stored = self.stored_if_listable().await?.into_iter();
         let (listed, mut others): (Vec<_>, Vec<_>) =
-            stored.partition(|it| names.contains(&it.name));
+            stored.partition(|object| names.contains(&object.name));
         // This saves reading the thousands that merges have replaced.
-        let newest = listed.iter().map(|it| it.modified).max();
-        others.retain(|it| Some(it.modified) >= newest);
+        let newest = listed.iter().map(|object| object.modified).max();
+        others.retain(|object| Some(object.modified) >= newest);
         let last = manifest.segments.last();
         let end = last.map_or(Lsn::START, |segment| segment.span.last);
         let mut later = self.describe_all(others).await?;

@@ -40,10 +40,10 @@ impl Hash {
     }
 
     pub(crate) fn verify(self, bytes: &[u8]) -> Result<(), Corrupt> {
-        let matches = Self::of(bytes) == self;
-        matches
-            .then_some(())
-            .ok_or("its hash is not the signed one")
+        if Self::of(bytes) != self {
+            return Err("its hash is not the signed one");
+        }
+        Ok(())
     }
 }
 

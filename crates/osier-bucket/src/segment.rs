@@ -250,5 +250,8 @@ impl SegmentBuilder {
 }
 
 fn span_of(blocks: &[Block]) -> Option<Span> {
-    blocks.iter().map(|it| it.span).reduce(Span::followed_by)
+    blocks
+        .iter()
+        .map(|block| block.span)
+        .reduce(Span::followed_by)
 }

@@ -46,10 +46,10 @@ type Weather = Box<dyn FnMut(Verb, &str) -> Fault + Send>;
 
 /// Clones share the objects.
 #[derive(Clone, Default)]
-pub struct MemoryService(Arc<Mutex<State>>);
+pub struct MemoryService(Arc<Mutex<ServiceState>>);
 
 #[derive(Default)]
-struct State {
+struct ServiceState {
     objects: BTreeMap<String, Object>,
     /// Each object before its last change, unless it did not exist.
     previous: BTreeMap<String, Object>,
@@ -79,7 +79,7 @@ impl MemoryService {
         let state = self.0.lock();
         let objects = state.objects.iter();
         objects
-            .map(|(path, it)| (path.clone(), it.bytes.clone()))
+            .map(|(path, object)| (path.clone(), object.bytes.clone()))
             .collect()
     }
 
@@ -113,7 +113,7 @@ impl MemoryService {
     }
 }
 
-impl State {
+impl ServiceState {
     fn set(&mut self, path: &str, bytes: Option<Bytes>) {
         self.writes += 1;
         let write = self.writes;
@@ -163,7 +163,7 @@ impl ObjectStore for MemoryService {
         let tag = state
             .objects
             .get(at.as_ref())
-            .map(|it| it.write.to_string());
+            .map(|object| object.write.to_string());
         let is_met = match options.mode {
             PutMode::Overwrite => true,
             _ if fault == Fault::ConditionRefused => false,
@@ -238,8 +238,8 @@ impl ObjectStore for MemoryService {
             let below = state
                 .seen(fault)
                 .iter()
-                .filter(|it| it.0.starts_with(&start));
-            let metas: Vec<_> = below.map(|(path, it)| Ok(it.meta(path))).collect();
+                .filter(|(path, _)| path.starts_with(&start));
+            let metas: Vec<_> = below.map(|(path, object)| Ok(object.meta(path))).collect();
             Ok::<_, Error>(stream::iter(metas))
         };
         stream::once(listing).try_flatten().boxed()
@@ -250,15 +250,15 @@ impl ObjectStore for MemoryService {
         _: &Path,
         _: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        Err(generic("archives make no multipart uploads"))
+        Err(generic("multipart uploads are not supported"))
     }
 
     async fn list_with_delimiter(&self, _: Option<&Path>) -> Result<ListResult> {
-        Err(generic("archives list without a delimiter"))
+        Err(generic("listing with a delimiter is not supported"))
     }
 
     async fn copy_opts(&self, _: &Path, _: &Path, _: CopyOptions) -> Result<()> {
-        Err(generic("archives copy nothing"))
+        Err(generic("copying is not supported"))
     }
 }
 
@@ -287,13 +287,13 @@ impl TopicCopy {
         self
     }
 
-    /// The entries that can be read from an object, if it is a segment of this archive.
+    /// The entries that can be read from an object, if it is a segment of this copy.
     pub fn entries_in(&self, object: &[u8]) -> Vec<WireEntry> {
         let index: Option<(usize, Vec<Block>)> = self.keys.open_last(Purpose::Index, object);
         let mut entries = Vec::new();
         for block in index.map(|(_, blocks)| blocks).unwrap_or_default() {
             let sealed = block.extent.within(object);
-            let rows = sealed.and_then(|it| self.keys.open::<Vec<Row>>(Purpose::Block, it));
+            let rows = sealed.and_then(|sealed| self.keys.open::<Vec<Row>>(Purpose::Block, sealed));
             entries.extend(rows.into_iter().flatten().map(|(_, entry)| entry));
         }
         entries

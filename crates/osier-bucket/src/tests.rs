@@ -1,4 +1,4 @@
-//! Archives in a directory, with small segments. `tests/it/bucket.rs` covers the network.
+//! Topic copies in a directory, with small segments. `tests/it/bucket/` covers the network.
 
 mod checkpoint;
 mod reader;
@@ -64,14 +64,14 @@ fn snapshot(source: &Arc<MemorySource>, now_ms: u64) -> Upload {
 }
 
 /// Uploads as a process that has just started, until the audit has no steps left.
-async fn send_as(writer: u64, archive: &TopicCopy, upload: Upload) -> Result<Uploaded> {
+async fn send_as(writer: u64, copy: &TopicCopy, upload: Upload) -> Result<Uploaded> {
     let Upload {
         log,
         statement,
         revocations,
         audit,
     } = upload;
-    let mut uploader = Uploader::new(archive.clone());
+    let mut uploader = Uploader::new(copy.clone());
     let mut sent_bytes = 0;
     for _ in 0..100 {
         let step = Upload {
@@ -92,7 +92,7 @@ async fn send_as(writer: u64, archive: &TopicCopy, upload: Upload) -> Result<Upl
     panic!("the audit does not end");
 }
 
-fn archive_in(service: &testing::MemoryService) -> TopicCopy {
+fn copy_in(service: &testing::MemoryService) -> TopicCopy {
     TopicCopy::new(&service.bucket(), &ticket(), secret(1).node_id()).with_small_sizes()
 }
 
@@ -119,16 +119,24 @@ fn checkpoint_of(marker: &BucketMarker) -> Signed<Checkpoint> {
 }
 
 fn files(dir: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(dir).unwrap().map(|it| it.unwrap().path());
+    let paths = fs::read_dir(dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
     paths
-        .flat_map(|it| if it.is_dir() { files(&it) } else { vec![it] })
+        .flat_map(|path| {
+            if path.is_dir() {
+                files(&path)
+            } else {
+                vec![path]
+            }
+        })
         .collect()
 }
 
 struct Rig {
     dir: TempDir,
     bucket: Bucket,
-    archive: TopicCopy,
+    copy: TopicCopy,
 }
 
 impl Rig {
@@ -136,16 +144,12 @@ impl Rig {
         let dir = tempfile::tempdir().unwrap();
         let location = dir.path().to_str().unwrap().parse().unwrap();
         let bucket = Bucket::open(&location, Credentials::Anonymous).unwrap();
-        let archive = TopicCopy::new(&bucket, &ticket(), secret(1).node_id()).with_small_sizes();
-        Self {
-            dir,
-            bucket,
-            archive,
-        }
+        let copy = TopicCopy::new(&bucket, &ticket(), secret(1).node_id()).with_small_sizes();
+        Self { dir, bucket, copy }
     }
 
     async fn send(&self, upload: Upload) -> Result<Uploaded> {
-        send_as(1, &self.archive, upload).await
+        send_as(1, &self.copy, upload).await
     }
 
     async fn upload(&self, entries: &[Verified<Entry>], now_ms: u64) -> Uploaded {
@@ -163,7 +167,7 @@ impl Rig {
     }
 
     async fn assert_holds(&self, entries: &[Verified<Entry>]) {
-        let expected: Vec<_> = entries.iter().map(|it| it.to_wire()).collect();
+        let expected: Vec<_> = entries.iter().map(|entry| entry.to_wire()).collect();
         assert!(
             self.read().await.unwrap() == expected,
             "the bucket holds other entries"
@@ -171,7 +175,7 @@ impl Rig {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.dir.path().join(self.archive.keys.name(b"")).join(name)
+        self.dir.path().join(self.copy.keys.name(b"")).join(name)
     }
 
     fn objects(&self) -> BTreeMap<String, Vec<u8>> {
@@ -201,11 +205,11 @@ async fn the_golden_bucket_is_read_and_continued() {
         let objects = rig
             .objects()
             .into_iter()
-            .map(|(name, it)| (name, HEXLOWER.encode(&it)));
+            .map(|(name, bytes)| (name, HEXLOWER.encode(&bytes)));
         let golden = json!({
             "about": "The owner's bucket after four uploads of one entry each (09-bucket.md).",
             "ticket": ticket().to_string(),
-            "entries": entries.iter().map(|it| it.hash()).collect::<Vec<_>>(),
+            "entries": entries.iter().map(|entry| entry.hash()).collect::<Vec<_>>(),
             "objects": objects.collect::<Value>(),
         });
         fs::write(file, format!("{golden:#}\n")).unwrap();
@@ -220,13 +224,13 @@ async fn the_golden_bucket_is_read_and_continued() {
         rig.bucket.put(name, bytes.into()).await.unwrap();
     }
     rig.assert_holds(&entries).await;
-    assert_eq!(rig.archive.checkpoint().await.unwrap(), None);
-    let before = rig.archive.manifest().await.unwrap().segments;
+    assert_eq!(rig.copy.checkpoint().await.unwrap(), None);
+    let before = rig.copy.manifest().await.unwrap().segments;
     assert_eq!(
         rig.upload(&entries, AUDIT_EVERY_MS).await.manifest.segments,
         before
     );
-    assert!(rig.archive.checkpoint().await.unwrap().is_some());
+    assert!(rig.copy.checkpoint().await.unwrap().is_some());
 }
 
 /// BKT-1, BKT-2, BKT-7.
@@ -255,14 +259,14 @@ async fn nothing_is_readable_without_the_secret() {
         &*key,
     ];
     for (name, bytes) in rig.objects() {
-        for telltale in telltales.map(|it| &it[..4]) {
-            assert!(!bytes.windows(4).any(|it| it == telltale), "{name}");
+        for telltale in telltales.map(|telltale| &telltale[..4]) {
+            assert!(!bytes.windows(4).any(|window| window == telltale), "{name}");
             assert!(!name.contains(&HEXLOWER.encode(telltale)), "{name}");
         }
     }
     let guess = Ticket::new(owner, TopicSecret::from_bytes([8; 32]), "minutes").unwrap();
     let mut stranger = TopicCopy::new(&rig.bucket, &guess, owner);
-    stranger.bucket = rig.archive.bucket.clone();
+    stranger.bucket = rig.copy.bucket.clone();
     assert!(matches!(
         stranger.manifest().await,
         Err(BucketError::Corrupt(_, "it does not decrypt"))
@@ -273,7 +277,7 @@ async fn nothing_is_readable_without_the_secret() {
 
 /// BKT-5, BKT-206.
 #[tokio::test]
-async fn uploads_resume_send_only_news_and_merge() {
+async fn uploads_resume_send_only_new_entries_and_merge() {
     let rig = Rig::new();
     let entries = history(140);
     let first = rig.upload(&entries[..100], 0).await;
@@ -390,7 +394,7 @@ async fn every_damaged_object_is_named() {
     let rig = Rig::new();
     let entries = history(70);
     let manifest = rig.upload(&entries, 0).await.manifest;
-    let sampled = rig.archive.check(Some(0)).await.unwrap();
+    let sampled = rig.copy.check(Some(0)).await.unwrap();
     assert!(sampled.faults.is_empty() && sampled.read_bytes < manifest.bytes() * 2 / 3);
     // A reader does without it, which `tests/checkpoint.rs` covers.
     fs::remove_file(rig.path("checkpoint")).unwrap();
@@ -400,12 +404,15 @@ async fn every_damaged_object_is_named() {
         flipped[20] ^= 1;
         for damaged in [Some(&flipped[..]), Some(&bytes[..bytes.len() / 2]), None] {
             damaged
-                .map_or_else(|| fs::remove_file(&path), |it| fs::write(&path, it))
+                .map_or_else(|| fs::remove_file(&path), |bytes| fs::write(&path, bytes))
                 .unwrap();
             let error = rig.read().await.unwrap_err();
             assert!(error.to_string().starts_with(&name), "{name}: {error}");
-            let checked = rig.archive.check(Some(0)).await;
-            assert_eq!(checked.map_or_else(|it| vec![it], |it| it.faults), [error]);
+            let checked = rig.copy.check(Some(0)).await;
+            assert_eq!(
+                checked.map_or_else(|error| vec![error], |checked| checked.faults),
+                [error]
+            );
         }
         fs::write(path, bytes).unwrap();
     }
@@ -421,11 +428,7 @@ async fn a_head_needs_its_writers_signature_and_every_segment() {
     let mut head = rig.upload(&history(5), 0).await.manifest.head;
     head.newest.clear();
     for (signer, why) in [(2, "did not sign"), (1, "do not add up")] {
-        fs::write(
-            rig.path(HEAD),
-            head.seal(&rig.archive.keys, &secret(signer)),
-        )
-        .unwrap();
+        fs::write(rig.path(HEAD), head.seal(&rig.copy.keys, &secret(signer))).unwrap();
         assert!(rig.read().await.unwrap_err().to_string().contains(why));
     }
 }

@@ -72,10 +72,12 @@ impl TopicCopy {
     ///
     /// A missing or corrupt part hides no other: the first such error comes last.
     pub fn entries(&self, segments: Vec<Segment>) -> BoxStream<'static, Result<Vec<WireEntry>>> {
-        let archive = self.clone();
+        let copy = self.clone();
         let blocks = stream::iter(segments)
             // Spawned, so that downloads continue while the caller stores entries.
-            .map(move |it| AbortOnDropHandle::new(tokio::spawn(archive.clone().download(it))))
+            .map(move |segment| {
+                AbortOnDropHandle::new(tokio::spawn(copy.clone().download(segment)))
+            })
             .buffered(REQUESTS_MAX)
             .map(|joined| joined.map_err(BucketError::from).flatten())
             .try_flatten()
@@ -149,7 +151,10 @@ impl TopicCopy {
             .buffered(REQUESTS_MAX);
         while let Some((name, sealed)) = fetches.try_next().await? {
             let list: Vec<Segment> = self.open(&list_path(name), Purpose::List, name, &sealed)?;
-            let tips: usize = list.iter().map(|it| size_of_val(&it.tips[..])).sum();
+            let tips: usize = list
+                .iter()
+                .map(|segment| size_of_val(&segment.tips[..]))
+                .sum();
             bytes += sealed.len() + size_of_val(&list[..]) + tips;
             if bytes > MANIFEST_BYTES_MAX {
                 return Err(corrupt("it lists too many segments"));

@@ -1,4 +1,4 @@
-//! Brings an archive up to date with the log, and never makes it worse (`BKT-5`, `BKT-203`).
+//! Brings a topic's copy up to date with the log, and never makes it worse (`BKT-5`, `BKT-203`).
 //!
 //! Segments go first, then lists, then the head, so an interruption leaves the previous manifest
 //! intact. New history is published before anything is repaired or audited. The bucket itself says
@@ -41,10 +41,10 @@ use crate::{
     topic_copy::TopicCopy,
 };
 
-/// Keeps one archive up to date. There must be no other for the same archive.
+/// Keeps one copy up to date. A copy must have only one uploader.
 #[derive(Debug)]
 pub struct Uploader {
-    archive: TopicCopy,
+    copy: TopicCopy,
     last: Option<LastUpload>,
     stranded: Option<String>,
 }
@@ -107,7 +107,7 @@ struct LastUpload {
 
 /// One call of [`Uploader::upload`].
 struct Job<'a> {
-    archive: &'a TopicCopy,
+    copy: &'a TopicCopy,
     secret: &'a NodeSecret,
     log: Log,
     statement: Statement,
@@ -118,27 +118,27 @@ struct Job<'a> {
 }
 
 impl Uploader {
-    pub fn new(archive: TopicCopy) -> Self {
+    pub fn new(copy: TopicCopy) -> Self {
         Self {
-            archive,
+            copy,
             last: None,
             stranded: None,
         }
     }
 
-    pub const fn archive(&self) -> &TopicCopy {
-        &self.archive
+    pub const fn topic_copy(&self) -> &TopicCopy {
+        &self.copy
     }
 
-    /// Whether it was made from this archive, or a clone.
-    pub fn writes(&self, archive: &TopicCopy) -> bool {
-        Arc::ptr_eq(&self.archive.keys, &archive.keys)
+    /// Whether it was made from this copy, or a clone.
+    pub fn writes(&self, copy: &TopicCopy) -> bool {
+        Arc::ptr_eq(&self.copy.keys, &copy.keys)
     }
 
     /// Whether an upload with this marker would find nothing to do.
     pub fn is_current(&self, marker: &BucketMarker, audit: Audit) -> bool {
         self.last.as_ref().is_some_and(|last| {
-            let needs_repair = last.has_lost_entries || !self.archive.damaged.lock().is_empty();
+            let needs_repair = last.has_lost_entries || !self.copy.damaged.lock().is_empty();
             last.describes(marker) && !needs_repair && !audit.is_due(last.audited, marker.time)
         })
     }
@@ -156,7 +156,7 @@ impl Uploader {
         let began = (Instant::now(), now);
         // After a failure, nothing is known.
         let last = self.last.take();
-        let job = Job::new(&self.archive, secret, upload).await?;
+        let job = Job::new(&self.copy, secret, upload).await?;
         let unchanged = last.filter(|last| last.describes(&job.statement.marker));
         let mut published = job.send_news(unchanged.map(|last| last.marker)).await?;
         if audit != Audit::Later {
@@ -213,8 +213,8 @@ impl LastUpload {
 }
 
 impl<'a> Job<'a> {
-    async fn new(archive: &'a TopicCopy, secret: &'a NodeSecret, upload: Upload) -> Result<Self> {
-        archive.bucket.require_credentials()?;
+    async fn new(copy: &'a TopicCopy, secret: &'a NodeSecret, upload: Upload) -> Result<Self> {
+        copy.bucket.require_credentials()?;
         let read = |view: &dyn osier_session::View| {
             Ok((view.missing_text()?.items > 0, view.has_offloaded()?))
         };
@@ -226,7 +226,7 @@ impl<'a> Job<'a> {
             return Err(BucketError::Incomplete);
         }
         Ok(Self {
-            archive,
+            copy,
             secret,
             log: upload.log,
             statement: upload.statement,

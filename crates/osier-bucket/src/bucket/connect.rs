@@ -41,8 +41,12 @@ pub(super) fn open(Location(url): &Location, credentials: Credentials) -> Result
         "az" => azure(name, credentials)?,
         _ => web(url)?,
     };
+    let directory = match url.scheme() {
+        "file" => url.to_file_path().ok(),
+        _ => None,
+    };
     Ok(Bucket {
-        directory: url.to_file_path().ok().filter(|_| url.scheme() == "file"),
+        directory,
         read_only,
         ..Bucket::over(store, Path::from_url_path(url.path())?)
     })

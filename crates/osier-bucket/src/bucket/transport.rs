@@ -95,7 +95,8 @@ impl Transport {
         }
         let (head, body) = response.into_parts();
         let asked = head.headers.get("retry-after");
-        if let Some(pause) = asked.and_then(|it| retry_after(it.to_str().ok()?, SystemTime::now()))
+        if let Some(pause) =
+            asked.and_then(|value| retry_after(value.to_str().ok()?, SystemTime::now()))
         {
             let mut not_before = self.not_before.lock();
             *not_before = (Instant::now() + pause).max(*not_before);

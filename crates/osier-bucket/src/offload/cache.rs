@@ -105,16 +105,16 @@ mod tests {
 
     /// TIE-205
     #[test]
-    fn the_disk_holds_what_was_last_used_and_damage_is_a_miss() {
+    fn the_disk_cache_keeps_recently_used_objects_and_treats_damage_as_a_miss() {
         let directory = tempfile::tempdir().unwrap();
         let cache = Cache::new(directory.path().to_owned(), 2 * PAGE_BYTES);
-        let [a, b, c] = [b"a", b"b", b"c"].map(|it| Hash::of(it));
+        let [a, b, c] = [b"a", b"b", b"c"].map(|bytes| Hash::of(bytes));
         cache.write(a, b"a").unwrap();
         cache.write(b, b"b").unwrap();
         assert!(cache.read(a).is_some());
         cache.write(c, b"c").unwrap();
         assert_eq!(
-            [a, b, c].map(|it| cache.read(it).is_some()),
+            [a, b, c].map(|hash| cache.read(hash).is_some()),
             [true, false, true]
         );
         assert_eq!(fs::read_dir(&directory).unwrap().count(), 2);

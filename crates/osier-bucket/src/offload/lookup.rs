@@ -1,4 +1,4 @@
-//! Finds single entries in an archive, for a store that has offloaded them (`TIE-2`).
+//! Finds single entries in a copy, for a store that has offloaded them (`TIE-2`).
 //!
 //! Entries are found by time and hash, so it does not matter how segments are merged or rewritten.
 
@@ -34,7 +34,7 @@ const SEGMENTS_IF_LATER_MAX: usize = 2;
 
 pub(crate) type Found = Option<Arc<Verified<Entry>>>;
 
-/// Whose archive is read.
+/// Whose copy is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// This node's, so it may also use the segments that the head does not list.
@@ -42,10 +42,10 @@ pub enum Origin {
     Foreign,
 }
 
-/// A reader of one archive.
+/// A reader of one copy.
 #[derive(Debug)]
 pub struct Lookup {
-    archive: TopicCopy,
+    copy: TopicCopy,
     origin: Origin,
     cache: Arc<Cache>,
     pub(crate) manifest: KnownManifest,
@@ -80,10 +80,10 @@ impl Pass {
 }
 
 impl Lookup {
-    pub fn new(archive: TopicCopy, origin: Origin, cache: Arc<Cache>) -> Self {
+    pub fn new(copy: TopicCopy, origin: Origin, cache: Arc<Cache>) -> Self {
         Self {
-            manifest: KnownManifest::new(archive.clone()),
-            archive,
+            manifest: KnownManifest::new(copy.clone()),
+            copy,
             origin,
             cache,
             unlisted: tokio::sync::Mutex::default(),
@@ -91,9 +91,9 @@ impl Lookup {
         }
     }
 
-    /// Whether it was made from this archive, or a clone.
-    pub fn reads(&self, archive: &TopicCopy) -> bool {
-        Arc::ptr_eq(&self.archive.keys, &archive.keys)
+    /// Whether it was made from this copy, or a clone.
+    pub fn reads(&self, copy: &TopicCopy) -> bool {
+        Arc::ptr_eq(&self.copy.keys, &copy.keys)
     }
 
     /// Sends no request, and is ready at its first poll.
@@ -103,7 +103,7 @@ impl Lookup {
         self.find(segments, key, Reach::Cache).await.ok()?
     }
 
-    /// Returns `None` if the archive lacks the entry. The caller must have authenticated the hash,
+    /// Returns `None` if the copy lacks the entry. The caller must have authenticated the hash,
     /// which the result is checked against.
     pub(crate) async fn entry(&self, key: &OrderKey) -> Result<Found> {
         if let Some(known) = self.manifest.get() {
@@ -130,7 +130,7 @@ impl Lookup {
     }
 
     /// Reads an entry back from a segment that `manifest` lists (`TIE-1`).
-    pub(crate) async fn copy(
+    pub(crate) async fn read_back(
         &self,
         manifest: &Manifest,
         key: &OrderKey,
@@ -197,7 +197,7 @@ impl Lookup {
             };
             for at in (0..entries.len()).filter(|at| block.prefixes[*at] == prefix) {
                 let entry = parsed(&entries, at)
-                    .ok_or_else(|| self.archive.corrupt(segment, "an entry is malformed"))?;
+                    .ok_or_else(|| self.copy.corrupt(segment, "an entry is malformed"))?;
                 if entry.hash() == key.hash {
                     return Ok(Some(entry));
                 }
@@ -207,7 +207,7 @@ impl Lookup {
     }
 
     async fn index(&self, segment: &Segment, may_fetch: bool) -> Result<Option<Arc<[Block]>>> {
-        let open = |sealed: &[u8]| Ok(self.archive.open_index(segment, sealed)?.into());
+        let open = |sealed: &[u8]| Ok(self.copy.open_index(segment, sealed)?.into());
         let caches = (&self.cache.indexes, &*self.cache);
         self.read(caches, (segment, segment.index), may_fetch, open)
             .await
@@ -221,7 +221,7 @@ impl Lookup {
         may_fetch: bool,
     ) -> Result<Option<Arc<Entries>>> {
         let open = |sealed: &[u8]| {
-            let rows = self.archive.open_block(segment, block, sealed)?.into_iter();
+            let rows = self.copy.open_block(segment, block, sealed)?.into_iter();
             Ok(rows.map(|(_, wire)| (wire, OnceLock::new())).collect())
         };
         let caches = (&cache.blocks, cache);
@@ -263,7 +263,7 @@ impl Lookup {
                 return Err(error.clone());
             }
         }
-        let fetched = self.archive.fetch(segment, &extent).await;
+        let fetched = self.copy.fetch(segment, &extent).await;
         if let Err(error) = &fetched
             && error.is_damage()
         {
@@ -282,8 +282,10 @@ impl Lookup {
             return Ok(Arc::clone(segments));
         }
         let known = self.manifest.get();
-        let listed = known.as_ref().map_or(&[][..], |it| &it.segments);
-        let segments: Arc<[Segment]> = self.archive.unlisted(listed).await?.into();
+        let listed = known
+            .as_ref()
+            .map_or(&[][..], |manifest| &manifest.segments);
+        let segments: Arc<[Segment]> = self.copy.unlisted(listed).await?.into();
         *last = Some((Instant::now(), Arc::clone(&segments)));
         Ok(segments)
     }
@@ -292,11 +294,11 @@ impl Lookup {
 /// The segments whose times include the entry's. One entry from a wrong clock stretches a segment
 /// over all later or earlier ones, but its other bound still lies near the rest of its entries.
 fn nearest_first<'a>(segments: &'a [Segment], key: &OrderKey) -> Vec<&'a Segment> {
-    let stored = segments.iter().filter(|it| !it.is_placeholder());
+    let stored = segments.iter().filter(|segment| !segment.is_placeholder());
     let mut candidates: Vec<&Segment> = stored
-        .filter(|it| it.span.depth_of(key).is_some())
+        .filter(|segment| segment.span.depth_of(key).is_some())
         .collect();
-    candidates.sort_by_key(|it| it.span.depth_of(key));
+    candidates.sort_by_key(|segment| segment.span.depth_of(key));
     candidates
 }
 

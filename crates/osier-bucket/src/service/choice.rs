@@ -76,7 +76,7 @@ impl Destination {
 
 /// Where this node reads a writer's copy of a topic.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Source {
+pub(super) struct CopyLocation {
     pub(super) writer: NodeId,
     pub(super) url: BucketUrl,
 }
@@ -103,7 +103,7 @@ impl Choices {
             (Some((writer, _)), _) | (None, [(writer, _)]) => *writer,
             (None, _) => ticket.owner(),
         };
-        let source = Source {
+        let source = CopyLocation {
             writer,
             url: url.clone(),
         };
@@ -118,7 +118,7 @@ impl Choices {
         matches!(self.destination(topic), Ok(Some(_)))
     }
 
-    pub(super) fn source(&self, topic: TopicId) -> Result<Option<Source>> {
+    pub(super) fn source(&self, topic: TopicId) -> Result<Option<CopyLocation>> {
         read(&self.choice_path(topic, SOURCE))
     }
 

@@ -72,7 +72,7 @@ impl Buckets {
 async fn upload(topic: TopicBuckets, turns: Arc<Semaphore>, audit: Audit) {
     loop {
         let _turn = turns.acquire().await;
-        if !topic.refresh_archive(audit).await {
+        if !topic.refresh_copy(audit).await {
             return;
         }
     }

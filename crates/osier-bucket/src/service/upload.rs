@@ -100,7 +100,7 @@ impl TopicBuckets {
 
     /// Uploads whatever has changed, if the topic has a destination. Returns whether an audit has
     /// steps left.
-    pub(super) async fn refresh_archive(&self, audit: Audit) -> bool {
+    pub(super) async fn refresh_copy(&self, audit: Audit) -> bool {
         let destination = match self.destination() {
             Ok(None) => return false,
             Ok(Some(destination)) => destination,
@@ -179,7 +179,7 @@ impl TopicBuckets {
         let uploader = self.uploader(to, sent)?;
         let marker = self.statement().await?.marker;
         let is_current = uploader.is_current(&marker, audit);
-        let copy = uploader.archive().clone();
+        let copy = uploader.topic_copy().clone();
         let has_records = sent.records.as_ref() == Some(&records);
         if is_current && has_records {
             return Ok(false);

@@ -25,14 +25,14 @@ async fn the_golden_checkpoint_and_members_are_read() {
     let topic = ticket().topic();
     if std::env::var_os("OSIER_BLESS").is_some() {
         let rig = Rig::new();
-        rig.archive.put_checkpoint(&expected).await.unwrap();
+        rig.copy.put_checkpoint(&expected).await.unwrap();
         let recovery = Recovery::new(&rig.bucket, &secret(1)).unwrap();
         recovery.save_members(topic, &members()).await.unwrap();
         let objects = rig.objects().into_iter();
         let golden = json!({
             "about": "The checkpoint and a record of members, beside bucket.json (09-bucket.md).",
             "members": members(),
-            "objects": objects.map(|(name, it)| (name, HEXLOWER.encode(&it))).collect::<Value>(),
+            "objects": objects.map(|(name, bytes)| (name, HEXLOWER.encode(&bytes))).collect::<Value>(),
         });
         fs::write(file, format!("{golden:#}\n")).unwrap();
     }
@@ -42,7 +42,7 @@ async fn the_golden_checkpoint_and_members_are_read() {
         let bytes = HEXLOWER.decode(hex.as_str().unwrap().as_bytes()).unwrap();
         rig.bucket.put(name, bytes.into()).await.unwrap();
     }
-    assert_eq!(rig.archive.checkpoint().await.unwrap(), Some(expected));
+    assert_eq!(rig.copy.checkpoint().await.unwrap(), Some(expected));
     let recovery = Recovery::new(&rig.bucket, &secret(1)).unwrap();
     assert_eq!(recovery.load_members(topic).await.unwrap(), Some(members()));
 }
@@ -53,7 +53,7 @@ async fn the_checkpoint_changes_only_with_the_marker() {
     let entries = history(3);
     rig.upload(&entries[..1], 10).await;
     rig.upload(&entries, 20).await;
-    let stored = async || rig.archive.checkpoint().await.unwrap();
+    let stored = async || rig.copy.checkpoint().await.unwrap();
     assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
 
     let behind = snapshot(&MemorySource::with(1, &entries[..2]), 30);
@@ -78,18 +78,18 @@ async fn a_damaged_checkpoint_hides_no_entry_and_is_replaced() {
     let head = fs::read(rig.path(HEAD)).unwrap();
     for (damaged, now_ms) in [(&b"cut"[..], 20), (&head, 30)] {
         fs::write(rig.path("checkpoint"), damaged).unwrap();
-        assert_eq!(rig.archive.checkpoint().await.unwrap(), None);
+        assert_eq!(rig.copy.checkpoint().await.unwrap(), None);
         rig.assert_holds(&entries).await;
         rig.upload(&entries, now_ms).await;
         assert_eq!(
-            rig.archive.checkpoint().await.unwrap(),
+            rig.copy.checkpoint().await.unwrap(),
             Some(checkpoint_at(3, now_ms))
         );
     }
 }
 
 #[tokio::test]
-async fn members_are_private_and_no_record_to_an_older_release() {
+async fn the_member_list_is_private_and_ignored_by_an_older_release() {
     let rig = Rig::new();
     let topic = ticket().topic();
     let recovery = |node| Recovery::new(&rig.bucket, &secret(node)).unwrap();

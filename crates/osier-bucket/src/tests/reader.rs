@@ -10,12 +10,12 @@ use crate::testing::{Fault, MemoryService, Verb};
 /// Longer than a reader repeats its last answer.
 const MOMENT: Duration = Duration::from_secs(11);
 
-fn tier_of(service: &MemoryService) -> OffloadSources {
-    let tier = OffloadSources::default();
+fn sources_of(service: &MemoryService) -> OffloadSources {
+    let sources = OffloadSources::default();
     let cache = Arc::new(Cache::in_memory());
-    let lookup = Lookup::new(archive_in(service), Origin::Foreign, cache);
-    tier.set_lookups(Arc::new([Arc::new(lookup)]));
-    tier
+    let lookup = Lookup::new(copy_in(service), Origin::Foreign, cache);
+    sources.set_lookups(Arc::new([Arc::new(lookup)]));
+    sources
 }
 
 #[tokio::test(start_paused = true)]
@@ -23,17 +23,17 @@ async fn text_that_the_writer_has_dropped_is_not_read_back_from_an_old_segment()
     let service = MemoryService::default();
     let entries = history(20);
     let source = MemorySource::with(1, &entries);
-    let archive = archive_in(&service);
-    send_as(1, &archive, snapshot(&source, 0)).await.unwrap();
-    let tier = tier_of(&service);
+    let copy = copy_in(&service);
+    send_as(1, &copy, snapshot(&source, 0)).await.unwrap();
+    let sources = sources_of(&service);
     let keys = [entries[3].order_key()];
     let has_text = async || {
-        let copy = tier.copies(&keys).await.unwrap().entries.remove(0);
-        copy.unwrap().has_all_text()
+        let entry = sources.copies(&keys).await.unwrap().entries.remove(0);
+        entry.unwrap().has_all_text()
     };
     assert!(has_text().await);
     source.drop_text(&entries[3]);
-    send_as(1, &archive, snapshot(&source, AUDIT_EVERY_MS))
+    send_as(1, &copy, snapshot(&source, AUDIT_EVERY_MS))
         .await
         .unwrap();
     sleep(MOMENT).await;
@@ -46,12 +46,12 @@ async fn a_replaced_segment_that_is_denied_leads_to_the_new_head() {
     let service = MemoryService::default();
     let entries = history(20);
     let source = MemorySource::with(1, &entries);
-    let archive = archive_in(&service);
-    let first = send_as(1, &archive, snapshot(&source, 0)).await.unwrap();
-    let tier = tier_of(&service);
-    tier.copies(&[]).await.unwrap();
+    let copy = copy_in(&service);
+    let first = send_as(1, &copy, snapshot(&source, 0)).await.unwrap();
+    let sources = sources_of(&service);
+    sources.copies(&[]).await.unwrap();
     source.drop_text(&entries[3]);
-    send_as(1, &archive, snapshot(&source, AUDIT_EVERY_MS))
+    send_as(1, &copy, snapshot(&source, AUDIT_EVERY_MS))
         .await
         .unwrap();
     let old = first.manifest.segments[0].path();
@@ -63,7 +63,13 @@ async fn a_replaced_segment_that_is_denied_leads_to_the_new_head() {
         }
     });
     sleep(MOMENT).await;
-    assert!(tier.entry(&entries[0].order_key()).await.unwrap().is_some());
+    assert!(
+        sources
+            .entry(&entries[0].order_key())
+            .await
+            .unwrap()
+            .is_some()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -71,17 +77,17 @@ async fn a_bucket_that_has_refused_is_asked_again() {
     let service = MemoryService::default();
     let entries = history(2);
     let upload = snapshot(&MemorySource::with(1, &entries), 0);
-    send_as(1, &archive_in(&service), upload).await.unwrap();
-    let tier = tier_of(&service);
+    send_as(1, &copy_in(&service), upload).await.unwrap();
+    let sources = sources_of(&service);
     service.set_weather(|_, _| Fault::Denied);
-    tier.copies(&[]).await.unwrap_err();
+    sources.copies(&[]).await.unwrap_err();
     sleep(Duration::from_secs(14)).await;
-    assert!(!tier.is_unusable(), "a ring would prune");
+    assert!(!sources.is_unusable(), "a replay node would prune");
     sleep(Duration::from_mins(1)).await;
-    assert!(tier.is_unusable());
+    assert!(sources.is_unusable());
     service.set_weather(|_, _| Fault::None);
-    tier.maintain().await.unwrap();
-    assert!(!tier.is_unusable());
+    sources.maintain().await.unwrap();
+    assert!(!sources.is_unusable());
 }
 
 #[tokio::test(start_paused = true)]
@@ -89,12 +95,12 @@ async fn a_slow_manifest_keeps_the_lists_that_have_arrived() {
     let service = MemoryService::default();
     let entries = history(600);
     let upload = snapshot(&MemorySource::with(1, &entries), 0);
-    send_as(1, &archive_in(&service), upload).await.unwrap();
+    send_as(1, &copy_in(&service), upload).await.unwrap();
     service.set_weather(|verb, path| match verb {
         Verb::Get if path.contains("/list/") => Fault::Slow(Duration::from_secs(5)),
         _ => Fault::None,
     });
-    let reader = archive_in(&service);
+    let reader = copy_in(&service);
     let attempt = async || tokio::time::timeout(Duration::from_secs(8), reader.manifest()).await;
     assert!(attempt().await.is_err(), "it has too few lists to be slow");
     for _ in 0..10 {

@@ -13,10 +13,10 @@ fn at(entries: &[Verified<Entry>], now_ms: u64) -> Upload {
 }
 
 /// How many different entries a restore gets.
-async fn restored(archive: &TopicCopy, now_ms: u64) -> usize {
+async fn restored(copy: &TopicCopy, now_ms: u64) -> usize {
     let now = Timestamp::from_millis(now_ms);
-    let (_, segments) = archive.own_contents(&secret(1), now).await.unwrap();
-    let mut entries: Vec<WireEntry> = archive.entries(segments).try_concat().await.unwrap();
+    let (_, segments) = copy.own_contents(&secret(1), now).await.unwrap();
+    let mut entries: Vec<WireEntry> = copy.entries(segments).try_concat().await.unwrap();
     entries.sort_by_key(|entry| format!("{entry:?}"));
     entries.dedup();
     entries.len()
@@ -32,8 +32,8 @@ async fn the_segments_restore_everything_without_the_head_or_a_list() {
     for lost in [rig.path(HEAD), files(&rig.path("list")).remove(0)] {
         let bytes = fs::read(&lost).unwrap();
         fs::remove_file(&lost).unwrap();
-        let archive = TopicCopy::new(&rig.bucket, &ticket(), secret(1).node_id());
-        assert_eq!(restored(&archive, 0).await, 140);
+        let copy = TopicCopy::new(&rig.bucket, &ticket(), secret(1).node_id());
+        assert_eq!(restored(&copy, 0).await, 140);
         fs::write(lost, bytes).unwrap();
     }
 }
@@ -55,17 +55,17 @@ async fn a_head_from_a_clock_that_was_ahead_is_restorable_and_is_replaced() {
     let rig = Rig::new();
     let entries = history(10);
     rig.upload(&entries, YEAR_MS).await;
-    assert_eq!(restored(&rig.archive, 5).await, 10);
+    assert_eq!(restored(&rig.copy, 5).await, 10);
     let marker = rig.upload(&entries, 5).await.manifest.marker;
     assert!(marker.time.as_millis() < 10);
 }
 
 /// BKT-204, BKT-205.
 #[tokio::test]
-async fn news_go_first_and_an_audit_resumes_after_a_restart() {
+async fn new_entries_precede_an_audit_and_the_audit_resumes_after_a_restart() {
     let service = MemoryService::default();
     let entries = history(200);
-    let first = send_as(1, &archive_in(&service), at(&entries[..199], 0)).await;
+    let first = send_as(1, &copy_in(&service), at(&entries[..199], 0)).await;
     let oldest = first.unwrap().manifest.segments[0].path();
     let checks = Arc::new(Mutex::new(0));
     let seen = Arc::clone(&checks);
@@ -75,7 +75,7 @@ async fn news_go_first_and_an_audit_resumes_after_a_restart() {
     });
     let mut steps = 0;
     loop {
-        let mut restarted = Uploader::new(archive_in(&service));
+        let mut restarted = Uploader::new(copy_in(&service));
         let step = restarted
             .upload(&secret(1), at(&entries, AUDIT_EVERY_MS))
             .await
@@ -95,9 +95,9 @@ async fn news_go_first_and_an_audit_resumes_after_a_restart() {
 async fn a_service_that_refuses_the_condition_itself_is_not_taken_for_a_second_node() {
     let service = MemoryService::default();
     let entries = history(2);
-    let archive = archive_in(&service);
-    send_as(1, &archive, at(&entries[..1], 0)).await.unwrap();
+    let copy = copy_in(&service);
+    send_as(1, &copy, at(&entries[..1], 0)).await.unwrap();
     service.set_weather(|_, _| Fault::ConditionRefused);
-    let refused = send_as(1, &archive, at(&entries, 1)).await.unwrap_err();
+    let refused = send_as(1, &copy, at(&entries, 1)).await.unwrap_err();
     assert!(refused.hint().contains("AWS_CONDITIONAL_PUT"), "{refused}");
 }

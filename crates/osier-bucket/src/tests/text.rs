@@ -66,7 +66,7 @@ async fn text_that_arrives_later_reaches_the_bucket_at_once() {
 }
 
 #[tokio::test]
-async fn text_that_nobody_has_does_not_keep_a_deletion_from_the_bucket() {
+async fn missing_text_does_not_keep_a_deletion_from_the_bucket() {
     let rig = Rig::new();
     let mut entries = history(60);
     let source = lacking(1, &entries, 3);

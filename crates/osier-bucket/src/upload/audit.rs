@@ -53,8 +53,8 @@ impl Job<'_> {
                     .await?;
             }
             if progress != saved {
-                let sealed = self.archive.keys.seal(Purpose::Audit, &progress);
-                self.archive.bucket.put(AUDIT, sealed.into()).await?;
+                let sealed = self.copy.keys.seal(Purpose::Audit, &progress);
+                self.copy.bucket.put(AUDIT, sealed.into()).await?;
                 saved = progress.clone();
             }
             if outcome.is_finished || audit != Audit::Now {
@@ -70,8 +70,8 @@ impl Job<'_> {
         progress: &mut Progress,
     ) -> Result<bool> {
         let stored = &published.manifest.segments;
-        let start = stored.partition_point(|it| it.span.last <= progress.after);
-        let end = stored.len().min(start + self.archive.sizes.audit_segments);
+        let start = stored.partition_point(|segment| segment.span.last <= progress.after);
+        let end = stored.len().min(start + self.copy.sizes.audit_segments);
         let mut segments = stored[..start].to_vec();
         for segment in &stored[start..end] {
             segments.extend(self.compare(segment, progress).await?);
@@ -91,7 +91,7 @@ impl Job<'_> {
             return Ok(vec![segment.clone()]);
         }
         let survey = self.log.survey(self.range_of(segment)).await?;
-        let bucket = &self.archive.bucket;
+        let bucket = &self.copy.bucket;
         let path = segment.path();
         let is_sound =
             progress.is_equal(segment, &survey) && bucket.has(&path, segment.bytes()).await?;
@@ -126,7 +126,7 @@ impl Job<'_> {
         }
         self.repair_lists(&published.manifest).await?;
         let segments = published.manifest.segments.clone();
-        let listed: BTreeSet<Hash> = segments.iter().map(|it| it.name).collect();
+        let listed: BTreeSet<Hash> = segments.iter().map(|segment| segment.name).collect();
         progress
             .dropped_items
             .retain(|name, _| listed.contains(name));
@@ -139,8 +139,8 @@ impl Job<'_> {
     /// Without a usable record, the audit starts again.
     async fn load_progress(&self) -> Result<Progress> {
         let store = self.statement.point.store;
-        let saved: Option<Progress> = match self.archive.bucket.get(AUDIT, None).await {
-            Ok((sealed, _)) => self.archive.keys.open(Purpose::Audit, &sealed).ok(),
+        let saved: Option<Progress> = match self.copy.bucket.get(AUDIT, None).await {
+            Ok((sealed, _)) => self.copy.keys.open(Purpose::Audit, &sealed).ok(),
             Err(error) if error.is_damage() => None,
             Err(error) => return Err(error),
         };
@@ -149,7 +149,9 @@ impl Job<'_> {
             after: Lsn::START,
             dropped_items: BTreeMap::new(),
         };
-        Ok(saved.filter(|it| it.store == store).unwrap_or(fresh))
+        Ok(saved
+            .filter(|progress| progress.store == store)
+            .unwrap_or(fresh))
     }
 }
 

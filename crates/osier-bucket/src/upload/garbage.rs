@@ -37,7 +37,7 @@ pub(super) struct Collected {
     pub(super) stranded: Option<String>,
 }
 
-enum Verdict {
+enum Disposal {
     Delete,
     /// It may be the last copy of offloaded entries.
     Keep,
@@ -51,8 +51,9 @@ impl Job<'_> {
         let mut marks = Marks::new();
         let mut checked = Checked::new();
         let mut collected = Collected::default();
-        let mut turns = self.archive.sizes.audit_segments * DELETIONS_PER_SEGMENT;
+        let mut turns = self.copy.sizes.audit_segments * DELETIONS_PER_SEGMENT;
         for (path, segment) in self.unused(current).await? {
+            // A mark from a clock that was ahead counts from the present.
             let mut since = before.get(&path).map_or(now, |since| now.min(*since));
             let is_due = now.as_millis() - since.as_millis() >= GARBAGE_KEPT_MS;
             collected.has_looked |= is_due;
@@ -60,12 +61,12 @@ impl Job<'_> {
             if is_due && turns > 0 {
                 turns -= 1;
                 match self.judge(segment, current, &mut checked).await? {
-                    Verdict::Delete => {
-                        self.archive.bucket.delete(&path).await?;
+                    Disposal::Delete => {
+                        self.copy.bucket.delete(&path).await?;
                         continue;
                     }
-                    Verdict::Keep => {}
-                    Verdict::Stranded => collected.stranded = Some(path.clone()),
+                    Disposal::Keep => {}
+                    Disposal::Stranded => collected.stranded = Some(path.clone()),
                 }
                 // It gets another day, so that it does not take the turn of others.
                 since = now;
@@ -75,11 +76,11 @@ impl Job<'_> {
             }
         }
         if marks != before {
-            let sealed = self.archive.keys.seal(Purpose::Garbage, &marks);
-            self.archive.bucket.put(GARBAGE, sealed.into()).await?;
+            let sealed = self.copy.keys.seal(Purpose::Garbage, &marks);
+            self.copy.bucket.put(GARBAGE, sealed.into()).await?;
         }
-        self.archive.found.lock().clear();
-        let segments = self.archive.bucket.child("seg");
+        self.copy.found.lock().clear();
+        let segments = self.copy.bucket.child("seg");
         blocking(move || {
             segments.remove_partial_files();
             Ok(collected)
@@ -89,9 +90,9 @@ impl Job<'_> {
 
     /// Without the marks, the day starts again.
     async fn load_marks(&self) -> Result<Marks> {
-        match self.archive.bucket.get(GARBAGE, None).await {
+        match self.copy.bucket.get(GARBAGE, None).await {
             Ok((sealed, _)) => {
-                let marks = self.archive.keys.open(Purpose::Garbage, &sealed);
+                let marks = self.copy.keys.open(Purpose::Garbage, &sealed);
                 Ok(marks.unwrap_or_default())
             }
             Err(BucketError::Missing(_)) => Ok(Marks::new()),
@@ -102,10 +103,10 @@ impl Job<'_> {
     /// The paths of the unlisted objects: segments, and lists.
     async fn unused(&self, current: &Manifest) -> Result<Vec<(String, Option<Stored>)>> {
         let mut objects = Vec::new();
-        for stored in self.archive.stored().await? {
+        for stored in self.copy.stored().await? {
             objects.push((format!("seg/{}", stored.name), Some(stored)));
         }
-        for listed in self.archive.bucket.child("list").list().await? {
+        for listed in self.copy.bucket.child("list").list().await? {
             objects.extend(Hash::from_name(&listed.name).map(|name| (list_path(name), None)));
         }
         let used: BTreeSet<String> = current.paths().collect();
@@ -118,32 +119,34 @@ impl Job<'_> {
         segment: Option<Stored>,
         current: &Manifest,
         checked: &mut Checked,
-    ) -> Result<Verdict> {
+    ) -> Result<Disposal> {
         let Some(stored) = segment else {
-            return Ok(Verdict::Delete);
+            return Ok(Disposal::Delete);
         };
-        let segment = match self.archive.describe(stored).await {
+        let segment = match self.copy.describe(stored).await {
             Ok(segment) => segment,
             // Somebody may still be able to mend it.
             Err(BucketError::Corrupt(..)) if current.lost_entries() > 0 => {
-                return Ok(Verdict::Keep);
+                return Ok(Disposal::Keep);
             }
-            Err(BucketError::Corrupt(..)) => return Ok(Verdict::Delete),
-            Err(BucketError::Missing(_)) => return Ok(Verdict::Keep),
+            Err(BucketError::Corrupt(..)) => return Ok(Disposal::Delete),
+            Err(BucketError::Missing(_)) => return Ok(Disposal::Keep),
             Err(error) => return Err(error),
         };
         let holding = self.holding(&segment).await?;
         if holding.lacking.is_some() {
-            return Ok(Verdict::Stranded);
+            return Ok(Disposal::Stranded);
         }
+        // An offloaded entry is not on the local disk. So this segment stays unless the
+        // listed segments with its offloaded entries have been downloaded and found intact.
         if holding.is_missing
             || !self
                 .are_intact(&holding.offloaded, current, checked)
                 .await?
         {
-            return Ok(Verdict::Keep);
+            return Ok(Disposal::Keep);
         }
-        Ok(Verdict::Delete)
+        Ok(Disposal::Delete)
     }
 
     /// Whether the listed segments that hold these positions can be read.
@@ -164,7 +167,7 @@ impl Job<'_> {
             }
             let is_intact = match checked.get(&segment.name) {
                 Some(is_intact) => *is_intact,
-                None => match self.archive.check_whole(segment).await {
+                None => match self.copy.check_whole(segment).await {
                     Ok(_) => true,
                     Err(error) if error.is_damage() => false,
                     Err(error) => return Err(error),

@@ -21,12 +21,12 @@ use crate::{
 /// Lost entries per placeholder: as many as a segment of the smallest ones has.
 const PLACEHOLDER_ENTRIES_MAX: usize = 65_536;
 
-/// One topic's log, and the archives that have its offloaded entries.
+/// One topic's log, and the copies that have its offloaded entries.
 #[derive(Clone)]
 pub struct Log {
     source: Arc<dyn Source>,
     topic: TopicId,
-    tier: Arc<OffloadSources>,
+    sources: Arc<OffloadSources>,
 }
 
 /// The positions greater than `after`, up to and including `last`.
@@ -46,11 +46,11 @@ pub(super) struct Survey {
 }
 
 impl Log {
-    pub fn new(source: Arc<dyn Source>, topic: TopicId, tier: Arc<OffloadSources>) -> Self {
+    pub fn new(source: Arc<dyn Source>, topic: TopicId, sources: Arc<OffloadSources>) -> Self {
         Self {
             source,
             topic,
-            tier,
+            sources,
         }
     }
 
@@ -58,20 +58,20 @@ impl Log {
     /// that are lost, that is a placeholder, which has no object.
     pub(super) async fn segment(
         &self,
-        archive: &TopicCopy,
+        copy: &TopicCopy,
         mut range: LogRange,
     ) -> Result<Option<(Segment, Option<Bytes>)>> {
         let mut builder = SegmentBuilder::default();
-        let sizes = archive.sizes;
+        let sizes = copy.sizes;
         while builder.entry_bytes() < sizes.segment_bytes {
             let rows = self.block(range, sizes.block_entries).await?;
             let Some((last, _)) = rows.last() else { break };
             range.after = *last;
-            let keys = Arc::clone(&archive.keys);
+            let keys = Arc::clone(&copy.keys);
             let push = move || builder.push_block(&keys, &rows).map(|()| builder);
             builder = blocking(push).await?;
         }
-        let keys = Arc::clone(&archive.keys);
+        let keys = Arc::clone(&copy.keys);
         if let Some((segment, object)) = blocking(move || Ok(builder.finish(&keys))).await? {
             return Ok(Some((segment, Some(object))));
         }
@@ -124,8 +124,8 @@ impl Log {
         for (lsn, row) in self.read(move |view| range.rows(view, entries_max)).await? {
             let entry = match row {
                 LogRow::Local(entry) => entry,
-                LogRow::Offloaded(stub) => match self.tier.entry(&stub.key).await? {
-                    Some(copy) => stub.restore(&copy),
+                LogRow::Offloaded(stub) => match self.sources.entry(&stub.key).await? {
+                    Some(entry) => stub.restore(&entry),
                     None => break,
                 },
             };
@@ -138,7 +138,7 @@ impl Log {
         Ok(block)
     }
 
-    /// The entries at the start of a range that no archive has. The first counts as lost, since
+    /// The entries at the start of a range that no copy has. The first counts as lost, since
     /// [`Self::block`] has just found so, and the upload must get past it.
     async fn lost_run(&self, mut range: LogRange) -> Result<Vec<(Lsn, OrderKey)>> {
         let mut lost = Vec::new();
@@ -151,7 +151,7 @@ impl Log {
                 let LogRow::Offloaded(stub) = row else {
                     return Ok(lost);
                 };
-                if !lost.is_empty() && self.tier.entry(&stub.key).await?.is_some() {
+                if !lost.is_empty() && self.sources.entry(&stub.key).await?.is_some() {
                     return Ok(lost);
                 }
                 lost.push((lsn, stub.key));

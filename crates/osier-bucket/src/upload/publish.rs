@@ -55,9 +55,9 @@ impl Job<'_> {
         };
         let published = self.write_head(draft).await?;
         // An earlier marker that was kept also keeps its checkpoint.
-        if previous.is_none_or(|it| it.marker != published.manifest.marker) {
+        if previous.is_none_or(|manifest| manifest.marker != published.manifest.marker) {
             let checkpoint = &self.statement.checkpoint;
-            self.archive.put_checkpoint(checkpoint).await?;
+            self.copy.put_checkpoint(checkpoint).await?;
         }
         Ok(published)
     }
@@ -86,7 +86,7 @@ impl Job<'_> {
     /// Writes the lists again that are missing or corrupt. Their names do not change.
     pub(super) async fn repair_lists(&self, manifest: &Manifest) -> Result<()> {
         for (name, sealed) in self.lists(&manifest.segments) {
-            match self.archive.bucket.get(&list_path(name), None).await {
+            match self.copy.bucket.get(&list_path(name), None).await {
                 Ok((stored, _)) if stored == sealed => {}
                 Err(error) if !error.is_damage() => return Err(error),
                 _ => self.send_list(name, sealed).await?,
@@ -97,16 +97,16 @@ impl Job<'_> {
 
     /// The manifest is `None` if there is no head, or it or a list is damaged.
     async fn read_head(&self) -> Result<(Option<Manifest>, Option<UpdateVersion>)> {
-        if self.archive.damaged.lock().contains(HEAD) {
+        if self.copy.damaged.lock().contains(HEAD) {
             // A cached list would hide that it is the damaged object.
-            self.archive.forget_lists();
+            self.copy.forget_lists();
         }
-        let (sealed, version) = match self.archive.bucket.get(HEAD, None).await {
+        let (sealed, version) = match self.copy.bucket.get(HEAD, None).await {
             Ok(found) => found,
             Err(BucketError::Missing(_)) => return Ok((None, None)),
             Err(error) => return Err(error),
         };
-        match self.archive.resolve(&sealed).await {
+        match self.copy.resolve(&sealed).await {
             Ok(manifest) => Ok((Some(manifest), Some(version))),
             Err(error) if is_lost_head(&error) => {
                 tracing::warn!(%error, "rebuilding the manifest from the segments");
@@ -118,7 +118,8 @@ impl Job<'_> {
 
     /// Starts from whatever segments the directory has. Returns the time of the last audit too.
     async fn rebuild(&self) -> Result<(Vec<Segment>, Timestamp)> {
-        let (sequence, others) = without_overlaps(self.archive.unlisted(&[]).await?);
+        let (sequence, others) = without_overlaps(self.copy.unlisted(&[]).await?);
+        // The new head will not list these segments, so their entries must be held elsewhere.
         for segment in &others {
             self.require_held(segment).await?;
         }
@@ -132,7 +133,10 @@ impl Job<'_> {
 
     async fn write_head(&self, draft: Draft<'_>) -> Result<Published> {
         self.require_sum(&draft.segments).await?;
-        let stored = draft.previous.map_or(&[][..], |it| &it.head.lists);
+        let stored = draft
+            .previous
+            .map_or(&[][..], |manifest| &manifest.head.lists);
+        // The lists are stored before the head, so that no reader finds a head with a missing list.
         let mut lists = Vec::new();
         for (name, sealed) in self.lists(&draft.segments) {
             if stored.get(lists.len()) != Some(&name) {
@@ -140,9 +144,9 @@ impl Job<'_> {
             }
             lists.push(name);
         }
-        let previous = draft.previous.map(|it| &it.marker);
+        let previous = draft.previous.map(|manifest| &manifest.marker);
         let marker = successor(previous, self.statement.marker.clone());
-        let listed = lists.len() * self.archive.sizes.list_segments;
+        let listed = lists.len() * self.copy.sizes.list_segments;
         let head = Head {
             marker: Signed::sign(self.secret, &marker),
             store: self.statement.point.store,
@@ -150,8 +154,8 @@ impl Job<'_> {
             lists,
             newest: draft.segments[listed..].to_vec(),
         };
-        let sealed = head.seal(&self.archive.keys, self.secret).into();
-        let bucket = &self.archive.bucket;
+        let sealed = head.seal(&self.copy.keys, self.secret).into();
+        let bucket = &self.copy.bucket;
         let version = bucket.replace(HEAD, sealed, draft.version).await?;
         let manifest = Manifest {
             marker,
@@ -179,21 +183,21 @@ impl Job<'_> {
 
     /// The full lists of these segments, sealed, with their names.
     fn lists(&self, segments: &[Segment]) -> Vec<(Hash, Vec<u8>)> {
-        let lists = segments.chunks_exact(self.archive.sizes.list_segments);
-        let sealed = lists.map(|list| self.archive.keys.seal(Purpose::List, &list));
+        let lists = segments.chunks_exact(self.copy.sizes.list_segments);
+        let sealed = lists.map(|list| self.copy.keys.seal(Purpose::List, &list));
         sealed.map(|sealed| (Hash::of(&sealed), sealed)).collect()
     }
 
     async fn send_list(&self, name: Hash, sealed: Vec<u8>) -> Result<()> {
         let path = list_path(name);
-        self.archive.bucket.put(&path, sealed.into()).await
+        self.copy.bucket.put(&path, sealed.into()).await
     }
 }
 
 /// The marker to publish after `previous` (`BKT-207`).
 fn successor(previous: Option<&BucketMarker>, mut next: BucketMarker) -> BucketMarker {
     // Readers refuse a marker from the future and do not remember its time, so it binds nobody.
-    let Some(previous) = previous.filter(|it| !it.time.is_far_ahead_of(next.time)) else {
+    let Some(previous) = previous.filter(|marker| !marker.time.is_far_ahead_of(next.time)) else {
         return next;
     };
     // A restarted archive is unsure of the present, but what it said of the past still holds.

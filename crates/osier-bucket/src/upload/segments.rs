@@ -29,8 +29,8 @@ pub(super) struct Holding {
 impl Job<'_> {
     /// Returns segments for the whole log, on the assumption that the log has only grown.
     pub(super) async fn extend(&self, stored: &[Segment]) -> Result<Vec<Segment>> {
-        let sizes: Vec<u64> = stored.iter().map(|it| it.span.bytes).collect();
-        let kept = merge::kept(&sizes, self.archive.sizes.segment_bytes);
+        let sizes: Vec<u64> = stored.iter().map(|segment| segment.span.bytes).collect();
+        let kept = merge::kept(&sizes, self.copy.sizes.segment_bytes);
         let (kept, merged) = stored.split_at(kept);
         for segment in merged {
             self.require_replaceable(segment).await?;
@@ -71,7 +71,7 @@ impl Job<'_> {
 
     /// Writes the segments again that reads have found damaged, and tries those that were lost.
     pub(super) async fn repair(&self, published: &mut Published) -> Result<()> {
-        let damaged = self.archive.damaged.lock().clone();
+        let damaged = self.copy.damaged.lock().clone();
         let mut segments = Vec::new();
         for segment in &published.manifest.segments {
             if segment.is_placeholder() || damaged.contains(&segment.path()) {
@@ -82,7 +82,7 @@ impl Job<'_> {
         }
         let audited = published.manifest.audited();
         self.republish(published, segments, audited).await?;
-        let mut remaining = self.archive.damaged.lock();
+        let mut remaining = self.copy.damaged.lock();
         remaining.retain(|path| !damaged.contains(path));
         Ok(())
     }
@@ -103,7 +103,7 @@ impl Job<'_> {
 
     /// Downloads a segment, and looks its entries up in the log. Damaged parts are passed over.
     pub(super) async fn holding(&self, segment: &Segment) -> Result<Holding> {
-        let mut blocks = self.archive.entries(vec![segment.clone()]);
+        let mut blocks = self.copy.entries(vec![segment.clone()]);
         let mut holding = Holding::default();
         while let Some(block) = blocks.next().await {
             let entries = match block {
@@ -139,7 +139,9 @@ impl Job<'_> {
 
     fn rest_after(&self, segments: &[Segment]) -> LogRange {
         LogRange {
-            after: segments.last().map_or(Lsn::START, |it| it.span.last),
+            after: segments
+                .last()
+                .map_or(Lsn::START, |segment| segment.span.last),
             last: self.statement.point.last,
         }
     }
@@ -157,7 +159,7 @@ impl Job<'_> {
     /// Boxed, because callers could not otherwise prove the future `Send`.
     fn send_range(&self, range: LogRange) -> BoxFuture<'_, Result<Vec<Segment>>> {
         let built = stream::try_unfold(range, move |range| async move {
-            let next = self.log.segment(self.archive, range).await?;
+            let next = self.log.segment(self.copy, range).await?;
             Ok(next.map(|(segment, object)| {
                 let after = segment.span.last;
                 ((segment, object), LogRange { after, ..range })
@@ -174,12 +176,12 @@ impl Job<'_> {
 
     /// Stores a content-addressed object, unless an earlier upload has, and it seems intact.
     async fn send(&self, path: &str, object: Bytes) -> Result<()> {
-        let bucket = &self.archive.bucket;
+        let bucket = &self.copy.bucket;
         let bytes = object.len() as u64;
-        let is_damaged = self.archive.damaged.lock().contains(path);
+        let is_damaged = self.copy.damaged.lock().contains(path);
         if is_damaged || !bucket.has(path, bytes).await? {
             bucket.put(path, object).await?;
-            self.archive.damaged.lock().remove(path);
+            self.copy.damaged.lock().remove(path);
             self.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
         }
         Ok(())
@@ -213,7 +215,10 @@ impl Holding {
 /// the last entry, or one that it holds links to the gap.
 fn was_revoked(view: &dyn View, entry: &SignedEntry, revocations: &[Revocation]) -> Result<bool> {
     let author = entry.claimed_author();
-    let Some(revocation) = revocations.iter().find(|it| it.author == author) else {
+    let Some(revocation) = revocations
+        .iter()
+        .find(|revocation| revocation.author == author)
+    else {
         return Ok(false);
     };
     let Some(last) = revocation.last else {

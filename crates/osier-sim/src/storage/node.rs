@@ -1,4 +1,4 @@
-//! The node: it only carries out what the store, the uploader and the tier decide.
+//! The node: it only carries out what the store, the uploader and the offload sources decide.
 //!
 //! It calls its history complete whatever has happened to its disk, like an operator who runs
 //! `declare-complete` too early. So the bucket's own guards are all that protects the entries.
@@ -56,8 +56,8 @@ impl WallClock {
 pub(super) struct Node {
     service: MemoryService,
     pub(super) clock: WallClock,
-    /// The entries that it keeps on disk, if not all.
-    ring: Option<u64>,
+    /// How many entries a replay node keeps on disk. `None` for an archive.
+    kept_entries: Option<u64>,
     flaw: Option<Flaw>,
     starts: u8,
     /// The member whose entries arrive. Another one after each start, so that no chain forks.
@@ -74,34 +74,34 @@ struct Process {
     topic: TopicId,
     disk: SimDisk,
     store: Store,
-    archive: TopicCopy,
-    tier: Arc<OffloadSources>,
+    copy: TopicCopy,
+    sources: Arc<OffloadSources>,
 }
 
 impl Node {
     pub(super) fn new(
         service: MemoryService,
         clock: WallClock,
-        ring: Option<u64>,
+        kept_entries: Option<u64>,
         flaw: Option<Flaw>,
     ) -> Self {
-        let process = Process::start(&service, SimDisk::new(), ring, 0);
+        let process = Process::start(&service, SimDisk::new(), kept_entries, 0);
         Self {
             service,
             clock,
-            ring,
+            kept_entries,
             flaw,
             starts: 0,
             member: Chain::in_topic(100, process.topic),
             written: BTreeMap::new(),
-            uploader: Uploader::new(process.archive.clone()),
+            uploader: Uploader::new(process.copy.clone()),
             process,
         }
     }
 
     pub(super) fn start_on(&mut self, disk: SimDisk) {
         self.starts += 1;
-        self.process = Process::start(&self.service, disk, self.ring, self.starts);
+        self.process = Process::start(&self.service, disk, self.kept_entries, self.starts);
         self.uploader = Uploader::new(self.archive());
         self.member = Chain::in_topic(100 + u64::from(self.starts), self.process.topic);
     }
@@ -111,7 +111,7 @@ impl Node {
     }
 
     pub(super) fn archive(&self) -> TopicCopy {
-        self.process.archive.clone()
+        self.process.copy.clone()
     }
 
     pub(super) fn has_stranded_segment(&self) -> bool {
@@ -150,15 +150,16 @@ impl Node {
             log: Log::new(
                 Arc::new(process.store.clone()),
                 process.topic,
-                Arc::clone(&process.tier),
+                Arc::clone(&process.sources),
             ),
             statement: process.statement(self.clock.now())?,
             revocations: Arc::default(),
             audit,
         };
         let trusted = (self.flaw == Some(Flaw::OffloadsOnTrust)).then_some(&self.written);
-        let both = (self.uploader.upload(&key, upload), process.offload(trusted));
-        let (uploaded, _retried_later) = futures_util::future::join(both.0, both.1).await;
+        let uploading = self.uploader.upload(&key, upload);
+        let offloading = process.offload(trusted);
+        let (uploaded, _retried_later) = futures_util::future::join(uploading, offloading).await;
         uploaded.map(drop).map_err(text)
     }
 
@@ -168,18 +169,16 @@ impl Node {
 
     /// Like `osier archive --check --full`. The next upload repairs what it finds.
     pub(super) async fn check_bucket(&self) {
-        let _faults = self.process.archive.check(None).await;
+        let _faults = self.process.copy.check(None).await;
     }
 
     pub(super) async fn read_own_bucket(&self) -> Done {
-        let Process { archive, store, .. } = &self.process;
+        let Process { copy, store, .. } = &self.process;
         if self.flaw == Some(Flaw::NeedsTheHead) {
-            archive.manifest().await.map_err(text)?;
+            copy.manifest().await.map_err(text)?;
         }
-        let contents = archive
-            .own_contents(&secret(WRITER), self.clock.now())
-            .await;
-        let mut blocks = archive.entries(contents.map_err(text)?.1);
+        let contents = copy.own_contents(&secret(WRITER), self.clock.now()).await;
+        let mut blocks = copy.entries(contents.map_err(text)?.1);
         let mut batch = Batch::new();
         let mut result = Ok(());
         while let Some(block) = blocks.next().await {
@@ -197,7 +196,12 @@ impl Node {
 }
 
 impl Process {
-    fn start(service: &MemoryService, disk: SimDisk, ring: Option<u64>, number: u8) -> Self {
+    fn start(
+        service: &MemoryService,
+        disk: SimDisk,
+        kept_entries: Option<u64>,
+        number: u8,
+    ) -> Self {
         let writer = secret(WRITER).node_id();
         let ticket = Ticket::new(writer, TopicSecret::from_bytes([7; 32]), "minutes");
         let ticket = ticket.expect("a short name");
@@ -205,39 +209,39 @@ impl Process {
         let store = store.expect("a sound disk");
         let record = TopicRecord {
             ticket: ticket.to_string().into_bytes(),
-            role: ring.map_or(Role::Archive, |_| Role::Replay),
-            retention: ring.map_or(Retention::All, |entries| Retention::Newest { entries }),
+            role: kept_entries.map_or(Role::Archive, |_| Role::Replay),
+            retention: kept_entries.map_or(Retention::All, |entries| Retention::Newest { entries }),
             policy: Vec::new(),
         };
         store
             .set_topic(ticket.topic(), &record)
             .expect("a sound disk");
-        let archive = TopicCopy::new(&service.bucket(), &ticket, writer).with_small_sizes();
-        let lookup = Lookup::new(archive.clone(), Origin::Own, Arc::new(Cache::in_memory()));
-        let tier = Arc::new(OffloadSources::default());
-        tier.set_lookups(Arc::new([Arc::new(lookup)]));
-        let cold = Arc::new(Cold(Arc::clone(&tier)));
-        store.set_offload_storage(cold).expect("a sound disk");
+        let copy = TopicCopy::new(&service.bucket(), &ticket, writer).with_small_sizes();
+        let lookup = Lookup::new(copy.clone(), Origin::Own, Arc::new(Cache::in_memory()));
+        let sources = Arc::new(OffloadSources::default());
+        sources.set_lookups(Arc::new([Arc::new(lookup)]));
+        let storage = Arc::new(CacheOnlyStorage(Arc::clone(&sources)));
+        store.set_offload_storage(storage).expect("a sound disk");
         Self {
             topic: ticket.topic(),
             disk,
             store,
-            archive,
-            tier,
+            copy,
+            sources,
         }
     }
 
     async fn offload(&self, trusted: Option<&BTreeMap<EntryHash, Arc<Verified<Entry>>>>) -> Done {
-        let maintained = self.tier.maintain().await;
+        let maintained = self.sources.maintain().await;
         while let Some(step) = self.store.next_offload_step(self.topic).map_err(text)? {
             let keys = step.keys();
             let copies = match trusted {
-                None => self.tier.copies(&keys).await.map_err(text),
+                None => self.sources.copies(&keys).await.map_err(text),
                 Some(written) => Ok(Copies {
                     revision: 0,
                     entries: keys
                         .iter()
-                        .map(|it| written.get(&it.hash).cloned())
+                        .map(|key| written.get(&key.hash).cloned())
                         .collect(),
                 }),
             };
@@ -279,9 +283,9 @@ impl Process {
 }
 
 /// The store's way to the bucket. With one thread, a store that waited for it would never return.
-struct Cold(Arc<OffloadSources>);
+struct CacheOnlyStorage(Arc<OffloadSources>);
 
-impl OffloadStorage for Cold {
+impl OffloadStorage for CacheOnlyStorage {
     fn connect(&self, _: &Store, _: TopicId, _: TopicNo) -> bool {
         true
     }

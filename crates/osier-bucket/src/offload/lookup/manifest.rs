@@ -31,14 +31,14 @@ const REFUSED_PAUSE_MAX: Duration = Duration::from_mins(10);
 
 #[derive(Debug)]
 pub(crate) struct KnownManifest {
-    archive: TopicCopy,
-    state: Mutex<State>,
+    copy: TopicCopy,
+    state: Mutex<ManifestState>,
     /// The end and the result of the last request. Locked during one, so that readers share it.
     last: tokio::sync::Mutex<Option<(Instant, Result<Arc<Manifest>>)>>,
 }
 
 #[derive(Debug)]
-enum State {
+enum ManifestState {
     Unread,
     Refused {
         since: Instant,
@@ -50,34 +50,34 @@ enum State {
 }
 
 impl KnownManifest {
-    pub(super) fn new(archive: TopicCopy) -> Self {
+    pub(super) fn new(copy: TopicCopy) -> Self {
         Self {
-            archive,
-            state: Mutex::new(State::Unread),
+            copy,
+            state: Mutex::new(ManifestState::Unread),
             last: tokio::sync::Mutex::default(),
         }
     }
 
     pub(crate) fn get(&self) -> Option<Arc<Manifest>> {
         match &*self.state.lock() {
-            State::Known { manifest, .. } => Some(Arc::clone(manifest)),
-            State::Unread | State::Refused { .. } => None,
+            ManifestState::Known { manifest, .. } => Some(Arc::clone(manifest)),
+            ManifestState::Unread | ManifestState::Refused { .. } => None,
         }
     }
 
-    /// Whether the archive has never been read, because it is absent or access is denied.
+    /// Whether the copy has never been read, because it is absent or access is denied.
     pub(crate) fn is_unusable(&self) -> bool {
-        matches!(*self.state.lock(), State::Refused { since } if since.elapsed() >= UNUSABLE_AFTER)
+        matches!(*self.state.lock(), ManifestState::Refused { since } if since.elapsed() >= UNUSABLE_AFTER)
     }
 
     /// Fetches a manifest again that is old, or was refused. Fails for as long as it is refused.
     pub(crate) async fn maintain(&self) -> Result<()> {
         let pause = match *self.state.lock() {
-            State::Unread => return Ok(()),
-            State::Known { seen, .. } if seen.elapsed() < OLD_AFTER => return Ok(()),
-            State::Known { .. } => RELOAD_AFTER,
+            ManifestState::Unread => return Ok(()),
+            ManifestState::Known { seen, .. } if seen.elapsed() < OLD_AFTER => return Ok(()),
+            ManifestState::Known { .. } => RELOAD_AFTER,
             // Somebody else's bucket may be private for good.
-            State::Refused { since } => {
+            ManifestState::Refused { since } => {
                 (since.elapsed() / 4).clamp(RELOAD_AFTER, REFUSED_PAUSE_MAX)
             }
         };
@@ -96,14 +96,14 @@ impl KnownManifest {
         {
             return result.clone();
         }
-        let fetched = self.archive.manifest().await;
+        let fetched = self.copy.manifest().await;
         let result = self.state.lock().update(fetched, Instant::now());
         *last = Some((Instant::now(), result.clone()));
         result
     }
 }
 
-impl State {
+impl ManifestState {
     /// Returns the manifest to go by.
     fn update(&mut self, fetched: Result<Manifest>, now: Instant) -> Result<Arc<Manifest>> {
         match (fetched, &*self) {
