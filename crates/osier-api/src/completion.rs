@@ -91,7 +91,7 @@ impl TopicContext {
     pub fn new(topic: &osier::Topic, me: NodeId, detail: CompletionDetail) -> Self {
         let is_trusted_archive = || {
             let mut trusted = topic.trust_list().into_iter().flatten();
-            trusted.any(|it| it.node == me && it.role == Some(Role::Archive))
+            trusted.any(|trust| trust.node == me && trust.role == Some(Role::Archive))
         };
         // The trust list is read from the store, so it comes last.
         let may_give_up = matches!(detail.next_step, Some(osier::NextStep::ReachArchives(_)))

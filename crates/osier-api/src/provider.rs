@@ -46,7 +46,7 @@ impl Provider {
         topic
             .providers
             .iter()
-            .map(|it| Self::new(it, topic.phase))
+            .map(|provider| Self::new(provider, topic.phase))
             .collect()
     }
 

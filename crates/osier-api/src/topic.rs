@@ -101,7 +101,7 @@ impl Topic {
             providers: state.map_or_else(Vec::new, Provider::all),
             buckets: state
                 .iter()
-                .flat_map(|it| &it.buckets)
+                .flat_map(|state| &state.buckets)
                 .map(Bucket::new)
                 .collect(),
             waiting: state.map_or_else(Vec::new, |state| state.waiting.iter().map(hex).collect()),

@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_as_one_paragraph() {
+    fn a_failure_reads_as_one_paragraph() {
         let failure = Failure::new(Exit::NotFound, "cannot read notes.jsonl")
             .because("no such file")
             .hint("Check the path");

@@ -11,7 +11,7 @@ const PREVIEW_CHARS_MAX: usize = 100;
 
 pub(crate) fn event(out: Output, message: &Message) -> String {
     let line = match &message.event {
-        Event::Entry { entry: it, .. } => return entry(out, it),
+        Event::Entry { entry: logged, .. } => return entry(out, logged),
         Event::State(_) => format!("== now {}", sentence(message)),
         event => format!("== {}: {}", event.name(), sentence(message)),
     };
@@ -60,8 +60,8 @@ fn preview(item: &Item) -> String {
 /// Blanks control characters, so that text from peers cannot drive the terminal, and the overrides
 /// of direction, which would reorder the rest of the line.
 pub(crate) fn one_line(text: &str) -> String {
-    let sets_direction = |it| matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    text.replace(|it: char| it.is_control() || sets_direction(it), " ")
+    let sets_direction = |c| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    text.replace(|c: char| c.is_control() || sets_direction(c), " ")
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {
@@ -70,7 +70,7 @@ pub(crate) fn or_dash(value: Option<impl Display>) -> String {
 
 /// Joins with commas. Returns `None` if there are no items.
 pub(crate) fn list(items: impl IntoIterator<Item: Display>) -> Option<String> {
-    let items: Vec<String> = items.into_iter().map(|it| it.to_string()).collect();
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     (!items.is_empty()).then(|| items.join(", "))
 }
 

@@ -106,7 +106,10 @@ impl FromStr for Cursor {
     fn from_str(text: &str) -> std::result::Result<Self, CursorTextInvalid> {
         let parse = || {
             let (position, marks) = text.split_once('-')?;
-            let (log, entry) = marks.split_at_checked(8).filter(|_| marks.len() == 16)?;
+            if marks.len() != 16 {
+                return None;
+            }
+            let (log, entry) = marks.split_at_checked(8)?;
             Some(Self {
                 position: position.parse().ok()?,
                 log: u32::from_str_radix(log, 16).ok()?,

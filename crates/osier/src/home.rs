@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_file_returns_and_junk_is_none() {
+    fn a_run_file_round_trips_and_junk_is_ignored() {
         let (_dir, home) = home();
         assert_eq!(home.read_run(), None);
         let run = RunFile {

@@ -311,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_returns_as_text() {
+    fn a_time_mark_round_trips_as_text() {
         let mark = TimeMark {
             time_ms: 12,
             hash: EntryHash::from_bytes([3; 32]),

@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_form_returns() {
+    fn a_position_round_trips_as_text() {
         let at = Position::new(Lsn::new(42));
         assert_eq!(at.to_string().parse(), Ok(at));
         assert_eq!("start".parse(), Ok(Position::START));

@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_returns() {
+    fn a_topic_record_round_trips() {
         let owner = NodeId::from_bytes([1; 32]);
         let ticket = Ticket::new(owner, TopicSecret::from_bytes([2; 32]), "lobby").unwrap();
         let record = encode(&ticket, Role::Replay, Rule::FirstTrusted, 7);

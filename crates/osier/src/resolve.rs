@@ -50,12 +50,12 @@ impl TopicLabel {
         let digits = named.to_lowercase();
         let loose = loosely(named);
         let rules: [&dyn Fn(&&Self) -> bool; 6] = [
-            &|it| Some(it.id) == id,
-            &|it| it.name == named && !it.yields,
-            &|it| it.name == named,
-            &|it| digits.len() >= digits_min && it.id.to_string().starts_with(&digits),
-            &|it| !it.yields && loosely(&it.name) == loose,
-            &|it| loosely(&it.name) == loose,
+            &|label| Some(label.id) == id,
+            &|label| label.name == named && !label.yields,
+            &|label| label.name == named,
+            &|label| digits.len() >= digits_min && label.id.to_string().starts_with(&digits),
+            &|label| !label.yields && loosely(&label.name) == loose,
+            &|label| loosely(&label.name) == loose,
         ];
         for fits in rules {
             let found: Vec<&Self> = topics.iter().filter(fits).collect();
@@ -86,7 +86,7 @@ impl Osier {
         let mut labels = self.cached_labels(store.topics_version())?;
         // Only a topic that shares its name is worth a look into the store.
         let namesakes = labels.chunk_by_mut(|a, b| a.name == b.name);
-        for label in namesakes.filter(|it| it.len() > 1).flatten() {
+        for label in namesakes.filter(|group| group.len() > 1).flatten() {
             label.yields = label.owned && page::view(&store, label.id)?.summary().set.count() == 0;
         }
         Ok(labels)
@@ -131,7 +131,7 @@ mod tests {
         let yields = || {
             let labels = osier.topic_labels().unwrap().into_iter();
             labels
-                .map(|it| (it.id, it.yields))
+                .map(|label| (label.id, label.yields))
                 .collect::<BTreeMap<_, _>>()
         };
         assert_eq!(yields(), [].into());

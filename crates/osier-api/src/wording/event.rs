@@ -111,7 +111,7 @@ impl Display for Synced {
         }
         self.away
             .iter()
-            .try_for_each(|it| write!(f, ", away: {it}"))
+            .try_for_each(|away| write!(f, ", away: {away}"))
     }
 }
 

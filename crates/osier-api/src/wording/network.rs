@@ -4,15 +4,15 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Says nothing if there is a public address, or only loopback.
 pub(super) fn obstacle(addresses: &[String]) -> Option<String> {
-    let direct = addresses.iter().filter_map(|it| it.parse().ok());
-    let direct: Vec<IpAddr> = direct.map(|it: SocketAddr| it.ip()).collect();
+    let direct = addresses.iter().filter_map(|address| address.parse().ok());
+    let direct: Vec<IpAddr> = direct.map(|address: SocketAddr| address.ip()).collect();
     if direct
         .iter()
         .any(|ip| !ip.is_loopback() && !is_private(*ip))
     {
         return None;
     }
-    if let Some(relay) = addresses.iter().find(|it| it.starts_with("http")) {
+    if let Some(relay) = addresses.iter().find(|address| address.starts_with("http")) {
         return Some(format!(
             "From another network it is reachable only through the iroh relay {relay}, which this \
              node uses only if `discovery.relays` is set."

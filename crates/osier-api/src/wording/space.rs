@@ -9,8 +9,8 @@ use crate::{Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, Withdraw
 
 pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (Badge, String) {
     let names = |standing| {
-        let topics = state.topics.iter().filter(|it| it.state == standing);
-        join(topics.map(|it| format!("{:?}", it.name)), ", ")
+        let topics = state.topics.iter().filter(|topic| topic.state == standing);
+        join(topics.map(|topic| format!("{:?}", topic.name)), ", ")
     };
     let pending = format!("Waiting for {}.", names(SpaceStanding::Pending));
     let partly = format!("Not complete: {}.", IncompleteTopic::list(incomplete));
@@ -47,7 +47,7 @@ impl IncompleteTopic {
     pub fn list(topics: &[Self]) -> String {
         let each = topics
             .iter()
-            .map(|it| format!("{:?} ({})", it.name, it.reason));
+            .map(|topic| format!("{:?} ({})", topic.name, topic.reason));
         join(each, ", ")
     }
 }

@@ -32,7 +32,7 @@ impl Status {
         } else if let (BadgeKind::Failed, Some(until)) = (badge.kind, completion.complete_until) {
             brief = format!("proven up to {}", time(until));
         }
-        let progress = progress(state).filter(|_| !complete);
+        let progress = if complete { None } else { progress(state) };
         let mut missing = state.behind.map_or(0, |behind| behind.lag_entries);
         if let Some(Progress { received, expected }) = progress {
             missing = missing.max(expected - received);
@@ -78,10 +78,13 @@ fn advice(context: &TopicContext, state: &TopicState) -> impl Iterator<Item = St
 /// The likely obstacle for a newcomer that has never reached a provider.
 fn network_advice(context: &TopicContext, state: &TopicState) -> Option<String> {
     let has_met_one = context.detail.complete_until.is_some();
-    if state.phase != TopicPhase::Failed || has_met_one || trusted(state).any(|it| it.connected) {
+    if state.phase != TopicPhase::Failed
+        || has_met_one
+        || trusted(state).any(|provider| provider.connected)
+    {
         return None;
     }
-    trusted(state).find_map(|it| network::obstacle(&it.addresses))
+    trusted(state).find_map(|provider| network::obstacle(&provider.addresses))
 }
 
 /// A status's badge, brief and sentences.
@@ -109,7 +112,9 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
                 None => ("Recent history".into(), "its start is not confirmed".into()),
             };
             let text = format!("{part} is here, confirmed by {source}.");
-            let rest = match trusted(state).find(|it| it.connected && it.role == Role::Archive) {
+            let rest = match trusted(state)
+                .find(|provider| provider.connected && provider.role == Role::Archive)
+            {
                 _ if state.role == Role::Replay => "A replay node keeps nothing older.".to_owned(),
                 Some(archive) => format!("The rest depends on {}.", report(state, archive)),
                 None => "No trusted archive can be reached for the rest.".to_owned(),
@@ -154,7 +159,7 @@ fn waiting(state: &TopicState) -> Wording {
         sentences.push(format!("It was synced, but {cause}."));
     }
     let first = state.waiting.first().and_then(|node| find(state, *node));
-    let first = first.map_or_else(|| awaited.clone(), |it| report(state, it));
+    let first = first.map_or_else(|| awaited.clone(), |provider| report(state, provider));
     sentences.push(match state.waiting.len() {
         0 | 1 => format!("Waiting for {first}."),
         all => format!("Waiting for {first}; and for {} more.", all - 1),
@@ -173,7 +178,7 @@ fn diverged(state: &TopicState) -> Wording {
 }
 
 fn failed(state: &TopicState) -> Wording {
-    let reasons = join(trusted(state).map(|it| clause(state, it)), "; ");
+    let reasons = join(trusted(state).map(|provider| clause(state, provider)), "; ");
     let mut sentences = vec![if reasons.is_empty() {
         "No trusted provider is known, so nobody can vouch for this history.".to_owned()
     } else {
@@ -194,7 +199,7 @@ fn failed(state: &TopicState) -> Wording {
     ) {
         sentences.push(format!("Too few agree for the rule `{}`.", state.rule));
     }
-    let brief = if trusted(state).any(|it| it.connected) {
+    let brief = if trusted(state).any(|provider| provider.connected) {
         "no provider can confirm all of it"
     } else {
         "no trusted provider can be reached"
@@ -204,13 +209,13 @@ fn failed(state: &TopicState) -> Wording {
 
 /// The way forward for someone who joined through a replay node and reaches nobody they trust.
 fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String> {
-    if state.phase == TopicPhase::Synced || trusted(state).any(|it| it.connected) {
+    if state.phase == TopicPhase::Synced || trusted(state).any(|provider| provider.connected) {
         return None;
     }
     let replay = state
         .providers
         .iter()
-        .find(|it| it.connected && it.role == Role::Replay)?;
+        .find(|provider| provider.connected && provider.role == Role::Replay)?;
     // The id, not the name: a name comes from the ticket and is not safe to paste into a shell.
     let topic = topic.short();
     let node = replay.node;
@@ -224,10 +229,10 @@ fn progress(state: &TopicState) -> Option<Progress> {
     let sessions = state
         .providers
         .iter()
-        .filter(|it| it.outcome_kind == Outcome::Streaming);
+        .filter(|provider| provider.outcome_kind == Outcome::Streaming);
     let (expected, received) = sessions
-        .map(|it| (it.expected, it.received))
-        .chain(reading(state).map(|it| (it.expected, it.received)))
+        .map(|provider| (provider.expected, provider.received))
+        .chain(reading(state).map(|bucket| (bucket.expected, bucket.received)))
         .max()?;
     let expected = expected.filter(|expected| *expected > 0)?;
     let received = received.min(expected);
@@ -238,7 +243,7 @@ fn reading(state: &TopicState) -> Option<&BucketState> {
     state
         .buckets
         .iter()
-        .find(|it| it.outcome == BucketOutcome::Reading)
+        .find(|bucket| bucket.outcome == BucketOutcome::Reading)
 }
 
 fn bucket_problem(bucket: &BucketState) -> Option<String> {
@@ -253,11 +258,14 @@ fn has_failed(provider: &ProviderState) -> bool {
 }
 
 fn trusted(state: &TopicState) -> impl Iterator<Item = &ProviderState> {
-    state.providers.iter().filter(|it| it.trusted)
+    state.providers.iter().filter(|provider| provider.trusted)
 }
 
 fn find(state: &TopicState, node: NodeId) -> Option<&ProviderState> {
-    state.providers.iter().find(|it| it.node == node)
+    state
+        .providers
+        .iter()
+        .find(|provider| provider.node == node)
 }
 
 fn name(state: &TopicState, node: NodeId) -> String {

@@ -61,7 +61,7 @@ fn complete_needs_no_reason() {
 }
 
 #[test]
-fn syncing_names_who_is_waited_for() {
+fn syncing_names_the_awaited_provider() {
     let said = why(TopicPhase::Syncing, |state| {
         state.providers = vec![at(Streaming, Some(Sending)), drained(2)];
         state.waiting = vec![node(1), node(2)];
@@ -121,7 +121,7 @@ fn failed_gives_each_reason() {
 }
 
 #[test]
-fn diverged_names_the_camps() {
+fn diverged_names_the_providers_that_disagree() {
     let said = why(TopicPhase::Diverged, |state| {
         let camp = |n| (StateHash::from_bytes([n; 32]), vec![node(n)]);
         state.camps = vec![camp(1), camp(2)];

@@ -39,7 +39,9 @@ impl RemoteNode {
         }
         let node = Self::new(address, home.read_token()?);
         let info = node.identify(IDENTIFY_TIMEOUT)?;
-        Ok(info.is_some_and(|it| it.node == hex(id)).then_some(node))
+        Ok(info
+            .is_some_and(|info| info.node == hex(id))
+            .then_some(node))
     }
 
     fn new(address: SocketAddr, token: String) -> Self {

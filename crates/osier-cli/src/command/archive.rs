@@ -182,7 +182,7 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
 
 fn describe_restored(topic: &RestoredTopic) -> String {
     let held = format!("{}: {}", one_line(&topic.name), entries(topic.entries));
-    let Some(as_of) = topic.as_of.map(|it| time(it.as_millis())) else {
+    let Some(as_of) = topic.as_of.map(|as_of| time(as_of.as_millis())) else {
         return format!("{held}; the bucket was not needed");
     };
     let outlook = match (topic.declared, topic.recovering) {

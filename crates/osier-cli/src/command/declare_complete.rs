@@ -37,8 +37,10 @@ fn consequence(topic: &Topic) -> String {
     let away = topic
         .providers
         .iter()
-        .filter(|it| it.trusted && !it.connected && it.role == Role::Archive)
-        .map(|it| it.node.short());
+        .filter(|provider| {
+            provider.trusted && !provider.connected && provider.role == Role::Archive
+        })
+        .map(|provider| provider.node.short());
     format!(
         "This node holds {} entries of {}. It will claim that this is the whole history, and others \
          will believe it. Do this only if the nodes that held more are gone for good: until one of \

@@ -28,7 +28,9 @@ pub(crate) fn run(context: &Context) -> Result {
     findings.push(network::reachability(&context.config));
     let text = render(context, &findings);
     context.out.print(&json!({ "findings": findings }), text)?;
-    let failed = findings.iter().filter(|it| it.verdict == Verdict::Bad);
+    let failed = findings
+        .iter()
+        .filter(|finding| finding.verdict == CheckStatus::Bad);
     match failed.count() {
         0 => Ok(()),
         count => Err(Failure::other(format!("{count} of the checks failed")).hint("See above")),
@@ -37,22 +39,26 @@ pub(crate) fn run(context: &Context) -> Result {
 
 pub(super) fn warn_of_low_disk(context: &Context) {
     let disk = disk::space(&context.config.data_dir);
-    if disk.verdict != Verdict::Ok {
+    if disk.verdict != CheckStatus::Ok {
         let warning = format!("the disk has only {}; {}", disk.seen, disk.hint);
         context.out.note(warning);
     }
 }
 
-fn render(context: &Context, findings: &[Finding]) -> String {
-    let rows = findings.iter().map(|it| {
-        let tone = match it.verdict {
-            Verdict::Ok => Tone::Plain,
-            Verdict::Warn => Tone::Warn,
-            Verdict::Bad => Tone::Bad,
+fn render(context: &Context, findings: &[CheckResult]) -> String {
+    let rows = findings.iter().map(|finding| {
+        let tone = match finding.verdict {
+            CheckStatus::Ok => Tone::Plain,
+            CheckStatus::Warn => Tone::Warn,
+            CheckStatus::Bad => Tone::Bad,
         };
         (
             tone,
-            [it.what.into(), it.verdict.to_string(), it.seen.clone()],
+            [
+                finding.what.into(),
+                finding.verdict.to_string(),
+                finding.seen.clone(),
+            ],
         )
     });
     let mut paragraphs = vec![table::render(
@@ -60,16 +66,16 @@ fn render(context: &Context, findings: &[Finding]) -> String {
         ["check", "verdict", "seen"],
         rows,
     )];
-    for finding in findings.iter().filter(|it| !it.hint.is_empty()) {
+    for finding in findings.iter().filter(|finding| !finding.hint.is_empty()) {
         paragraphs.push(format!("{}: {}", finding.what, finding.hint));
     }
     paragraphs.join("\n\n")
 }
 
 #[derive(Serialize)]
-struct Finding {
+struct CheckResult {
     what: &'static str,
-    verdict: Verdict,
+    verdict: CheckStatus,
     seen: String,
     /// Empty if the check passed.
     hint: String,
@@ -78,7 +84,7 @@ struct Finding {
 #[derive(Debug, PartialEq, Eq, Serialize, strum::Display)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
-enum Verdict {
+enum CheckStatus {
     Ok,
     Warn,
     Bad,
@@ -88,12 +94,12 @@ enum Verdict {
 struct Check(&'static str);
 
 impl Check {
-    fn ok(self, seen: impl Into<String>) -> Finding {
-        self.report(Verdict::Ok, seen, "")
+    fn ok(self, seen: impl Into<String>) -> CheckResult {
+        self.report(CheckStatus::Ok, seen, "")
     }
 
-    fn report(self, verdict: Verdict, seen: impl Into<String>, hint: &str) -> Finding {
-        Finding {
+    fn report(self, verdict: CheckStatus, seen: impl Into<String>, hint: &str) -> CheckResult {
+        CheckResult {
             what: self.0,
             verdict,
             seen: seen.into(),

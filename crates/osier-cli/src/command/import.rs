@@ -24,7 +24,7 @@ use self::{
     lease::Lease,
     record::{Content, Record},
     report::Report,
-    saved_progress::CheckpointFile,
+    saved_progress::ProgressFile,
     scan::Scanner,
     text::TextWriter,
 };
@@ -70,7 +70,7 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     let mut events = EventWriter::new(&node, &topic);
     let mut text = (args.plain || args.keep_text).then(|| {
         let dir = &context.config.data_dir;
-        let file = size.map(|size| CheckpointFile::new(dir, topic.id.as_str(), &args.file, size));
+        let file = size.map(|size| ProgressFile::new(dir, topic.id.as_str(), &args.file, size));
         TextWriter::new(&node, &topic, file, args.restart, &report)
     });
     let read = loop {
@@ -90,7 +90,7 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     if let Some(text) = &mut text {
         text.flush(&mut report)?;
         if read.is_ok() {
-            text.remove_checkpoint()?;
+            text.remove_saved_progress()?;
         }
     }
     report.finish(read)

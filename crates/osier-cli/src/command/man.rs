@@ -28,7 +28,7 @@ fn render(page: &mut Vec<u8>) -> std::io::Result<()> {
 fn commands(parent: &Command, name: &str, page: &mut Vec<u8>) -> std::io::Result<()> {
     for command in parent
         .get_subcommands()
-        .filter(|it| it.get_name() != "help")
+        .filter(|subcommand| subcommand.get_name() != "help")
     {
         let name = format!("{name} {}", command.get_name());
         page.extend_from_slice(format!(".SH {}\n", name.to_uppercase()).as_bytes());
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_is_in_it() {
+    fn the_man_page_has_sections_for_commands_and_subcommands() {
         let mut page = Vec::new();
         render(&mut page).unwrap();
         let page = String::from_utf8(page).unwrap();

@@ -53,18 +53,24 @@ fn act(out: Output, node: &Client, action: &str, args: ActionArgs) -> Result {
         local: Some(args.local),
     };
     let done: Moderated = progress::during(out, "moderate", || node.post_slow(PATH, &request))?;
-    let mut lines: Vec<String> = done.records.iter().map(|it| line(out, it)).collect();
+    let mut lines: Vec<String> = done
+        .records
+        .iter()
+        .map(|record| line(out, record))
+        .collect();
     if action == "remove" || done.removed > 0 {
         lines.push(format!("events removed here: {}", done.removed));
     }
-    let shared = done.topics.iter().filter(|it| it.error.is_none());
-    lines.push(match text::list(shared.map(|it| it.topic.short())) {
-        Some(ids) if node.is_running() => {
-            format!("shared in topic {ids}, for the nodes that follow this one")
-        }
-        Some(ids) => format!("written to topic {ids}; other nodes get it once this one runs"),
-        None => "applies to this node only".to_owned(),
-    });
+    let shared = done.topics.iter().filter(|outcome| outcome.error.is_none());
+    lines.push(
+        match text::list(shared.map(|outcome| outcome.topic.short())) {
+            Some(ids) if node.is_running() => {
+                format!("shared in topic {ids}, for the nodes that follow this one")
+            }
+            Some(ids) => format!("written to topic {ids}; other nodes get it once this one runs"),
+            None => "applies to this node only".to_owned(),
+        },
+    );
     out.print(&done, lines.join("\n"))?;
     if action == "allow" && request.subject_type == "kind" {
         out.note("only allowed kinds are accepted now; `osier moderate clear kind` undoes this");
@@ -72,7 +78,7 @@ fn act(out: Output, node: &Client, action: &str, args: ActionArgs) -> Result {
     match done
         .topics
         .iter()
-        .find_map(|it| Some((it.topic.short(), it.error.as_ref()?)))
+        .find_map(|outcome| Some((outcome.topic.short(), outcome.error.as_ref()?)))
     {
         Some((topic, error)) => Err(Failure::other(format!(
             "done here, but not shared in topic {topic}"
@@ -85,7 +91,7 @@ fn act(out: Output, node: &Client, action: &str, args: ActionArgs) -> Result {
 
 fn rules(out: Output, node: &Client) -> Result {
     let found: ModerationRules = node.get(PATH)?;
-    let lines = found.rules.iter().map(|it| line(out, it));
+    let lines = found.rules.iter().map(|rule| line(out, rule));
     out.print(
         &found,
         join_or(lines, "no rules; `osier moderate log` shows removed events"),
@@ -113,20 +119,24 @@ fn log(out: Output, node: &Client) -> Result {
 fn reports(out: Output, node: &Client) -> Result {
     let found: Reports = node.get(&format!("{PATH}/reports"))?;
     let mut lines = Vec::new();
-    for it in &found.reports {
-        let tally = format!("reported by {}: {}", it.reporters, it.labels.join(", "));
+    for report in &found.reports {
+        let tally = format!(
+            "reported by {}: {}",
+            report.reporters,
+            report.labels.join(", ")
+        );
         lines.push(format!(
             "{} {}  {}",
-            it.subject_type,
-            it.subject,
+            report.subject_type,
+            report.subject,
             out.paint(Tone::Warn, tally)
         ));
         for (name, value) in [
-            ("author", it.author.as_str()),
-            ("content", &it.content),
-            ("comment", &it.comment),
+            ("author", report.author.as_str()),
+            ("content", &report.content),
+            ("comment", &report.comment),
         ] {
-            if !value.is_empty() && value != it.subject.as_str() {
+            if !value.is_empty() && value != report.subject.as_str() {
                 lines.push(format!("  {name:8} {}", text::one_line(value)));
             }
         }

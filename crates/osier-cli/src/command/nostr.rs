@@ -203,11 +203,11 @@ fn show_count(out: Output, counted: &Counted) -> Result {
     for answer in &counted.answers {
         let url = &answer.url;
         answers.push(match &answer.outcome {
-            Ok(it) => {
-                text.push(format!("{:>12}  {url}", it.count));
-                let sketch = it.sketch.is_some();
+            Ok(count) => {
+                text.push(format!("{:>12}  {url}", count.count));
+                let sketch = count.sketch.is_some();
                 json!({
-                    "url": url, "count": it.count, "approximate": it.approximate, "hll": sketch,
+                    "url": url, "count": count.count, "approximate": count.approximate, "hll": sketch,
                 })
             }
             Err(error) => {

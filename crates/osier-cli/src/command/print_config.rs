@@ -8,8 +8,9 @@ use crate::failure::Result;
 
 pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
     let mut json = json!({});
-    for it in &layers.settings {
-        json[&it.key] = json!({ "value": it.value, "origin": it.origin.to_string() });
+    for setting in &layers.settings {
+        json[&setting.key] =
+            json!({ "value": setting.value, "origin": setting.origin.to_string() });
     }
     context.out.print(&json, render(layers))
 }
@@ -18,13 +19,13 @@ pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
 fn render(layers: &Layers) -> String {
     let mut lines = Vec::new();
     let mut section = "";
-    for it in &layers.settings {
-        let (table, name) = it.key.split_once('.').unwrap_or(("", &it.key));
+    for setting in &layers.settings {
+        let (table, name) = setting.key.split_once('.').unwrap_or(("", &setting.key));
         if table != section {
             lines.push(format!("\n[{table}]"));
             section = table;
         }
-        lines.push(format!("{name} = {} # {}", it.value, it.origin));
+        lines.push(format!("{name} = {} # {}", setting.value, setting.origin));
     }
     lines.join("\n")
 }
@@ -36,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_printed_can_be_read_again() {
+    fn the_printed_config_can_be_loaded_again() {
         let flags = Flags {
             file: None,
             values: vec![
@@ -53,7 +54,7 @@ mod tests {
             layers
                 .settings
                 .iter()
-                .map(|it| it.value.to_string())
+                .map(|setting| setting.value.to_string())
                 .collect()
         };
         assert_eq!(values(&again), values(&layers));

@@ -11,7 +11,7 @@ use std::{
 use osier_api::{Hex, Written};
 use serde_json::{Value, json};
 
-use self::source::Source;
+use self::source::InputSource;
 use super::Context;
 use crate::{
     args::PublishArgs,
@@ -33,13 +33,13 @@ const NOSTR_HINT: &str = "The relay serves events only if they are added with `o
                           FILE` (`-` for standard input); these were stored as plain data";
 
 pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
-    let source = Source::choose(args)?;
+    let source = InputSource::choose(args)?;
     let mut input = BufReader::with_capacity(BATCH_BYTES, source.open()?);
     let node = context.connect()?;
     let out = context.out;
     // Report a wrong topic before blocking on standard input.
     node.topic(&args.topic)?;
-    if source == Source::Stdin && io::stdin().is_terminal() {
+    if source == InputSource::Stdin && io::stdin().is_terminal() {
         out.note("reading standard input; Ctrl-D ends it");
     }
     let query = if args.force { "?force=true" } else { "" };
@@ -52,7 +52,7 @@ pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
         )
     } else {
         let bytes = read_entry(input)?;
-        let entry = entry_content(&bytes, source == Source::Stdin && !args.raw)?;
+        let entry = entry_content(&bytes, source == InputSource::Stdin && !args.raw)?;
         (
             starts_with_nostr_event(entry),
             send(&node, &path, "application/octet-stream", entry)?,

@@ -132,10 +132,12 @@ fn show(out: Output, space: &Space) -> Result {
     )];
     lines.push(one_line(&state.text));
     if !state.topics.is_empty() {
-        let rows = state.topics.iter().map(|it| {
-            let shortfall = state.incomplete.iter().find(|other| other.id == it.id);
-            let standing = shortfall.map_or(it.state.to_string(), |it| it.reason.to_string());
-            let cells = [it.name.clone(), it.id.short().into(), standing];
+        let rows = state.topics.iter().map(|topic| {
+            let shortfall = state.incomplete.iter().find(|other| other.id == topic.id);
+            let standing = shortfall.map_or(topic.state.to_string(), |missing| {
+                missing.reason.to_string()
+            });
+            let cells = [topic.name.clone(), topic.id.short().into(), standing];
             (Tone::Plain, cells)
         });
         lines.push(table::render(out, ["topic", "id", "state"], rows));

@@ -32,7 +32,11 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         let name = one_line(&topic.name);
         paragraphs.extend(caveats(topic).map(|(label, text)| format!("{name}: {label}: {text}")));
     }
-    paragraphs.extend(info.problems.iter().filter_map(|it| problem(it, &topics)));
+    paragraphs.extend(
+        info.problems
+            .iter()
+            .filter_map(|found| problem(found, &topics)),
+    );
     let json = json!({
         "problems": info.problems,
         "node": info.node,
@@ -49,10 +53,10 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
 fn problem(problem: &Problem, topics: &[Topic]) -> Option<String> {
     let topic = topics
         .iter()
-        .find(|it| problem.topic.as_ref() == Some(&it.id));
+        .find(|topic| problem.topic.as_ref() == Some(&topic.id));
     let buckets = topic.into_iter().flat_map(|topic| &topic.buckets);
-    let mut told = buckets.filter_map(|it| it.problem.as_ref());
-    if told.any(|it| it.contains(&problem.text)) {
+    let mut told = buckets.filter_map(|bucket| bucket.problem.as_ref());
+    if told.any(|text| text.contains(&problem.text)) {
         return None;
     }
     let subject = topic.map_or(&problem.part, |topic| &topic.name);
@@ -107,14 +111,19 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
         ("held", held(topic)),
         ("state", topic.state_hash.to_string()),
     ];
-    facts.extend(topic.synced.as_ref().map(|it| ("synced", it.to_string())));
-    facts.extend(topic.why.as_ref().map(|why| ("why", one_line(why))));
     facts.extend(
         topic
-            .buckets
-            .iter()
-            .map(|it| ("bucket", format!("{} (by {})", it.url, it.writer.short()))),
+            .synced
+            .as_ref()
+            .map(|synced| ("synced", synced.to_string())),
     );
+    facts.extend(topic.why.as_ref().map(|why| ("why", one_line(why))));
+    facts.extend(topic.buckets.iter().map(|bucket| {
+        (
+            "bucket",
+            format!("{} (by {})", bucket.url, bucket.writer.short()),
+        )
+    }));
     facts.extend(caveats(topic));
     let lines: Vec<String> = facts
         .iter()
@@ -161,8 +170,14 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         more => format!("{forks} and {more} more"),
     });
     // The `why` of an incomplete topic has these already.
-    let problems = topic.buckets.iter().filter_map(|it| it.problem.as_ref());
-    let bucket = text::list(problems).filter(|_| topic.why.is_none());
+    let problems = topic
+        .buckets
+        .iter()
+        .filter_map(|bucket| bucket.problem.as_ref());
+    let bucket = match topic.why {
+        Some(_) => None,
+        None => text::list(problems),
+    };
     // A history can be complete as of a bucket's last upload, and still wait for a step.
     let has_step = topic.why.is_none() && topic.status.completion.next_step.is_some();
     let next = has_step.then(|| one_line(&topic.status.text));

@@ -94,7 +94,11 @@ fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history
     let out = context.out;
     let id = ticket.topic();
     // The configured role applies to new topics only. A known topic keeps its role.
-    let is_new = node.topics()?.topics.iter().all(|it| it.id != hex(id));
+    let is_new = node
+        .topics()?
+        .topics
+        .iter()
+        .all(|topic| topic.id != hex(id));
     let request = AddTopic {
         ticket: Some(ticket.to_string()),
         role: role.or(is_new.then(|| context.config.role.to_string())),

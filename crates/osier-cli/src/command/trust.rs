@@ -33,7 +33,7 @@ pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
         TrustCommand::Ls { topic } => {
             let list: Trust = client.get(&format!("{}/trust", topic_path(&topic)))?;
             let headings = ["node", "trusted", "rank", "role", "by"];
-            let rows = list.trust.iter().map(|it| (Tone::Plain, row(it)));
+            let rows = list.trust.iter().map(|trusted| (Tone::Plain, row(trusted)));
             out.print(&list, table::render(out, headings, rows))
         }
     }

@@ -52,7 +52,7 @@ pub(super) fn follow<T: DeserializeOwned>(
             return Ok(());
         }
     };
-    let with = arguments.map_or_else(String::new, |it| format!(" with {it}"));
+    let with = arguments.map_or_else(String::new, |arguments| format!(" with {arguments}"));
     let start = context.run_command();
     let repeat = format!("repeat this command{with}");
     Err(match context.connect_running() {

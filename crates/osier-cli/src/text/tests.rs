@@ -10,7 +10,7 @@ fn lines(events: &[Value]) -> String {
     let out = Output::default();
     events
         .iter()
-        .map(|it| event(out, &crate::tests::response(it)))
+        .map(|message| event(out, &crate::tests::response(message)))
         .collect::<Vec<_>>()
         .join("\n")
 }

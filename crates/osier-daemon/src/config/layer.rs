@@ -124,11 +124,14 @@ impl Layers {
         for (key, value, offset) in assignments {
             let path = path.to_owned();
             let line = line_at(offset);
-            let Some(setting) = self.settings.iter_mut().find(|it| it.key == key) else {
+            let Some(setting) = self.settings.iter_mut().find(|setting| setting.key == key) else {
                 return Err(
                     ConfigError::new(format!("line {line} of {path} sets {key}"))
                         .because("there is no such key")
-                        .with_hint(suggest(&key, self.settings.iter().map(|it| it.key.clone()))),
+                        .with_hint(suggest(
+                            &key,
+                            self.settings.iter().map(|setting| setting.key.clone()),
+                        )),
                 );
             };
             setting.value = value;
@@ -147,7 +150,9 @@ impl Layers {
         };
         std::env::vars_os()
             .filter_map(|(name, _)| name.into_string().ok())
-            .filter(move |name| name.starts_with("OSIER_") && known().all(|it| it != *name))
+            .filter(move |name| {
+                name.starts_with("OSIER_") && known().all(|variable| variable != *name)
+            })
             .map(move |name| {
                 ConfigError::new(format!("ignoring the unknown variable {name}"))
                     .with_hint(suggest(&name, known()))
@@ -175,7 +180,7 @@ impl Layers {
     }
 
     pub(super) fn get(&self, key: &str) -> &Setting {
-        let setting = self.settings.iter().find(|it| it.key == key);
+        let setting = self.settings.iter().find(|setting| setting.key == key);
         setting.expect("every field of `Config` is in the reference")
     }
 
@@ -197,8 +202,9 @@ impl Setting {
 
     /// A shell expands a leading `~`, but not in a file, a quoted word or `--flag=~/dir`.
     fn expand_home(&mut self, var: impl Fn(&str) -> Option<String>) -> Result {
-        let rest = self.value.as_str().and_then(|it| it.strip_prefix('~'));
-        let Some(rest) = rest.filter(|it| it.is_empty() || it.starts_with(is_separator)) else {
+        let rest = self.value.as_str().and_then(|text| text.strip_prefix('~'));
+        let Some(rest) = rest.filter(|rest| rest.is_empty() || rest.starts_with(is_separator))
+        else {
             return Ok(());
         };
         let name = if cfg!(windows) { "USERPROFILE" } else { "HOME" };
@@ -255,7 +261,10 @@ fn parse_list(text: &str) -> Option<Value> {
     if text.starts_with('[') {
         return text.parse().ok();
     }
-    let items = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+    let items = text
+        .split(',')
+        .map(str::trim)
+        .filter(|item| !item.is_empty());
     Some(items.collect::<Vec<_>>().into())
 }
 

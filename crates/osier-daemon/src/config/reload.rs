@@ -34,7 +34,7 @@ impl Layers {
             let key = old.key.clone();
             if key
                 .strip_prefix("relay.")
-                .is_none_or(|it| NEEDS_RESTART.contains(&it))
+                .is_none_or(|name| NEEDS_RESTART.contains(&name))
             {
                 new.value.clone_from(&old.value);
                 report.needs_restart.push(key);

@@ -37,9 +37,11 @@ impl Origins {
             let (Some("http" | "https"), Some(authority)) = (scheme, authority) else {
                 return Err(invalid());
             };
-            let same = format!("{}://{authority}", scheme.unwrap_or_default()) == *text;
-            let header = HeaderValue::from_str(text).ok().filter(|_| same);
-            header.ok_or_else(invalid)
+            // An origin is a scheme and an authority, without even a trailing slash.
+            if format!("{}://{authority}", scheme.unwrap_or_default()) != *text {
+                return Err(invalid());
+            }
+            HeaderValue::from_str(text).map_err(|_| invalid())
         };
         Ok(Self(texts.iter().map(origin).collect::<Result<_, _>>()?))
     }
@@ -92,7 +94,8 @@ impl Guard {
     }
 
     fn check_token(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        let credentials = text(headers, &header::AUTHORIZATION).and_then(|it| it.split_once(' '));
+        let credentials =
+            text(headers, &header::AUTHORIZATION).and_then(|value| value.split_once(' '));
         let bearer = credentials.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
         let given = bearer.map(|(_, token)| token);
         let hint = "send the header `Authorization: Bearer TOKEN` with the content of the file \
@@ -116,7 +119,7 @@ fn is_loopback_host(host: &str) -> bool {
     name == "localhost"
         || host
             .parse::<std::net::SocketAddr>()
-            .is_ok_and(|it| it.ip().is_loopback())
+            .is_ok_and(|address| address.ip().is_loopback())
 }
 
 fn port_of(host: &str) -> &str {
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn origins_that_were_named_may_ask() {
+    fn configured_origins_are_allowed() {
         let named = ["http://localhost:5173".to_owned()];
         let guard = Guard::new("secret", 7780, Origins::parse(&named).unwrap());
         let ok = |origin: &str| {

@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn old_codes_and_the_oldest_of_too_many_are_not_good() {
+    fn expired_and_evicted_codes_are_refused() {
         let login_links = login_links();
         let first = login_links.link().unwrap();
         for _ in 0..limit::LINKS_MAX {

@@ -84,7 +84,7 @@ fn register_topics(registry: &mut Registry, topics: &[Topic]) {
             (&holes, topic.holes),
             (&synced, topic.synced.is_some().into()),
             (&complete, topic.status.complete.into()),
-            (&behind, topic.behind.map_or(0, |it| it.lag_entries)),
+            (&behind, topic.behind.map_or(0, |behind| behind.lag_entries)),
         ] {
             family.get_or_create(&labels).set(value);
         }
@@ -144,9 +144,12 @@ fn register_relay(registry: &mut Registry, relay: &RelayNumbers) {
     }
     if relay.refused_total.is_some() {
         let family = Family::<Labels, Counter>::default();
-        for it in &relay.refused {
-            let labels = vec![("what", it.what.clone()), ("reason", it.reason.clone())];
-            family.get_or_create(&labels).inc_by(it.total);
+        for refused in &relay.refused {
+            let labels = vec![
+                ("what", refused.what.clone()),
+                ("reason", refused.reason.clone()),
+            ];
+            family.get_or_create(&labels).inc_by(refused.total);
         }
         registry.register("relay_refused", "Refusals", family);
     }
@@ -196,7 +199,7 @@ mod tests {
             "# EOF",
         ] {
             assert!(
-                page.lines().any(|it| it == line),
+                page.lines().any(|rendered| rendered == line),
                 "{line} is not in:\n{page}"
             );
         }

@@ -124,7 +124,9 @@ fn add_path_parameters(path: &str, operation: &mut Operation) {
             .description(Some(description))
             .schema(Some(<String as utoipa::PartialSchema>::schema()));
         let parameters = operation.parameters.get_or_insert_default();
-        parameters.retain(|it| !matches!(it, RefOr::T(it) if it.name == name));
+        parameters.retain(
+            |parameter| !matches!(parameter, RefOr::T(parameter) if parameter.name == name),
+        );
         parameters.push(parameter.build().into());
     }
 }

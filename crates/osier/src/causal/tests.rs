@@ -75,7 +75,7 @@ fn assert_causal(read: &[Verified<Entry>], held: &BTreeSet<EntryHash>) {
 }
 
 #[test]
-fn every_entry_once_and_after_what_it_names() {
+fn every_entry_is_listed_once_and_after_its_dependencies() {
     for seed in 0..30 {
         let entries = tangle(seed, 60);
         // Dependencies that are not stored do not block delivery.
@@ -87,7 +87,7 @@ fn every_entry_once_and_after_what_it_names() {
 }
 
 #[test]
-fn what_arrives_meanwhile_comes_after() {
+fn entries_that_arrive_during_a_listing_come_later() {
     for seed in 0..20 {
         let entries = tangle(seed, 60);
         let (before, later) = entries.split_at(40);
@@ -110,7 +110,7 @@ fn what_arrives_meanwhile_comes_after() {
 }
 
 #[test]
-fn pruning_under_a_listing_is_said() {
+fn pruning_during_a_listing_is_reported() {
     let mut chain = Chain::new(1);
     let entries: Vec<_> = (0..9).map(|_| chain.next(b"x")).collect();
     // The third waits for the second, which comes last.
@@ -128,7 +128,7 @@ fn pruning_under_a_listing_is_said() {
 }
 
 #[test]
-fn a_mark_beyond_the_log_is_said() {
+fn a_mark_beyond_the_log_is_refused() {
     let entries = tangle(1, 9);
     let (_, mark) = read_on(&MemorySource::with(1, &entries), CausalMark::START, 9);
     let shorter = MemorySource::with(1, &entries[..5]).snapshot(topic());
@@ -137,7 +137,7 @@ fn a_mark_beyond_the_log_is_said() {
 }
 
 #[test]
-fn other_texts_are_no_marks() {
+fn malformed_marks_are_refused() {
     for text in [
         "",
         "1",

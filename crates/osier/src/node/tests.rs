@@ -15,7 +15,7 @@ fn record(osier: &Osier, topic: &Topic) -> TopicRecord {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ring_keeps_its_size_when_its_rule_changes_or_it_is_joined_again() {
+async fn a_replay_node_keeps_its_retention_after_a_rule_change_or_a_second_join() {
     let dir = tempfile::tempdir().unwrap();
     let osier = offline(&dir, 7).await;
     let ticket = osier.new_ticket(Writing::Open, "ring").unwrap();
@@ -41,7 +41,7 @@ async fn a_ring_keeps_its_size_when_its_rule_changes_or_it_is_joined_again() {
 
 /// Shutdown does not wait for a running check.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_check_does_not_hold_up_the_end() {
+async fn a_running_check_does_not_delay_shutdown() {
     let dir = tempfile::tempdir().unwrap();
     let osier = offline(&dir, 7).await;
     let (begun, has_begun) = std::sync::mpsc::sync_channel(1);

@@ -46,7 +46,10 @@ pub(super) struct Observed {
 
 impl Observed {
     pub(super) fn state(&self, space: &Space) -> SpaceState {
-        let standings = self.histories.iter().map(|(id, it)| (*id, (*it).into()));
+        let standings = self
+            .histories
+            .iter()
+            .map(|(id, history)| (*id, (*history).into()));
         let mut topics: BTreeMap<_, _> = standings.collect();
         let facts = SpaceFacts {
             control: *topics.entry(space.id()).or_insert(PENDING.into()),

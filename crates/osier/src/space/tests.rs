@@ -22,7 +22,7 @@ async fn topics_that_are_added_at_once_are_all_listed() {
         topics.push(osier.create_topic(name).await.unwrap());
     }
     let added = join_all(topics.iter().map(|topic| space.add(topic))).await;
-    let mut versions: Vec<u64> = added.into_iter().map(|it| it.unwrap()).collect();
+    let mut versions: Vec<u64> = added.into_iter().map(|version| version.unwrap()).collect();
     versions.sort_unstable();
     assert_eq!(versions, [2, 3, 4, 5]);
     let manifest = space.manifest().unwrap().unwrap();

@@ -102,7 +102,7 @@ async fn a_watch_reports_a_change_of_completeness_alone() {
     assert_eq!(synced(news(&mut watch).await), (2, 1));
     assert!(watch.completion().is_complete());
 
-    // A ring prunes once in 1,024 entries, and only whole milliseconds.
+    // A replay node prunes once in 1,024 entries, and only whole milliseconds.
     for _ in 0..30 {
         topic.publish_many(vec!["entry".into(); 50]).await.unwrap();
     }
@@ -176,14 +176,17 @@ async fn only_the_owner_grants() {
         .await
         .unwrap();
     let list = topic.trust_list().unwrap();
-    let granted = list.iter().find(|it| it.node == other.id()).unwrap();
+    let granted = list
+        .iter()
+        .find(|trusted| trusted.node == other.id())
+        .unwrap();
     assert_eq!(
         (granted.rank, granted.source),
         (Some(Rank::new(7)), "grant")
     );
     topic.revoke(other.id()).await.unwrap();
     let list = topic.trust_list().unwrap();
-    assert!(list.iter().all(|it| it.node != other.id()));
+    assert!(list.iter().all(|trusted| trusted.node != other.id()));
     other.shutdown().await;
     owner.shutdown().await;
 }

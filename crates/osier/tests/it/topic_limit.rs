@@ -3,7 +3,7 @@
 use osier::{Osier, TOPICS_MAX, Ticket};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_topic_that_is_too_many_is_refused_by_name() {
+async fn a_topic_beyond_the_limit_is_refused_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let node = Osier::builder()
         .data_dir(dir.path())

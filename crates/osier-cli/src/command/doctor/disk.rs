@@ -5,12 +5,12 @@ use std::path::Path;
 use osier::Home;
 use osier_daemon::config::RELAY_KEY_FILE;
 
-use super::{Check, Finding, Verdict};
+use super::{Check, CheckResult, CheckStatus};
 
 /// The store grows by doubling, so it needs generous headroom.
 const FREE_BYTES_MIN: u64 = 1024 * 1024 * 1024;
 
-pub(super) fn directory(dir: &Path) -> Finding {
+pub(super) fn directory(dir: &Path) -> CheckResult {
     let check = Check("data directory");
     let seen = dir.display().to_string();
     match tempfile::tempfile_in(existing_ancestor(dir)) {
@@ -18,18 +18,18 @@ pub(super) fn directory(dir: &Path) -> Finding {
         Ok(_) => check.ok(format!("{seen} (created on first start)")),
         Err(error) => {
             let hint = "make it writable for this user, or choose another with --data-dir";
-            check.report(Verdict::Bad, format!("{seen}: {error}"), hint)
+            check.report(CheckStatus::Bad, format!("{seen}: {error}"), hint)
         }
     }
 }
 
 fn existing_ancestor(dir: &Path) -> &Path {
     dir.ancestors()
-        .find(|it| it.exists())
+        .find(|ancestor| ancestor.exists())
         .unwrap_or(Path::new("."))
 }
 
-pub(super) fn space(dir: &Path) -> Finding {
+pub(super) fn space(dir: &Path) -> CheckResult {
     let check = Check("disk");
     let Some(free) = osier_fs::free_bytes(existing_ancestor(dir)) else {
         return check.ok("free space unknown");
@@ -39,16 +39,16 @@ pub(super) fn space(dir: &Path) -> Finding {
         return check.ok(seen);
     }
     let hint = "free some space, because below 128 MiB the node accepts no entries";
-    check.report(Verdict::Warn, seen, hint)
+    check.report(CheckStatus::Warn, seen, hint)
 }
 
 /// Keys, token and store must not be readable by others.
-pub(super) fn secrets(dir: &Path) -> Finding {
+pub(super) fn secrets(dir: &Path) -> CheckResult {
     let check = Check("secrets");
     let home = Home::at(dir);
     if !home.is_initialised() && home.store_path().exists() {
         let hint = format!("restore {} from a copy", home.key_path().display());
-        return check.report(Verdict::Bad, "the store's key is missing", &hint);
+        return check.report(CheckStatus::Bad, "the store's key is missing", &hint);
     }
     if !home.is_initialised() {
         return check.ok("none yet");
@@ -73,7 +73,11 @@ pub(super) fn secrets(dir: &Path) -> Finding {
         format!("chmod 600 {files}")
     };
     let hint = format!("{remedy}; if others may have read the key, start a new node");
-    check.report(Verdict::Bad, format!("readable by others: {files}"), &hint)
+    check.report(
+        CheckStatus::Bad,
+        format!("readable by others: {files}"),
+        &hint,
+    )
 }
 
 fn is_exposed(path: &Path) -> bool {
@@ -89,7 +93,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let deep = dir.path().join("a/b/c");
         assert_eq!(existing_ancestor(&deep), dir.path());
-        assert_eq!(directory(&deep).verdict, Verdict::Ok);
+        assert_eq!(directory(&deep).verdict, CheckStatus::Ok);
         assert_eq!(space(&deep).what, "disk");
     }
 
@@ -98,12 +102,12 @@ mod tests {
     fn an_open_key_is_bad() {
         use std::{fs, os::unix::fs::PermissionsExt};
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(secrets(dir.path()).verdict, Verdict::Ok);
+        assert_eq!(secrets(dir.path()).verdict, CheckStatus::Ok);
         let key = dir.path().join("key");
         fs::write(&key, "x").unwrap();
         fs::set_permissions(&key, fs::Permissions::from_mode(0o644)).unwrap();
         let finding = secrets(dir.path());
-        assert_eq!(finding.verdict, Verdict::Bad);
+        assert_eq!(finding.verdict, CheckStatus::Bad);
         assert!(finding.hint.starts_with("chmod 600"));
     }
 
@@ -118,7 +122,7 @@ mod tests {
             fs::write(dir.path().join(name), "x").unwrap();
             chmod(&dir.path().join(name), 0o644).unwrap();
             chmod(dir.path(), 0o700).unwrap();
-            assert_eq!(secrets(dir.path()).verdict, Verdict::Ok);
+            assert_eq!(secrets(dir.path()).verdict, CheckStatus::Ok);
             chmod(dir.path(), 0o755).unwrap();
             assert!(secrets(dir.path()).hint.contains(name));
         }

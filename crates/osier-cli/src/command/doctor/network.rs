@@ -5,11 +5,11 @@ use std::net::{TcpListener, UdpSocket};
 use netdev::Interface;
 use osier_daemon::config::{Config, Mdns};
 
-use super::{Check, Context, Finding, Verdict};
+use super::{Check, CheckResult, CheckStatus, Context};
 use crate::{exit::Exit, text::one_line};
 
 /// Reports the running node's addresses or, if none is running, whether one could start.
-pub(super) fn node(context: &Context) -> Vec<Finding> {
+pub(super) fn node(context: &Context) -> Vec<CheckResult> {
     let check = Check("node");
     let config = &context.config;
     match context.connect_running().and_then(|node| node.info()) {
@@ -17,9 +17,9 @@ pub(super) fn node(context: &Context) -> Vec<Finding> {
             let running = check.ok(format!("running, reached at {}", node.addresses.join(", ")));
             let problems = node.problems.iter().map(|problem| {
                 let verdict = if problem.serious {
-                    Verdict::Bad
+                    CheckStatus::Bad
                 } else {
-                    Verdict::Warn
+                    CheckStatus::Warn
                 };
                 Check("problem").report(verdict, &problem.part, &one_line(&problem.text))
             });
@@ -34,12 +34,12 @@ pub(super) fn node(context: &Context) -> Vec<Finding> {
         }
         Err(failure) => {
             let hint = "if this persists, restart the node; its process id is in `run.json`";
-            vec![check.report(Verdict::Bad, failure.to_string(), hint)]
+            vec![check.report(CheckStatus::Bad, failure.to_string(), hint)]
         }
     }
 }
 
-fn api_port(config: &Config) -> Finding {
+fn api_port(config: &Config) -> CheckResult {
     let check = Check("API port");
     let address = config.listen_api;
     let Err(error) = TcpListener::bind(address) else {
@@ -47,45 +47,47 @@ fn api_port(config: &Config) -> Finding {
     };
     let seen = format!("{address}: {error}");
     if config.listen_api_is_default {
-        return check.report(Verdict::Warn, seen, "`osier run` will use a free port");
+        return check.report(CheckStatus::Warn, seen, "`osier run` will use a free port");
     }
     let hint = "stop what uses it, or choose another with --listen-api";
-    check.report(Verdict::Bad, seen, hint)
+    check.report(CheckStatus::Bad, seen, hint)
 }
 
-fn p2p_port(config: &Config) -> Finding {
+fn p2p_port(config: &Config) -> CheckResult {
     let check = Check("peer port");
     let address = config.listen_p2p;
     match UdpSocket::bind(address) {
         Ok(_) => check.ok(format!("{address} can be bound (UDP)")),
         Err(error) => {
             let hint = "stop what uses it, or choose another with --listen-p2p";
-            check.report(Verdict::Bad, format!("{address}: {error}"), hint)
+            check.report(CheckStatus::Bad, format!("{address}: {error}"), hint)
         }
     }
 }
 
-fn store(context: &Context) -> Finding {
+fn store(context: &Context) -> CheckResult {
     let check = Check("store");
     match context.connect() {
         Ok(_) => check.ok("opens"),
         Err(failure) => {
             let hint = "docs/operating.md explains each message";
-            check.report(Verdict::Bad, failure.to_string(), hint)
+            check.report(CheckStatus::Bad, failure.to_string(), hint)
         }
     }
 }
 
-pub(super) fn reachability(config: &Config) -> Finding {
+pub(super) fn reachability(config: &Config) -> CheckResult {
     let check = Check("reachability");
     if config.listen_p2p.ip().is_loopback() {
         let hint = "listen on 0.0.0.0 to be reached from other machines";
-        return check.report(Verdict::Warn, "this machine only", hint);
+        return check.report(CheckStatus::Warn, "this machine only", hint);
     }
-    let is_usable = |it: &Interface| it.is_up() && !it.is_loopback() && !it.ip_addrs().is_empty();
+    let is_usable = |interface: &Interface| {
+        interface.is_up() && !interface.is_loopback() && !interface.ip_addrs().is_empty()
+    };
     if !netdev::get_interfaces().iter().any(is_usable) {
         let hint = "connect this machine to a network; a running node needs no restart";
-        return check.report(Verdict::Warn, "no network: this machine only", hint);
+        return check.report(CheckStatus::Warn, "no network: this machine only", hint);
     }
     let lan = match config.discovery.mdns {
         Mdns::Auto | Mdns::On => "mDNS is on",

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use super::{Check, Finding, Verdict};
+use super::{Check, CheckResult, CheckStatus};
 
 /// 2026-01-01. A clock that predates this program is wrong.
 const EARLIEST: Duration = Duration::from_hours(490_896);
@@ -14,14 +14,14 @@ const EARLIEST: Duration = Duration::from_hours(490_896);
 const FILES_MIN: u64 = 1024;
 
 /// Entries carry their author's time, so a wrong clock misplaces them in time order.
-pub(super) fn clock() -> Finding {
+pub(super) fn clock() -> CheckResult {
     let since = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default();
     check_clock(since)
 }
 
-fn check_clock(since_epoch: Duration) -> Finding {
+fn check_clock(since_epoch: Duration) -> CheckResult {
     let check = Check("clock");
     let ms = i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX);
     let time = chrono::DateTime::from_timestamp_millis(ms);
@@ -31,10 +31,10 @@ fn check_clock(since_epoch: Duration) -> Finding {
     }
     let hint = "the clock is wrong, so new entries would sort before all others; set it, or start \
                 a time service such as systemd-timesyncd or chrony";
-    check.report(Verdict::Bad, seen, hint)
+    check.report(CheckStatus::Bad, seen, hint)
 }
 
-pub(super) fn file_limit() -> Finding {
+pub(super) fn file_limit() -> CheckResult {
     let check = Check("open files");
     let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
     match soft_file_limit(&limits) {
@@ -42,7 +42,7 @@ pub(super) fn file_limit() -> Finding {
         Some(limit) if limit >= FILES_MIN => check.ok(format!("up to {limit}")),
         Some(limit) => {
             let hint = format!("raise it with `ulimit -n {FILES_MIN}`, or LimitNOFILE in systemd");
-            check.report(Verdict::Warn, format!("only up to {limit}"), &hint)
+            check.report(CheckStatus::Warn, format!("only up to {limit}"), &hint)
         }
     }
 }
@@ -65,8 +65,8 @@ mod tests {
 
     #[test]
     fn a_clock_at_the_epoch_is_wrong() {
-        assert_eq!(check_clock(Duration::ZERO).verdict, Verdict::Bad);
-        assert_eq!(check_clock(EARLIEST).verdict, Verdict::Ok);
+        assert_eq!(check_clock(Duration::ZERO).verdict, CheckStatus::Bad);
+        assert_eq!(check_clock(EARLIEST).verdict, CheckStatus::Ok);
     }
 
     #[test]

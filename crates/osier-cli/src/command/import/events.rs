@@ -48,7 +48,11 @@ impl<'a> EventWriter<'a> {
         // The node explains only the first refusals of a batch.
         let refused = report.refused + imported.refused;
         for (index, line) in (0..).zip(self.lines.drain(..)) {
-            if let Some(refusal) = imported.reasons.iter().find(|it| it.line == index) {
+            if let Some(refusal) = imported
+                .reasons
+                .iter()
+                .find(|refusal| refusal.line == index)
+            {
                 report.refuse(line, &refusal.why);
             }
         }

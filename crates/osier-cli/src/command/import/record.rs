@@ -112,7 +112,7 @@ fn items(entry: &Entry) -> Vec<Content> {
     match entry.kind {
         kind if kind == u64::from(Kind::CONTROL.get()) => Vec::new(),
         kind if kind == u64::from(Kind::NOSTR.get()) => {
-            items.map(|it| Content::event(&it)).collect()
+            items.map(|item| Content::event(&item)).collect()
         }
         _ => items.map(|item| Content::Text(item).bounded()).collect(),
     }

@@ -42,7 +42,7 @@ impl Read for Repaired<'_> {
         let Some(out) = buffer.first_mut() else {
             return Ok(0);
         };
-        (*out, self.rest) = match (self.damage, self.rest) {
+        let (byte, rest) = match (self.damage, self.rest) {
             (Damage::DoubledBackslashes, [b'\\', b'\\', rest @ ..]) => (b'\\', rest),
             (Damage::DoubledBackslashes, [b'\\', ..]) | (_, []) => return Ok(0),
             (Damage::TrailingCommas, [b',', rest @ ..])
@@ -52,6 +52,8 @@ impl Read for Repaired<'_> {
             }
             (_, [byte, rest @ ..]) => (*byte, rest),
         };
+        *out = byte;
+        self.rest = rest;
         self.in_string ^= *out == b'"' && !self.escaped;
         self.escaped = *out == b'\\' && !self.escaped;
         Ok(1)

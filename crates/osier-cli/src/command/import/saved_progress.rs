@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::failure::{Failure, Result};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Checkpoint {
+pub(super) struct SavedProgress {
     /// The line of the last durable text, and its index within that line.
     pub(super) lines: u64,
     #[serde(default)]
@@ -20,30 +20,30 @@ pub(super) struct Checkpoint {
     pub(super) anchor: Anchor,
 }
 
-/// The point in the log up to which the checkpoint accounts for the node's own entries.
+/// The point in the log up to which the progress accounts for the node's own entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Anchor {
     pub(super) position: String,
     pub(super) own_seq: u64,
 }
 
-/// Holds the checkpoint of one input file and one topic.
+/// Holds the progress of one input file and one topic.
 #[derive(Debug)]
-pub(super) struct CheckpointFile {
+pub(super) struct ProgressFile {
     path: PathBuf,
     input: String,
     input_bytes: u64,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Saved {
+struct FileContents {
     /// Tells apart inputs whose paths have the same hash.
     file: String,
     #[serde(flatten)]
-    checkpoint: Checkpoint,
+    progress: SavedProgress,
 }
 
-impl CheckpointFile {
+impl ProgressFile {
     pub(super) fn new(data_dir: &Path, topic: &str, input: &Path, input_bytes: u64) -> Self {
         let absolute = path::absolute(input);
         let input = absolute.as_deref().unwrap_or(input).display().to_string();
@@ -55,19 +55,19 @@ impl CheckpointFile {
         }
     }
 
-    pub(super) fn load(&self) -> Option<Checkpoint> {
-        let Saved { file, checkpoint } =
+    pub(super) fn load(&self) -> Option<SavedProgress> {
+        let FileContents { file, progress } =
             serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
-        (file == self.input && checkpoint.bytes <= self.input_bytes).then_some(checkpoint)
+        (file == self.input && progress.bytes <= self.input_bytes).then_some(progress)
     }
 
-    pub(super) fn save(&self, checkpoint: &Checkpoint) -> Result {
-        let mut saved = Saved {
+    pub(super) fn save(&self, progress: &SavedProgress) -> Result {
+        let mut saved = FileContents {
             file: self.input.clone(),
-            checkpoint: checkpoint.clone(),
+            progress: progress.clone(),
         };
         // A compressed file yields more bytes than it has.
-        saved.checkpoint.bytes = checkpoint.bytes.min(self.input_bytes);
+        saved.progress.bytes = progress.bytes.min(self.input_bytes);
         let temporary = self.path.with_extension("new");
         fs::create_dir_all(self.path.with_file_name(""))
             .and_then(|()| fs::write(&temporary, serde_json::to_vec(&saved)?))
@@ -99,28 +99,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_checkpoint_applies_unless_the_input_shrank() {
+    fn saved_progress_applies_unless_the_input_shrank() {
         let dir = tempfile::tempdir().unwrap();
-        let file = |size| CheckpointFile::new(dir.path(), "aabb", Path::new("/f.jsonl"), size);
+        let file = |size| ProgressFile::new(dir.path(), "aabb", Path::new("/f.jsonl"), size);
         assert_eq!(file(100).load(), None);
         let anchor = Anchor {
             position: "7".into(),
             own_seq: 4,
         };
-        let checkpoint = Checkpoint {
+        let progress = SavedProgress {
             lines: 3,
             item: 0,
             bytes: 50,
             anchor,
         };
-        file(100).save(&checkpoint).unwrap();
-        assert_eq!(file(100).load().as_ref(), Some(&checkpoint));
+        file(100).save(&progress).unwrap();
+        assert_eq!(file(100).load().as_ref(), Some(&progress));
         assert_eq!(file(49).load(), None);
 
         let released =
             r#"{"file":"/f.jsonl","lines":3,"bytes":50,"anchor":{"position":"7","own_seq":4}}"#;
         fs::write(file(100).path, released).unwrap();
-        assert_eq!(file(100).load(), Some(checkpoint));
+        assert_eq!(file(100).load(), Some(progress));
 
         file(100).remove().unwrap();
         file(100).remove().unwrap();

@@ -1,7 +1,7 @@
 //! Appends text as entries, each exactly once even if the import is killed and repeated.
 //!
-//! A checkpoint is saved before each batch, and the batch is written only if the node's own chain
-//! still ends where the checkpoint says. If it does not, the log shows which lines already arrived.
+//! The progress is saved before each batch, and the batch is written only if the node's own chain
+//! still ends at the saved anchor. If it does not, the log shows which lines already arrived.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use osier_api::{Draft, Item, Publish, Topic, Written};
 use super::{BATCH_BYTES, report::Report};
 use crate::{
     client::{Client, topic_path},
-    command::import::saved_progress::{Anchor, Checkpoint, CheckpointFile},
+    command::import::saved_progress::{Anchor, ProgressFile, SavedProgress},
     failure::Result,
 };
 
@@ -25,8 +25,8 @@ type InputPosition = (u64, u64);
 pub(super) struct TextWriter<'a> {
     node: &'a Client,
     topic: &'a str,
-    file: Option<CheckpointFile>,
-    checkpoint: Checkpoint,
+    file: Option<ProgressFile>,
+    progress: SavedProgress,
     last: InputPosition,
     batch: VecDeque<(InputPosition, Vec<u8>)>,
     batch_bytes: usize,
@@ -36,15 +36,15 @@ impl<'a> TextWriter<'a> {
     pub(super) fn new(
         node: &'a Client,
         topic: &'a Topic,
-        file: Option<CheckpointFile>,
+        file: Option<ProgressFile>,
         restart: bool,
         report: &Report,
     ) -> Self {
-        let saved = file
-            .as_ref()
-            .filter(|_| !restart)
-            .and_then(CheckpointFile::load);
-        if let Some(Checkpoint { lines, .. }) = saved {
+        let saved = match &file {
+            Some(file) if !restart => file.load(),
+            _ => None,
+        };
+        if let Some(SavedProgress { lines, .. }) = saved {
             report.note(format_args!(
                 "resuming an earlier import of this file after line {lines} (--restart begins at line 1)"
             ));
@@ -53,9 +53,9 @@ impl<'a> TextWriter<'a> {
             node,
             topic: topic.id.as_str(),
             file,
-            checkpoint: saved.unwrap_or_else(|| Checkpoint {
+            progress: saved.unwrap_or_else(|| SavedProgress {
                 anchor: log_end(topic),
-                ..Checkpoint::default()
+                ..SavedProgress::default()
             }),
             last: (0, 0),
             batch: VecDeque::new(),
@@ -64,15 +64,10 @@ impl<'a> TextWriter<'a> {
     }
 
     pub(super) fn push(&mut self, line: u64, text: Vec<u8>, report: &mut Report) -> Result {
-        self.last = (
-            line,
-            if line == self.last.0 {
-                self.last.1 + 1
-            } else {
-                0
-            },
-        );
-        if self.last <= (self.checkpoint.lines, self.checkpoint.item) {
+        let (last_line, last_item) = self.last;
+        let item = if line == last_line { last_item + 1 } else { 0 };
+        self.last = (line, item);
+        if self.last <= (self.progress.lines, self.progress.item) {
             report.lines_before += 1;
             return Ok(());
         }
@@ -86,15 +81,17 @@ impl<'a> TextWriter<'a> {
 
     pub(super) fn flush(&mut self, report: &mut Report) -> Result {
         while !self.batch.is_empty() {
+            // If the import is killed after the append, the next run starts from this anchor. Its
+            // append is refused, and `skip_written` finds the batch in the log.
             if let Some(file) = &self.file {
-                file.save(&self.checkpoint)?;
+                file.save(&self.progress)?;
             }
             if self.try_append()? {
                 let count = self.batch.len();
                 self.advance(count);
                 report.entries += count as u64;
-                self.checkpoint.anchor.own_seq += count as u64;
-                self.checkpoint.anchor.position = self.node.topic(self.topic)?.position;
+                self.progress.anchor.own_seq += count as u64;
+                self.progress.anchor.position = self.node.topic(self.topic)?.position;
             } else {
                 self.skip_written(report)?;
             }
@@ -102,13 +99,16 @@ impl<'a> TextWriter<'a> {
         Ok(())
     }
 
-    pub(super) fn remove_checkpoint(&self) -> Result {
-        self.file.as_ref().map_or(Ok(()), CheckpointFile::remove)
+    pub(super) fn remove_saved_progress(&self) -> Result {
+        match &self.file {
+            Some(file) => file.remove(),
+            None => Ok(()),
+        }
     }
 
     /// Returns false if the node has written something since the anchor.
     fn try_append(&self) -> Result<bool> {
-        let own_seq = self.checkpoint.anchor.own_seq;
+        let own_seq = self.progress.anchor.own_seq;
         let path = format!("{}/entries?own_seq={own_seq}", topic_path(self.topic));
         let draft = |(_, text): &(_, Vec<u8>)| Draft::Base64 {
             base64: BASE64.encode(text),
@@ -121,7 +121,7 @@ impl<'a> TextWriter<'a> {
 
     /// Moves the anchor over the node's own newer entries, dropping those lines from the batch.
     fn skip_written(&mut self, report: &mut Report) -> Result {
-        let anchor = self.checkpoint.anchor.clone();
+        let anchor = self.progress.anchor.clone();
         let end = log_end(&self.node.topic(self.topic)?);
         let me = self.node.info()?.node;
         let position = |anchor: &Anchor| anchor.position.parse::<Position>().unwrap_or_default();
@@ -133,33 +133,35 @@ impl<'a> TextWriter<'a> {
             {
                 for entry in page?
                     .into_iter()
-                    .filter(|it| it.author == me && it.seq > anchor.own_seq)
+                    .filter(|entry| entry.author == me && entry.seq > anchor.own_seq)
                 {
                     let Some((_, next)) = self.batch.front() else {
                         return Ok(());
                     };
+                    // Another command may have written this entry. Then only the anchor moves.
                     if entry.items.first().and_then(Item::bytes).as_ref() == Some(next) {
                         self.advance(1);
                         report.lines_before += 1;
                     }
-                    self.checkpoint.anchor = Anchor {
+                    self.progress.anchor = Anchor {
                         position: entry.position.unwrap_or_default(),
                         own_seq: entry.seq,
                     };
                 }
             }
         }
-        if self.checkpoint.anchor == anchor {
-            self.checkpoint.anchor = end;
+        if self.progress.anchor == anchor {
+            self.progress.anchor = end;
         }
         Ok(())
     }
 
     /// Records that the first `count` lines of the batch are durable.
     fn advance(&mut self, count: usize) {
-        for (position, text) in self.batch.drain(..count) {
-            (self.checkpoint.lines, self.checkpoint.item) = position;
-            self.checkpoint.bytes += text.len() as u64;
+        for ((line, item), text) in self.batch.drain(..count) {
+            self.progress.lines = line;
+            self.progress.item = item;
+            self.progress.bytes += text.len() as u64;
             self.batch_bytes -= text.len();
         }
     }

@@ -20,13 +20,13 @@ const COMMON_EXTENSIONS: [&str; 10] = [
 ];
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Source<'a> {
+pub(super) enum InputSource<'a> {
     Stdin,
     File(&'a Path),
     Text(&'a str),
 }
 
-impl<'a> Source<'a> {
+impl<'a> InputSource<'a> {
     pub(super) fn choose(args: &'a PublishArgs) -> Result<Self> {
         let Some(path) = &args.input else {
             return Ok(args.text.as_deref().map_or(Self::Stdin, Self::Text));
@@ -46,13 +46,15 @@ impl<'a> Source<'a> {
     pub(super) fn open(&self) -> Result<Box<dyn Read>> {
         Ok(match *self {
             Self::Stdin => Box::new(io::stdin()),
-            Self::File(path) => Box::new(open_file(path).map_err(|it| it.hint(TEXT_HINT))?),
+            Self::File(path) => {
+                Box::new(open_file(path).map_err(|failure| failure.hint(TEXT_HINT))?)
+            }
             Self::Text(text) => Box::new(Cursor::new(text.to_owned())),
         })
     }
 }
 
-impl fmt::Display for Source<'_> {
+impl fmt::Display for InputSource<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Stdin => f.write_str("standard input"),
@@ -68,12 +70,12 @@ fn looks_like_file_name(text: &str) -> bool {
     }
     let extension = text
         .rsplit_once('.')
-        .map_or("", |(_, it)| it)
+        .map_or("", |(_, extension)| extension)
         .to_lowercase();
     if text.contains(char::is_whitespace) {
         let is_rooted = ["/", "./", "../", "~/"]
             .iter()
-            .any(|it| text.starts_with(it));
+            .any(|prefix| text.starts_with(prefix));
         return is_rooted || COMMON_EXTENSIONS.contains(&extension.as_str());
     }
     let has_extension = extension.chars().all(|c| c.is_ascii_alphanumeric())

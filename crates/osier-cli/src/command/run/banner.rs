@@ -16,7 +16,7 @@ pub(super) fn print(out: Output, osier: &Osier, run: RunFile, dashboard: String)
     let mut topics = Vec::new();
     for topic in osier.topics()? {
         topics.push(Topic {
-            kind: if spaces.iter().any(|it| it.id() == topic.id()) {
+            kind: if spaces.iter().any(|space| space.id() == topic.id()) {
                 "space"
             } else {
                 "topic"

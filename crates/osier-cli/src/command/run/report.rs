@@ -68,7 +68,10 @@ async fn follow(out: Output, me: NodeId, topic: Topic) {
             _ = checks.tick() => {}
         }
         let had_duplicate = has_duplicate;
-        has_duplicate = topic.completion().await.is_some_and(|it| it.has_duplicate);
+        has_duplicate = topic
+            .completion()
+            .await
+            .is_some_and(|completion| completion.has_duplicate);
         if has_duplicate && !had_duplicate {
             tracing::warn!(topic = name, "{}", osier_api::DUPLICATE_KEY);
         }

@@ -56,7 +56,9 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
     async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
         Query::try_from_uri(&parts.uri)
             .map(|Query(value)| Self(value))
-            .map_err(|it| ApiError::bad(it.body_text(), "/openapi.json lists the parameters"))
+            .map_err(|rejection| {
+                ApiError::bad(rejection.body_text(), "/openapi.json lists the parameters")
+            })
     }
 }
 

@@ -35,8 +35,8 @@ pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static st
         .osier
         .problems()
         .into_iter()
-        .filter(|it| it.is_serious);
-    let parts: BTreeSet<&str> = serious.map(|it| it.part).collect();
+        .filter(|problem| problem.is_serious);
+    let parts: BTreeSet<&str> = serious.map(|problem| problem.part).collect();
     if parts.is_empty() {
         return Ok("ready\n");
     }

@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn several_are_told_apart() {
+    fn an_ambiguous_name_lists_the_matching_topics() {
         let error = among(&lobbies(), "lobby").unwrap_err();
         assert!(format!("{error:?}").contains("010101010101, 020202020202"));
         assert_eq!(error.into_response().status(), 400);

@@ -67,8 +67,12 @@ fn is_invisible(letter: char) -> bool {
 }
 
 fn parse_writing(writing: Option<&str>) -> ApiResult<Writing> {
-    let parsed = writing.map_or(Ok(Writing::Open), str::parse);
-    parsed.map_err(invalid("leave it out for an open topic"))
+    match writing {
+        Some(text) => text
+            .parse()
+            .map_err(invalid("leave it out for an open topic")),
+        None => Ok(Writing::Open),
+    }
 }
 
 async fn join(

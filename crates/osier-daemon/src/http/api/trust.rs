@@ -23,7 +23,10 @@ pub(crate) async fn show(
     TopicParam(topic): TopicParam,
     NodeParam(node): NodeParam,
 ) -> ApiResult<Json<Trusted>> {
-    let found = topic.trust_list()?.into_iter().find(|it| it.node == node);
+    let found = topic
+        .trust_list()?
+        .into_iter()
+        .find(|trusted| trusted.node == node);
     let absent = || ApiError::not_found("this node is not on the trust list", "PUT it there");
     Ok(Json(Trusted::new(&found.ok_or_else(absent)?)))
 }

@@ -137,7 +137,7 @@ async fn the_token_is_needed_but_for_health() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_there_is_said_in_a_sentence() {
+async fn an_unknown_path_returns_an_error_and_a_hint() {
     let rig = Rig::start(|_| {}).await;
     for (path, status) in [("/page/x", 404), ("/nothing", 404), ("/v1/topics/x", 404)] {
         let mut response = rig.get(path);
@@ -197,7 +197,7 @@ async fn entries_are_written_read_and_followed() {
         let entries = page["entries"].as_array().unwrap();
         entries
             .iter()
-            .map(|it| it["seq"].as_u64().unwrap())
+            .map(|entry| entry["seq"].as_u64().unwrap())
             .collect()
     };
     assert_eq!((seqs(&causal), seqs(&rest)), (vec![1, 2, 3, 4], vec![5, 6]));
@@ -209,7 +209,9 @@ async fn entries_are_written_read_and_followed() {
     let all = rig.messages("/v1/topics/lobby/events", None, 7);
     assert_eq!(all[0].1["type"], "state");
     assert!(
-        all[1..].iter().all(|(_, it)| it["type"] == "entry"),
+        all[1..]
+            .iter()
+            .all(|(_, message)| message["type"] == "entry"),
         "{all:?}"
     );
     let resumed = rig.messages("/v1/topics/lobby/events", Some(&all[4].0), 3);
@@ -243,7 +245,7 @@ async fn a_topic_that_is_joined_again_keeps_its_role_and_history() {
     assert_eq!(rig.json("/v1/topics/lobby")["role"], "archive");
     let (status, joined) = join(json!({ "role": "replay", "delete_history": true }));
     assert_eq!((status, &joined["role"]), (201, &json!("replay")));
-    // It is a ring now: nothing more to ask for.
+    // It is a replay node, so there is nothing more to ask for.
     assert_eq!(join(json!({ "role": "replay" })).0, 201);
     rig.stop().await;
 }
@@ -283,7 +285,7 @@ async fn trust_rule_status_and_metrics() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bounds_are_kept_and_said() {
+async fn request_and_stream_limits_are_enforced_and_reported() {
     let rig = Rig::start(|settings| {
         settings.request_bytes_max = 1024;
         settings.streams_max = 1;
@@ -341,7 +343,7 @@ async fn a_request_that_never_ends_does_not_keep_the_node_from_stopping() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_client_got_wrong_is_said_in_its_own_words() {
+async fn a_bad_request_is_explained_in_the_terms_of_the_api() {
     let rig = Rig::start(|_| {}).await;
     let json = "application/json";
     let (status, answer) = rig.post("/v1/topics", json, br#"{"name":""}"#);

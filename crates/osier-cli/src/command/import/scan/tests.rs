@@ -37,7 +37,7 @@ fn outline(input: &str) -> Vec<String> {
 }
 
 #[test]
-fn any_line_ending() {
+fn every_line_ending_is_accepted() {
     for end in ["\n", "\r\n", "\r"] {
         let text = ["a", "", "{b"].join(end);
         assert_eq!(

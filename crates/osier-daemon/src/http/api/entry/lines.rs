@@ -21,7 +21,7 @@ pub(crate) async fn append(
     writes: Option<&RwLock<()>>,
 ) -> ApiResult<Written> {
     let mut body = body.into_data_stream();
-    let mut writer = Writer {
+    let mut writer = LineWriter {
         topic,
         writes,
         batch: Vec::new(),
@@ -63,7 +63,7 @@ pub(super) fn truncated_body(written: u64, error: &axum::Error) -> ApiError {
     ApiError::bad(error, hint)
 }
 
-struct Writer<'a> {
+struct LineWriter<'a> {
     topic: &'a Topic,
     writes: Option<&'a RwLock<()>>,
     batch: Vec<Bytes>,
@@ -72,7 +72,7 @@ struct Writer<'a> {
     last: Option<EntryHash>,
 }
 
-impl Writer<'_> {
+impl LineWriter<'_> {
     async fn add(&mut self, line: Bytes) -> ApiResult<()> {
         let full = self.bytes + line.len() > limit::BATCH_BYTES_MAX;
         if !self.batch.is_empty() && (full || self.batch.len() == limit::BATCH_LINES_MAX) {
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_across_chunks() {
+    fn lines_may_span_chunks() {
         let mut lines = Lines::default();
         let mut found = Vec::new();
         for chunk in ["ab", "c\n\nde", "f\r\n", "\ng\nlast"] {

@@ -225,8 +225,8 @@ fn spread_out(value: &Value, found: &mut BTreeSet<String>) {
         }
     }
     match value {
-        Value::Object(fields) => fields.values().for_each(|it| spread_out(it, found)),
-        Value::Array(items) => items.iter().for_each(|it| spread_out(it, found)),
+        Value::Object(fields) => fields.values().for_each(|field| spread_out(field, found)),
+        Value::Array(items) => items.iter().for_each(|item| spread_out(item, found)),
         _ => {}
     }
 }
@@ -320,7 +320,7 @@ async fn archiving_answers_as_it_is_described() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_are_as_described_and_only_what_says_so_needs_no_token() {
+async fn refusals_and_token_requirements_match_the_description() {
     let rig = with_lobby().await;
     let description = Description::of(&rig);
     for (method, path) in description.operations() {
@@ -428,7 +428,7 @@ fn every_route_describes_itself() {
     let api = std::fs::read_dir(folder.join("api")).unwrap();
     files.extend(
         api.map(|file| file.unwrap().path())
-            .filter(|it| it.is_file()),
+            .filter(|path| path.is_file()),
     );
     for file in files {
         let text = std::fs::read_to_string(&file).unwrap();

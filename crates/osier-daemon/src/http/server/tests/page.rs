@@ -52,7 +52,7 @@ async fn the_page_takes_nothing_from_elsewhere() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_of_named_origins_may_ask() {
+async fn pages_from_configured_origins_may_call_the_api() {
     let origin = "http://localhost:5173";
     let rig = Rig::start(|settings| settings.origins = vec![origin.to_owned()]).await;
     let ask = |origin: &str| {
@@ -88,7 +88,7 @@ async fn pages_of_named_origins_may_ask() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_relay_tells_of_itself() {
+async fn the_api_reports_the_relays_figures() {
     let numbers = RelayNumbers {
         url: "ws://127.0.0.1:7777".to_owned(),
         connections: 2,
