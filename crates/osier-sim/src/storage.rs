@@ -78,7 +78,7 @@ impl Run {
         let retained = rng.chance(70).then(|| rng.range(2, 12));
         let node = Node::new(service.clone(), WallClock::right(), retained, flaw);
         Self {
-            survivors: Survivors::new(node.archive()),
+            survivors: Survivors::new(node.topic_copy()),
             rng,
             service,
             node,

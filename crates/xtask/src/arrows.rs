@@ -236,7 +236,8 @@ mod tests {
     #[test]
     fn a_pure_crate_with_different_bans_fails() {
         let root = workspace(NORMAL, &["policy", "core"]);
-        fs::write(root.path().join("crates/policy/clippy.toml"), "# none").unwrap();
+        let bans = root.path().join("crates/osier-policy/clippy.toml");
+        fs::write(bans, "# none").unwrap();
         assert_eq!(
             findings(&root),
             "policy: needs a link to the clippy.toml of osier-core"

@@ -328,14 +328,26 @@ fn a_short_silence_in_a_download_is_no_failure() {
     let owner = Node::start();
     owner.publish_lines(TOPIC, &long_lines());
     let ticket = owner.ticket(TOPIC);
+    // On a busy machine, the owner may get enough time between two pauses to send everything.
+    let is_tested = (0..5).any(|_| downloads_with_pauses(&owner, &ticket));
+    assert!(is_tested, "every download ended before the last pause");
+}
+
+/// Has a new node download from `owner`, and says whether that lasted through all pauses.
+fn downloads_with_pauses(owner: &Node, ticket: &str) -> bool {
     owner.suspend();
-    let joiner = joined(&ticket, "peer");
+    let joiner = joined(ticket, "peer");
     // The first three pauses outlast the five seconds in which any session is given time.
     for pause_ms in [2_000, 2_000, 1_500, 600, 3_000] {
-        receive_some(&joiner, &owner);
+        receive_some(&joiner, owner);
         let end = Instant::now() + Duration::from_millis(pause_ms);
         while Instant::now() < end {
             let state = joiner.state(TOPIC);
+            assert_ne!(state["phase"], "failed", "{state}");
+            if state["entries"] == MANY {
+                owner.resume();
+                return false;
+            }
             assert_eq!(
                 state["phase"], "syncing",
                 "in a pause of {pause_ms} ms: {state}"
@@ -348,6 +360,7 @@ fn a_short_silence_in_a_download_is_no_failure() {
         assert_ne!(status["phase"], "failed", "{status}");
         is_complete(status)
     });
+    true
 }
 
 fn long_lines() -> Vec<String> {

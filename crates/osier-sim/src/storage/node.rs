@@ -102,7 +102,7 @@ impl Node {
     pub(super) fn start_on(&mut self, disk: SimDisk) {
         self.starts += 1;
         self.process = Process::start(&self.service, disk, self.kept_entries, self.starts);
-        self.uploader = Uploader::new(self.archive());
+        self.uploader = Uploader::new(self.topic_copy());
         self.member = Chain::in_topic(100 + u64::from(self.starts), self.process.topic);
     }
 
@@ -110,7 +110,7 @@ impl Node {
         &self.process.disk
     }
 
-    pub(super) fn archive(&self) -> TopicCopy {
+    pub(super) fn topic_copy(&self) -> TopicCopy {
         self.process.copy.clone()
     }
 

@@ -90,6 +90,6 @@ fn a_backup_does_not_replace_a_file_created_meanwhile() {
         backup::copy(&txn, &[], &same).unwrap();
     };
     let refused = back_up(&to, Box::new(other)).unwrap_err();
-    assert!(refused.to_string().contains("a file of that name"));
+    assert!(refused.to_string().contains("already exists"));
     holds_all(&to);
 }

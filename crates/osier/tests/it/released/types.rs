@@ -3,7 +3,10 @@
 //! would break programs.
 
 #![expect(clippy::match_same_arms, reason = "each variant is named")]
-#![expect(clippy::trivially_copy_pass_by_ref, reason = "all types are taken alike")]
+#![expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "all types are taken alike"
+)]
 
 use osier::{
     ArchiveReport, Away, BehindCause, BehindState, BucketError, BucketOutcome, BucketSettings,
