@@ -45,7 +45,7 @@ pub enum Role {
     Archive,
     /// Keeps recent history only: the newest entries, down to a floor.
     Replay,
-    /// Keeps what it sees, but promises nothing.
+    /// Keeps everything that it gets, but confirms nothing to others.
     Peer,
 }
 

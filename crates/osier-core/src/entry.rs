@@ -130,7 +130,7 @@ fn body_hash(items: &[Item]) -> BodyHash {
     BodyHash::from_bytes(Domain::Body.hash(&[hashes.as_flattened()]))
 }
 
-/// An entry with its bytes as signed. Obtained verified, from [`SignedEntry`] or [`EntryDraft`].
+/// An entry with its bytes as signed. A node hands one out only after verifying it.
 ///
 /// Clones share one allocation.
 #[derive(Debug, Clone, PartialEq, Eq)]

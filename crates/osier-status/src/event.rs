@@ -90,7 +90,7 @@ pub enum SyncEvent {
         /// At least this many entries are missing; 0 when unknown.
         lag_entries: u64,
     },
-    /// The topic is synced again after being behind.
+    /// The topic is synced again after being behind. `HistorySynced` follows.
     CaughtUp {
         /// The state reached.
         state_hash: StateHash,

@@ -18,6 +18,9 @@ impl Topic {
     /// `role` says what the node is trusted to keep: a [`Role::Archive`] can confirm that the history is
     /// complete while the owner is away. Members ask nodes of a lower `rank` first.
     ///
+    /// A grant does not change the role in which the node runs. An archive must also join with
+    /// [`Osier::join_as`](crate::Osier::join_as).
+    ///
     /// ```
     /// # #[tokio::main]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {

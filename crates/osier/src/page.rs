@@ -42,7 +42,7 @@ pub enum Order {
 /// Entries in order.
 #[derive(Debug)]
 pub struct Page {
-    /// The entries, with their positions in order of arrival.
+    /// The entries. Each comes with its position only if the page is in order of arrival.
     pub entries: Vec<(Option<Position>, Verified<Entry>)>,
     /// The cursor for the next page.
     pub next: Order,
