@@ -119,6 +119,7 @@ mod port;
 mod position;
 mod record;
 mod resolve;
+mod retract;
 mod space;
 mod stream;
 mod topic;

@@ -16,6 +16,7 @@ mod space;
 mod ticket_qr;
 mod topic;
 mod trust;
+mod visible;
 
 use axum::http::{StatusCode, Uri};
 use utoipa_axum::{router::OpenApiRouter, routes};

@@ -1,0 +1,1 @@
+//! Entries as they may be shown.

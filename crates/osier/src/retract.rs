@@ -1,0 +1,1 @@
+//! Retracting a message.
