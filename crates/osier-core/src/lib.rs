@@ -7,6 +7,7 @@
 //! | `frontier`, `set` | fingerprints of a history |
 //! | `coverage`, `completeness`, `checkpoint` | how much of a history a node has |
 //! | `ticket`, `control`, `writing` | read access, trust and write access |
+//! | `retraction` | removing a message's items |
 //! | `note` | stored metadata of a topic |
 //! | `id`, `time`, `rate`, `refusal`, `limit` | small shared types and bounds |
 //!
@@ -33,6 +34,8 @@ pub mod limit;
 mod note;
 mod rate;
 mod refusal;
+#[deny(missing_docs)]
+mod retraction;
 mod set;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -63,6 +66,7 @@ pub use id::{
 pub use note::{CompletenessRecord, KnownPeer, Note, TopicNotes};
 pub use rate::{Rate, TokenBucket};
 pub use refusal::RefuseReason;
+pub use retraction::Retraction;
 pub use set::{OrderKey, SetSum};
 pub use ticket::{
     TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret, check_bucket_url,

@@ -7,6 +7,7 @@ use crate::{
     envelope::{NodeSecret, Verified},
     id::{EntryHash, TopicId},
     note::{Note, TopicNotes},
+    retraction::Retraction,
     time::Timestamp,
 };
 
@@ -57,6 +58,20 @@ impl Chain {
     }
 
     pub fn next_with(&mut self, body: &[u8], deps: Vec<EntryHash>) -> Verified<Entry> {
+        self.sign(Kind::APPLICATION, vec![Bytes::copy_from_slice(body)], deps)
+    }
+
+    pub fn next_of(&mut self, kind: Kind, items: Vec<Bytes>) -> Verified<Entry> {
+        self.sign(kind, items, Vec::new())
+    }
+
+    /// Writes a retraction of `target`.
+    pub fn retract(&mut self, target: EntryHash) -> Verified<Entry> {
+        let item = Retraction::new(target).to_bytes();
+        self.next_of(Kind::RETRACTION, vec![item.into()])
+    }
+
+    fn sign(&mut self, kind: Kind, items: Vec<Bytes>, deps: Vec<EntryHash>) -> Verified<Entry> {
         let seq = self
             .last
             .map_or(Seq::FIRST, |(seq, _)| seq.next().expect("short chains"));
@@ -66,8 +81,8 @@ impl Chain {
             prev: self.last.map(|(_, hash)| hash),
             deps,
             time: Timestamp::from_millis(self.time_ms),
-            kind: Kind::APPLICATION,
-            items: vec![Bytes::copy_from_slice(body)],
+            kind,
+            items,
         }
         .sign(&self.secret)
         .expect("a small draft is legal");

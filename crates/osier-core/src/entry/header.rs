@@ -50,6 +50,8 @@ impl Kind {
     pub const NOSTR: Self = Self(1);
     /// Grants, revocations, manifests, retention.
     pub const CONTROL: Self = Self(2);
+    /// A record that removes the items of one message.
+    pub const RETRACTION: Self = Self(3);
 
     /// The kind with this number. Unknown kinds are carried and never interpreted.
     pub const fn from_u16(kind: u16) -> Self {
