@@ -48,7 +48,7 @@ impl Retraction {
     }
 
     /// The canonical encoding, which is the entry's only item.
-    pub fn to_bytes(&self) -> Vec<u8> {
+    pub fn to_bytes(self) -> Vec<u8> {
         encode_canonical(&Wire::Entry(self.target))
     }
 

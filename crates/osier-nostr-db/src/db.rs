@@ -109,7 +109,12 @@ impl EventDb {
             db: Arc::clone(self),
             store: store.clone(),
         };
-        index.catch_up(false, progress).context("build")?;
+        // Rows would point at text that was retracted while the index was absent.
+        let is_stale = store.has_unreported_retractions().context("build")?;
+        index.catch_up(is_stale, progress).context("build")?;
+        if is_stale {
+            store.forget_unreported_retractions().context("build")?;
+        }
         index.load_groups()?;
         // A later batch may have become durable meanwhile.
         let seen = index.view()?.commit().0;
@@ -349,6 +354,41 @@ impl Projection for EventDb {
                 let event = event.trust_stored();
                 writer.forget_copy(&event, &position, change.is_revocation())?;
                 writer.dropped(&event, &position)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The events leave the index like pruned ones, and their effects stay (`RET-9`).
+    fn retracted(
+        &self,
+        change: &LogChange<'_>,
+        lsn: Lsn,
+        entry: &Entry,
+    ) -> Result<(), redb::Error> {
+        if entry.header().kind() != ENTRY_KIND
+            || !self.serves(&change.topic())
+            || !meta::is_current(change.txn(), &self.state)?
+        {
+            return Ok(());
+        }
+        let topic = change.number();
+        let is_offloaded = change.items().is_offloaded(topic, lsn)?;
+        let mut writer = EventWriter::new(self, change.txn(), change.items(), None)?;
+        meta::set_pruned(&mut writer.tables.meta)?;
+        writer.tables.entry.remove(&key::entry(topic, lsn))?;
+        for (body, item) in entry.items().iter().zip(0_u16..) {
+            let Some(Ok(event)) = body.bytes().map(|bytes| osier_nostr::read_item(bytes)) else {
+                continue;
+            };
+            // No need to verify: no row points at the position of a forged event.
+            let event = event.trust_stored();
+            let position = ItemLocation { topic, lsn, item };
+            writer.forget_copy(&event, &position, false)?;
+            writer.dropped(&event, &position)?;
+            if is_offloaded {
+                // The review finds that the body is gone, and removes the compact rows.
+                writer.mark_offloaded(&event.id())?;
             }
         }
         Ok(())

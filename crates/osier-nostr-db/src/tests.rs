@@ -15,6 +15,7 @@ mod postdated;
 mod property;
 mod query;
 mod request;
+mod retraction;
 mod support;
 mod vector;
 mod work_budget;

@@ -180,16 +180,6 @@ pub const TCP_KEEPALIVE_AFTER: Duration = Duration::from_mins(2);
 /// How often expired events leave the index. Until then they are hidden, but slow down counts.
 pub const PURGE_EVERY: Duration = Duration::from_secs(10);
 
-/// The shortest time between scrubs for deleted events, each of which restarts the write-ahead log.
-pub const SCRUB_EVERY_MIN: Duration = Duration::from_mins(1);
-
-/// The time between such scrubs, in multiples of the last one's duration: 1 % of a core at most.
-pub const SCRUB_PAUSE_FACTOR: u32 = 100;
-
-/// The time from a deletion to a second scrub. Queries and sync sessions, whose snapshots keep old
-/// pages in use, have ended by then.
-pub const RESCRUB_AFTER: Duration = Duration::from_mins(13);
-
 /// Time for a client to read the close frame.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 

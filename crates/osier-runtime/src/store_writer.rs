@@ -1,5 +1,6 @@
 //! Translates engine commits into store batches, and runs store maintenance.
 
+mod eraser;
 mod merge;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,10 @@ use osier_store::{
 };
 use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
 
-use self::merge::{Merge, new_entries};
+use self::{
+    eraser::Eraser,
+    merge::{Merge, new_entries},
+};
 use crate::{clock::Clock, disk::CommitWriter, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
 #[derive(Debug)]
@@ -27,6 +31,7 @@ pub(crate) struct StoreWriter {
     has_unlisted: bool,
     /// Topics with unreported changes to their forks.
     forked: BTreeSet<TopicId>,
+    eraser: Eraser,
 }
 
 impl CommitWriter for StoreWriter {
@@ -87,6 +92,7 @@ impl CommitWriter for StoreWriter {
     }
 
     fn maintain(&mut self) -> Option<PruneReport> {
+        self.eraser.poll();
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
             return self.continue_prune(topic, unreplicated);
         }
@@ -129,6 +135,7 @@ impl StoreWriter {
     /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         Self {
+            eraser: Eraser::new(store.clone()),
             store,
             clock,
             unpruned: BTreeMap::new(),

@@ -32,7 +32,7 @@ use crate::{
     error::Result,
     index::{frontier_tree, hole},
     log::missing_text,
-    retention,
+    retention, retraction,
     schema::{Tables, key::TopicNo},
     store::WriteTxn,
     topic,
@@ -79,10 +79,13 @@ pub(crate) fn insert(
     // Rejected entries and duplicates get no LSN, so positions are assigned without gaps.
     let stored = pending.assign_lsns(&mut topic.stats.last);
     if !stored.is_empty() {
-        // 2. Append to the log, its lookup tables and the projections.
+        // 2. Append to the log, its lookup tables and the projections, and apply retractions.
         append::append(topic, &stored)?;
         // 3. Order: extend the index that reconciliation reads.
         topic.edit_order(&range_items(&stored), &[])?;
+    }
+    for entry in pending.rejected() {
+        retraction::apply_rejected(topic, entry)?;
     }
     // 4. Frontier: hash the changed tips into the state hash.
     frontier_tree::update(topic)?;

@@ -12,6 +12,7 @@
 //! | `index` | state derived from the log, and support for other crates' indexes |
 //! | `snapshot`, `lookup` | the read path |
 //! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
+//! | `retraction` | removes the items of retracted messages |
 //! | `topic` | topic metadata: settings, tokens, trust, control records, notes |
 //! | `schema` | the tables and their encoding |
 //! | `file` | opening, the format version, disk space |
@@ -32,6 +33,7 @@ mod lookup;
 mod maintenance;
 mod offload;
 mod retention;
+mod retraction;
 mod schema;
 mod snapshot;
 mod store;
@@ -77,6 +79,7 @@ pub use self::{
         backup::BackupReport,
         check::{CheckReport, FINDINGS_MAX, Finding},
         restore::{Compacted, Restored, compact, restore},
+        scrub_schedule::ScrubSchedule,
     },
     offload::storage::{OffloadFault, OffloadStorage},
     schema::key::TopicNo,

@@ -28,7 +28,8 @@ use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, EntryHeader, Item, SignedEntry, Verified, WireEntry, decode_canonical, limit,
+    Entry, EntryHash, EntryHeader, Item, Kind, SignedEntry, Verified, WireEntry, decode_canonical,
+    limit,
 };
 use osier_session::{LogRow, Lsn, RowPage};
 use redb::Table;
@@ -221,6 +222,13 @@ pub(crate) fn absent_items(mut row: &[u8]) -> Vec<u16> {
     let items = std::iter::from_fn(|| next_item(&mut row)).zip(0..u16::MAX);
     let absent = items.filter(|(item, _)| matches!(item, StoredItem::Absent(_)));
     absent.map(|(_, number)| number).collect()
+}
+
+/// The kind of the entry in a row. A stub or a damaged row has none.
+pub(crate) fn kind(mut row: &[u8]) -> Option<Kind> {
+    let (header, ..) = preamble(&mut row)?;
+    let header = decode_canonical("stored header", header, limit::ENTRY_HEADER_BYTES_MAX);
+    header.ok().map(|header: EntryHeader| header.kind())
 }
 
 /// Returns `None` if the entry is on disk or absent.

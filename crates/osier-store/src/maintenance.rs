@@ -13,3 +13,4 @@ pub(crate) mod check;
 pub(crate) mod remove_topic;
 pub(crate) mod restore;
 pub(crate) mod scrub;
+pub(crate) mod scrub_schedule;

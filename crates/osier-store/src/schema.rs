@@ -139,6 +139,12 @@ tables! {
     loss: Fixed<4> => ();
     /// Topic and lsn to the items that arrived without their bytes.
     missing_text: Fixed<12> => Blob;
+    /// Topic, target, signer and lsn of a retraction.
+    retraction: Fixed<76> => ();
+    /// Topic and lsn of a target whose retraction is not finished.
+    retraction_due: Fixed<12> => ();
+    /// Topic to the lsn up to which its retractions are listed.
+    retraction_searched: Fixed<4> => Fixed<8>;
 }
 
 fn copy_table<K: Key + 'static, V: Value + 'static>(

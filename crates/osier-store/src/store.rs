@@ -26,6 +26,7 @@ use crate::{
     index::{order::cache::IndexCache, projection::Projection},
     maintenance::{scrub, scrub::TrackedFile},
     offload::{Offloader, storage::Fetched},
+    retraction,
     schema::{ReadTables, Tables, key::TopicNo},
     snapshot::Snapshot,
     wal,
@@ -54,6 +55,8 @@ pub(crate) struct Inner {
     pub(crate) write_behind: Arc<WriteBehind>,
     /// See [`Store::take_scrub_flag`].
     pub(crate) scrub_flag: AtomicBool,
+    /// See [`Store::take_retraction_flag`].
+    pub(crate) retraction_flag: AtomicBool,
     /// See [`Store::topics_version`].
     pub(crate) topics_version: AtomicU64,
     path: PathBuf,
@@ -110,6 +113,7 @@ impl Store {
             file: Mutex::new(None),
             write_behind,
             scrub_flag: AtomicBool::new(false),
+            retraction_flag: AtomicBool::new(false),
             topics_version: AtomicU64::new(0),
             path,
             id,
@@ -154,6 +158,8 @@ impl Store {
         wal.discard();
         let is_unscrubbed = scrub::is_unscrubbed(&self.inner.db.begin_read()?)?;
         self.inner.scrub_flag.store(is_unscrubbed, Ordering::SeqCst);
+        let has_work = is_unscrubbed || retraction::is_any_due(&self.inner.db.begin_read()?)?;
+        self.inner.retraction_flag.store(has_work, Ordering::SeqCst);
         Ok(())
     }
 

@@ -16,5 +16,6 @@ mod property;
 mod remove_topic;
 mod restore;
 mod retention;
+mod retraction;
 mod vector;
 mod wal;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use osier_bucket::{BucketError, service::ServiceError};
-use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};
+use osier_core::{EntryHash, Kind, Malformed, NodeId, TicketInvalid, TopicId};
 use osier_runtime::NodeError;
 use osier_status::CommandError;
 use osier_store::StoreError;
@@ -194,6 +194,25 @@ pub enum Error {
         /// The topic that was refused.
         name: String,
     },
+    /// The topic has no entry with this hash, as far as this node can tell.
+    #[error("the entry {0} was not found in this topic")]
+    UnknownEntry(EntryHash),
+    /// Only a message's author and the topic's owner can retract it.
+    #[error("cannot retract {entry}: node {author} wrote it, and this node does not own the topic")]
+    MayNotRetract {
+        /// The message.
+        entry: EntryHash,
+        /// Its author.
+        author: NodeId,
+    },
+    /// Only messages can be retracted, not records such as grants.
+    #[error("cannot retract {entry}: it is a record of kind {}, not a message", kind.get())]
+    NotAMessage {
+        /// The entry.
+        entry: EntryHash,
+        /// Its kind.
+        kind: Kind,
+    },
 }
 
 /// Who can fix an error.
@@ -234,6 +253,8 @@ impl Error {
             | Self::Causal(_)
             | Self::NotOwner { .. }
             | Self::NotItsEntry { .. }
+            | Self::MayNotRetract { .. }
+            | Self::NotAMessage { .. }
             | Self::Listed { .. }
             | Self::Manifest(_)
             | Self::OtherKey { .. }
@@ -243,6 +264,7 @@ impl Error {
                 CommandError::MayNotWrite(_) | CommandError::Invalid(_),
             )) => Fault::Caller,
             Self::UnknownTopic(_)
+            | Self::UnknownEntry(_)
             | Self::NoSpace(_)
             | Self::NoBucket(_)
             | Self::Node(NodeError::Command(CommandError::UnknownTopic(_))) => Fault::Unknown,

@@ -1,5 +1,5 @@
-//! The golden vectors of the vocabulary: `{control,entry,envelope,ticket,frontier}.json` of
-//! `specs/vectors`.
+//! The golden vectors of the vocabulary: `{control,entry,envelope,ticket,frontier,retraction}.json`
+//! of `specs/vectors`.
 //!
 //! Generated inputs and computed results are compared with the file. `OSIER_BLESS=1` rewrites the
 //! file instead.
@@ -9,5 +9,6 @@ mod crafted;
 mod entry;
 mod envelope;
 mod frontier;
+mod retraction;
 mod support;
 mod ticket;

@@ -2,9 +2,7 @@
 
 mod time;
 
-use std::{mem::take, time::Duration};
-
-use osier::Osier;
+use osier::{Osier, internal::store::ScrubSchedule};
 use osier_nostr::Seconds;
 use osier_nostr_db::{EventDbError, EventIndex};
 use tokio::{
@@ -19,6 +17,7 @@ use crate::{clock::Clock, ingest::propagate, limit};
 pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidden: bool) {
     let mut ticks = interval(limit::PURGE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let started = Instant::now();
     let mut scrubs = ScrubSchedule::default();
     let mut clock = PurgeClock::new(&osier, &index, clock);
     let health = |job| osier.health("purge", job);
@@ -51,11 +50,15 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
             Err(error) if error.is_panic() => health("").fail(format_args!("{what}: {error}")),
             Err(_) => return,
         }
-        let begun = Instant::now();
+        let begun = started.elapsed();
         if scrubs.is_due(store.take_scrub_flag(), begun) {
             let result = block_in_place(|| store.scrub());
             health("scrub").record("deleted events are still in free pages", &result);
-            scrubs.ran(begun, begun.elapsed(), result.is_ok());
+            scrubs.ran(
+                begun,
+                started.elapsed().saturating_sub(begun),
+                result.is_ok(),
+            );
         }
     }
 }
@@ -67,59 +70,4 @@ fn drop_bodies(index: &EventIndex, now: Seconds) -> Result<(), EventDbError> {
         tracing::debug!(dropped, "purged events");
     }
     Ok(())
-}
-
-/// When to clear the free pages that hold the text of deleted events (`STO-25`). Anybody can delete,
-/// so this is slower than after a moderator's removal.
-#[derive(Debug, Default)]
-struct ScrubSchedule {
-    is_pending: bool,
-    not_before: Option<Instant>,
-    /// When the snapshots that may have kept some pages are gone.
-    repeat_at: Option<Instant>,
-}
-
-impl ScrubSchedule {
-    fn is_due(&mut self, has_deletions: bool, now: Instant) -> bool {
-        let repeats = self.repeat_at.take_if(|at| *at <= now).is_some();
-        self.is_pending |= has_deletions || repeats;
-        if has_deletions {
-            self.repeat_at = Some(now + limit::RESCRUB_AFTER);
-        }
-        self.not_before.is_none_or(|at| at <= now) && take(&mut self.is_pending)
-    }
-
-    fn ran(&mut self, begun: Instant, took: Duration, succeeded: bool) {
-        self.is_pending |= !succeeded;
-        self.not_before =
-            Some(begun + limit::SCRUB_EVERY_MIN.max(took * limit::SCRUB_PAUSE_FACTOR));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The seconds at which scrubs run, if each takes `took_s` and the purge runs every ten.
-    fn scrubs(deletions_s: &[u64], took_s: u64) -> Vec<u64> {
-        let start = Instant::now();
-        let mut schedule = ScrubSchedule::default();
-        let runs = |second: &u64| {
-            let now = start + Duration::from_secs(*second);
-            let is_due = schedule.is_due(deletions_s.contains(second), now);
-            if is_due {
-                schedule.ran(now, Duration::from_secs(took_s), true);
-            }
-            is_due
-        };
-        (0..3_600).step_by(10).filter(runs).collect()
-    }
-
-    #[test]
-    fn deletions_share_scrubs_and_the_last_is_repeated() {
-        assert_eq!(scrubs(&[], 0), [0; 0]);
-        assert_eq!(scrubs(&[10], 0), [10, 790]);
-        assert_eq!(scrubs(&[10, 20, 30], 0), [10, 70, 810]);
-        assert_eq!(scrubs(&[10, 20], 5), [10, 510, 1_010]);
-    }
 }

@@ -1,12 +1,32 @@
 //! Appends entries to the log. Each table is written in key order, for page locality.
 
-use std::ops::Bound;
+use std::{borrow::Cow, ops::Bound};
 
 use super::Stored;
-use crate::{commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, schema::key};
+use crate::{
+    commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, retraction, schema::key,
+};
+
+/// Appends entries with consecutive positions. The text of a retracted one is never written, and
+/// no projection sees it.
+pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
+    let (Some(&(first, _)), Some(&(last, _))) = (stored.first(), stored.last()) else {
+        return Ok(());
+    };
+    let retracted = retraction::before_append(topic, stored)?;
+    let mut stored = Cow::Borrowed(stored);
+    for (at, entry) in &retracted {
+        stored.to_mut()[*at].1 = entry;
+    }
+    write(topic, &stored)?;
+    for (at, _) in &retracted {
+        missing_text::set(topic.tables, topic.no, stored[*at].0, &[])?;
+    }
+    retraction::advance(topic.tables, topic.no, first, last)
+}
 
 /// Writes `log`, `body`, `by_hash`, `chain` and `missing_text`, then notifies the projections.
-pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
+fn write(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
     let no = topic.no;
     let tables = &mut *topic.tables;
     let mut by_hash = Vec::with_capacity(stored.len());

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{EntryHash, EntryHeader, NodeId, OrderKey, TopicId, WireEntry};
+use osier_core::{EntryHash, EntryHeader, Kind, NodeId, OrderKey, TopicId, WireEntry};
 use osier_reconcile::Item as RangeItem;
 use osier_session::{Lsn, range_item};
 use redb::WriteTransaction;
@@ -19,6 +19,7 @@ use crate::{
         projection::LogChange,
     },
     log::{item::LogItems, missing_text},
+    retraction,
     schema::{
         Tables,
         codec::{Row, fixed},
@@ -108,11 +109,17 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         let no = self.no;
         let mut dropped = Vec::new();
         let mut items = Vec::new();
+        let mut retractions = Vec::new();
         for &lsn in lsns {
             let (header, hash) = self.tables.header_at(no, lsn)?;
             if !self.store.projections().is_empty() {
                 let entry = self.tables.local_entry_at(no, lsn)?;
                 dropped.extend(entry.map(|entry| (lsn, entry)));
+            }
+            if header.kind() == Kind::RETRACTION
+                && let Some(target) = retraction::unlist(self, lsn)?
+            {
+                retractions.push((target, header.author()));
             }
             let (author, _) = self.author(header.author())?;
             ensure(!author.new, HeadRow::NAME)?;
@@ -123,6 +130,11 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             items.push(range_item(&OrderKey { time, hash }));
         }
         self.report_dropped(&dropped, is_revocation)?;
+        if is_revocation {
+            for (target, signer) in retractions {
+                retraction::undo(self, target, signer)?;
+            }
+        }
         items.sort_unstable();
         self.edit_order(&[], &items)
     }
@@ -154,7 +166,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
     ) -> Result<()> {
         // A projection that is absent during replay can catch up with new entries, but would never
         // learn of removed ones.
-        *self.redo = None;
+        self.require_flush();
         for projection in self.store.projections() {
             let change = LogChange {
                 is_revocation,
@@ -163,6 +175,11 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             projection.dropped(&change, entries)?;
         }
         Ok(())
+    }
+
+    /// Keeps this transaction out of the write-ahead log.
+    pub(crate) fn require_flush(&mut self) {
+        *self.redo = None;
     }
 
     pub(crate) fn log_change(&self) -> LogChange<'_> {

@@ -162,6 +162,7 @@ impl StoreOptions {
         let store = Store::new((db, write_behind), Wal::new(wal, id), path, id, self);
         store.recover()?;
         catch_corruption(|| store.list_missing_text())?;
+        catch_corruption(|| store.search_retractions())?;
         Ok(store)
     }
 }

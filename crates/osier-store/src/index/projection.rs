@@ -40,6 +40,18 @@ pub trait Projection: Send + Sync {
         entries: &[(Lsn, WireEntry)],
     ) -> Result<(), redb::Error>;
 
+    /// Called when a retraction has removed the items of a stored entry, with the entry as it was.
+    /// The entry keeps its position, and may be offloaded.
+    fn retracted(
+        &self,
+        change: &LogChange<'_>,
+        lsn: Lsn,
+        entry: &Entry,
+    ) -> Result<(), redb::Error> {
+        let _ = (change, lsn, entry);
+        Ok(())
+    }
+
     /// Whether an entry must stay on disk when its topic has a bucket.
     fn pins(&self, entry: &Entry) -> bool {
         let _ = entry;

@@ -8,7 +8,7 @@ mod log;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Control, EntryHash, TopicId};
+use osier_core::{Control, EntryHash, Kind, Retraction, TopicId};
 use osier_reconcile::Summary;
 use osier_session::{Lsn, View};
 use redb::{ReadOnlyTable, ReadTransaction, TableHandle, Value};
@@ -18,6 +18,7 @@ use crate::{
     index::{hole::Missing, order, order::OrderIndex},
     log as log_row,
     offload::stub::is_stub,
+    retraction,
     schema::{Fixed, ReadTables, key, key::TopicNo, row::TopicStats, table::Scan},
     snapshot::Snapshot,
     store::Store,
@@ -139,6 +140,7 @@ impl TopicCheck<'_> {
         self.check_control()?;
         self.check_acl()?;
         self.check_missing_text()?;
+        self.check_retractions()?;
         // These only have to decode.
         self.tables.record(self.no)?;
         note::read(self.tables, self.no)?;
@@ -239,6 +241,39 @@ impl TopicCheck<'_> {
             }
         }
         self.compare("count of missing items", tables.missing_count(no)?, listed);
+        Ok(())
+    }
+
+    /// Each record on disk must be listed, and a target on disk must have lost its text.
+    fn check_retractions(&mut self) -> Result<()> {
+        let tables = self.tables;
+        let no = self.no;
+        // `check_log` has reported the rows that do not decode.
+        let read = |lsn: Lsn| log_row::trusted(tables.local_entry_at(no, lsn).ok()??).ok();
+        for row in tables.log.scan(key::prefix(no))? {
+            let (key, row) = row?;
+            if log_row::kind(row.value()) != Some(Kind::RETRACTION) {
+                continue;
+            }
+            let lsn: Lsn = key::fields(key.value())?;
+            let Some(entry) = read(lsn) else { continue };
+            let Some(record) = Retraction::of(&entry) else {
+                continue;
+            };
+            let target = record.target();
+            let key = key::retraction(no, &target, &entry.header().author(), lsn);
+            if !tables.retraction.contains(&key)? {
+                self.inconsistent(format!("the retraction at {} is not listed", lsn.get()));
+            }
+            if let Ok(Some(at)) = tables.find(no, &target)
+                && let Some(message) = read(at)
+                && retraction::has_text(&message)
+                && tables.is_retracted(no, &message)?
+                && !tables.retraction_due.contains(&key::log(no, at))?
+            {
+                self.inconsistent(format!("{target:?} is retracted, but has its text"));
+            }
+        }
         Ok(())
     }
 

@@ -170,6 +170,9 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.ledger, no, budget)?;
     clear(&mut tables.loss, no, budget)?;
     clear(&mut tables.missing_text, no, budget)?;
+    clear(&mut tables.retraction, no, budget)?;
+    clear(&mut tables.retraction_due, no, budget)?;
+    clear(&mut tables.retraction_searched, no, budget)?;
     clear(&mut tables.topic, no, budget)
 }
 

@@ -24,7 +24,7 @@ use crate::{
     error::{Result, StoreError, catch_corruption},
     file::{forward_locks, open_existing},
     schema,
-    schema::{Blob, Fixed, key, key::TopicNo, table::Scan},
+    schema::{Blob, Fixed, Tables, key, key::TopicNo, table::Scan},
     store::Store,
     wal::write_behind::{WriteBehind, WriteBehindFile},
 };
@@ -43,6 +43,7 @@ impl Store {
     ///
     /// Takes time in proportion to the free space. Reads and writes continue meanwhile.
     pub fn scrub(&self) -> Result<(), StoreError> {
+        self.rebuild_retracted_pages()?;
         let Some(file) = &*self.inner.file.lock() else {
             return Ok(());
         };
@@ -78,8 +79,7 @@ impl Store {
     ) -> Result<(), StoreError> {
         self.write(DOING, |txn| {
             for entry in entries {
-                rewrite_around(&mut txn.tables.log, key::prefix(entry))?;
-                rewrite_around(&mut txn.tables.body, key::prefix(entry))?;
+                rebuild_page(&mut txn.tables, entry)?;
             }
             Ok(())
         })
@@ -127,6 +127,12 @@ impl Store {
 
 pub(crate) fn is_unscrubbed(txn: &ReadTransaction) -> Result<bool> {
     Ok(txn.open_table(schema::meta)?.get(UNSCRUBBED)?.is_some())
+}
+
+/// See [`Store::rebuild_pages`]. It has no effect on a page that this transaction has written.
+pub(crate) fn rebuild_page(tables: &mut Tables<'_>, entry: (TopicNo, Lsn)) -> Result<()> {
+    rewrite_around(&mut tables.log, key::prefix(entry))?;
+    rewrite_around(&mut tables.body, key::prefix(entry))
 }
 
 /// Rewrites the rows in a range and their two neighbours.

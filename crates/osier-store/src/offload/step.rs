@@ -145,7 +145,7 @@ impl Store {
 
     /// Records that govern the topic must be readable while the bucket is not.
     fn pins(&self, entry: &Entry) -> bool {
-        entry.header().kind() == Kind::CONTROL
+        matches!(entry.header().kind(), Kind::CONTROL | Kind::RETRACTION)
             || self
                 .projections()
                 .iter()

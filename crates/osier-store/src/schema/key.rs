@@ -123,6 +123,10 @@ pub(crate) fn waiting(no: TopicNo, author: &NodeId, seq: u64, hash: &EntryHash) 
     fixed(&(no, *author, seq, *hash))
 }
 
+pub(crate) fn retraction(no: TopicNo, target: &EntryHash, signer: &NodeId, lsn: Lsn) -> [u8; 76] {
+    fixed(&(no, *target, *signer, lsn))
+}
+
 pub(crate) fn spare(no: TopicNo, author: AuthorNo) -> [u8; 8] {
     fixed(&(no, author))
 }

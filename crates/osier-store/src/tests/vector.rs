@@ -67,6 +67,7 @@ fn keys() -> Value {
         "frontier": hex(&key::frontier(NO, 2, &[0x12; 32])),
         "waiting": hex(&key::waiting(NO, &node, 5, &hash(0xab))),
         "spare": hex(&key::spare(NO, AUTHOR)),
+        "retraction": hex(&key::retraction(NO, &hash(0xab), &node, Lsn::new(5))),
     })
 }
 

@@ -4,7 +4,7 @@
 //! continue one author's chain, and their result can be computed without the tables. Such a batch
 //! is only logged. It waits in the *backlog*, which every read and every other write applies first.
 
-use osier_core::{Entry, EntryHash, NodeId, TopicId, frontier_leaf, frontier_root};
+use osier_core::{Entry, EntryHash, Kind, NodeId, TopicId, frontier_leaf, frontier_root};
 use osier_session::Lsn;
 use redb::ReadableDatabase;
 
@@ -13,6 +13,7 @@ use crate::{
     commit::batch::{Batch, Committed, CommittedTopic, InsertOutcome},
     error::{Result, StoreError, StoreFault, ensure},
     index::frontier_tree::MerklePath,
+    retraction,
     schema::{
         ReadTables,
         key::TopicNo,
@@ -119,6 +120,10 @@ impl Store {
                 chain
             }
         };
+        // The projections would be told of text that the transaction then leaves out.
+        if chain.has_retractions && retraction::names_any(self, chain.topic.1, entries)? {
+            return Ok(None);
+        }
         let mut stored = Vec::with_capacity(entries.len());
         for entry in entries {
             let Some(lsn) = chain.push(entry) else {
@@ -180,6 +185,7 @@ pub(crate) struct ChainEnd {
     deps: Vec<EntryHash>,
     stats: TopicStats,
     path: MerklePath,
+    has_retractions: bool,
 }
 
 impl ChainEnd {
@@ -218,6 +224,7 @@ impl ChainEnd {
             deps: header.deps().to_vec(),
             stats,
             path: MerklePath::load(&tables.frontier, no, &author)?,
+            has_retractions: tables.has_retractions(no)?,
         }))
     }
 
@@ -229,9 +236,10 @@ impl ChainEnd {
     }
 
     /// Appends an entry in memory, and returns the position that a transaction will give it.
-    /// Returns `None` if it does not continue the chain, or lacks text.
+    /// Returns `None` if it does not continue the chain, lacks text, or is a retraction.
     fn push(&mut self, entry: &Entry) -> Option<Lsn> {
-        if !self.is_continued_by(entry) || !entry.has_all_text() {
+        let is_retraction = entry.header().kind() == Kind::RETRACTION;
+        if !self.is_continued_by(entry) || !entry.has_all_text() || is_retraction {
             return None;
         }
         self.tip = (entry.header().seq(), entry.hash());

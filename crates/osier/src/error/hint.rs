@@ -25,6 +25,9 @@ impl Error {
             Self::OtherLog(_) => "begin at the start, and skip the hashes that you have",
             Self::TooManyTopics { .. } => "leave another topic first, or run a second node",
             Self::NotOwner { .. } => "ask the topic's owner",
+            Self::UnknownEntry(_) => "check the hash, or wait until the topic has synced",
+            Self::MayNotRetract { .. } => "ask its author or the topic's owner to retract it",
+            Self::NotAMessage { .. } => "name an entry of kind 0 or 1",
             Self::NotItsEntry { .. } => "name an entry that the node has written in this topic",
             Self::Listed { .. } => {
                 "leave the space first, or ask its owner to take the topic off the list"

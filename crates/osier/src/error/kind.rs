@@ -18,7 +18,7 @@ use super::Error;
 pub enum ErrorKind {
     /// An argument or a setting is invalid, such as a mistyped ticket or an entry that is too large.
     InvalidInput,
-    /// This node has no such topic, space or bucket.
+    /// This node has no such topic, entry, space or bucket.
     NotFound,
     /// This node may not do that in the topic: it is not the owner, or it has no grant to write.
     NotPermitted,
@@ -62,12 +62,16 @@ impl Error {
             Self::Read(_) => ErrorKind::Storage,
             Self::Ticket(_)
             | Self::NotItsEntry { .. }
+            | Self::NotAMessage { .. }
             | Self::Listed { .. }
             | Self::Manifest(_)
             | Self::Causal(_)
             | Self::Bucket(BucketError::Invalid(_)) => ErrorKind::InvalidInput,
-            Self::UnknownTopic(_) | Self::NoSpace(_) | Self::NoBucket(_) => ErrorKind::NotFound,
-            Self::NotOwner { .. } => ErrorKind::NotPermitted,
+            Self::UnknownTopic(_)
+            | Self::UnknownEntry(_)
+            | Self::NoSpace(_)
+            | Self::NoBucket(_) => ErrorKind::NotFound,
+            Self::NotOwner { .. } | Self::MayNotRetract { .. } => ErrorKind::NotPermitted,
             Self::PositionBeyond { .. } | Self::OtherLog(_) => ErrorKind::StartOver,
             Self::TooManyTopics { .. } => ErrorKind::LimitReached,
             Self::Offline => ErrorKind::Offline,

@@ -1,0 +1,345 @@
+//! Applies retractions, whichever of a record and its target arrives first (`RET-3`).
+//!
+//! The table `retraction` lists the records in the log by target. A message that arrives later is
+//! looked up there, and stored without its items. One that is stored already loses them in the
+//! record's commit. Neither counts as missing text, so no copy fills it in again (`RET-4`).
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | this one | the work of a commit |
+//! | `due` | what a commit has to leave for later: offloaded targets, and old bytes in pages |
+//! | `search` | finds the records that an older release has stored |
+
+mod due;
+mod search;
+
+use std::sync::atomic::Ordering;
+
+use osier_core::{
+    DropReason, Entry, EntryHash, EntryHeader, Item, Kind, NodeId, Retraction, Ticket, TopicId,
+    Verified, WireEntry,
+};
+use osier_session::Lsn;
+use redb::{ReadableDatabase, ReadableTable};
+
+pub(crate) use self::{due::is_any_due, search::advance};
+use crate::{
+    commit::{Stored, topic_txn::TopicTxn},
+    error::{Result, StoreError},
+    log,
+    log::missing_text,
+    maintenance::scrub::UNSCRUBBED,
+    schema,
+    schema::{Blob, TableSet, Transaction, key, key::TopicNo, table::Scan},
+    store::Store,
+};
+
+const DOING: &str = "read the retractions of";
+
+/// The `meta` row that is present once Nostr events were retracted while no projection was there.
+const UNREPORTED: &str = "unreported retraction";
+
+impl Store {
+    /// The signers of the retractions in the log that name `target`, which need not be stored.
+    /// [`Retraction::applies`] says whether one has effect. Costs one lookup if there is none.
+    pub fn retractors(&self, topic: TopicId, target: EntryHash) -> Result<Vec<NodeId>, StoreError> {
+        // Called for every entry of a stream. So it opens only the tables that it needs, and leaves
+        // the backlog alone, which never has a retraction.
+        let read = || {
+            let txn = self.inner.db.begin_read()?;
+            let number = crate::topic::number(&txn.open_table(schema::topic_number)?, &topic)?;
+            let no = number.unwrap_or(TopicNo::UNKNOWN);
+            let records = txn.open_table(schema::retraction)?;
+            signers(&records, &txn.open_table(schema::log)?, no, target)
+        };
+        read().map_err(|cause| self.error(DOING, cause))
+    }
+
+    /// Whether a retraction in the log removes the items of this entry, which need not be stored.
+    pub fn is_retracted(&self, entry: &Entry) -> Result<bool, StoreError> {
+        let topic = entry.header().topic();
+        if self.retractors(topic, entry.hash())?.is_empty() {
+            return Ok(false);
+        }
+        self.read_topic(DOING, topic, |tables, no| tables.is_retracted(no, entry))
+    }
+
+    /// The hash of a retraction of `target` that `signer` has written, if the log has one.
+    pub fn retraction_by(
+        &self,
+        topic: TopicId,
+        target: EntryHash,
+        signer: NodeId,
+    ) -> Result<Option<EntryHash>, StoreError> {
+        self.read_topic(DOING, topic, |tables, no| {
+            for row in tables.retraction.keys(key::prefix((no, target, signer)))? {
+                let (.., lsn): (EntryHash, NodeId, Lsn) = row?;
+                if tables.log.contains(&key::log(no, lsn))? {
+                    return tables.hash_at(no, lsn).map(Some);
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    /// Whether a retraction has left work for [`Store::finish_retractions`] or [`Store::scrub`]
+    /// since the last call, or in an earlier run.
+    pub fn take_retraction_flag(&self) -> bool {
+        self.inner.retraction_flag.swap(false, Ordering::SeqCst)
+    }
+
+    /// Whether Nostr events were retracted while the store was open without projections. An index
+    /// of them is then stale.
+    pub fn has_unreported_retractions(&self) -> Result<bool, StoreError> {
+        self.read(DOING, |txn| {
+            Ok(txn.open_table(schema::meta)?.get(UNREPORTED)?.is_some())
+        })
+    }
+
+    /// Call this once the stale index has been rebuilt.
+    pub fn forget_unreported_retractions(&self) -> Result<(), StoreError> {
+        self.write("note a rebuilt index in", |txn| {
+            txn.tables.meta.remove(UNREPORTED)?;
+            Ok(())
+        })
+    }
+}
+
+impl<T: Transaction> TableSet<T> {
+    pub(crate) fn has_retractions(&self, no: TopicNo) -> Result<bool> {
+        Ok(self.retraction.scan(key::prefix(no))?.next().is_some())
+    }
+
+    /// Whether a record in the log removes the items of this entry.
+    pub(crate) fn is_retracted(&self, no: TopicNo, entry: &Entry) -> Result<bool> {
+        let signers = signers(&self.retraction, &self.log, no, entry.hash())?;
+        self.is_retracted_by(no, &signers, entry.header())
+    }
+
+    fn is_retracted_by(
+        &self,
+        no: TopicNo,
+        signers: &[NodeId],
+        target: &EntryHeader,
+    ) -> Result<bool> {
+        if signers.is_empty() {
+            return Ok(false);
+        }
+        let owner = self.owner(no)?;
+        let applies = |signer: &NodeId| Retraction::applies(*signer, owner, target);
+        Ok(signers.iter().any(applies))
+    }
+
+    /// Nobody owns a topic that has no ticket.
+    fn owner(&self, no: TopicNo) -> Result<NodeId> {
+        let Some(record) = self.record(no)? else {
+            return Ok(NodeId::NOBODY);
+        };
+        let text = std::str::from_utf8(&record.ticket).ok();
+        let ticket = text.and_then(|text| text.parse::<Ticket>().ok());
+        Ok(ticket.map_or(NodeId::NOBODY, |ticket| ticket.owner()))
+    }
+}
+
+/// Sorted, without repeats.
+fn signers(
+    records: &impl Scan<76, ()>,
+    log: &impl Scan<12, Blob>,
+    no: TopicNo,
+    target: EntryHash,
+) -> Result<Vec<NodeId>> {
+    let mut signers = Vec::new();
+    for row in records.keys(key::prefix((no, target)))? {
+        let (_, signer, lsn): (EntryHash, NodeId, Lsn) = row?;
+        // An older release removes a record without its row.
+        if signers.last() != Some(&signer) && log.contains(&key::log(no, lsn))? {
+            signers.push(signer);
+        }
+    }
+    Ok(signers)
+}
+
+/// Whether a record may name one of these entries. It does not see the backlog.
+pub(crate) fn names_any(store: &Store, no: TopicNo, entries: &[Verified<Entry>]) -> Result<bool> {
+    let txn = store.inner.db.begin_read()?;
+    let records = txn.open_table(schema::retraction)?;
+    for entry in entries {
+        let mut naming = records.scan(key::prefix((no, entry.hash())))?;
+        if naming.next().is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The first step of an append. Lists the new records and applies them to the log. Returns the new
+/// entries that are retracted, without their items, and each with its index in `stored`.
+pub(crate) fn before_append(
+    topic: &mut TopicTxn<'_, '_>,
+    stored: &[Stored<'_>],
+) -> Result<Vec<(usize, Verified<Entry>)>> {
+    let no = topic.no;
+    let mut records: Vec<(EntryHash, NodeId)> = Vec::new();
+    for &(lsn, entry) in stored {
+        if let Some(record) = Retraction::of(entry) {
+            let signer = entry.header().author();
+            let key = key::retraction(no, &record.target(), &signer, lsn);
+            topic.tables.retraction.insert(&key, ())?;
+            records.push((record.target(), signer));
+            apply(topic, record.target(), signer)?;
+        }
+    }
+    let mut retracted = Vec::new();
+    // One lookup for the whole batch, so that other topics pay nothing for each entry.
+    if !topic.tables.has_retractions(no)? {
+        return Ok(retracted);
+    }
+    records.sort_unstable();
+    for (at, &(_, entry)) in stored.iter().enumerate() {
+        let hash = entry.hash();
+        let tables = &*topic.tables;
+        let mut signers = signers(&tables.retraction, &tables.log, no, hash)?;
+        // The batch's own records are not in the log yet.
+        let first = records.partition_point(|(target, _)| *target < hash);
+        let naming = records[first..]
+            .iter()
+            .take_while(|(target, _)| *target == hash);
+        signers.extend(naming.map(|(_, signer)| *signer));
+        if !tables.is_retracted_by(no, &signers, entry.header())? {
+            continue;
+        }
+        if has_text(entry) {
+            // The text may be in the batch's record of the write-ahead log, or in quarantine.
+            mark_unscrubbed(topic)?;
+        }
+        retracted.push((at, without_items(entry)?));
+    }
+    Ok(retracted)
+}
+
+/// Applies a record that is too old for a replay node to store. Its target may be newer, or a tip.
+pub(crate) fn apply_rejected(topic: &mut TopicTxn<'_, '_>, entry: &Entry) -> Result<()> {
+    match Retraction::of(entry) {
+        Some(record) => apply(topic, record.target(), entry.header().author()),
+        None => Ok(()),
+    }
+}
+
+/// Removes the items of `target`, if it is in the log and `signer` may retract it.
+fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Result<()> {
+    let no = topic.no;
+    let Some(lsn) = topic.tables.find(no, &target)? else {
+        return Ok(());
+    };
+    // Judging an offloaded entry takes the bucket, which a commit must not wait for.
+    let Some(entry) = topic.tables.local_entry_at(no, lsn)? else {
+        return due::add(topic, lsn);
+    };
+    let entry = log::trusted(entry)?;
+    if topic
+        .tables
+        .is_retracted_by(no, &[signer], entry.header())?
+    {
+        erase(topic, lsn, &entry)?;
+    }
+    Ok(())
+}
+
+/// Removes the items of a stored entry, which is on disk or offloaded.
+fn erase(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, entry: &Entry) -> Result<()> {
+    let no = topic.no;
+    missing_text::set(topic.tables, no, lsn, &[])?;
+    if let Some(mut stub) = topic.tables.stub_at(no, lsn)? {
+        let numbers = (0..).take(entry.items().len());
+        stub.gone = numbers.map(|item| (item, DropReason::Deleted)).collect();
+        let row = stub.encode();
+        topic
+            .tables
+            .log
+            .insert(&key::log(no, lsn), row.as_slice())?;
+    } else if !is_erased(entry) {
+        log::rewrite(topic.tables, no, lsn, &*without_items(entry)?)?;
+    }
+    if !has_text(entry) {
+        return Ok(());
+    }
+    if topic.tables.stub_at(no, lsn)?.is_none() {
+        due::add(topic, lsn)?;
+    }
+    // Also for a stub: free pages may have the text from before it was offloaded.
+    mark_unscrubbed(topic)?;
+    if topic.store.projections().is_empty() && entry.header().kind() == Kind::NOSTR {
+        topic.tables.meta.insert(UNREPORTED, [].as_slice())?;
+    }
+    for projection in topic.store.projections() {
+        projection.retracted(&topic.log_change(), lsn, entry)?;
+    }
+    Ok(())
+}
+
+/// Unlists the record at `lsn`, which is about to leave the log. Returns its target.
+pub(crate) fn unlist(topic: &mut TopicTxn<'_, '_>, lsn: Lsn) -> Result<Option<EntryHash>> {
+    let no = topic.no;
+    let Some(entry) = topic.tables.local_entry_at(no, lsn)? else {
+        return Ok(None);
+    };
+    let entry = log::trusted(entry)?;
+    let Some(record) = Retraction::of(&entry) else {
+        return Ok(None);
+    };
+    let key = key::retraction(no, &record.target(), &entry.header().author(), lsn);
+    topic.tables.retraction.remove(&key)?;
+    Ok(Some(record.target()))
+}
+
+/// Handles the target of a record that a revocation has removed. Other nodes may never have
+/// accepted that record, so the text counts as missing unless another one explains it (`RET-5`).
+pub(crate) fn undo(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Result<()> {
+    let no = topic.no;
+    let tables = &mut *topic.tables;
+    let Some(lsn) = tables.find(no, &target)? else {
+        return Ok(());
+    };
+    // In a topic with grants, a stub has its header.
+    let (header, _) = tables.header_at(no, lsn)?;
+    let others = signers(&tables.retraction, &tables.log, no, target)?;
+    if !tables.is_retracted_by(no, &[signer], &header)?
+        || tables.is_retracted_by(no, &others, &header)?
+    {
+        return Ok(());
+    }
+    let absent: Vec<u16> = match tables.stub_at(no, lsn)? {
+        Some(stub) => stub.gone.into_keys().collect(),
+        None => match tables.log.get(&key::log(no, lsn))? {
+            Some(row) => log::absent_items(row.value()),
+            None => Vec::new(),
+        },
+    };
+    missing_text::set(tables, no, lsn, &absent)
+}
+
+fn mark_unscrubbed(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+    // Replay could happen without the projections, and the record could contain the text.
+    topic.require_flush();
+    topic.tables.meta.insert(UNSCRUBBED, [].as_slice())?;
+    let flag = &topic.store.inner.retraction_flag;
+    flag.store(true, Ordering::SeqCst);
+    Ok(())
+}
+
+pub(crate) fn has_text(entry: &Entry) -> bool {
+    entry.items().iter().any(|item| item.bytes().is_some())
+}
+
+fn is_erased(entry: &Entry) -> bool {
+    let is_deleted = |item: &Item| item.reason() == Some(DropReason::Deleted);
+    entry.items().iter().all(is_deleted)
+}
+
+/// Every item gets the same reason, so that the result does not depend on what the sender held.
+fn without_items(entry: &Entry) -> Result<Verified<Entry>> {
+    let items = entry.items().iter();
+    let items = items.map(|item| item.gone(DropReason::Deleted)).collect();
+    let header = entry.header_bytes().clone();
+    log::trusted(WireEntry::from_parts(header, &entry.signature(), items))
+}
