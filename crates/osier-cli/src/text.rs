@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use osier::Kind;
+use osier::{Kind, internal::core::Retraction};
 use osier_api::{Entry, Event, Item, Message};
 
 use crate::output::{Output, Tone};
@@ -30,6 +30,7 @@ pub(crate) fn entry(out: Output, entry: &Entry) -> String {
     let time = out.paint(Tone::Faint, osier_api::time(entry.time_ms));
     let content = match &entry.items[..] {
         _ if is_control(entry) => "(control record: grant, revocation or space list)".to_owned(),
+        items if is_retraction(entry) => retraction(items),
         [] => String::new(),
         [only] => preview(only),
         [first, rest @ ..] => format!("{} (and {} more items)", preview(first), rest.len()),
@@ -39,6 +40,24 @@ pub(crate) fn entry(out: Output, entry: &Entry) -> String {
 
 pub(crate) fn is_control(entry: &Entry) -> bool {
     entry.kind == u64::from(Kind::CONTROL.get())
+}
+
+pub(crate) fn is_retraction(entry: &Entry) -> bool {
+    entry.kind == u64::from(Kind::RETRACTION.get())
+}
+
+/// The record only asks: the target's own line shows whether its text is gone.
+fn retraction(items: &[Item]) -> String {
+    let record = match items {
+        [only] => only
+            .bytes()
+            .and_then(|bytes| Retraction::parse(&bytes).ok()),
+        _ => None,
+    };
+    match record {
+        Some(record) => format!("(retraction of {})", record.target()),
+        None => "(unreadable retraction)".to_owned(),
+    }
 }
 
 pub(crate) fn is_moderation(entry: &Entry) -> bool {

@@ -21,7 +21,10 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
             bar.inc(1);
             if out.json {
                 out.json_line(&entry)?;
-            } else if !text::is_control(&entry) && !text::is_moderation(&entry) {
+            } else if !text::is_control(&entry)
+                && !text::is_moderation(&entry)
+                && !text::is_retraction(&entry)
+            {
                 for item in entry.items.iter().map(Item::bytes) {
                     let Some(mut line) = item else {
                         hidden += 1;

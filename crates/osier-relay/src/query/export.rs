@@ -2,7 +2,7 @@
 //! events remain until they are purged.
 
 use osier::{DropReason, Entry, Kind};
-use osier_nostr::read_item;
+use osier_nostr::{Seconds, read_item};
 use osier_nostr_db::{Admission, EventIndex};
 
 use crate::{clock::Clock, error::RelayError};
@@ -14,6 +14,31 @@ pub struct Exporter {
 }
 
 impl Exporter {
+    /// Like [`Self::hidden_items`], but only those that somebody has deleted or removed. It checks
+    /// no signature, since hiding a forgery does no harm.
+    pub fn deleted_items(
+        &self,
+        entry: &Entry,
+    ) -> Result<Vec<(usize, Option<DropReason>)>, RelayError> {
+        let mut deleted = Vec::new();
+        if entry.header().kind() != Kind::NOSTR {
+            return Ok(deleted);
+        }
+        let view = self.index.view()?;
+        for (index, item) in entry.items().iter().enumerate() {
+            let Some(event) = item.bytes().and_then(|bytes| read_item(bytes).ok()) else {
+                continue;
+            };
+            // The time decides only about expiry.
+            if let Admission::Hidden(why) = view.admit(&event.trust_stored(), Seconds::ZERO)?
+                && let reason @ Some(DropReason::Deleted | DropReason::Vanished) = why.drop_reason()
+            {
+                deleted.push((index, reason));
+            }
+        }
+        Ok(deleted)
+    }
+
     /// The items of an entry that no client would be shown: each one's index, and the reason unless
     /// the item is simply invalid. Blocks on the disk.
     pub fn hidden_items(

@@ -9,13 +9,13 @@ use axum::{
 };
 use bytes::Bytes;
 use osier::{CausalMark, Order, TimeMark, Topic};
-use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
-use tokio::{
-    sync::{RwLock, RwLockReadGuard},
-    task::block_in_place,
-};
+use osier_api::{Draft, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
+use tokio::sync::{RwLock, RwLockReadGuard};
 
-use super::{Body, Params, TopicParam, event};
+use super::{
+    Body, Params, TopicParam, event,
+    visible::{self, Hide},
+};
 use crate::http::{
     error::{ApiError, ApiResult, invalid},
     limit,
@@ -47,20 +47,13 @@ pub(crate) async fn page(
     let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
     let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
     let found = topic.page(order, limit).await?;
+    let hide = match page.visible {
+        Some(true) => Hide::Unserved,
+        Some(false) | None => Hide::Nothing,
+    };
     let mut entries = Vec::with_capacity(found.entries.len());
     for (at, entry) in &found.entries {
-        let mut shown = Entry::new(entry, *at);
-        if let (Some(true), Some(nostr)) = (page.visible, &shared.nostr) {
-            let hidden =
-                block_in_place(|| nostr.exporter.hidden_items(entry)).map_err(|error| {
-                    let hint = "run `osier check`";
-                    ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string(), hint)
-                })?;
-            for (index, reason) in hidden {
-                shown.items[index] = osier_api::Item::dropped(&entry.items()[index], reason);
-            }
-        }
-        entries.push(shown);
+        entries.push(visible::show_without(&shared, entry, *at, hide)?);
     }
     let next = match found.next {
         Order::Arrival { after } => after.to_string(),

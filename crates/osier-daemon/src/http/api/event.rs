@@ -11,10 +11,10 @@ use axum::{
     },
 };
 use futures_util::{Stream, StreamExt, stream::unfold};
-use osier::{Position, Topic};
-use osier_api::{Message, StreamQuery};
+use osier::{Position, Topic, Watch};
+use osier_api::{Event, Message, StreamQuery};
 
-use super::{Params, TopicParam};
+use super::{Params, TopicParam, visible};
 use crate::http::{
     error::{ApiError, ApiResult, invalid},
     limit,
@@ -40,16 +40,37 @@ pub(crate) async fn stream(
         .and_then(|value| value.to_str().ok());
     let from = position(&topic, last, &from).await?;
     let watch = topic.watch(from).await?;
-    let me = shared.osier.id();
-    let events = unfold((topic, watch), move |(topic, mut watch)| async move {
-        let event = watch.next().await?;
-        let at = watch.cursor();
-        let detail = watch.completion();
-        let message = Message::read(&topic, me, at, detail, &event).await;
+    let events = unfold(Some((shared.clone(), topic, watch)), |state| async move {
+        let (shared, topic, mut watch) = state?;
+        let message = next_message(&shared, &topic, &mut watch).await?;
+        let is_last = matches!(message.event, Event::Broken { .. });
         let event = sse::Event::default().id(&message.position);
-        Some((event.json_data(message), (topic, watch)))
+        let state = (!is_last).then_some((shared, topic, watch));
+        Some((event.json_data(message), state))
     });
     respond(&shared, events)
+}
+
+async fn next_message(shared: &Shared, topic: &Topic, watch: &mut Watch) -> Option<Message> {
+    let me = shared.osier.id();
+    let before = watch.cursor();
+    let event = watch.next().await?;
+    let mut message = Message::read(topic, me, watch.cursor(), watch.completion(), &event).await;
+    let (osier::Event::Entry { entry, .. }, Event::Entry { entry: shown, .. }) =
+        (&event, &mut message.event)
+    else {
+        return Some(message);
+    };
+    match visible::show(shared, entry, None) {
+        Ok(visible) => **shown = visible,
+        Err(osier::Error::Stopped) => return None,
+        // The entry is not delivered, so the client must resume before it.
+        Err(error) => {
+            let broken = osier::Event::Broken(error);
+            message = Message::read(topic, me, before, watch.completion(), &broken).await;
+        }
+    }
+    Some(message)
 }
 
 /// Serves `events` until the server shuts down.
