@@ -8,6 +8,7 @@ pub(crate) mod members;
 pub(crate) mod outage;
 pub(crate) mod replay;
 pub(crate) mod resume;
+pub(crate) mod retract;
 pub(crate) mod shared_history;
 pub(crate) mod situation;
 pub(crate) mod space;

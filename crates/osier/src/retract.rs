@@ -64,3 +64,6 @@ impl Topic {
         records.await?.first().copied().ok_or(Error::Stopped)
     }
 }
+
+#[cfg(test)]
+mod tests;

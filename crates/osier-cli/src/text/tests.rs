@@ -16,6 +16,16 @@ fn lines(events: &[Value]) -> String {
 }
 
 #[test]
+fn a_retraction_names_its_target() {
+    let target = osier::EntryHash::from_bytes([0xab; 32]);
+    let record = data_encoding::BASE64.encode(&Retraction::new(target).to_bytes());
+    let named = format!("(retraction of {})", "ab".repeat(32));
+    assert_eq!(retraction(&[Item::Base64(record)]), named);
+    let other = [Item::Text("text".to_owned())];
+    assert_eq!(retraction(&other), "(unreadable retraction)");
+}
+
+#[test]
 fn events_read_as_sentences() {
     let synced = json!({
         "type": "history_synced", "provider": ID, "session": ID, "still_pending": 0,
