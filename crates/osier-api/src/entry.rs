@@ -68,6 +68,11 @@ impl Item {
         let Some(bytes) = item.bytes() else {
             return Self::dropped(item, item.reason());
         };
+        Self::of_bytes(bytes)
+    }
+
+    /// Text if the bytes are UTF-8, and else base64.
+    pub fn of_bytes(bytes: &[u8]) -> Self {
         match str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
             Err(_) => Self::Base64(data_encoding::BASE64.encode(bytes)),

@@ -14,7 +14,9 @@ mod bucket;
 mod completion;
 mod control;
 mod entry;
+mod ephemeral;
 mod event;
+mod grant;
 mod import;
 mod link;
 mod mirror;
@@ -42,7 +44,9 @@ pub use self::{
     completion::*,
     control::*,
     entry::*,
+    ephemeral::*,
     event::*,
+    grant::*,
     import::*,
     link::*,
     mirror::*,

@@ -1,10 +1,10 @@
 //! Spaces: several topics as one.
 
-use osier::{SpaceCompletion, SpaceEvent, SpaceMember};
+use osier::{EntryPhase, Manifest, SpaceCompletion, SpaceEvent, SpaceMember};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
-use crate::{Badge, Hex, hex, wording};
+use crate::{Badge, Entry, Hex, Role, hex, wording};
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Spaces {
@@ -18,6 +18,18 @@ pub struct Space {
     pub id: Hex,
     /// Not unique.
     pub name: String,
+    /// The role in which this node joins its topics.
+    #[serde(default = "peer")]
+    #[schema(required)]
+    pub role: Role,
+    /// Whether the space's grants apply to its topics.
+    #[serde(default)]
+    #[schema(required)]
+    pub shares_grants: bool,
+    /// The listed topics that have another owner than the space. Its grants do not apply to them.
+    #[serde(default)]
+    #[schema(required)]
+    pub foreign_topics: Vec<Hex>,
     #[serde(flatten)]
     pub state: SpaceState,
     /// Grants read access to all its topics. Present only after creating or joining.
@@ -93,6 +105,32 @@ pub enum Shortfall {
 pub struct AddSpace {
     pub name: Option<String>,
     pub ticket: Option<String>,
+    /// With `ticket`: `archive`, `replay` or `peer`. When left out, a known space keeps its role, and
+    /// a new one gets `peer`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// Required to change an archive's role to `replay`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delete_history: Option<bool>,
+}
+
+/// Creates a topic in a space.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AddSpaceTopic {
+    /// No other topic of the space may have it.
+    pub name: String,
+    /// `open` (default) or `granted`.
+    pub writing: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct SpaceStreamQuery {
+    /// Also send each message that arrives from now on in any listed topic.
+    #[serde(default)]
+    #[param(required = false)]
+    pub messages: bool,
 }
 
 /// The list of a space after a change.
@@ -131,6 +169,14 @@ pub enum SpaceMessage {
         /// The topics waited for.
         waiting: Vec<Hex>,
     },
+    /// With `messages=true`: an entry of kind 0 or 1 has arrived in a listed topic.
+    Entry {
+        topic: Hex,
+        /// The topic's name.
+        name: String,
+        phase: EntryPhase,
+        entry: Entry,
+    },
     /// The stream cannot go on. Always last.
     Broken { error: String },
 }
@@ -165,18 +211,30 @@ pub enum WithdrawReason {
 }
 
 impl Space {
-    pub fn new(
-        space: &osier::Space,
-        state: &osier::SpaceState,
-        completion: &SpaceCompletion,
-    ) -> Self {
-        Self {
+    /// Takes a snapshot of a space.
+    pub async fn read(space: &osier::Space) -> osier::Result<Self> {
+        let (state, completion) = space.state_with_completion().await?;
+        let mut foreign_topics = Vec::new();
+        for listed in space.manifest()?.iter().flat_map(Manifest::topics) {
+            if listed.owner != space.control().owner() {
+                foreign_topics.push(hex(listed.ticket()?.topic()));
+            }
+        }
+        Ok(Self {
             id: hex(space.id()),
             name: space.name().to_owned(),
-            state: SpaceState::new(state, completion),
+            role: space.role()?.into(),
+            shares_grants: space.shares_grants()?,
+            foreign_topics,
+            state: SpaceState::new(&state, &completion),
             ticket: None,
-        }
+        })
     }
+}
+
+/// An older node joins every space as a peer.
+fn peer() -> Role {
+    Role::Peer
 }
 
 impl SpaceState {

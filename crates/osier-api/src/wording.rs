@@ -6,6 +6,7 @@
 pub(crate) mod completion;
 pub(crate) mod error;
 mod event;
+pub(crate) mod grant;
 mod network;
 pub(crate) mod provider;
 pub(crate) mod space;

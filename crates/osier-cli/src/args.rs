@@ -150,11 +150,11 @@ pub(crate) enum Command {
     /// Remove events from the relay, ban keys, kinds and addresses, and review reports
     #[command(subcommand)]
     Moderate(ModerateCommand),
-    /// Make every member trust a node, in a topic that this node owns
+    /// Let a node write, and make every member trust it, in a topic or space of this node
     Grant(GrantArgs),
-    /// Revoke a grant on every member
+    /// Revoke a grant on every member; the node can still read
     Revoke {
-        /// Topic of this node: name, id or id prefix
+        /// Topic or space of this node: name, id or id prefix
         topic: String,
         /// Node id, 64 hex digits
         node: String,

@@ -38,6 +38,9 @@ pub enum Control {
         /// `None` withdraws the bucket, also if a ticket names it.
         url: Option<String>,
     },
+    /// Says that this space shares its grants with its topics, and that the owner has copied all
+    /// those that precede this record (`ENT-230`).
+    GrantsShared,
 }
 
 /// The topics of a space. Each version replaces the whole list.
@@ -145,7 +148,7 @@ impl Control {
         match self {
             Self::Grant { node, .. } => Some((*node, WriteAccess::All)),
             Self::Revoke { node, last } => Some((*node, WriteAccess::UpTo(*last))),
-            Self::Space(_) | Self::Bucket { .. } => None,
+            Self::Space(_) | Self::Bucket { .. } | Self::GrantsShared => None,
         }
     }
 

@@ -23,7 +23,7 @@ pub fn for_error(error: &Error) -> String {
         Error::Node(NodeError::Command(CommandError::MayNotWrite(refusal))) => {
             let topic = refusal.topic.short();
             let node = refusal.node;
-            return format!("ask the owner to run `osier grant {topic} {node} --role peer`");
+            return format!("ask the owner to run `osier grant {topic} {node} --role writer`");
         }
         Error::Node(NodeError::Command(CommandError::Recovering)) => {
             "run the node and follow the next step in `osier status`; `osier publish --force` \
@@ -45,7 +45,7 @@ pub fn for_error(error: &Error) -> String {
         Error::NotOwner { .. } => "ask its owner, or use this node's own list: `osier trust add`",
         Error::NotItsEntry { .. } => "`osier log TOPIC --json` shows entries with their hashes",
         Error::Listed { .. } => {
-            "leave the space first (`osier topic leave SPACE`), or take the topic off its list at \
+            "leave the space first (`osier space leave SPACE`), or take the topic off its list at \
              its owner (`osier space rm SPACE TOPIC`)"
         }
         Error::NoSpace(_) => {

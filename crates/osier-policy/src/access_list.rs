@@ -12,6 +12,13 @@ use crate::{
 /// A record's position in the owner's chain. The later record wins.
 type Position = (Seq, EntryHash);
 
+/// What a grant or a revocation says of a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Access {
+    Granted(Standing),
+    Revoked,
+}
+
 /// Current grants, buckets and manifest (`ENT-208`). Pass in only the owner's records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessList {
@@ -52,6 +59,8 @@ impl AccessList {
                 keep_latest(&mut self.buckets, writer, position, url)
             }
             Control::Space(manifest) => self.set_manifest(position, manifest),
+            // Members apply the copies. Only the owner acts on this record.
+            Control::GrantsShared => false,
         }
     }
 
@@ -67,10 +76,17 @@ impl AccessList {
         newer
     }
 
-    /// The granted nodes, ordered by id (`ENT-208`).
+    /// The granted providers, ordered by id (`ENT-208`). A writer is not one (`ENT-232`).
     pub fn grants(&self) -> impl Iterator<Item = (NodeId, Standing)> + '_ {
         let standings = self.standings.iter();
-        standings.filter_map(|(node, (_, standing))| Some((*node, (*standing)?)))
+        let granted = standings.filter_map(|(node, (_, standing))| Some((*node, (*standing)?)));
+        granted.filter(|(_, standing)| *standing != Standing::WRITER)
+    }
+
+    /// The latest record about a node, if there is any.
+    pub fn access(&self, node: NodeId) -> Option<Access> {
+        let (_, standing) = self.standings.get(&node)?;
+        Some(standing.map_or(Access::Revoked, Access::Granted))
     }
 
     /// `Some(true)` if granted, `Some(false)` if revoked, `None` if never mentioned (`ENT-40`).
@@ -183,6 +199,25 @@ mod tests {
             other.extend(said.clone());
             assert_eq!(list(&other), expected);
         }
+    }
+
+    /// `ENT-232`.
+    #[test]
+    fn a_writer_may_write_and_is_no_provider() {
+        let node = secret(5).node_id();
+        let writer = Control::Grant {
+            node,
+            rank: u16::MAX,
+            role: Role::Peer,
+        };
+        let list = list(&[
+            (1, 1, grant(5, 10)),
+            (2, 2, writer),
+            (3, 3, grant(6, u16::MAX)),
+        ]);
+        assert_eq!(list.grant(node), Some(true));
+        let providers: Vec<NodeId> = list.grants().map(|(node, _)| node).collect();
+        assert_eq!(providers, [secret(6).node_id()]);
     }
 
     #[test]

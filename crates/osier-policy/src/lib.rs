@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | `facts`, `outcome` | the input |
 //! | `ledger` | the archives' checkpoints, and how much of each is held |
-//! | `trust`, `access_list` | which providers count |
+//! | `trust`, `access_list`, `space_grants` | which providers count |
 //! | `rule`, `self_check`, `candidate`, `fallback` | the completion rules |
 //! | `verdict`, `reason`, `space` | the result, for a topic or a group of topics |
 //! | `plan`, `deadline`, `backoff` | whom to ask, and when |
@@ -31,12 +31,13 @@ mod reason;
 mod rule;
 mod self_check;
 mod space;
+mod space_grants;
 #[cfg(test)]
 mod testing;
 mod trust;
 mod verdict;
 
-pub use access_list::AccessList;
+pub use access_list::{Access, AccessList};
 pub use backoff::{Backoff, start_jitter};
 pub use candidate::{confirming_archive, still_pending};
 pub use deadline::{
@@ -55,6 +56,7 @@ pub use space::{
     Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
     WithdrawReason, space_change, space_shortfalls, space_verdict,
 };
+pub use space_grants::SpaceGrants;
 pub use trust::{
     LocalTrust, Rank, RankTextInvalid, Standing, TrustList, TrustListFull, TrustSource,
 };

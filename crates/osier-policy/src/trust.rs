@@ -165,6 +165,13 @@ impl Standing {
         rank: Rank::DEFAULT,
         role: Role::Archive,
     };
+
+    /// A grant of this standing only lets a node write (`ENT-232`). A release that does not know
+    /// that reads it as the last peer to ask.
+    pub const WRITER: Self = Self {
+        rank: Rank::new(u16::MAX),
+        role: Role::Peer,
+    };
 }
 
 /// A provider's priority; lower is better.

@@ -48,7 +48,7 @@ pub use metric::{Figure, NodeMetrics};
 pub use net::{BucketContents, BucketSource, EntryStream};
 pub use problem::{Health, Problem, Problems};
 pub use topic::{
-    create_topic, is_space, keep_rule, mark_space, topic_record, topic_rule, topic_ticket,
-    trust_entry,
+    create_topic, is_space, keep_rule, mark_space, space_role, topic_record, topic_rule,
+    topic_ticket, trust_entry,
 };
 pub use watch::EventStream;

@@ -17,8 +17,13 @@ const DISTRUSTED: u32 = u32::MAX;
 /// Version prefix of a record's settings.
 const SETTINGS: &str = "1 ";
 
-/// Suffix that marks a space's control topic.
-const SPACE: &str = " space";
+/// The suffixes that mark a space's control topic, by the node's role in the space. Releases without
+/// such roles know only the first.
+const SPACE: [(Role, &str); 3] = [
+    (Role::Peer, " space"),
+    (Role::Archive, " space:archive"),
+    (Role::Replay, " space:replay"),
+];
 
 /// Builds the record for [`crate::Node::open`]. Ticket and rule are stored as text.
 pub fn topic_record(ticket: &Ticket, role: Role, retention: Retention, rule: Rule) -> TopicRecord {
@@ -26,19 +31,25 @@ pub fn topic_record(ticket: &Ticket, role: Role, retention: Retention, rule: Rul
         ticket: ticket.to_string().into_bytes(),
         role,
         retention,
-        policy: settings(rule, false),
+        policy: settings(rule, None),
     }
 }
 
 /// Marks a space's control topic, so that the node follows its manifest. The mark is local: the
 /// owner of a plain topic cannot make members join others.
-pub fn mark_space(record: &mut TopicRecord) -> Result<(), NodeError> {
-    record.policy = settings(topic_rule(record)?, true);
+pub fn mark_space(record: &mut TopicRecord, role: Role) -> Result<(), NodeError> {
+    record.policy = settings(topic_rule(record)?, Some(role));
     Ok(())
 }
 
 pub fn is_space(record: &TopicRecord) -> bool {
-    read_settings(record).is_some_and(|(_, space)| space)
+    space_role(record).is_some()
+}
+
+/// The role in which the node joins the listed topics. `None` unless the topic controls a space.
+pub fn space_role(record: &TopicRecord) -> Option<Role> {
+    let (_, role) = read_settings(record)?;
+    role
 }
 
 pub fn topic_rule(record: &TopicRecord) -> Result<Rule, NodeError> {
@@ -55,17 +66,22 @@ pub fn topic_ticket(record: &TopicRecord) -> Result<Ticket, NodeError> {
     text.parse().map_err(damaged)
 }
 
-fn settings(rule: Rule, space: bool) -> Vec<u8> {
-    let space = if space { SPACE } else { "" };
-    format!("{SETTINGS}{rule}{space}").into_bytes()
+fn settings(rule: Rule, space_role: Option<Role>) -> Vec<u8> {
+    let mark = SPACE.iter().find(|(role, _)| Some(*role) == space_role);
+    let suffix = mark.map_or("", |(_, suffix)| suffix);
+    format!("{SETTINGS}{rule}{suffix}").into_bytes()
 }
 
-/// Returns the rule, and whether the topic controls a space.
-fn read_settings(record: &TopicRecord) -> Option<(Rule, bool)> {
+/// Returns the rule, and the node's role in the space if the topic controls one.
+fn read_settings(record: &TopicRecord) -> Option<(Rule, Option<Role>)> {
     let text = std::str::from_utf8(&record.policy).ok()?;
     let text = text.strip_prefix(SETTINGS)?;
-    let rule = text.strip_suffix(SPACE);
-    Some((rule.unwrap_or(text).parse().ok()?, rule.is_some()))
+    for (role, suffix) in SPACE {
+        if let Some(rule) = text.strip_suffix(suffix) {
+            return Some((rule.parse().ok()?, Some(role)));
+        }
+    }
+    Some((text.parse().ok()?, None))
 }
 
 fn damaged(cause: impl std::fmt::Display) -> NodeError {
@@ -116,7 +132,7 @@ pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeEr
     let Some(mut record) = known else {
         return Ok(());
     };
-    record.policy = settings(rule, is_space(&record));
+    record.policy = settings(rule, space_role(&record));
     store
         .set_topic(topic, &record)
         .map_err(failed("saving a topic's rule"))
@@ -265,6 +281,19 @@ mod tests {
         assert_eq!(setup.trust, [(other, None)]);
         assert_eq!(setup.rule, Rule::StrictMajority);
         assert_eq!(setup.summary.set.count(), 3);
+    }
+
+    #[test]
+    fn a_space_keeps_its_role_beside_its_rule() {
+        let rule = Rule::FirstTrusted;
+        let mut record = topic_record(&ticket(), Role::Archive, Retention::All, rule);
+        assert_eq!(space_role(&record), None);
+        for role in [Role::Archive, Role::Replay, Role::Peer] {
+            mark_space(&mut record, role).unwrap();
+            assert_eq!(space_role(&record), Some(role));
+            assert_eq!(topic_rule(&record).unwrap(), rule);
+        }
+        assert_eq!(record.policy, b"1 first-trusted space");
     }
 
     #[test]

@@ -286,6 +286,7 @@ impl Builder {
             }
             buckets.start_uploads();
             buckets.start_offloading(osier.topic_changes());
+            osier.resume_grant_copies()?;
         }
         Ok(osier)
     }

@@ -159,7 +159,8 @@ pub use self::{
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{
-        IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceState, SpaceWatch,
+        GrantScope, IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceMessage,
+        SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
     },
     stream::Watch,
     topic::{Topic, TopicInfo, Trusted},

@@ -10,8 +10,8 @@ use futures_util::future::BoxFuture;
 use osier_bucket::service::{Buckets, Setup};
 use osier_core::{NodeId, Role, Ticket, TopicId, TopicSecret, Writing};
 use osier_runtime::{
-    Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, is_space,
-    mark_space, random_bytes, topic_rule,
+    Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, mark_space,
+    random_bytes, space_role, topic_rule,
 };
 use osier_store::{Store, TopicRecord};
 use parking_lot::Mutex;
@@ -24,6 +24,7 @@ use crate::{
     page::{self, blocking},
     record,
     resolve::LabelCache,
+    space::SpaceTasks,
     topic::Topic,
 };
 
@@ -53,8 +54,7 @@ pub(crate) struct Inner {
     pub(crate) labels: LabelCache,
     pub(crate) problems: Problems,
     checks: Mutex<Vec<IndexCheck>>,
-    /// Serialises the read-modify-write of space manifests.
-    pub(crate) manifest_lock: tokio::sync::Mutex<()>,
+    pub(crate) spaces: SpaceTasks,
     /// Striped by topic id. A topic must not be opened while its history is being removed.
     topic_locks: [tokio::sync::Mutex<()>; 32],
 }
@@ -63,7 +63,8 @@ pub(crate) struct Inner {
 pub(crate) struct JoinOptions {
     /// If `None`, a known topic keeps its role and a new one gets [`Role::Peer`].
     pub(crate) role: Option<Role>,
-    pub(crate) is_space: bool,
+    /// Makes the topic a space, whose listed topics get this role. If `None`, a known space stays one.
+    pub(crate) space_role: Option<Role>,
     /// The topic is being created, so no history exists elsewhere.
     pub(crate) is_new: bool,
 }
@@ -71,7 +72,7 @@ pub(crate) struct JoinOptions {
 impl JoinOptions {
     pub(crate) const CREATE: Self = Self {
         role: Some(Role::Archive),
-        is_space: false,
+        space_role: None,
         is_new: true,
     };
 }
@@ -115,7 +116,7 @@ impl Osier {
             labels: LabelCache::default(),
             problems,
             checks: Mutex::default(),
-            manifest_lock: tokio::sync::Mutex::default(),
+            spaces: SpaceTasks::default(),
             topic_locks: Default::default(),
         });
         Self { inner }
@@ -299,8 +300,8 @@ impl Osier {
         {
             record.retention = known.retention;
         }
-        if options.is_space || known.is_some_and(is_space) {
-            mark_space(&mut record)?;
+        if let Some(role) = options.space_role.or(known.and_then(space_role)) {
+            mark_space(&mut record, role)?;
         }
         Ok(record)
     }
@@ -339,6 +340,10 @@ impl Osier {
             let space = space.name().to_owned();
             return Err(Error::Listed { topic: id, space });
         }
+        self.remove_topic(id).await
+    }
+
+    pub(crate) async fn remove_topic(&self, id: TopicId) -> Result<()> {
         let inner = Arc::clone(&self.inner);
         // Spawned so that cancellation cannot leave the topic half removed.
         let leaving = async move {

@@ -1,8 +1,10 @@
 //! Control entries, which only a topic's owner writes: grants, revocations and space manifests.
 
+use std::slice;
+
 use bytes::Bytes;
 use osier_core::{Control, EntryHash, KeyCache, Kind, NodeId, Role, Seq, SignedEntry, Writing};
-use osier_policy::{AccessList, Rank};
+use osier_policy::{Access, AccessList, Rank, Standing};
 use osier_store::ControlRow;
 
 use crate::{
@@ -19,7 +21,8 @@ impl Topic {
     /// complete while the owner is away. Members ask nodes of a lower `rank` first.
     ///
     /// A grant does not change the role in which the node runs. An archive must also join with
-    /// [`Osier::join_as`](crate::Osier::join_as).
+    /// [`Osier::join_as`](crate::Osier::join_as). For a node that should only write, use
+    /// [`Topic::grant_writer`]. On a space's control topic, this is [`Space::grant`](crate::Space::grant).
     ///
     /// ```
     /// # #[tokio::main]
@@ -54,24 +57,57 @@ impl Topic {
     /// If this node does not own the topic, or the disk fails.
     pub async fn grant(&self, node: NodeId, rank: Rank, role: Role) -> Result<EntryHash> {
         let rank = rank.get();
-        self.publish_control(&Control::Grant { node, rank, role })
+        self.publish_access(Control::Grant { node, rank, role })
             .await
+    }
+
+    /// Lets a node write, without making it a provider that members trust or ask. It replaces an
+    /// earlier grant, and is the same as a grant of [`Role::Peer`] with the rank 65535.
+    ///
+    /// # Errors
+    /// As [`Topic::grant`].
+    pub async fn grant_writer(&self, node: NodeId) -> Result<EntryHash> {
+        let Standing { rank, role } = Standing::WRITER;
+        self.grant(node, rank, role).await
+    }
+
+    /// Whether a node has a grant in force, as a provider or as a writer.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn is_granted(&self, node: NodeId) -> Result<bool> {
+        Ok(self.access_list()?.grant(node) == Some(true))
     }
 
     /// Revokes a grant. In a granted topic, the node's entries that are held here stay valid.
     ///
+    /// The node can still read the topic, and in an open topic it can still write.
+    ///
     /// # Errors
     /// As [`Topic::grant`], or if the store cannot be read.
     pub async fn revoke(&self, node: NodeId) -> Result<EntryHash> {
+        let record = self.record_for(node, Access::Revoked).await?;
+        self.publish_access(record).await
+    }
+
+    /// The record that gives a node this access. A revocation keeps the entries that are held here.
+    pub(crate) async fn record_for(&self, node: NodeId, access: Access) -> Result<Control> {
+        if let Access::Granted(Standing { rank, role }) = access {
+            let rank = rank.get();
+            return Ok(Control::Grant { node, rank, role });
+        }
         let last = match self.ticket.writing() {
             Writing::Open => None,
             Writing::Granted => self.last_of(node, None).await?,
         };
-        self.publish_control(&Control::Revoke { node, last }).await
+        Ok(Control::Revoke { node, last })
     }
 
     /// Revokes a grant in a granted topic, and removes the node's entries after `last` (all for
     /// `None`) on every member. A later grant restores those that some node still has.
+    ///
+    /// On the control topic of a space that shares its grants, `None` removes the node's entries from
+    /// the space's granted topics.
     ///
     /// # Errors
     /// As [`Topic::revoke`], or if the entry is not held here or is not the node's.
@@ -83,7 +119,21 @@ impl Topic {
                 _ => return Err(Error::NotItsEntry { node, entry }),
             },
         };
-        self.publish_control(&Control::Revoke { node, last }).await
+        let hash = self.publish_access(Control::Revoke { node, last }).await?;
+        if last.is_none()
+            && let Some(space) = self.as_space()?
+        {
+            space.remove_entries_of(node).await?;
+        }
+        Ok(hash)
+    }
+
+    /// Publishes a grant or a revocation. A space passes it on to its topics.
+    async fn publish_access(&self, record: Control) -> Result<EntryHash> {
+        match self.as_space()? {
+            Some(space) => space.publish_access(record).await,
+            None => self.publish_control(&record).await,
+        }
     }
 
     pub(crate) async fn may_write(&self) -> Result<bool> {
@@ -92,7 +142,7 @@ impl Topic {
             return Ok(true);
         }
         let topic = self.clone();
-        blocking(move || Ok(topic.access_list()?.grant(me) == Some(true))).await
+        blocking(move || topic.is_granted(me)).await
     }
 
     /// Walks a node's chain back from `named`, or its head, to the first entry with a valid
@@ -127,16 +177,27 @@ impl Topic {
     }
 
     pub(crate) async fn publish_control(&self, control: &Control) -> Result<EntryHash> {
-        let me = self.inner.id();
-        if self.ticket.owner() != me {
-            return Err(Error::NotOwner {
-                topic: self.id(),
-                owner: self.ticket.owner(),
-            });
-        }
-        let items = vec![Bytes::from(control.to_bytes())];
-        let hashes = self.publish_entries(Kind::CONTROL, vec![items]).await?;
+        let hashes = self.publish_controls(slice::from_ref(control)).await?;
         hashes.first().copied().ok_or(Error::Stopped)
+    }
+
+    /// Writes the records atomically, one entry for each.
+    pub(crate) async fn publish_controls(&self, records: &[Control]) -> Result<Vec<EntryHash>> {
+        self.require_owner()?;
+        let entries = records
+            .iter()
+            .map(|record| vec![Bytes::from(record.to_bytes())]);
+        self.publish_entries(Kind::CONTROL, entries.collect()).await
+    }
+
+    pub(crate) fn require_owner(&self) -> Result<()> {
+        if self.ticket.owner() == self.inner.id() {
+            return Ok(());
+        }
+        Err(Error::NotOwner {
+            topic: self.id(),
+            owner: self.ticket.owner(),
+        })
     }
 
     pub(crate) fn access_list(&self) -> Result<AccessList> {

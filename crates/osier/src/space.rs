@@ -3,12 +3,21 @@
 //! A space is a control topic in which the owner lists topics. Members join every listed topic.
 
 mod completion;
+mod grants;
+mod membership;
+mod messages;
 mod watch;
 
+use std::{collections::BTreeMap, sync::Arc};
+
 pub use completion::{IncompleteTopic, SpaceCompletion};
-use osier_core::{Control, Manifest, Ticket, TopicId, Writing};
+pub use grants::GrantScope;
+pub use messages::{SpaceMessage, SpaceMessageWatch, SpaceUpdate};
+use osier_core::{Control, Manifest, Role, Ticket, TopicId, Writing};
 use osier_policy::{SpaceManifest, TopicHistory};
-use osier_runtime::is_space;
+use osier_runtime::{NodeError, is_space};
+use osier_status::CommandError;
+use tokio::task::AbortHandle;
 pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 
 use self::completion::{Observed, PENDING, history_in};
@@ -25,17 +34,20 @@ use crate::{
 /// join each listed topic while [`Space::watch`] or [`Space::follow`] runs. Call one of them again
 /// after a restart, for each of [`Osier::spaces`].
 ///
+/// The owner's grants ([`Space::grant`]) and a node's role ([`Osier::join_space_as`]) apply to all
+/// topics of the space, and [`Space::watch_messages`] follows them all in one stream.
+///
 /// ```
 /// # #[tokio::main]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// # let dir = tempfile::tempdir()?;
 /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
 /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
-/// use osier::SpaceEvent;
+/// use osier::{SpaceEvent, Writing};
 ///
 /// let space = node.create_space("our club").await?;
 /// for name in ["general", "random"] {
-///     space.add(&node.create_topic(name).await?).await?;
+///     space.create_topic(Writing::Open, name).await?;
 /// }
 ///
 /// let joined = member.join_space(&space.ticket()?).await?;
@@ -46,10 +58,8 @@ use crate::{
 ///         break;
 ///     }
 /// }
-/// for listed in joined.state().await?.topics {
-///     let topic = member.topic(listed.id)?;
-///     topic.publish(format!("hello, {}", listed.name)).await?;
-/// }
+/// let general = joined.topic("general").await?.expect("the list has arrived");
+/// general.publish("hello").await?;
 /// # node.shutdown().await;
 /// # member.shutdown().await;
 /// # Ok(())
@@ -61,38 +71,34 @@ pub struct Space {
     control: Topic,
 }
 
+/// What the spaces of one node have in common.
+#[derive(Debug, Default)]
+pub(crate) struct SpaceTasks {
+    /// Serialises an owner's changes of lists and grants. It is taken before `membership`.
+    ownership: tokio::sync::Mutex<()>,
+    /// Serialises joining listed topics, changing their role and leaving them.
+    membership: tokio::sync::Mutex<()>,
+    /// The task of [`Space::follow`], for each space.
+    followers: parking_lot::Mutex<BTreeMap<TopicId, AbortHandle>>,
+}
+
 impl Osier {
-    /// Creates an empty space that this node owns.
+    /// Creates an empty space that this node owns. It [shares its grants](Space::shares_grants).
     ///
     /// # Errors
     /// If the name is empty or longer than 128 bytes, or the store cannot be written.
     pub async fn create_space(&self, name: &str) -> Result<Space> {
         let ticket = self.new_ticket(Writing::Open, name)?;
         let options = JoinOptions {
-            is_space: true,
+            space_role: Some(Role::Peer),
             ..JoinOptions::CREATE
         };
         let control = self.join_with(&ticket, options).await?;
         let space = Space::new(self, control);
         let empty = Manifest::new(1, &[])?;
-        space
-            .control
-            .publish_control(&Control::Space(empty))
-            .await?;
+        let records = [Control::Space(empty), Control::GrantsShared];
+        space.control.publish_controls(&records).await?;
         Ok(space)
-    }
-
-    /// Joins a space. [`Space::follow`] and [`Space::watch`] join the topics that it lists.
-    ///
-    /// # Errors
-    /// If the store cannot be written.
-    pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
-        let options = JoinOptions {
-            is_space: true,
-            ..JoinOptions::default()
-        };
-        let control = self.join_with(ticket, options).await?;
-        Ok(Space::new(self, control))
     }
 
     /// All joined spaces, sorted by name.
@@ -101,12 +107,12 @@ impl Osier {
     /// If the store cannot be read.
     pub fn spaces(&self) -> Result<Vec<Space>> {
         let mut spaces = Vec::new();
-        for topic in self.topics()? {
-            let record = topic.inner.store()?.topic(topic.id())?;
-            if record.is_some_and(|record| is_space(&record)) {
-                spaces.push(Space::new(self, topic));
+        for (_, record) in self.inner.store()?.topics()? {
+            if is_space(&record) {
+                spaces.push(Space::new(self, Topic::new(&self.inner, &record)?));
             }
         }
+        spaces.sort_by(|a, b| (a.name(), a.id()).cmp(&(b.name(), b.id())));
         Ok(spaces)
     }
 
@@ -115,21 +121,33 @@ impl Osier {
     /// # Errors
     /// If the space is unknown or the store cannot be read.
     pub fn space(&self, id: TopicId) -> Result<Space> {
-        self.spaces()?
-            .into_iter()
-            .find(|space| space.id() == id)
-            .ok_or(Error::NoSpace(id))
+        match self.inner.store()?.topic(id)? {
+            Some(record) if is_space(&record) => {
+                Ok(Space::new(self, Topic::new(&self.inner, &record)?))
+            }
+            _ => Err(Error::NoSpace(id)),
+        }
     }
 
     pub(crate) fn listed_in(&self, topic: TopicId) -> Result<Option<Space>> {
         for space in self.spaces()? {
-            for listed in space.manifest()?.iter().flat_map(Manifest::topics) {
-                if listed.ticket()?.topic() == topic {
-                    return Ok(Some(space));
-                }
+            if space.listed()?.iter().any(|listed| listed.topic() == topic) {
+                return Ok(Some(space));
             }
         }
         Ok(None)
+    }
+}
+
+impl Topic {
+    /// The space that this topic controls, if it does.
+    pub(crate) fn as_space(&self) -> Result<Option<Space>> {
+        let inner = Arc::clone(&self.inner);
+        match (Osier { inner }).space(self.id()) {
+            Ok(space) => Ok(Some(space)),
+            Err(Error::NoSpace(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 }
 
@@ -154,7 +172,8 @@ impl Space {
         &self.control
     }
 
-    /// A ticket that lets its holder read the space and all its topics.
+    /// A ticket that lets its holder read the space and all its topics. It names this node and the
+    /// space's archives, so it also works while this node is away.
     ///
     /// # Errors
     /// As [`Topic::ticket`].
@@ -170,55 +189,121 @@ impl Space {
         Ok(self.control.access_list()?.manifest().cloned())
     }
 
-    /// Lists a topic, unless it is listed already. Returns the list's version.
+    /// The listed topics, as tickets without addresses.
+    fn listed(&self) -> Result<Vec<Ticket>> {
+        tickets_in(self.manifest()?.as_ref())
+    }
+
+    /// The listed topic of this name, which is joined if it is new. Of several, it is the first on the
+    /// list. `None` if there is none, or the list has not arrived yet.
     ///
     /// # Errors
-    /// If this node does not own the space, the list is full, or the disk fails.
-    pub async fn add(&self, topic: &Topic) -> Result<u64> {
-        let ticket = topic.ticket.clone();
-        self.change(move |topics| {
-            if topics.iter().all(|known| known.topic() != ticket.topic()) {
-                topics.push(ticket);
+    /// If the store cannot be read or written.
+    pub async fn topic(&self, name: &str) -> Result<Option<Topic>> {
+        match self.listed()?.iter().find(|listed| listed.name() == name) {
+            Some(listed) => Ok(Some(self.join_listed(listed).await?)),
+            None => Ok(None),
+        }
+    }
+
+    /// Creates a topic that this node owns, and lists it.
+    ///
+    /// # Errors
+    /// As [`Space::add`] and [`Osier::create_topic`], or if the space lists a topic of this name.
+    pub async fn create_topic(&self, writing: Writing, name: &str) -> Result<Topic> {
+        let ticket = self.node.new_ticket(writing, name)?;
+        self.as_owner(move |space| async move {
+            let name = ticket.name();
+            if space.listed()?.iter().any(|listed| listed.name() == name) {
+                let cause = format!("the space {:?} has a topic {name:?} already", space.name());
+                return Err(NodeError::Command(CommandError::Invalid(cause)).into());
             }
+            let topic = space.node.join_with(&ticket, JoinOptions::CREATE).await?;
+            if let Err(error) = space.list(&topic).await {
+                // Nobody knows of the topic, and a second attempt would make a namesake.
+                let _ = space.node.leave(topic.id()).await;
+                return Err(error);
+            }
+            Ok(topic)
         })
         .await
     }
 
-    /// Takes a topic off the list. Nodes that have joined it keep it.
+    /// Lists a topic, unless it is listed already. Returns the list's version.
+    ///
+    /// If the space shares its grants and this node owns the topic, the topic gets them first.
+    ///
+    /// # Errors
+    /// If this node does not own the space, the list is full, or the disk fails.
+    pub async fn add(&self, topic: &Topic) -> Result<u64> {
+        let topic = topic.clone();
+        self.as_owner(move |space| async move { space.list(&topic).await })
+            .await
+    }
+
+    /// Takes a topic off the list. Nodes that have joined it keep it, and it keeps its grants.
     ///
     /// # Errors
     /// As [`Space::add`].
     pub async fn remove(&self, topic: TopicId) -> Result<u64> {
-        self.change(move |topics| topics.retain(|known| known.topic() != topic))
-            .await
+        self.as_owner(move |space| async move {
+            let (version, next) =
+                space.edited(|topics| topics.retain(|known| known.topic() != topic))?;
+            space.publish_manifest(next).await?;
+            Ok(version)
+        })
+        .await
     }
 
-    async fn change(&self, edit: impl FnOnce(&mut Vec<Ticket>) + Send + 'static) -> Result<u64> {
-        let space = self.clone();
-        // Spawned so that cancellation cannot release the lock before the edit is durable.
+    /// Makes a change that only the owner may make, after all earlier ones have ended.
+    async fn as_owner<T, F>(&self, change: impl FnOnce(Self) -> F) -> Result<T>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
+    {
+        self.control.require_owner()?;
+        let node = self.node.clone();
+        let change = change(self.clone());
+        // Spawned so that cancellation cannot release the lock before the change is durable.
         let changing = async move {
-            let _guard = space.node.inner.manifest_lock.lock().await;
-            space.publish_edited(edit).await
+            let _guard = node.inner.spaces.ownership.lock().await;
+            change.await
         };
         tokio::spawn(changing).await.map_err(|_| Error::Stopped)?
     }
 
-    async fn publish_edited(&self, edit: impl FnOnce(&mut Vec<Ticket>)) -> Result<u64> {
+    async fn list(&self, topic: &Topic) -> Result<u64> {
+        let (version, next) = self.edited(|topics| {
+            if topics.iter().all(|known| known.topic() != topic.id()) {
+                topics.push(topic.ticket.clone());
+            }
+        })?;
+        // The grants come first, so that no member meets the topic without them (`ENT-231`).
+        self.share_grants_with(topic).await?;
+        self.publish_manifest(next).await?;
+        Ok(version)
+    }
+
+    /// The list's version after an edit, and the new list unless the edit changes nothing.
+    fn edited(&self, edit: impl FnOnce(&mut Vec<Ticket>)) -> Result<(u64, Option<Manifest>)> {
         let now = self.manifest()?;
-        let listed = now.as_ref().map_or(&[][..], Manifest::topics);
-        let mut topics = listed
-            .iter()
-            .map(|topic| topic.ticket().map_err(Error::from))
-            .collect::<Result<Vec<_>>>()?;
+        let mut topics = tickets_in(now.as_ref())?;
         let before = topics.len();
         edit(&mut topics);
         let version = now.as_ref().map_or(0, Manifest::version);
         if topics.len() == before && now.is_some() {
-            return Ok(version);
+            return Ok((version, None));
         }
-        let next = Manifest::new(version + 1, &topics)?;
-        self.control.publish_control(&Control::Space(next)).await?;
-        Ok(version + 1)
+        Ok((version + 1, Some(Manifest::new(version + 1, &topics)?)))
+    }
+
+    async fn publish_manifest(&self, manifest: Option<Manifest>) -> Result<()> {
+        if let Some(manifest) = manifest {
+            self.control
+                .publish_control(&Control::Space(manifest))
+                .await?;
+        }
+        Ok(())
     }
 
     /// Takes a snapshot of the space.
@@ -272,29 +357,20 @@ impl Space {
     /// As [`Space::watch`].
     pub async fn follow(&self) -> Result<()> {
         let watch = self.watch().await?;
-        tokio::spawn(watch.run());
+        let follower = tokio::spawn(watch.run()).abort_handle();
+        let mut followers = self.node.inner.spaces.followers.lock();
+        followers.retain(|_, follower| !follower.is_finished());
+        // Each follower watches every topic, and a topic has only so many watchers.
+        if let Some(earlier) = followers.insert(self.id(), follower) {
+            earlier.abort();
+        }
         Ok(())
     }
+}
 
-    /// Joins the listed topics that are new, using the space's bootstrap addresses and buckets.
-    async fn join_listed(&self, manifest: &Manifest) -> Result<Vec<Topic>> {
-        let mut topics = Vec::new();
-        for listed in manifest.topics() {
-            let mut ticket = listed.ticket()?;
-            let topic = match self.node.topic(ticket.topic()) {
-                Ok(known) => known,
-                Err(Error::UnknownTopic(_)) => {
-                    for (node, address) in self.control.ticket.bootstrap() {
-                        ticket = ticket.with_address(node, address);
-                    }
-                    self.node.join(&self.control.with_buckets(ticket)?).await?
-                }
-                Err(error) => return Err(error),
-            };
-            topics.push(topic);
-        }
-        Ok(topics)
-    }
+fn tickets_in(manifest: Option<&Manifest>) -> Result<Vec<Ticket>> {
+    let listed = manifest.into_iter().flat_map(Manifest::topics);
+    listed.map(|topic| Ok(topic.ticket()?)).collect()
 }
 
 async fn history_of(topic: &Topic) -> Result<TopicHistory> {

@@ -149,7 +149,7 @@ fn a_refused_writer_is_told_the_write_grant() {
     let writer = Node::start();
     writer.join(&owner.ok(&["topic", "new", "news", "--writing", "granted"]));
     let (_, error) = fails(&writer.data(), &["publish", "news", "hello"]);
-    assert_eq!(json(&owner.data(), &suggested(&error))["role"], "peer");
+    assert_eq!(json(&owner.data(), &suggested(&error))["role"], "writer");
     writer.until_status("news", |status| status["may_write"] == true);
     writer.ok(&["publish", "news", "hello"]);
 }

@@ -37,9 +37,123 @@ fn a_space_is_joined_whole_and_follows_its_list() {
     owner.new_topic("late");
     ok(&owner.data(), &["space", "add", "team", "late"]);
     owner.publish_lines("late", &["a line".to_owned()]);
-    joiner.until_status("team", |control| control["entries"] == 4);
+    joiner.until_status("team", |control| control["entries"] == 5);
     let told = ok(&joiner.data(), &watch);
     assert!(told.contains("\"topics\":3"), "{told}");
+}
+
+/// `ENT-231`, `ENT-232`: one grant makes an archive, and one a writer, of all channels and later ones.
+#[test]
+fn a_newcomer_joins_twenty_channels_through_an_archive_that_was_granted_once() {
+    let owner = Node::start();
+    let first_ticket = owner.ok(&["space", "new", "guild"]);
+    let new_channel = |n: usize| {
+        let name = format!("room-{n}");
+        let writing = ["open", "granted"][n % 2];
+        owner.ok(&["space", "topic", "guild", &name, "--writing", writing]);
+        owner.publish_lines(&name, &lines(&name, 3));
+    };
+    (0..18).for_each(new_channel);
+    let archive = Node::start();
+    archive.ok(&["space", "join", first_ticket.trim(), "--role", "archive"]);
+    let told = owner.ok(&["grant", "guild", &archive.id()]);
+    assert!(told.contains("holds in 18 topics"), "{told}");
+    let newcomer = Node::start();
+    owner.ok(&["grant", "guild", &newcomer.id(), "--role", "writer"]);
+    (18..20).for_each(new_channel);
+
+    let rooms: Vec<String> = (0..20).map(|n| format!("room-{n}")).collect();
+    until_complete(&archive, 20);
+    for topic in rooms.iter().map(String::as_str).chain(["guild"]) {
+        let held = owner.state(topic)["state_hash"].clone();
+        let state = archive.until_state(topic, |state| {
+            state["state_hash"] == held && is_complete(state)
+        });
+        assert_eq!(state["role"], "archive", "{topic}");
+    }
+    let ticket = owner.ok(&["space", "ticket", "guild"]);
+    owner.stop();
+
+    newcomer.ok(&["space", "join", ticket.trim()]);
+    until_complete(&newcomer, 20);
+    for room in &rooms {
+        let state = newcomer.state(room);
+        assert_eq!(state["synced"]["provider"], archive.id(), "{room}");
+        // Three messages and two grants.
+        assert_eq!(state["entries"], 5, "{room}");
+        assert_eq!(state["role"], "peer", "{room}");
+    }
+    for room in ["room-1", "room-19"] {
+        newcomer.publish_lines(room, &lines("hello", 1));
+        archive.until_state(room, |state| state["entries"] == 6);
+        let trusted = archive.ok(&["trust", "ls", room]);
+        assert!(!trusted.contains(&newcomer.id()), "{trusted}");
+    }
+}
+
+fn until_complete(node: &Node, topics: usize) {
+    until_space(node, |space| {
+        space["complete"] == true && space["topics"].as_array().map(Vec::len) == Some(topics)
+    });
+}
+
+/// `ENT-231`: each command opens the store of an owner that is not running.
+#[test]
+fn a_stopped_owner_grants_revokes_and_leaves_a_whole_space() {
+    let folder = Folder::new();
+    let data = folder.path();
+    let member = "ab".repeat(32);
+    ok(&data, &["space", "new", "guild"]);
+    ok(&data, &["space", "topic", "guild", "chat"]);
+    for name in ["news", "staff"] {
+        ok(
+            &data,
+            &["space", "topic", "guild", name, "--writing", "granted"],
+        );
+    }
+    let (code, words) = fails(&data, &["space", "topic", "guild", "news"]);
+    assert_eq!(code, 2, "{words}");
+    assert!(words.contains("already"), "{words}");
+    let stranger = Folder::new();
+    let theirs = ok(&stranger.path(), &["topic", "new", "theirs"]);
+    ok(&data, &["topic", "join", theirs.trim()]);
+    ok(&data, &["space", "add", "guild", "theirs"]);
+    let shown = ok(&data, &["space", "show", "guild"]);
+    assert!(
+        shown.contains(r#""theirs", where another owner"#),
+        "{shown}"
+    );
+
+    let told = ok(&data, &["revoke", "chat", &"cd".repeat(32)]);
+    assert!(
+        told.contains("had no grant") && told.contains("still write"),
+        "{told}"
+    );
+    ok(&data, &["grant", "guild", &member]);
+    assert!(ok(&data, &["trust", "ls", "news"]).contains(&member));
+    ok(&data, &["grant", "staff", &member, "--role", "peer"]);
+    let told = ok(&data, &["revoke", "guild", &member]);
+    for words in [
+        "holds in 2 topics",
+        r#"not hold in "staff", where the node has a grant"#,
+        r#"not hold in "theirs", where another owner"#,
+        r#"cannot write in "news"."#,
+        r#"still write in "chat", "theirs""#,
+        "still read every topic",
+    ] {
+        assert!(told.contains(words), "{words}: {told}");
+    }
+    assert!(!ok(&data, &["trust", "ls", "news"]).contains(&member));
+    assert!(ok(&data, &["trust", "ls", "staff"]).contains(&member));
+
+    let ticket = ok(&data, &["space", "ticket", "guild"]);
+    let to_replay = ["space", "join", ticket.trim(), "--role", "replay"];
+    for command in [&to_replay[..], &["space", "leave", "guild"]] {
+        let (_, words) = fails(&data, command);
+        assert!(words.contains("--delete-history"), "{words}");
+    }
+    ok(&data, &["space", "leave", "guild", "--delete-history"]);
+    assert_eq!(ok(&data, &["topic", "ls"]), "");
 }
 
 /// Of "complete", situation 8: one topic of a space has only a floor, and another has failed.
@@ -84,7 +198,7 @@ fn a_space_names_the_topics_that_are_not_complete() {
     let _owner = Node::start_in(owner);
     let space = until_space(&joiner, |space| space["complete"] == true);
     assert_eq!(space["incomplete"], json!([]));
-    assert_eq!(joiner.status("general")["entries"], 101);
+    assert_eq!(joiner.status("general")["entries"], 102);
     let told = joiner.ok(&["space", "watch", "guild", "--until-synced"]);
     assert!(told.contains("All topics are synced"), "{told}");
 }

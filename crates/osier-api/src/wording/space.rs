@@ -95,6 +95,9 @@ impl fmt::Display for SpaceMessage {
                 WithdrawReason::TopicsBehind => "SpaceWithdrawn: topics are catching up",
                 WithdrawReason::ControlBehind => "SpaceWithdrawn: the list may have changed",
             }),
+            Self::Entry { name, entry, .. } => {
+                write!(f, "a message of {} in {name:?}", entry.author.short())
+            }
             Self::Broken { error } => f.write_str(error),
         }
     }

@@ -14,10 +14,28 @@ pub(crate) enum SpaceCommand {
         /// The space's ticket; it may be wrapped over several lines
         #[arg(required = true)]
         ticket: Vec<String>,
+        /// What this node keeps of every topic: everything (archive, peer) or the newest entries
+        /// (replay) [default: as before, or peer for a space that is new here]
+        #[arg(long, value_parser = ["archive", "replay", "peer"])]
+        role: Option<String>,
+        /// Confirm that `--role replay` may delete the older entries of an archive
+        #[arg(long)]
+        delete_history: bool,
     },
     /// List the spaces of this node
     Ls,
-    /// Add a topic to a space of this node, for everybody in it
+    /// Create a topic in a space of this node
+    Topic {
+        /// Space: name, id or id prefix
+        space: String,
+        /// Display name, which no other topic of the space may have
+        name: String,
+        /// Who may write: open (whoever has the ticket) or granted (this node, and nodes that it
+        /// grants); it cannot be changed later
+        #[arg(long, value_name = "WHO", default_value_t)]
+        writing: osier::Writing,
+    },
+    /// Add an existing topic to a space of this node, for everybody in it
     Add {
         /// Space: name, id or id prefix
         space: String,
@@ -41,6 +59,19 @@ pub(crate) enum SpaceCommand {
         /// Space: name, id or id prefix
         space: String,
     },
+    /// Make the grants of a space from an earlier release apply to its topics
+    ShareGrants {
+        /// Space: name, id or id prefix
+        space: String,
+    },
+    /// Leave a space and its topics, and delete their history from this node
+    Leave {
+        /// Space: name, id or id prefix
+        space: String,
+        /// Required if this node archives any of them, since there may be no other copy
+        #[arg(long)]
+        delete_history: bool,
+    },
     /// Follow a space's sync state
     Watch {
         /// Space: name, id or id prefix
@@ -53,15 +84,15 @@ pub(crate) enum SpaceCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct GrantArgs {
-    /// Topic of this node: name, id or id prefix
+    /// Topic or space of this node: name, id or id prefix
     pub(crate) topic: String,
     /// Node id, 64 hex digits
     pub(crate) node: String,
-    /// Providers with a lower rank are asked first
-    #[arg(long, default_value_t = 100)]
-    pub(crate) rank: u16,
-    /// The role in which the node is trusted
-    #[arg(long, default_value = "archive", value_parser = ["archive", "replay", "peer"])]
+    /// Providers with a lower rank are asked first [default: 100]
+    #[arg(long)]
+    pub(crate) rank: Option<u16>,
+    /// The role in which the node is trusted; a writer may write, and is not trusted
+    #[arg(long, default_value = "archive", value_parser = ["archive", "replay", "peer", "writer"])]
     pub(crate) role: String,
     /// Where members can read the history that the node archives
     #[arg(long, value_name = "URL")]

@@ -2,8 +2,10 @@
 
 use std::fmt::Display;
 
+use osier::Writing;
 use osier_api::{
-    AddSpace, IncompleteTopic, Space, SpaceMessage, SpaceState, SpaceVerdict, SpaceVersion, Spaces,
+    AddSpace, AddSpaceTopic, IncompleteTopic, Left, Space, SpaceMessage, SpaceStanding, SpaceState,
+    SpaceVerdict, SpaceVersion, Spaces, Topic,
 };
 
 use super::{Context, topic, watch};
@@ -21,11 +23,38 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
     let out = context.out;
     match command {
         SpaceCommand::New { name } => new(context, name),
-        SpaceCommand::Join { ticket } => join(context, ticket.concat()),
+        SpaceCommand::Join {
+            ticket,
+            role,
+            delete_history,
+        } => {
+            let request = AddSpace {
+                name: None,
+                ticket: Some(ticket.concat()),
+                role,
+                delete_history: delete_history.then_some(true),
+            };
+            join(context, &request)
+        }
+        SpaceCommand::Topic {
+            space,
+            name,
+            writing,
+        } => new_topic(context, &space, name, writing),
+        SpaceCommand::ShareGrants { space } => share_grants(context, &space),
+        SpaceCommand::Leave {
+            space,
+            delete_history,
+        } => leave(context, &space, delete_history),
         SpaceCommand::Ls => list(out, &context.connect()?.get("/v1/spaces")?),
         SpaceCommand::Add { space, topic } => {
-            let version = context.connect()?.put(&member_path(&space, &topic), &())?;
-            show_change(out, &version, &format!("{topic} is in {space}"))
+            let node = context.connect()?;
+            let version = node.put(&member_path(&space, &topic), &())?;
+            show_change(out, &version, &format!("{topic} is in {space}"))?;
+            if let Some(limit) = limit_of_grants(&node.get(&path(&space))?) {
+                out.note(limit);
+            }
+            Ok(())
         }
         SpaceCommand::Rm { space, topic } => {
             let version = context.connect()?.delete(&member_path(&space, &topic))?;
@@ -73,7 +102,7 @@ fn new(context: &Context, name: String) -> Result {
     let out = context.out;
     let request = AddSpace {
         name: Some(name),
-        ticket: None,
+        ..AddSpace::default()
     };
     let space: Space = node.post("/v1/spaces", &request)?;
     out.note(format!("made space {}; its ticket:", title(&space)));
@@ -82,19 +111,69 @@ fn new(context: &Context, name: String) -> Result {
     Ok(())
 }
 
-fn join(context: &Context, ticket: String) -> Result {
+fn join(context: &Context, request: &AddSpace) -> Result {
     let node = context.connect_or_create()?;
     let out = context.out;
-    let request = AddSpace {
-        name: None,
-        ticket: Some(ticket),
-    };
-    let space: Space = node.post("/v1/spaces", &request)?;
-    out.print(&space, format!("joined space {}", title(&space)))?;
+    let space: Space = node.post("/v1/spaces", request)?;
+    let text = format!("joined space {} as {}", title(&space), space.role);
+    out.print(&space, text)?;
     if !node.is_running() {
         out.note(format!("it syncs once {} runs", context.run_command()));
     }
     Ok(())
+}
+
+fn new_topic(context: &Context, space: &str, name: String, writing: Writing) -> Result {
+    let writing = Some(writing.to_string());
+    let request = AddSpaceTopic { name, writing };
+    let topic: Topic = context
+        .connect()?
+        .post(&(path(space) + "/topics"), &request)?;
+    let name = one_line(&topic.name);
+    let text = format!("made topic {name} ({}) in {space}", topic.id.short());
+    context.out.print(&topic, text)
+}
+
+fn share_grants(context: &Context, space: &str) -> Result {
+    let space: Space = context
+        .connect()?
+        .post(&(path(space) + "/share-grants"), &())?;
+    let text = format!("the grants of {} apply to its topics", title(&space));
+    context.out.print(&space, text)?;
+    if let Some(limit) = limit_of_grants(&space) {
+        context.out.note(limit);
+    }
+    Ok(())
+}
+
+fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
+    let path = format!("{}?delete_history={delete_history}", path(space));
+    let left: Left = context.connect()?.delete(&path)?;
+    let name = one_line(&left.name);
+    let text = format!(
+        "left space {name}, and each of its topics that no other space lists; their history is gone from this node"
+    );
+    context.out.print(&left, text)
+}
+
+/// Says to which topics the space's grants do not apply, if there are any.
+fn limit_of_grants(space: &Space) -> Option<String> {
+    // Until the control topic has synced, this node may just not know that the grants are shared.
+    if !space.shares_grants && space.state.control == SpaceStanding::Synced {
+        let limit = "The space's grants do not apply to its topics until its owner runs \
+                     `osier space share-grants`.";
+        return Some(limit.to_owned());
+    }
+    let topics = space.state.topics.iter();
+    let foreign = topics.filter(|topic| space.foreign_topics.contains(&topic.id));
+    let names: Vec<String> = foreign.map(|topic| format!("{:?}", topic.name)).collect();
+    if names.is_empty() {
+        return None;
+    }
+    let names = one_line(&names.join(", "));
+    Some(format!(
+        "The space's grants do not apply to {names}, where another owner decides."
+    ))
 }
 
 fn show_change(out: Output, new: &SpaceVersion, change: &str) -> Result {
@@ -131,6 +210,8 @@ fn show(out: Output, space: &Space) -> Result {
         state.control
     )];
     lines.push(one_line(&state.text));
+    lines.push(format!("This node's role is {}.", space.role));
+    lines.extend(limit_of_grants(space));
     if !state.topics.is_empty() {
         let rows = state.topics.iter().map(|topic| {
             let shortfall = state.incomplete.iter().find(|other| other.id == topic.id);

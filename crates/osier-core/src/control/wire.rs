@@ -35,6 +35,7 @@ pub(super) enum Record {
         writer: NodeId,
         url: Option<String>,
     },
+    GrantsShared,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -64,6 +65,7 @@ impl From<Control> for Record {
                 head,
             },
             Control::Bucket { writer, url } => Self::Bucket { writer, url },
+            Control::GrantsShared => Self::GrantsShared,
             Control::Space(Manifest { version, topics }) => {
                 let all_open = topics.iter().all(|topic| topic.writing == Writing::Open);
                 if !all_open {
@@ -98,6 +100,7 @@ impl TryFrom<Record> for Control {
                 Self::Revoke { node, last }
             }
             Record::Bucket { writer, url } => Self::Bucket { writer, url },
+            Record::GrantsShared => Self::GrantsShared,
             Record::Space(List { version, topics }) => {
                 let any = |topic: OpenTopic| SpaceTopic {
                     owner: topic.owner,

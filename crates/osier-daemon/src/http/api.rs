@@ -3,8 +3,10 @@
 mod bucket;
 mod control;
 mod entry;
+mod ephemeral;
 mod event;
 mod extract;
+mod grant;
 mod health;
 mod link;
 mod moderation;
@@ -69,9 +71,14 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(moderation::reports))
         .routes(routes!(trust::list))
         .routes(routes!(trust::add, trust::show, trust::remove))
-        .routes(routes!(trust::grant, trust::revoke))
+        .routes(routes!(grant::grant, grant::revoke))
+        .routes(routes!(grant::grant_in_space, grant::revoke_in_space))
+        .routes(routes!(ephemeral::send, ephemeral::stream))
         .routes(routes!(space::list, space::add))
-        .routes(routes!(space::show))
+        .routes(routes!(space::show, space::leave))
+        .routes(routes!(space::ticket))
+        .routes(routes!(space::share_grants))
+        .routes(routes!(space::create_topic))
         .routes(routes!(space::put, space::remove))
         .routes(routes!(space::stream))
         .routes(routes!(provider::providers))

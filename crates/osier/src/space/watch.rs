@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use osier_core::{Kind, TopicId};
+use osier_core::{Control, Kind, TopicId};
 use osier_policy::{
     Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
     WithdrawReason, space_change, space_verdict,
@@ -16,18 +16,24 @@ use osier_status::SyncEvent;
 use tokio::{sync::mpsc, task::JoinSet, time::sleep};
 
 use super::{
-    Space, SpaceCompletion,
+    Space, SpaceCompletion, SpaceMessage, SpaceUpdate,
     completion::{Observed, PENDING, history_in, history_when},
+    tickets_in,
 };
 use crate::{
+    cursor::Cursor,
     error::{Error, Result},
     event::Event,
+    position::Position,
     stream::Watch,
     topic::Topic,
 };
 
-/// Queued changes of all topics. When it is full, the topics' streams wait and lose nothing.
-const CHANGES_WAITING_MAX: usize = 256;
+/// Queued changes of all topics, each of which may be a message of 1 MiB. When it is full, the topics'
+/// streams wait and lose nothing.
+const CHANGES_WAITING_MAX: usize = 32;
+
+const FAILED: TopicHistory = TopicHistory::Incomplete(Shortfall::Failed);
 
 /// Delay before retrying a topic that is being reopened.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -101,7 +107,8 @@ pub struct SpaceMember {
 #[derive(Debug)]
 enum Change {
     History(TopicId, TopicHistory),
-    ControlEntry,
+    Manifest,
+    Message(Box<SpaceMessage>),
     Broken(Error),
 }
 
@@ -111,10 +118,15 @@ pub struct SpaceWatch {
     space: Space,
     changes: mpsc::Receiver<Change>,
     sender: mpsc::Sender<Change>,
-    /// Each task returns its topic's id when the topic needs a new stream.
-    streams: JoinSet<TopicId>,
+    /// Each task returns its topic's id when the topic needs a new stream, and how far it has read.
+    streams: JoinSet<(TopicId, Option<Cursor>)>,
     followed: BTreeSet<TopicId>,
+    has_messages: bool,
+    /// Where each topic's next stream of messages begins. For one that is missing, at its start.
+    cursors: BTreeMap<TopicId, Cursor>,
     observed: Observed,
+    /// Whether `observed` may differ from what was reported. A message does not change it.
+    is_report_due: bool,
     reported: Option<SpaceState>,
     completion: SpaceCompletion,
     waiting: Option<SpaceEvent>,
@@ -127,62 +139,98 @@ impl Space {
     /// # Errors
     /// If the node is offline, or there are too many watchers.
     pub async fn watch(&self) -> Result<SpaceWatch> {
-        let (sender, changes) = mpsc::channel(CHANGES_WAITING_MAX);
-        let mut watch = SpaceWatch {
-            space: self.clone(),
-            changes,
-            sender,
-            streams: JoinSet::new(),
-            followed: BTreeSet::new(),
-            observed: Observed::default(),
-            reported: None,
-            completion: Observed::default().completion(self),
-            waiting: None,
-            broken: false,
-        };
-        let control = watch.watch_control().await?;
-        watch.follow(&self.control, control);
-        Ok(watch)
+        SpaceWatch::start(self, false).await
     }
 }
 
 impl SpaceWatch {
+    pub(super) async fn start(space: &Space, has_messages: bool) -> Result<Self> {
+        let (sender, changes) = mpsc::channel(CHANGES_WAITING_MAX);
+        let mut watch = Self {
+            space: space.clone(),
+            changes,
+            sender,
+            streams: JoinSet::new(),
+            followed: BTreeSet::new(),
+            has_messages,
+            cursors: BTreeMap::new(),
+            observed: Observed::default(),
+            is_report_due: true,
+            reported: None,
+            completion: Observed::default().completion(space),
+            waiting: None,
+            broken: false,
+        };
+        if has_messages {
+            for topic in space.joined_topics()? {
+                let end = topic.cursor(topic.before_last(0).await?).await?;
+                watch.cursors.insert(topic.id(), end);
+            }
+        }
+        let control = watch.watch_control().await?;
+        watch.follow(&space.control, control);
+        Ok(watch)
+    }
+
     /// The next event; none when the space was left or the node was shut down.
     pub async fn next(&mut self) -> Option<SpaceEvent> {
+        loop {
+            if let SpaceUpdate::Event(event) = self.next_update().await? {
+                return Some(event);
+            }
+        }
+    }
+
+    pub(super) async fn next_update(&mut self) -> Option<SpaceUpdate> {
         loop {
             if self.broken {
                 return None;
             }
-            if let Some(event) = self.waiting.take() {
-                return Some(event);
-            }
-            let state = self.observed.state(&self.space);
-            let completion = self.observed.completion(&self.space);
-            if self.reported.as_ref() != Some(&state) || self.completion != completion {
-                return Some(self.report(&state, completion));
+            if let Some(event) = self.due_event() {
+                return Some(SpaceUpdate::Event(event));
             }
             // This end of the channel is kept, so it does not close by itself.
-            let change = tokio::select! {
-                change = self.changes.recv() => change?,
+            let taken = tokio::select! {
+                change = self.changes.recv() => self.take(change?).await,
                 Some(ended) = self.streams.join_next(), if !self.streams.is_empty() => {
-                    if let Ok(id) = ended
-                        && let Err(error) = self.follow_again(id).await
-                    {
-                        self.broken = true;
-                        let is_stopped = matches!(error, Error::Stopped);
-                        return (!is_stopped).then_some(SpaceEvent::Broken(error));
+                    let mut followed = Ok(None);
+                    if let Ok((id, cursor)) = ended {
+                        followed = self.follow_again(id, cursor).await.map(|()| None);
                     }
-                    if self.streams.is_empty() {
+                    if followed.is_ok() && self.streams.is_empty() {
                         return None;
                     }
-                    continue;
+                    followed
                 }
             };
-            if let Err(error) = self.take(change).await {
-                self.broken = true;
-                return Some(SpaceEvent::Broken(error));
+            match taken {
+                Ok(Some(message)) => return Some(SpaceUpdate::Message(message)),
+                Ok(None) => {}
+                Err(error) => {
+                    self.broken = true;
+                    // Whatever was under way fails when the space is left, or the node stops.
+                    let known = self.space.node.topic(self.space.id());
+                    let is_over = matches!(error, Error::Stopped)
+                        || matches!(known, Err(Error::UnknownTopic(_) | Error::Stopped));
+                    return (!is_over).then_some(SpaceUpdate::Event(SpaceEvent::Broken(error)));
+                }
             }
         }
+    }
+
+    fn due_event(&mut self) -> Option<SpaceEvent> {
+        if let Some(event) = self.waiting.take() {
+            return Some(event);
+        }
+        if !std::mem::take(&mut self.is_report_due) {
+            return None;
+        }
+        let state = self.observed.state(&self.space);
+        let completion = self.observed.completion(&self.space);
+        if self.reported.as_ref() == Some(&state) && self.completion == completion {
+            return None;
+        }
+        Some(self.report(&state, completion))
     }
 
     /// Whether the space was complete at the last event.
@@ -237,17 +285,40 @@ impl SpaceWatch {
         SpaceEvent::State(state.clone())
     }
 
-    async fn take(&mut self, change: Change) -> Result<()> {
+    /// Applies a change, or returns the message that it carries.
+    async fn take(&mut self, change: Change) -> Result<Option<Box<SpaceMessage>>> {
         match change {
             Change::History(id, history) => {
+                self.is_report_due = true;
                 self.observed.histories.insert(id, history);
-                // A state can precede the entries that it counts.
                 if id == self.space.id() {
+                    // A state can precede the entries that it counts.
                     self.read_manifest().await?;
+                    self.help_failed_topics().await?;
+                } else if history == FAILED && self.is_listed(id) {
+                    self.space.introduce_archives(id).await?;
                 }
             }
-            Change::ControlEntry => self.read_manifest().await?,
+            Change::Manifest => self.read_manifest().await?,
+            Change::Message(message) => {
+                return Ok(self.is_listed(message.topic.id()).then_some(message));
+            }
             Change::Broken(error) => return Err(error),
+        }
+        Ok(None)
+    }
+
+    fn is_listed(&self, id: TopicId) -> bool {
+        let manifest = self.observed.manifest.as_ref();
+        manifest.is_some_and(|manifest| manifest.topics.contains(&id))
+    }
+
+    /// The control topic may have found an archive since these topics were joined.
+    async fn help_failed_topics(&mut self) -> Result<()> {
+        for (&id, &history) in &self.observed.histories {
+            if history == FAILED && self.is_listed(id) {
+                self.space.introduce_archives(id).await?;
+            }
         }
         Ok(())
     }
@@ -257,7 +328,11 @@ impl SpaceWatch {
         let Some(manifest) = self.space.manifest()? else {
             return Ok(());
         };
-        let topics = self.space.join_listed(&manifest).await?;
+        let mut topics = Vec::new();
+        for listed in tickets_in(Some(&manifest))? {
+            topics.push(self.space.join_listed(&listed).await?);
+        }
+        self.is_report_due = true;
         self.observed.manifest = Some(SpaceManifest {
             version: manifest.version(),
             topics: topics.iter().map(Topic::id).collect(),
@@ -267,7 +342,7 @@ impl SpaceWatch {
                 .names
                 .insert(topic.id(), topic.name().to_owned());
             if !self.followed.contains(&topic.id()) {
-                let watch = topic.watch_events().await;
+                let watch = self.watch_listed(&topic).await;
                 self.follow_once_open(&topic, watch);
             }
         }
@@ -275,12 +350,17 @@ impl SpaceWatch {
     }
 
     /// Handles the end of a topic's stream: it was left or reopened, or the node stopped.
-    async fn follow_again(&mut self, id: TopicId) -> Result<()> {
+    async fn follow_again(&mut self, id: TopicId, cursor: Option<Cursor>) -> Result<()> {
+        self.is_report_due = true;
         self.followed.remove(&id);
+        if let Some(cursor) = cursor {
+            self.cursors.insert(id, cursor);
+        }
         let topic = match self.space.node.topic(id) {
             Ok(topic) => topic,
             Err(Error::UnknownTopic(_)) => {
                 self.observed.histories.remove(&id);
+                self.cursors.remove(&id);
                 if id == self.space.id() {
                     self.streams.abort_all();
                 }
@@ -291,10 +371,25 @@ impl SpaceWatch {
         let watch = if id == self.space.id() {
             self.watch_control().await
         } else {
-            topic.watch_events().await
+            self.watch_listed(&topic).await
         };
         self.follow_once_open(&topic, watch);
         Ok(())
+    }
+
+    async fn watch_listed(&mut self, topic: &Topic) -> Result<Watch> {
+        if !self.has_messages {
+            return topic.watch_events().await;
+        }
+        let mut from = Position::START;
+        if let Some(&cursor) = self.cursors.get(&topic.id()) {
+            match topic.resume(cursor).await {
+                Ok(position) => from = position,
+                Err(error) if error.must_start_over() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        topic.watch(from).await
     }
 
     /// Follows a topic, or retries later if it is being left or reopened.
@@ -306,7 +401,7 @@ impl SpaceWatch {
             self.observed.histories.remove(&id);
             self.streams.spawn(async move {
                 sleep(RETRY_DELAY).await;
-                id
+                (id, None)
             });
         }
     }
@@ -321,28 +416,42 @@ impl SpaceWatch {
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {
         let id = topic.id();
+        let topic = topic.clone();
         let sender = self.sender.clone();
         self.followed.insert(id);
         self.streams.spawn(async move {
             while let Some(event) = watch.next().await {
-                let change = match event {
-                    Event::Entry { entry, .. } if entry.header().kind() == Kind::CONTROL => {
-                        Some(Change::ControlEntry)
-                    }
-                    Event::Entry { .. } => None,
-                    Event::Sync(event) => {
-                        history_after(&event).map(|history| Change::History(id, history))
-                    }
-                    Event::Broken(error) => Some(Change::Broken(error)),
-                };
-                if let Some(change) = change
+                if let Some(change) = change_in(&topic, event)
                     && sender.send(change).await.is_err()
                 {
                     break;
                 }
             }
-            id
+            (id, Some(watch.cursor()))
         });
+    }
+}
+
+fn change_in(topic: &Topic, event: Event) -> Option<Change> {
+    match event {
+        Event::Entry {
+            entry,
+            position,
+            phase,
+        } => {
+            if matches!(entry.header().kind(), Kind::APPLICATION | Kind::NOSTR) {
+                return Some(Change::Message(Box::new(SpaceMessage {
+                    topic: topic.clone(),
+                    entry,
+                    position,
+                    phase,
+                })));
+            }
+            // Reading the list again for each of a thousand grants would take quadratic time.
+            matches!(Control::of(&entry), Some(Control::Space(_))).then_some(Change::Manifest)
+        }
+        Event::Sync(event) => Some(Change::History(topic.id(), history_after(&event)?)),
+        Event::Broken(error) => Some(Change::Broken(error)),
     }
 }
 
@@ -382,7 +491,7 @@ fn history_after(event: &SyncEvent) -> Option<TopicHistory> {
         SyncEvent::State(state) => Some(history_in(state)),
         // `CaughtUp` does not say to what extent. This event follows it.
         SyncEvent::HistorySynced(synced) => Some(history_when(synced)),
-        SyncEvent::HistorySyncFailed { .. } => Some(TopicHistory::Incomplete(Shortfall::Failed)),
+        SyncEvent::HistorySyncFailed { .. } => Some(FAILED),
         SyncEvent::Diverged { .. } => Some(TopicHistory::Incomplete(Shortfall::Diverged)),
         SyncEvent::Behind { .. } => Some(PENDING),
         _ => None,

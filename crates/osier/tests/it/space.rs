@@ -2,7 +2,10 @@
 
 use std::{path::Path, time::Duration};
 
-use osier::{Osier, Rank, Role, Shortfall, SpaceEvent, SpaceWatch, WithdrawReason};
+use osier::{
+    Osier, Rank, Role, Shortfall, SpaceEvent, SpaceMessageWatch, SpaceUpdate, SpaceWatch,
+    WithdrawReason, Writing,
+};
 
 /// The timeout for every wait.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -200,5 +203,149 @@ async fn a_new_space_is_one_change() {
     owner.create_space("team").await.unwrap();
     assert_eq!(*changes.borrow(), 1);
     assert_eq!(owner.spaces().unwrap().len(), 1);
+    owner.shutdown().await;
+}
+
+async fn next_message(watch: &mut SpaceMessageWatch) -> String {
+    let next = async {
+        loop {
+            if let SpaceUpdate::Message(message) = watch.next().await.expect("the node runs") {
+                let bytes = message.entry.items()[0].bytes().expect("it has its text");
+                return format!(
+                    "{}: {}",
+                    message.topic.name(),
+                    String::from_utf8_lossy(bytes)
+                );
+            }
+        }
+    };
+    let message = tokio::time::timeout(PATIENCE, next).await;
+    message.expect("the message arrives in time")
+}
+
+/// Each message comes once: none from before the watch, no grant, and none again after a reopening.
+#[tokio::test(flavor = "multi_thread")]
+async fn one_stream_has_the_messages_of_all_topics() {
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
+    let owner = node(here.path()).await;
+    let space = owner.create_space("team").await.unwrap();
+    let general = space.create_topic(Writing::Open, "general").await.unwrap();
+    general.publish("old").await.unwrap();
+    let member = node(there.path()).await;
+    let ticket = space.ticket().unwrap();
+    let joined = member.join_space(&ticket).await.unwrap();
+    synced(news(&mut joined.watch().await.unwrap()).await);
+
+    let mut watch = joined.watch_messages().await.unwrap();
+    space.grant_writer(member.id()).await.unwrap();
+    general.publish("one").await.unwrap();
+    assert_eq!(next_message(&mut watch).await, "general: one");
+    let later = space.create_topic(Writing::Granted, "later").await.unwrap();
+    later.publish("two").await.unwrap();
+    assert_eq!(next_message(&mut watch).await, "later: two");
+    member.join_space_as(&ticket, Role::Archive).await.unwrap();
+    general.publish("three").await.unwrap();
+    assert_eq!(next_message(&mut watch).await, "general: three");
+
+    joined.leave().await.unwrap();
+    let ended = async {
+        while let Some(update) = watch.next().await {
+            let is_wrong = matches!(
+                update,
+                SpaceUpdate::Message(_) | SpaceUpdate::Event(SpaceEvent::Broken(_))
+            );
+            assert!(!is_wrong, "{update:?}");
+        }
+    };
+    tokio::time::timeout(PATIENCE, ended).await.unwrap();
+    assert!(member.topics().unwrap().is_empty());
+    member.shutdown().await;
+    owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spaces_role_applies_unless_a_topic_has_another() {
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
+    let owner = node(here.path()).await;
+    let space = owner.create_space("team").await.unwrap();
+    space.create_topic(Writing::Open, "general").await.unwrap();
+    let files = space.create_topic(Writing::Open, "files").await.unwrap();
+    let member = node(there.path()).await;
+    let ticket = space.ticket().unwrap();
+    let joined = member.join_space(&ticket).await.unwrap();
+    let mut watch = joined.watch().await.unwrap();
+    synced(news(&mut watch).await);
+    member
+        .join_as(&files.ticket().unwrap(), Role::Replay)
+        .await
+        .unwrap();
+
+    member.join_space_as(&ticket, Role::Archive).await.unwrap();
+    member.join_space(&ticket).await.unwrap();
+    space.create_topic(Writing::Open, "later").await.unwrap();
+    until_version(&mut watch, 4).await;
+    assert_eq!(joined.role().unwrap(), Role::Archive);
+    for (name, role) in [
+        ("general", Role::Archive),
+        ("files", Role::Replay),
+        ("later", Role::Archive),
+    ] {
+        let topic = joined.topic(name).await.unwrap().unwrap();
+        assert_eq!(topic.role(), role, "{name}");
+    }
+    assert!(joined.topic("nothing").await.unwrap().is_none());
+    member.shutdown().await;
+    owner.shutdown().await;
+}
+
+/// `ENT-231`: each copy of a revocation names the writer's last entry in its own topic.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revocation_in_a_space_keeps_what_was_written_unless_told_otherwise() {
+    let here = tempfile::tempdir().unwrap();
+    let there = tempfile::tempdir().unwrap();
+    let owner = node(here.path()).await;
+    let member = node(there.path()).await;
+    let space = owner.create_space("team").await.unwrap();
+    space.grant_writer(member.id()).await.unwrap();
+    let topic = space.create_topic(Writing::Granted, "news").await.unwrap();
+    let joined = member.join_space(&space.ticket().unwrap()).await.unwrap();
+    synced(news(&mut joined.watch().await.unwrap()).await);
+    let mut watch = space.watch_messages().await.unwrap();
+    let theirs = joined.topic("news").await.unwrap().unwrap();
+    theirs.publish("hello").await.unwrap();
+    assert_eq!(next_message(&mut watch).await, "news: hello");
+
+    space.revoke(member.id()).await.unwrap();
+    assert!(!topic.is_granted(member.id()).unwrap());
+    // The grant, the message and the revocation.
+    assert_eq!(topic.info().await.unwrap().entries, 3);
+    space
+        .control()
+        .revoke_after(member.id(), None)
+        .await
+        .unwrap();
+    // A second revocation has come, and the message has gone.
+    let info = topic.info().await.unwrap();
+    assert_eq!((info.entries, info.own_seq), (3, 3));
+    member.shutdown().await;
+    owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leaving_a_space_keeps_a_topic_that_another_lists() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = node(folder.path()).await;
+    let first = owner.create_space("first").await.unwrap();
+    let second = owner.create_space("second").await.unwrap();
+    first.create_topic(Writing::Open, "own").await.unwrap();
+    let both = first.create_topic(Writing::Open, "both").await.unwrap();
+    second.add(&both).await.unwrap();
+    first.follow().await.unwrap();
+    first.leave().await.unwrap();
+    let topics = owner.topics().unwrap();
+    let names: Vec<&str> = topics.iter().map(osier::Topic::name).collect();
+    assert_eq!(names, ["both", "second"]);
     owner.shutdown().await;
 }

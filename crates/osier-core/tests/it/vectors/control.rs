@@ -44,6 +44,7 @@ fn shown(control: &Control) -> Value {
             "revoke": node.to_string(), "after_seq": seq.get(), "head": head.to_string(),
         }),
         Control::Bucket { writer, url } => json!({ "bucket": writer.to_string(), "url": url }),
+        Control::GrantsShared => json!({ "grants_shared": true }),
         Control::Space(manifest) => json!({
             "version": manifest.version(),
             "topics": manifest
@@ -187,7 +188,15 @@ fn controls() -> Vec<Value> {
             &grant().with("rank", [0x80, 0x80, 0x04]),
         ),
         vector("a role that there is not", &grant().with("role", [3])),
-        vector("a word of a later version", &revoke().with("revoke", [6])),
+        vector("a word of a later version", &revoke().with("revoke", [7])),
+        vector(
+            "shared grants",
+            &Fields::default().field("grants shared", [6]),
+        ),
+        vector(
+            "a writer",
+            &grant().with("rank", [0xff, 0xff, 0x03]).with("role", [2]),
+        ),
         vector("a bucket", &bucket(b"s3://history")),
         vector("a bucket with a line break", &bucket(b"s3://a\n")),
         vector("a byte too many", &revoke().field("more", [0])),

@@ -7,7 +7,7 @@ use axum::{
     extract::{FromRequest, FromRequestParts, Path, Query, Request},
     http::{StatusCode, request::Parts},
 };
-use osier::{NodeId, Topic};
+use osier::{NodeId, Space, Topic};
 use serde::de::DeserializeOwned;
 
 use super::resolve;
@@ -24,6 +24,17 @@ impl FromRequestParts<Shared> for TopicParam {
 
     async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> ApiResult<Self> {
         resolve::topic(&shared.osier, &segment(parts, "t").await?).map(Self)
+    }
+}
+
+/// The space that `{s}` names.
+pub(crate) struct SpaceParam(pub(crate) Space);
+
+impl FromRequestParts<Shared> for SpaceParam {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> ApiResult<Self> {
+        resolve::space(&shared.osier, &segment(parts, "s").await?).map(Self)
     }
 }
 

@@ -1,6 +1,6 @@
 //! `{t}`: the topic that a request names, or an error that says how to name one.
 
-use osier::{Osier, Topic, TopicId, TopicLabel, Unresolved};
+use osier::{Osier, Space, Topic, TopicId, TopicLabel, Unresolved};
 
 use crate::http::error::{ApiError, ApiResult};
 
@@ -9,6 +9,21 @@ const PREFIX_DIGITS_MIN: usize = 4;
 
 pub(crate) fn topic(osier: &Osier, named: &str) -> ApiResult<Topic> {
     Ok(osier.topic(among(&osier.topic_labels()?, named)?)?)
+}
+
+pub(crate) fn space(osier: &Osier, named: &str) -> ApiResult<Space> {
+    let mut labels = osier.topic_labels()?;
+    let any_topic = among(&labels, named);
+    if let Ok(id) = any_topic
+        && let Ok(space) = osier.space(id)
+    {
+        return Ok(space);
+    }
+    // A space may have the name of one of its topics.
+    let spaces: Vec<TopicId> = osier.spaces()?.iter().map(Space::id).collect();
+    labels.retain(|label| spaces.contains(&label.id));
+    let id = among(&labels, named).or(any_topic)?;
+    Ok(osier.space(id)?)
 }
 
 pub(crate) fn among(topics: &[TopicLabel], named: &str) -> ApiResult<TopicId> {

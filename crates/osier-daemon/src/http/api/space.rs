@@ -7,10 +7,18 @@ use axum::{
     response::{Response, sse},
 };
 use futures_util::stream::unfold;
-use osier::{Space, Ticket, TicketKind};
-use osier_api::{AddSpace, SpaceMessage, SpaceVersion, Spaces, hex};
+use osier::{Role, Space, SpaceUpdate, Ticket, TicketKind};
+use osier_api::{
+    AddSpace, AddSpaceTopic, Entry, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
+    Spaces, TopicTicket, hex,
+};
 
-use super::{Body, event, resolve, topic::check_name};
+use super::{
+    Body, Params, TopicParam, event,
+    extract::SpaceParam,
+    resolve,
+    topic::{check_deletion, check_name, parse_role, parse_writing, ticket_of},
+};
 use crate::http::{
     error::{ApiError, ApiResult, invalid},
     server::Shared,
@@ -22,7 +30,7 @@ use crate::http::{
 pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Spaces>> {
     let mut spaces = Vec::new();
     for space in shared.osier.spaces()? {
-        spaces.push(describe(&space).await?);
+        spaces.push(osier_api::Space::read(&space).await?);
     }
     Ok(Json(Spaces { spaces }))
 }
@@ -37,16 +45,15 @@ pub(crate) async fn add(
     let space = match (add.name, add.ticket) {
         (Some(name), None) => {
             check_name(&name)?;
+            if add.role.is_some_and(|role| role != "archive") {
+                let error = "the owner of a new space is its archive";
+                return Err(ApiError::bad(error, "leave `role` out"));
+            }
             shared.osier.create_space(&name).await?
         }
         (None, Some(ticket)) => {
-            let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
-            if ticket.kind() == Some(TicketKind::Topic) {
-                let error = format!("this ticket is for the topic {:?}", ticket.name());
-                let hint = "join it with `osier topic join` (POST /v1/topics)";
-                return Err(ApiError::bad(error, hint));
-            }
-            shared.osier.join_space(&ticket).await?
+            let may_delete = add.delete_history == Some(true);
+            join(&shared, &ticket, add.role.as_deref(), may_delete).await?
         }
         _ => {
             let hint = "send {\"name\": ...} for a new space or {\"ticket\": ...} to join one";
@@ -57,30 +64,108 @@ pub(crate) async fn add(
     if shared.osier.is_running() {
         space.follow().await?;
     }
-    let mut described = describe(&space).await?;
+    let mut described = osier_api::Space::read(&space).await?;
     described.ticket = Some(space.ticket()?.to_string());
     Ok((StatusCode::CREATED, Json(described)))
+}
+
+async fn join(
+    shared: &Shared,
+    ticket: &str,
+    role: Option<&str>,
+    may_delete: bool,
+) -> ApiResult<Space> {
+    let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
+    if ticket.kind() == Some(TicketKind::Topic) {
+        let error = format!("this ticket is for the topic {:?}", ticket.name());
+        let hint = "join it with `osier topic join` (POST /v1/topics)";
+        return Err(ApiError::bad(error, hint));
+    }
+    let Some(role) = role else {
+        return Ok(shared.osier.join_space(&ticket).await?);
+    };
+    let role = parse_role(role)?;
+    if role == Role::Replay
+        && !may_delete
+        && let Ok(known) = shared.osier.space(ticket.topic())
+    {
+        let mut changing = known.topics_in_its_role()?;
+        changing.insert(0, known.control().clone());
+        for topic in changing.iter().filter(|topic| topic.role() != Role::Replay) {
+            check_deletion(&topic.info().await?, "joining the space as replay")?;
+        }
+    }
+    Ok(shared.osier.join_space_as(&ticket, role).await?)
 }
 
 /// One space with its present state.
 #[utoipa::path(get, path = "/v1/spaces/{s}", tag = "spaces",
     responses((status = 200, body = osier_api::Space)))]
-pub(crate) async fn show(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
+pub(crate) async fn show(SpaceParam(space): SpaceParam) -> ApiResult<Json<osier_api::Space>> {
+    Ok(Json(osier_api::Space::read(&space).await?))
+}
+
+/// Leaves a space and its topics, and removes their history from this node.
+#[utoipa::path(delete, path = "/v1/spaces/{s}", tag = "spaces",
+    params(LeaveQuery),
+    responses((status = 200, body = Left)))]
+pub(crate) async fn leave(
+    SpaceParam(space): SpaceParam,
+    Params(leave): Params<LeaveQuery>,
+) -> ApiResult<Json<Left>> {
+    if !leave.delete_history {
+        let mut leaving = space.topics_only_here()?;
+        leaving.insert(0, space.control().clone());
+        for topic in leaving {
+            check_deletion(&topic.info().await?, "leaving the space")?;
+        }
+    }
+    space.leave().await?;
+    let left = hex(space.id());
+    let name = space.name().to_owned();
+    Ok(Json(Left { left, name }))
+}
+
+/// A space's ticket, with the addresses of this node and the archives. It opens all the space's topics.
+#[utoipa::path(get, path = "/v1/spaces/{s}/ticket", tag = "spaces",
+    responses((status = 200, body = TopicTicket)))]
+pub(crate) async fn ticket(SpaceParam(space): SpaceParam) -> ApiResult<Json<TopicTicket>> {
+    Ok(Json(ticket_of(space.control())?))
+}
+
+/// Makes the grants of a space that this node owns apply to its topics. New spaces do so anyway.
+#[utoipa::path(post, path = "/v1/spaces/{s}/share-grants", tag = "spaces",
+    responses((status = 200, body = osier_api::Space)))]
+pub(crate) async fn share_grants(
+    SpaceParam(space): SpaceParam,
 ) -> ApiResult<Json<osier_api::Space>> {
-    Ok(Json(describe(&space(&shared, &named)?).await?))
+    space.share_grants().await?;
+    Ok(Json(osier_api::Space::read(&space).await?))
+}
+
+/// Makes a topic in a space that this node owns, and lists it.
+#[utoipa::path(post, path = "/v1/spaces/{s}/topics", tag = "spaces", request_body = AddSpaceTopic,
+    responses((status = 201, body = osier_api::Topic)))]
+pub(crate) async fn create_topic(
+    State(shared): State<Shared>,
+    SpaceParam(space): SpaceParam,
+    Body(add): Body<AddSpaceTopic>,
+) -> ApiResult<(StatusCode, Json<osier_api::Topic>)> {
+    let writing = parse_writing(add.writing.as_deref())?;
+    check_name(&add.name)?;
+    let topic = space.create_topic(writing, &add.name).await?;
+    let mut described = osier_api::Topic::read(&topic, shared.osier.id()).await?;
+    described.ticket = Some(topic.ticket()?.to_string());
+    Ok((StatusCode::CREATED, Json(described)))
 }
 
 /// Adds a topic of this node to a space that it owns.
 #[utoipa::path(put, path = "/v1/spaces/{s}/topics/{t}", tag = "spaces",
     responses((status = 200, body = SpaceVersion)))]
 pub(crate) async fn put(
-    State(shared): State<Shared>,
-    Path((named, topic)): Path<(String, String)>,
+    SpaceParam(space): SpaceParam,
+    TopicParam(topic): TopicParam,
 ) -> ApiResult<Json<SpaceVersion>> {
-    let space = space(&shared, &named)?;
-    let topic = resolve::topic(&shared.osier, &topic)?;
     let version = space.add(&topic).await?;
     let space = hex(space.id());
     Ok(Json(SpaceVersion { space, version }))
@@ -93,7 +178,7 @@ pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
 ) -> ApiResult<Json<SpaceVersion>> {
-    let space = space(&shared, &named)?;
+    let space = resolve::space(&shared.osier, &named)?;
     // Resolve against the list, because this node may have left the topic.
     let listed = space.state().await?.topics.into_iter();
     let listed: Vec<_> = listed
@@ -109,14 +194,18 @@ pub(crate) async fn remove(
     Ok(Json(SpaceVersion { space, version }))
 }
 
-/// Streams a space's state and sync events, one message per `data:`.
+/// Streams a space's state and sync events, and optionally its messages, one per `data:`.
 #[utoipa::path(get, path = "/v1/spaces/{s}/events", tag = "spaces",
+    params(SpaceStreamQuery),
     responses((status = 200, body = SpaceMessage, content_type = "text/event-stream")))]
 pub(crate) async fn stream(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
+    SpaceParam(space): SpaceParam,
+    Params(query): Params<SpaceStreamQuery>,
 ) -> ApiResult<Response> {
-    let space = space(&shared, &named)?;
+    if query.messages {
+        return stream_with_messages(&shared, &space).await;
+    }
     let events = unfold(space.watch().await?, |mut watch| async move {
         let event = watch.next().await?;
         let message = SpaceMessage::new(&event, watch.completion());
@@ -125,12 +214,23 @@ pub(crate) async fn stream(
     event::respond(&shared, events)
 }
 
-fn space(shared: &Shared, named: &str) -> ApiResult<Space> {
-    let control = resolve::topic(&shared.osier, named)?;
-    Ok(shared.osier.space(control.id())?)
-}
-
-async fn describe(space: &Space) -> ApiResult<osier_api::Space> {
-    let (state, completion) = space.state_with_completion().await?;
-    Ok(osier_api::Space::new(space, &state, &completion))
+async fn stream_with_messages(shared: &Shared, space: &Space) -> ApiResult<Response> {
+    let events = unfold(space.watch_messages().await?, |mut watch| async move {
+        let message = loop {
+            match watch.next().await? {
+                SpaceUpdate::Event(event) => break SpaceMessage::new(&event, watch.completion()),
+                SpaceUpdate::Message(message) => {
+                    break SpaceMessage::Entry {
+                        topic: hex(message.topic.id()),
+                        name: message.topic.name().to_owned(),
+                        phase: message.phase,
+                        entry: Entry::new(&message.entry, Some(message.position)),
+                    };
+                }
+                _ => {}
+            }
+        };
+        Some((sse::Event::default().json_data(message), watch))
+    });
+    event::respond(shared, events)
 }

@@ -66,7 +66,7 @@ fn is_invisible(letter: char) -> bool {
     letter.is_whitespace() || letter.is_control() || has_no_width
 }
 
-fn parse_writing(writing: Option<&str>) -> ApiResult<Writing> {
+pub(super) fn parse_writing(writing: Option<&str>) -> ApiResult<Writing> {
     match writing {
         Some(text) => text
             .parse()
@@ -105,7 +105,7 @@ async fn join(
 }
 
 /// Deleting history that others rely on needs explicit consent.
-fn check_deletion(info: &TopicInfo, doing: &str) -> ApiResult<()> {
+pub(super) fn check_deletion(info: &TopicInfo, doing: &str) -> ApiResult<()> {
     let kept_for_others = info.owned || info.role == Role::Archive;
     if !kept_for_others || info.entries == 0 {
         return Ok(());
@@ -135,11 +135,15 @@ pub(crate) async fn show(
 #[utoipa::path(get, path = "/v1/topics/{t}/ticket", tag = "topics",
     responses((status = 200, body = TopicTicket)))]
 pub(crate) async fn ticket(TopicParam(topic): TopicParam) -> ApiResult<Json<TopicTicket>> {
-    Ok(Json(TopicTicket {
+    Ok(Json(ticket_of(&topic)?))
+}
+
+pub(super) fn ticket_of(topic: &Topic) -> ApiResult<TopicTicket> {
+    Ok(TopicTicket {
         topic: hex(topic.id()),
         name: topic.name().to_owned(),
         ticket: topic.ticket()?.to_string(),
-    }))
+    })
 }
 
 /// Chooses when a topic's history counts as complete.

@@ -1,11 +1,11 @@
-//! This node's own trust list, and the owner's grants.
+//! This node's own trust list.
 
 use axum::Json;
 use osier::{Rank, Role};
-use osier_api::{Distrusted, RevokeQuery, SetTrust, Trust, Trusted, hex};
+use osier_api::{Distrusted, SetTrust, Trust, Trusted, hex};
 
-use super::{Body, NodeParam, Params, TopicParam, topic::parse_role};
-use crate::http::error::{ApiError, ApiResult, invalid};
+use super::{Body, NodeParam, TopicParam, topic::parse_role};
+use crate::http::error::{ApiError, ApiResult};
 
 /// A topic's trust list.
 #[utoipa::path(get, path = "/v1/topics/{t}/trust", tag = "trust",
@@ -60,49 +60,6 @@ pub(crate) async fn remove(
     let node = hex(node);
     Ok(Json(Distrusted {
         node,
-        trusted: false,
-    }))
-}
-
-/// As the owner, makes all members trust a node, and lets it write.
-#[utoipa::path(put, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
-    request_body = SetTrust, responses((status = 200, body = Trusted)))]
-pub(crate) async fn grant(
-    TopicParam(topic): TopicParam,
-    NodeParam(node): NodeParam,
-    Body(request): Body<SetTrust>,
-) -> ApiResult<Json<Trusted>> {
-    let (rank, role) = rank_and_role(&request)?;
-    topic.grant(node, rank, role).await?;
-    Ok(Json(Trusted::new(&osier::Trusted {
-        node,
-        rank: Some(rank),
-        role: Some(role),
-        source: "grant",
-    })))
-}
-
-/// Revokes a grant. In a granted topic, the node's entries past `after` leave the history.
-#[utoipa::path(delete, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
-    params(RevokeQuery),
-    responses((status = 200, body = Distrusted)))]
-pub(crate) async fn revoke(
-    TopicParam(topic): TopicParam,
-    NodeParam(node): NodeParam,
-    Params(query): Params<RevokeQuery>,
-) -> ApiResult<Json<Distrusted>> {
-    match query.after.as_deref() {
-        None => topic.revoke(node).await?,
-        Some("none") => topic.revoke_after(node, None).await?,
-        Some(hash) => {
-            let hash = hash
-                .parse()
-                .map_err(invalid("`osier log TOPIC --json` shows hashes"))?;
-            topic.revoke_after(node, Some(hash)).await?
-        }
-    };
-    Ok(Json(Distrusted {
-        node: hex(node),
         trusted: false,
     }))
 }

@@ -12,6 +12,7 @@ use super::*;
 mod advice;
 mod description;
 mod page;
+mod space;
 
 const TOKEN: &str = "secret";
 

@@ -73,7 +73,7 @@ async fn a_writer_without_a_grant_is_told_to_ask_for_a_peer_grant() {
     let node = writer.osier.id();
     let error = body["hint"].as_str().unwrap();
     assert!(
-        error.ends_with(&format!("`osier grant {id} {node} --role peer`")),
+        error.ends_with(&format!("`osier grant {id} {node} --role writer`")),
         "{error}"
     );
     assert!(error.len() < 240, "{error}");

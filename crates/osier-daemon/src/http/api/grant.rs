@@ -1,0 +1,135 @@
+//! The owner's grants and revocations, in a topic or a whole space.
+
+use axum::{Json, extract::State};
+use osier::{NodeId, Rank, Role, Topic};
+use osier_api::{GrantReach, GrantTarget, Granted, RevokeQuery, Revoked, SetGrant};
+
+use super::{Body, NodeParam, Params, TopicParam, extract::SpaceParam};
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    server::Shared,
+};
+
+/// As the owner, lets a node write and, unless it is only a writer, makes all members trust it.
+#[utoipa::path(put, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
+    request_body = SetGrant, responses((status = 200, body = Granted)))]
+pub(crate) async fn grant(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Body(request): Body<SetGrant>,
+) -> ApiResult<Json<Granted>> {
+    Ok(Json(grant_in(&shared, &topic, node, &request).await?))
+}
+
+/// Revokes a grant. In a granted topic, the node's entries past `after` leave the history.
+#[utoipa::path(delete, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
+    params(RevokeQuery),
+    responses((status = 200, body = Revoked)))]
+pub(crate) async fn revoke(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Params(query): Params<RevokeQuery>,
+) -> ApiResult<Json<Revoked>> {
+    Ok(Json(revoke_in(&shared, &topic, node, &query).await?))
+}
+
+/// As the owner, grants a node in a space and all its topics, also later ones.
+#[utoipa::path(put, path = "/v1/spaces/{s}/grants/{node}", tag = "spaces",
+    request_body = SetGrant, responses((status = 200, body = Granted)))]
+pub(crate) async fn grant_in_space(
+    State(shared): State<Shared>,
+    SpaceParam(space): SpaceParam,
+    NodeParam(node): NodeParam,
+    Body(request): Body<SetGrant>,
+) -> ApiResult<Json<Granted>> {
+    Ok(Json(
+        grant_in(&shared, space.control(), node, &request).await?,
+    ))
+}
+
+/// Revokes a grant in a space and all its topics. The node can still read them.
+#[utoipa::path(delete, path = "/v1/spaces/{s}/grants/{node}", tag = "spaces",
+    params(RevokeQuery),
+    responses((status = 200, body = Revoked)))]
+pub(crate) async fn revoke_in_space(
+    State(shared): State<Shared>,
+    SpaceParam(space): SpaceParam,
+    NodeParam(node): NodeParam,
+    Params(query): Params<RevokeQuery>,
+) -> ApiResult<Json<Revoked>> {
+    Ok(Json(
+        revoke_in(&shared, space.control(), node, &query).await?,
+    ))
+}
+
+async fn grant_in(
+    shared: &Shared,
+    topic: &Topic,
+    node: NodeId,
+    request: &SetGrant,
+) -> ApiResult<Granted> {
+    let provider = parse_provider(request)?;
+    match provider {
+        Some((rank, role)) => topic.grant(node, rank, role).await?,
+        None => topic.grant_writer(node).await?,
+    };
+    let target = target(shared, topic, node).await?;
+    Ok(Granted::new(&target, node, provider))
+}
+
+/// The rank and role in which the node is trusted. `None` for a writer.
+fn parse_provider(request: &SetGrant) -> ApiResult<Option<(Rank, Role)>> {
+    let role = match (request.role.as_deref(), request.rank) {
+        (Some("writer"), None) | (Some("writer" | "peer"), Some(u16::MAX)) => return Ok(None),
+        (Some("writer"), Some(_)) => {
+            let error = "a writer has no rank, because members do not ask it for history";
+            return Err(ApiError::bad(
+                error,
+                "leave the rank out, or grant the role `peer`",
+            ));
+        }
+        (Some(role), _) => role.parse().map_err(|_| {
+            let error = format!("{role:?} is not a role that can be granted");
+            ApiError::bad(error, "use `archive`, `replay`, `peer` or `writer`")
+        })?,
+        (None, _) => Role::Archive,
+    };
+    Ok(Some((request.rank.map_or(Rank::DEFAULT, Rank::new), role)))
+}
+
+async fn revoke_in(
+    shared: &Shared,
+    topic: &Topic,
+    node: NodeId,
+    query: &RevokeQuery,
+) -> ApiResult<Revoked> {
+    let was_granted = topic.is_granted(node)?;
+    match query.after.as_deref() {
+        None => topic.revoke(node).await?,
+        Some("none") => topic.revoke_after(node, None).await?,
+        Some(hash) => {
+            let hash = hash
+                .parse()
+                .map_err(invalid("`osier log TOPIC --json` shows hashes"))?;
+            topic.revoke_after(node, Some(hash)).await?
+        }
+    };
+    let target = target(shared, topic, node).await?;
+    Ok(Revoked::new(&target, node, was_granted))
+}
+
+async fn target(shared: &Shared, topic: &Topic, node: NodeId) -> ApiResult<GrantTarget> {
+    let reach = match shared.osier.space(topic.id()) {
+        Ok(space) if space.shares_grants()? => GrantReach::Space(space.grant_scope(node).await?),
+        Ok(_) => GrantReach::ListOnly,
+        Err(osier::Error::NoSpace(_)) => GrantReach::Topic(topic.info().await?.writing),
+        Err(error) => return Err(error.into()),
+    };
+    Ok(GrantTarget {
+        name: topic.name().to_owned(),
+        owner: topic.owner(),
+        reach,
+    })
+}

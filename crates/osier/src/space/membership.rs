@@ -1,0 +1,200 @@
+//! This node as a member of a space: joining its topics in a role, and leaving them.
+
+use osier_core::{NodeId, Role, Ticket, TopicId};
+use osier_runtime::space_role;
+
+use super::Space;
+use crate::{
+    error::{Error, Result},
+    node::{JoinOptions, Osier},
+    topic::Topic,
+};
+
+impl Osier {
+    /// Joins a space as a peer. A known space keeps its role and takes the ticket's addresses.
+    /// [`Space::follow`] and [`Space::watch`] join the topics that it lists.
+    ///
+    /// # Errors
+    /// If the store cannot be written.
+    pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
+        let _guard = self.inner.spaces.membership.lock().await;
+        let known = self.inner.store()?.topic(ticket.topic())?;
+        let role = known.as_ref().and_then(space_role).unwrap_or(Role::Peer);
+        let options = JoinOptions {
+            space_role: Some(role),
+            ..JoinOptions::default()
+        };
+        Ok(Space::new(self, self.join_with(ticket, options).await?))
+    }
+
+    /// Joins a space in a role, or changes a known space's role and addresses.
+    ///
+    /// The role applies to the control topic and to every listed topic, also to later ones. A topic
+    /// that has been given another role than the space's, with [`Osier::join_as`], keeps it. Changing to
+    /// [`Role::Replay`] deletes all but the newest entries of each topic that has no bucket.
+    ///
+    /// # Errors
+    /// If the store cannot be written. A second call goes on where the first has failed.
+    pub async fn join_space_as(&self, ticket: &Ticket, role: Role) -> Result<Space> {
+        let _guard = self.inner.spaces.membership.lock().await;
+        match self.space(ticket.topic()) {
+            // The space's own role changes last, because it tells which topics are still to change.
+            Ok(known) => {
+                for topic in known.topics_in_its_role()? {
+                    if topic.role() != role {
+                        self.join_as(&topic.ticket, role).await?;
+                    }
+                }
+            }
+            Err(Error::NoSpace(_)) => {}
+            Err(error) => return Err(error),
+        }
+        let options = JoinOptions {
+            role: Some(role),
+            space_role: Some(role),
+            is_new: false,
+        };
+        Ok(Space::new(self, self.join_with(ticket, options).await?))
+    }
+}
+
+impl Space {
+    /// The role in which this node joins the space's topics.
+    ///
+    /// # Errors
+    /// If the space was left, or the store cannot be read.
+    pub fn role(&self) -> Result<Role> {
+        let no_space = || Error::NoSpace(self.id());
+        let record = self.node.inner.store()?.topic(self.id())?;
+        let record = record.ok_or_else(no_space)?;
+        // An owner starts as an archive, whichever release has created the space.
+        if self.control.owner() == self.node.id() {
+            return Ok(record.role);
+        }
+        space_role(&record).ok_or_else(no_space)
+    }
+
+    /// The joined topics that a change of the space's role would change.
+    ///
+    /// # Errors
+    /// As [`Space::role`].
+    #[doc(hidden)]
+    pub fn topics_in_its_role(&self) -> Result<Vec<Topic>> {
+        let role = self.role()?;
+        let mut topics = self.joined_topics()?;
+        topics.retain(|topic| topic.role() == role);
+        Ok(topics)
+    }
+
+    /// The joined topics that no other space of this node lists, which [`Space::leave`] leaves.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    #[doc(hidden)]
+    pub fn topics_only_here(&self) -> Result<Vec<Topic>> {
+        let elsewhere = self.listed_elsewhere()?;
+        let mut topics = self.joined_topics()?;
+        topics.retain(|topic| !elsewhere.contains(&topic.id()));
+        Ok(topics)
+    }
+
+    /// Leaves the space and its topics, and deletes their local history. A topic stays if another
+    /// space of this node lists it.
+    ///
+    /// # Errors
+    /// If the space was left, another space lists it, or the store cannot be written. A second call
+    /// goes on where the first has failed.
+    pub async fn leave(&self) -> Result<()> {
+        let _guard = self.node.inner.spaces.membership.lock().await;
+        self.node.space(self.id())?;
+        if self.listed_elsewhere()?.contains(&self.id()) {
+            // This refuses, and names the other space.
+            return self.node.leave(self.id()).await;
+        }
+        // The control topic goes last, because its list says what else there is to leave.
+        for topic in self.topics_only_here()? {
+            self.node.remove_topic(topic.id()).await?;
+        }
+        self.node.remove_topic(self.id()).await
+    }
+
+    pub(super) fn joined_topics(&self) -> Result<Vec<Topic>> {
+        let mut topics = Vec::new();
+        for listed in self.listed()? {
+            match self.node.topic(listed.topic()) {
+                Ok(topic) if topic.id() != self.id() => topics.push(topic),
+                Ok(_) | Err(Error::UnknownTopic(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(topics)
+    }
+
+    fn listed_elsewhere(&self) -> Result<Vec<TopicId>> {
+        let mut topics = Vec::new();
+        for other in self.node.spaces()? {
+            if other.id() != self.id() {
+                topics.extend(other.listed()?.iter().map(Ticket::topic));
+            }
+        }
+        Ok(topics)
+    }
+
+    /// Joins a listed topic if it is new, with the space's role, addresses and buckets.
+    pub(super) async fn join_listed(&self, listed: &Ticket) -> Result<Topic> {
+        if let Ok(known) = self.node.topic(listed.topic()) {
+            return Ok(known);
+        }
+        let _guard = self.node.inner.spaces.membership.lock().await;
+        match self.node.topic(listed.topic()) {
+            Err(Error::UnknownTopic(_)) => {}
+            known => return known,
+        }
+        // Read under the lock: the space may have been left, or joined anew, while this call waited.
+        let space = self.node.space(self.id())?;
+        let mut ticket = space.control.with_buckets(listed.clone())?;
+        for (node, address) in space.addresses()? {
+            ticket = ticket.with_address(node, &address);
+        }
+        self.node.join_as(&ticket, space.role()?).await
+    }
+
+    /// Tells a topic that has failed of the nodes that only the space knows. That reopens the topic, so
+    /// it is done only if there is such a node.
+    pub(super) async fn introduce_archives(&self, id: TopicId) -> Result<()> {
+        let _guard = self.node.inner.spaces.membership.lock().await;
+        let Ok(topic) = self.node.topic(id) else {
+            return Ok(());
+        };
+        let met = self.node.inner.store()?.notes(id)?.peers;
+        let is_known = |node: NodeId| {
+            met.iter().any(|peer| peer.node == node)
+                || topic.ticket.bootstrap().any(|(listed, _)| listed == node)
+        };
+        let mut ticket = topic.ticket.clone();
+        for (node, address) in self.node.space(self.id())?.addresses()? {
+            if !is_known(node) {
+                ticket = ticket.with_address(node, &address);
+            }
+        }
+        if ticket != topic.ticket {
+            self.node.join(&ticket).await?;
+        }
+        Ok(())
+    }
+
+    /// Where the space's archives and the nodes of its ticket are, best first.
+    fn addresses(&self) -> Result<Vec<(NodeId, String)>> {
+        // A new ticket has one address of each node before a second of any. This node's own take up
+        // some of its room, so the ticket that it joined with follows.
+        let fresh = self.ticket()?;
+        let mut addresses = Vec::new();
+        for (node, address) in fresh.bootstrap().chain(self.control.ticket.bootstrap()) {
+            let known = (node, address.to_owned());
+            if node != self.node.id() && !addresses.contains(&known) {
+                addresses.push(known);
+            }
+        }
+        Ok(addresses)
+    }
+}
