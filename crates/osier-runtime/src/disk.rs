@@ -294,6 +294,7 @@ mod tests {
     fn commit(batch: u64, entries: usize) -> Commit {
         let mut chain = Chain::new(batch);
         Commit {
+            prunes: false,
             batch: BatchId(batch),
             topic: osier_core::testing::topic(),
             entries: (0..entries).map(|_| chain.next(b"x")).collect(),

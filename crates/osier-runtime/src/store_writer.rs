@@ -5,6 +5,7 @@ mod merge;
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Forks, TopicId};
+use osier_session::Keep;
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
@@ -146,6 +147,11 @@ impl StoreWriter {
         let topic = merge.topic(commit.topic);
         let mut removed = Vec::new();
         let mut missed = false;
+        if commit.prunes
+            && let Err(error) = self.prune_fully(commit, topic)
+        {
+            tracing::warn!(topic = ?commit.topic, %error, "cannot prune");
+        }
         // The store reports one result for each topic of a transaction. What cannot be traced to
         // one commit goes with the topic's last, so that it is reported once.
         if part.last {
@@ -169,6 +175,23 @@ impl StoreWriter {
             missed,
             missing_text: topic.missing_text,
         }]
+    }
+
+    /// Prunes without a pause, because the next session must start from the new floor (`SES-30`).
+    fn prune_fully(
+        &self,
+        commit: &Commit,
+        committed: &mut CommittedTopic,
+    ) -> Result<(), StoreError> {
+        let unreplicated = commit
+            .unreplicated
+            .map(|(author, from)| Unreplicated { author, from });
+        let pruned = self
+            .store
+            .prune(commit.topic, self.now_ms(), unreplicated)?;
+        committed.summary = pruned.summary;
+        committed.hole_count = pruned.holes;
+        Ok(())
     }
 
     /// Periodically runs one prune step on a topic with limited retention, and leaves the rest to
@@ -257,6 +280,15 @@ fn batch_of(commits: &[Commit]) -> Batch {
     batch
 }
 
+/// A retention, as the engine knows it.
+pub(crate) const fn keep(retention: Retention) -> Option<Keep> {
+    match retention {
+        Retention::All => None,
+        Retention::Newest { entries } => Some(Keep::Newest { entries }),
+        Retention::Within { ms } => Some(Keep::Within { ms }),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use osier_core::{
@@ -271,6 +303,7 @@ mod tests {
 
     fn commit(batch: u64, entries: Vec<osier_core::Verified<osier_core::Entry>>) -> Commit {
         Commit {
+            prunes: false,
             batch: BatchId(batch),
             topic: topic(),
             entries,

@@ -150,6 +150,7 @@ fn load(
         missing_text: view.missing_text().map_err(unreadable)?,
         own_bucket: buckets.and_then(|buckets| buckets.destination(topic, record.role)),
         role: record.role,
+        keep: crate::store_writer::keep(record.retention),
         rule: topic_rule(record)?,
         trust: trust.into_iter().map(trust_entry).collect(),
         tokens,

@@ -9,10 +9,12 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `receive` | handling the provider's messages, and finding the difference |
+//! | `light` | the steps of a replay node that is far behind |
 //! | `upload` | sending the entries that the provider lacks |
 //! | `text` | asking for the text of entries that are stored without it |
 //! | `verify` | checking the marker, which yields [`Evidence`] |
 
+mod light;
 mod receive;
 mod text;
 mod upload;
@@ -36,6 +38,7 @@ use crate::{
     checkpoints::Checkpoints,
     fault::{Fault, Incompatible, Violation},
     intake::Intake,
+    light::{LightNext, LightStep, Survey},
     liveness::Moved,
     marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
@@ -120,6 +123,10 @@ pub struct ClientSession {
     config: ClientConfig,
     /// The snapshot described in `Hello`, against which the difference is computed.
     view: Box<dyn View>,
+    /// The summary in `Hello`. It is the snapshot's, except in some steps of a replay node.
+    stated: Summary,
+    light: Option<LightStep>,
+    survey: Option<Box<Survey>>,
     state: ClientState,
     channel: Channel,
 }
@@ -189,11 +196,24 @@ impl std::fmt::Debug for ClientSession {
 impl ClientSession {
     /// Takes a snapshot and queues `Hello` (`SES-2`).
     pub fn new(config: ClientConfig, now: Instant) -> Result<Self, ViewError> {
+        Self::with_step(config, None, now)
+    }
+
+    /// Like [`Self::new`], for a node that may keep only recent history (`SES-30`).
+    pub fn with_step(
+        config: ClientConfig,
+        light: Option<LightStep>,
+        now: Instant,
+    ) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
-        let hello = config.hello(view.summary());
+        let stated = light.map_or(view.summary(), |step| step.stated(view.summary()));
+        let hello = config.hello(stated);
         let mut session = Self {
             config,
             view,
+            stated,
+            light,
+            survey: None,
             state: ClientState::Asked,
             channel: Channel::new(now),
         };
@@ -253,6 +273,9 @@ impl ClientSession {
     }
 
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
+        if self.on_light_message(&message, now)? {
+            return Ok(());
+        }
         let name = message.name();
         match (&mut self.state, message) {
             (ClientState::Over, _) | (ClientState::Tail(_), Message::Alive(_)) => Ok(()),
@@ -292,7 +315,7 @@ impl ClientSession {
 
     fn on_ack(&mut self, ack: HelloAck, now: Instant) -> Result<(), Fault> {
         self.config.check_ack(&ack)?;
-        let ours = self.view.summary();
+        let ours = self.stated;
         check_mode(&ours, &ack, self.config.token.is_some())?;
         let checkpoints = self.config.checkpoints.take();
         self.channel.send_checkpoints(checkpoints, ack.version, now);
@@ -341,6 +364,9 @@ impl ClientSession {
 
     /// Checks the parked marker, if any, and acts on the result.
     fn advance(&mut self, now: Instant) {
+        if self.has_fetched() {
+            return self.conclude(Verdict::Cut, ClientEnd::Light(LightNext::Ordinary), now);
+        }
         let ClientState::Granted(granted) = &mut self.state else {
             return;
         };

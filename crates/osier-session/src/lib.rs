@@ -30,6 +30,7 @@
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `slice` | a client that fetches only part of the history |
+//! | `light` | how a replay node fetches only what it keeps |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
@@ -47,6 +48,7 @@ mod frame;
 mod gossip;
 mod heads;
 mod intake;
+mod light;
 pub mod limit;
 mod liveness;
 mod marker;
@@ -78,6 +80,7 @@ pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
 pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
+pub use light::{Keep, LightNext, LightStep, SurveyRequest};
 pub use liveness::Moved;
 pub use marker::{
     FailureReason, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Streamed, Vouched,

@@ -154,6 +154,28 @@ pub const EPHEMERAL_BYTES_MAX: usize = 3840;
 /// the receiver's own. More are a fault.
 pub const CHECKPOINTS_PASSED_ON_MAX: usize = 2 * osier_core::limit::CHECKPOINT_COVERS_MAX + 1;
 
+/// A replay node skips a part of a download only if that saves this many entries. The two extra
+/// sessions cost about as many bytes.
+pub const LIGHT_SAVING_MIN: u64 = 64;
+
+/// Entries that a replay node fetches only to prune them, which gives it a floor. Tips and control
+/// records cannot be pruned, so one would not do.
+pub const SURVEY_MARGIN: u64 = 16;
+
+/// A survey narrows the ends of a download down to this fraction of what the node keeps.
+pub const SURVEY_PRECISION: u64 = 16;
+
+/// Frames that a survey reads: enough for 100 million entries. It then makes do with what it knows.
+pub const SURVEY_ROUNDS_MAX: u32 = 6;
+
+/// Own entries that a survey asks about, as many as the store spares (`STO-225`). Each takes under
+/// 120 bytes of a frame.
+pub const SURVEY_OWN_ENTRIES_MAX: usize = 4_096;
+const _: () = assert!(SURVEY_OWN_ENTRIES_MAX * 120 + 4096 < RANGE_FRAME_BYTES_MAX);
+
+/// The retry delay for a client whose upload a replay node declines. The node fetches meanwhile.
+pub const UPLOAD_DECLINED_RETRY_MS: u64 = 2_000;
+
 /// Entries that a session remembers having received without their text, 32 bytes each. The text
 /// of further ones is requested from the same provider again.
 pub const TEXTLESS_TRACKED_MAX: usize = 1 << 20;

@@ -6,6 +6,7 @@ use crate::{
     checkpoints::Checkpoints,
     client::Evidence,
     fault::{CloseCode, Fault},
+    light::LightNext,
     marker::FailureReason,
     message::{HelloAck, Message, Mode, RefuseReason, Summary, Verdict},
     peer_address::PeerAddress,
@@ -87,6 +88,8 @@ pub enum ClientEnd {
         /// The spans worth fetching, ascending, if the session wanted none.
         missing: Vec<Span>,
     },
+    /// A replay node's session has made way for the next step (`SES-30`).
+    Light(LightNext),
     /// Not granted.
     Refused {
         reason: RefuseReason,
@@ -130,9 +133,11 @@ impl ClientEnd {
     /// The code to close the stream with.
     pub fn close_code(&self) -> CloseCode {
         match self {
-            Self::Drained(_) | Self::Cut { .. } | Self::Sliced { .. } | Self::Refused { .. } => {
-                CloseCode::Done
-            }
+            Self::Drained(_)
+            | Self::Cut { .. }
+            | Self::Sliced { .. }
+            | Self::Light(_)
+            | Self::Refused { .. } => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
             Self::Silent => CloseCode::Silent,

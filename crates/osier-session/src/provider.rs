@@ -33,7 +33,7 @@ use crate::{
     channel::Channel,
     checkpoints::Checkpoints,
     fault::{Fault, Violation},
-    limit::VERSIONS_MAX,
+    limit::{UPLOAD_DECLINED_RETRY_MS, VERSIONS_MAX},
     liveness::Moved,
     marker::{FailureReason, HistorySyncFailed},
     message::{
@@ -71,6 +71,8 @@ pub struct ProviderConfig {
     pub peers: Vec<PeerAddress>,
     /// Must predate the snapshot too.
     pub checkpoints: Option<Checkpoints>,
+    /// The session fails as overloaded if the client has more entries to upload (`SES-32`).
+    pub upload_max: Option<u64>,
 }
 
 impl std::fmt::Debug for ProviderConfig {
@@ -349,9 +351,21 @@ impl ProviderSession {
         Ok(())
     }
 
+    fn is_upload_too_large(&self) -> bool {
+        let upload = match &self.finding {
+            Finding::Comparing(_, surplus) => surplus.count(),
+            _ => self.uploads.wanted(),
+        };
+        self.config.upload_max.is_some_and(|max| upload > max)
+    }
+
     fn advance(&mut self, now: Instant) {
         if self.over {
             return;
+        }
+        if self.is_upload_too_large() {
+            let retry_after_ms = UPLOAD_DECLINED_RETRY_MS;
+            return self.cancel(FailureReason::Overloaded { retry_after_ms }, now);
         }
         self.release_range(now);
         if let Err(fault) = self.uploads.check(self.involves_replay_node()) {

@@ -90,6 +90,7 @@ impl MemoryNode {
         self.push_input(Input::Open(Box::new(TopicSetup {
             ticket: self.spec.ticket.clone(),
             role: self.spec.role,
+            keep: None,
             rule: self.spec.rule,
             trust: self.spec.trust.clone(),
             tokens: self.tokens.clone().into_iter().collect(),

@@ -7,8 +7,8 @@ use osier_core::{
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_session::{
-    Checkpoints, ClientEnd, Hello, Lsn, MissingText, Mode, PeerAddress, ProviderEnd, ReadEvent,
-    StorePoint, Summary, Token,
+    Checkpoints, ClientEnd, Hello, Keep, Lsn, MissingText, Mode, PeerAddress, ProviderEnd,
+    ReadEvent, StorePoint, Summary, Token,
 };
 use osier_status::CommandError;
 
@@ -140,6 +140,8 @@ pub enum Input {
 pub struct TopicSetup {
     pub ticket: Ticket,
     pub role: Role,
+    /// How much history the store keeps. `None` if it keeps everything.
+    pub keep: Option<Keep>,
     pub rule: Rule,
     /// The node's trust list. `None` marks a distrusted node.
     pub trust: Vec<(NodeId, Option<(Rank, Role)>)>,

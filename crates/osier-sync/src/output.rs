@@ -9,7 +9,7 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_session::{
-    BucketReader, Checkpoints, FailureReason, Hello, Lsn, PeerAddress, ReadGoal, Refuse,
+    BucketReader, Checkpoints, FailureReason, Hello, LightStep, Lsn, PeerAddress, ReadGoal, Refuse,
     RefuseReason, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
@@ -118,6 +118,8 @@ pub struct Commit {
     /// The first local entry that a replay node must keep because it has no known replica
     /// (`STO-12`).
     pub unreplicated: Option<(NodeId, Seq)>,
+    /// Whether the store must prune all that it can before it reports this commit (`SES-30`).
+    pub prunes: bool,
     pub notes: Vec<Note>,
 }
 
@@ -146,6 +148,8 @@ pub struct OpenSession {
     pub peers: Vec<PeerAddress>,
     /// Fetch only these spans, without evidence.
     pub slice: Option<Vec<Span>>,
+    /// The step, if this node fetches only what it keeps.
+    pub light: Option<LightStep>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
 }
@@ -181,6 +185,8 @@ pub struct AdmitSession {
     pub checkpoints: Checkpoints,
     /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
+    /// The most entries that the client may upload.
+    pub upload_max: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

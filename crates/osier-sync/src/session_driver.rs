@@ -170,6 +170,8 @@ impl OpenSession {
         source: Arc<dyn Source>,
         now: Instant,
     ) -> Result<SessionDriver, Fault> {
+        // A node that offloads to a bucket fetches everything (`SES-30`).
+        let light = self.light.filter(|_| !source.offloads(self.topic));
         let config = ClientConfig {
             me,
             provider: self.provider,
@@ -178,14 +180,16 @@ impl OpenSession {
             binding,
             request: self.request,
             role: self.role,
-            token: self.token,
+            // With a token, the provider would stream its log before a light node can decline.
+            token: self.token.filter(|_| light.is_none()),
             source,
             peers: self.peers,
             checkpoints: self.checkpoints,
             text: self.text,
         };
         let Some(spans) = self.slice else {
-            return SessionDriver::connect(config, now);
+            let machine = ClientSession::with_step(config, light, now)?;
+            return Ok(SessionDriver(Box::new(machine)));
         };
         let machine = SliceSession::new(config, spans, now)?;
         Ok(SessionDriver(Box::new(machine)))
@@ -213,6 +217,7 @@ impl AdmitSession {
             completeness: self.completeness,
             checkpoints: Some(self.checkpoints),
             peers: self.peers,
+            upload_max: self.upload_max.filter(|_| !source.offloads(self.topic)),
             source,
             seal,
         }

@@ -24,7 +24,7 @@ use osier_core::{
     TokenBucket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
-use osier_session::{Lsn, MissingText, Summary, Token};
+use osier_session::{Keep, Lsn, MissingText, Summary, Token};
 use osier_status::{BehindCause, SyncEvent};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -86,6 +86,7 @@ pub(crate) struct Topic {
     keys: TopicKeys,
     ticket: Ticket,
     role: Role,
+    keep: Option<Keep>,
     rule: Rule,
     trust: TrustList,
     access: AccessList,
@@ -199,6 +200,7 @@ impl Topic {
             own,
             keys,
             role: setup.role,
+            keep: setup.keep,
             rule: setup.rule,
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),

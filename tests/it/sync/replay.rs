@@ -1,6 +1,6 @@
-//! A replay node's partial history never counts as complete.
+//! A replay node's partial history never counts as complete, and it downloads only that part.
 
-use crate::support::node::{Folder, Node};
+use crate::support::node::{Folder, Node, lines};
 
 /// What the replay node keeps.
 const KEPT: u32 = 100;
@@ -43,4 +43,44 @@ fn a_replay_only_join_is_from_a_floor_until_an_archive_appears() {
     assert_eq!(complete["entries"], ALL);
     assert_eq!(joiner.status("news")["entries"], ALL);
     drop(archive);
+}
+
+/// The entries that a node has received or written since it started.
+fn entries_taken(node: &Node) -> u32 {
+    let metrics = node.get("/metrics");
+    let mut values = metrics
+        .lines()
+        .filter_map(|line| line.strip_prefix("osier_disk_entries_total "));
+    let value = values.next().expect("the metric exists");
+    value.parse().expect("a counter is a number")
+}
+
+/// `SES-30`: when it joins, and when it returns to a topic in which it has written.
+#[test]
+fn a_replay_node_downloads_only_what_it_keeps() {
+    let archive = Node::start();
+    let ticket = archive.new_topic("news");
+    archive.publish_lines("news", &lines("before", 5_000));
+    let has_caught_up = |replay: &Node| {
+        let state = archive.status("news")["state_hash"].clone();
+        assert!(state.is_string(), "{state}");
+        replay.until_status("news", |status| {
+            status["phase"] == "synced" && status["state_hash"] == state
+        });
+    };
+
+    let replay = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "100")]);
+    replay.join_as(&ticket, "replay");
+    has_caught_up(&replay);
+    let taken = entries_taken(&replay);
+    assert!((KEPT..4 * KEPT).contains(&taken), "{taken} of 5,000");
+
+    replay.publish_lines("news", &lines("own", 3));
+    archive.until_status("news", |status| status["entries"] == 5_003);
+    let folder = replay.stop();
+    archive.publish_lines("news", &lines("meanwhile", 5_000));
+    let replay = Node::start_in(folder);
+    has_caught_up(&replay);
+    let taken = entries_taken(&replay);
+    assert!((KEPT..4 * KEPT).contains(&taken), "{taken} of 5,000");
 }

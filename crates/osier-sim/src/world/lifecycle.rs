@@ -95,6 +95,9 @@ impl World {
             access,
             ticket,
             role: spec.role,
+            keep: (spec.role == Role::Replay).then_some(osier_session::Keep::Newest {
+                entries: spec.retained,
+            }),
             rule: spec.rule,
             trust: trust.collect(),
             tokens,

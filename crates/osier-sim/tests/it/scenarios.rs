@@ -9,6 +9,7 @@ mod derived;
 mod grant;
 mod granted;
 mod hint;
+mod light;
 mod marker;
 mod minority;
 mod parked;

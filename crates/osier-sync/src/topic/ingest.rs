@@ -111,6 +111,10 @@ impl Topic {
             Origin::Notes => notes.push(Note::Completeness(self.completeness)),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
+        let prunes = match &origin {
+            Origin::Session((peer, key), ..) => self.fetch_of(*peer) == Some(*key),
+            _ => false,
+        };
         let control = self.control_records(&entries);
         let pending = Batch {
             origin,
@@ -136,6 +140,7 @@ impl Topic {
             control,
             trust,
             unreplicated: self.unreplicated(cx.me),
+            prunes,
             notes,
         }));
     }

@@ -5,9 +5,11 @@
 //! | `outbound` | the progress, deadline and cancellation of a session that this node opens |
 //! | `result` | what the end of such a session means: outcome, events and retry time |
 //! | `split` | how other members help with a long download |
+//! | `light` | how a replay node fetches only what it keeps |
 //! | `inbound` | whether to serve a request, and what a served session proves |
 
 pub(crate) mod inbound;
+mod light;
 pub(crate) mod outbound;
 pub(crate) mod result;
 pub(crate) mod split;

@@ -55,6 +55,7 @@ pub(crate) fn setup(owner: u64, role: Role) -> TopicSetup {
     TopicSetup {
         ticket: ticket(owner),
         role,
+        keep: None,
         rule: Rule::default(),
         trust: Vec::new(),
         tokens: Vec::new(),

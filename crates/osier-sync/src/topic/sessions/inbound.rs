@@ -65,7 +65,7 @@ impl Topic {
         // One session per pair (`SES-206`): a running one wins, else that of the smaller node id.
         let peer = self.peers.get(&client).filter(|peer| peer.is_answering());
         let mine = peer.and_then(|peer| peer.session.as_ref());
-        if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
+        if mine.is_some_and(|mine| mine.granted().is_some() || mine.continues || cx.me < client) {
             return Some((RefuseReason::Superseded, limit::SUPERSEDED_RETRY_MS));
         }
         // Sessions transfer both ways, so such a client would upload what is being downloaded.
@@ -165,6 +165,7 @@ impl Topic {
             completeness,
             checkpoints,
             peers,
+            upload_max: self.upload_max(client, cx.me),
         }));
         self.connected(client, cx);
         self.on_session_summary(client, hello.summary, cx);
@@ -225,6 +226,9 @@ impl Topic {
         let Some(session) = self.inbound.remove(&key) else {
             return;
         };
+        if matches!(end, ProviderEnd::Failed(FailureReason::Overloaded { .. })) {
+            self.on_upload_declined(session.client, cx);
+        }
         if is_served {
             self.ask_again_if_silent(session.client, cx);
             let peer = self.peer_mut(session.client, cx.now);

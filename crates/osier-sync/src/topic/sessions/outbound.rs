@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
 use osier_policy::{Heard, Outcome, Phase, silent_at};
-use osier_session::{Checkpoints, ClientEnd, FailureReason, Lsn, Mode, Summary};
+use osier_session::{Checkpoints, ClientEnd, FailureReason, LightStep, Lsn, Mode, Summary};
 use osier_status::{DegradedReason, SyncEvent};
 
 use crate::{
@@ -51,6 +51,10 @@ pub(crate) struct OutboundSession {
     pub(crate) volume: Volume,
     /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
+    /// The step, if this node fetches only what it keeps (`SES-30`).
+    pub(crate) light: Option<LightStep>,
+    /// Whether the provider has just answered an earlier step.
+    pub(crate) continues: bool,
 }
 
 /// Throttles a session's events.
@@ -84,6 +88,16 @@ impl OutboundSession {
 impl Topic {
     /// Opens a session. With `verifies`, the provider keeps its current outcome meanwhile.
     pub(crate) fn open_session(&mut self, provider: NodeId, verifies: bool, cx: &mut Context<'_>) {
+        self.open_step(provider, verifies, self.first_light_step(cx), cx);
+    }
+
+    pub(super) fn open_step(
+        &mut self,
+        provider: NodeId,
+        verifies: bool,
+        light: Option<LightStep>,
+        cx: &mut Context<'_>,
+    ) {
         if self.stopping {
             return;
         }
@@ -128,6 +142,8 @@ impl Topic {
             storing: 0,
             volume: Volume::default(),
             own,
+            light,
+            continues: false,
         });
         let addresses = peer.addresses.clone();
         cx.cancel(TopicTimer::Retry(provider));
@@ -143,6 +159,7 @@ impl Topic {
             token,
             peers,
             slice: None,
+            light,
             checkpoints: Some(checkpoints),
             text,
         }));
@@ -212,6 +229,9 @@ impl Topic {
                     .saturating_add(self.helped(peer))
                     .min(expected.unwrap_or(0));
                 self.session_progress(peer, received.max(with_help), expected, cx);
+            }
+            SessionEvent::ClientEnded(ClientEnd::Light(next)) => {
+                self.next_light_step(peer, next, cx)
             }
             SessionEvent::ClientEnded(end) => self.client_ended(peer, end, cx),
             SessionEvent::Unreachable { cause } => {

@@ -39,6 +39,8 @@ pub(crate) enum SessionResult {
     Redundant,
     /// Replaced by another session with this provider, with a retry delay in milliseconds.
     Superseded(u64),
+    /// A replay node's next step follows at once (`SES-30`).
+    Continued,
 }
 
 impl Topic {
@@ -56,14 +58,17 @@ impl Topic {
         cx.cancel(TopicTimer::Silence(provider));
         // A superseded request is still unanswered, and its deadline keeps running. Otherwise a
         // provider could stall this node for ever by superseding every session (`POL-215`).
-        if !matches!(result, SessionResult::Superseded(_)) {
+        if !matches!(
+            result,
+            SessionResult::Superseded(_) | SessionResult::Continued
+        ) {
             peer.unanswered = None;
             peer.may_be_ahead = false;
         }
         // A cancelled attempt says nothing about the provider, so its last failure stands.
         if !matches!(
             result,
-            SessionResult::Superseded(_) | SessionResult::Redundant
+            SessionResult::Superseded(_) | SessionResult::Redundant | SessionResult::Continued
         ) {
             peer.retrying = None;
         }
@@ -148,6 +153,7 @@ impl Topic {
                 let paced = backoff(Some(pacing));
                 (Outcome::Refused { reason, retry_at }, Some(degraded), paced)
             }
+            SessionResult::Continued => (Outcome::Unasked, None, None),
             // The plan only picks connected providers; the others need a retry timer.
             SessionResult::Redundant if is_connected => (Outcome::Unasked, None, None),
             SessionResult::Redundant => (Outcome::Unasked, None, Some(now.after(REDUNDANT_RETRY))),
@@ -304,6 +310,7 @@ impl From<ClientEnd> for SessionResult {
                 Self::Lost("the connection closed before the marker arrived".to_owned())
             }
             ClientEnd::Sliced { .. } => Self::Redundant,
+            ClientEnd::Light(_) => Self::Continued,
             ClientEnd::Silent => Self::Silent,
         }
     }

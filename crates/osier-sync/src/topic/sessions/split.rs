@@ -207,6 +207,7 @@ impl Topic {
             token: None,
             peers: Vec::new(),
             slice: Some(spans.clone()),
+            light: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
         }));

@@ -1,0 +1,156 @@
+//! A replay node downloads little more than it keeps (`SES-30`, `SES-31`, `SES-32`).
+
+use osier_core::{Control, Role};
+use osier_sim::{MS, NodeSpec, SEC, World};
+use osier_status::TopicPhase;
+
+use super::support::{entries, no_violation, phase, sessions_begun, tuned, world};
+
+const KEPT: u64 = 100;
+const LIGHT: usize = 1;
+
+/// What a sync may bring: a survey is precise to a few spans of 32 entries.
+const RECEIVED_MAX: u64 = 2 * KEPT;
+
+fn write(world: &mut World, node: usize, entries: u64) {
+    for _ in 0..entries / 10 {
+        world.publish(node, 0, 10);
+        world.run_for(20 * MS);
+    }
+}
+
+fn grant(world: &mut World, node: usize) {
+    let control = Control::Grant {
+        node: world.node_id(node),
+        rank: 200,
+        role: Role::Peer,
+    };
+    world.publish_control(0, 0, &control);
+}
+
+fn received(world: &World) -> u64 {
+    let senders = 0..world.node_count();
+    senders.map(|from| world.entries_sent(from, LIGHT)).sum()
+}
+
+/// Expects the light node to reach the archive's state, and to stay there. Returns what it received
+/// meanwhile.
+fn catch_up(world: &mut World) -> u64 {
+    let before = received(world);
+    let is_in_sync = |world: &World| {
+        let state = |node| world.state(node, 0).map(|state| state.state_hash);
+        phase(world, LIGHT) == Some(TopicPhase::Synced) && state(LIGHT) == state(0)
+    };
+    assert!(world.run_while(30 * SEC, |world| !is_in_sync(world)));
+    world.run_for(200 * SEC);
+    no_violation(world);
+    assert!(is_in_sync(world));
+    assert!(entries(world, LIGHT) >= KEPT);
+    received(world) - before
+}
+
+fn archive_and_light_node() -> World {
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(KEPT)]);
+    world.start(0);
+    world
+}
+
+#[test]
+fn a_new_light_node_fetches_only_what_it_keeps() {
+    let mut world = archive_and_light_node();
+    write(&mut world, 0, 5_000);
+    world.start(LIGHT);
+    let received = catch_up(&mut world);
+    assert!(received <= RECEIVED_MAX, "{received}");
+}
+
+#[test]
+fn a_small_topic_is_fetched_in_one_session() {
+    let mut world = archive_and_light_node();
+    write(&mut world, 0, KEPT + 20);
+    world.start(LIGHT);
+    world.run_for(5 * SEC);
+    assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
+    assert_eq!(sessions_begun(&world, LIGHT, 0), 1);
+}
+
+/// After a start, a node does not know that its own entries are replicated (`STO-225`).
+#[test]
+fn a_light_node_that_has_written_skips_its_absence() {
+    for before in [20, 500] {
+        let mut world = archive_and_light_node();
+        write(&mut world, 0, before);
+        world.start(LIGHT);
+        world.run_for(5 * SEC);
+        write(&mut world, LIGHT, 20);
+        world.run_for(5 * SEC);
+        world.stop(LIGHT);
+        write(&mut world, 0, 3_000);
+        world.start(LIGHT);
+        let received = catch_up(&mut world);
+        assert!(received <= RECEIVED_MAX, "after {before}: {received}");
+    }
+}
+
+/// `STO-225`.
+#[test]
+fn an_own_entry_that_the_archive_lacks_is_not_skipped() {
+    let mut world = archive_and_light_node();
+    write(&mut world, 0, 500);
+    world.start(LIGHT);
+    catch_up(&mut world);
+    world.partition(&[0], &[LIGHT]);
+    write(&mut world, LIGHT, 10);
+    world.stop(LIGHT);
+    world.reconnect(&[0], &[LIGHT]);
+    write(&mut world, 0, 1_000);
+    world.start(LIGHT);
+    catch_up(&mut world);
+    assert_eq!(entries(&world, 0), 1_510);
+}
+
+/// The archive trusts the light node, so it asks at once. The light node waits to ask a member.
+#[test]
+fn an_archive_does_not_upload_its_history() {
+    let archive = NodeSpec::archive().trusting(LIGHT, 5, Role::Replay);
+    for before in [0, 500] {
+        let mut world = world(vec![archive.clone(), NodeSpec::replay(KEPT)]);
+        world.start(0);
+        write(&mut world, 0, before);
+        world.start(LIGHT);
+        world.run_for(5 * SEC);
+        world.partition(&[0], &[LIGHT]);
+        write(&mut world, 0, 3_000);
+        world.stop(0);
+        world.run_for(300 * SEC);
+        world.reconnect(&[0], &[LIGHT]);
+        world.start(0);
+        let received = catch_up(&mut world);
+        assert!(received <= RECEIVED_MAX, "after {before}: {received}");
+    }
+}
+
+/// The grants are older than anything that the node keeps, and so is one author's last entry.
+#[test]
+fn a_light_node_gets_the_grants_and_the_tips() {
+    let specs = vec![
+        NodeSpec::archive(),
+        NodeSpec::replay(KEPT),
+        NodeSpec::peer(),
+        NodeSpec::peer(),
+    ];
+    let mut world = tuned(specs, |knobs| knobs.granted = 1);
+    world.start(0);
+    for (writer, entries) in [(2, 100), (3, 2_000)] {
+        grant(&mut world, writer);
+        world.start(writer);
+        world.run_for(5 * SEC);
+        write(&mut world, writer, entries);
+        world.run_for(5 * SEC);
+        world.stop(writer);
+    }
+    assert_eq!(entries(&world, 0), 2_102);
+    world.start(LIGHT);
+    let received = catch_up(&mut world);
+    assert!(received <= RECEIVED_MAX, "{received}");
+}

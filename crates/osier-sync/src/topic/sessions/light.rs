@@ -1,0 +1,92 @@
+//! Leads a replay node through the sessions that spare it a long download (`SES-30`).
+
+use osier_core::{NodeId, Role, Seq};
+use osier_policy::Outcome;
+use osier_session::{Keep, LightNext, LightStep, SurveyRequest, limit::SURVEY_OWN_ENTRIES_MAX};
+
+use crate::{
+    context::Context,
+    input::SessionKey,
+    topic::{Topic, peers::claim::Claim, sessions::result::SessionResult},
+};
+
+impl Topic {
+    /// What this node keeps, if it has no use for anything older. Others count on a trusted archive
+    /// to fetch everything. So does a node that offloads, which only the session can tell.
+    fn light_keep(&self, me: NodeId) -> Option<Keep> {
+        let is_light = self.role == Role::Replay && !self.is_archive(me);
+        self.keep.filter(|_| is_light)
+    }
+
+    /// The step with which a sync begins.
+    pub(crate) fn first_light_step(&self, cx: &Context<'_>) -> Option<LightStep> {
+        if self.held.summary.set.is_empty() {
+            // An ordinary session would stream the whole log right after the handshake.
+            self.survey(cx)
+        } else {
+            self.light_keep(cx.me).map(LightStep::Guarded)
+        }
+    }
+
+    fn survey(&self, cx: &Context<'_>) -> Option<LightStep> {
+        // The store spares only the latest own entries, so the earlier ones need no answer.
+        let last = self.own.last().map_or(0, Seq::get);
+        let spared = Seq::new(last.saturating_sub(SURVEY_OWN_ENTRIES_MAX as u64 - 1));
+        Some(LightStep::Survey(SurveyRequest {
+            keep: self.light_keep(cx.me)?,
+            now: cx.wall,
+            unreplicated: self.own.unreplicated().max(spared.unwrap_or(Seq::FIRST)),
+        }))
+    }
+
+    /// Ends a step and opens the next one. The last is an ordinary session, so the steps never loop.
+    pub(crate) fn next_light_step(
+        &mut self,
+        provider: NodeId,
+        next: LightNext,
+        cx: &mut Context<'_>,
+    ) {
+        let step = match next {
+            LightNext::Survey => self.survey(cx),
+            LightNext::Fetch { floor, replicated } => {
+                self.own
+                    .mark_replicated(replicated.min(self.last_own(cx.me)));
+                Some(LightStep::Fetch { floor })
+            }
+            LightNext::Ordinary => None,
+        };
+        // A fetch leaves holes at its lower end. The next session examines them, and a resync of
+        // their own would only void its evidence.
+        if self.fetch_of(provider).is_some() {
+            self.completion.holes_accepted = self.held.holes;
+        }
+        self.on_session_end(provider, SessionResult::Continued, cx);
+        let verifies = self.peer_mut(provider, cx.now).proof().is_some();
+        self.open_step(provider, verifies, step, cx);
+        if let Some(session) = &mut self.peer_mut(provider, cx.now).session {
+            session.continues = true;
+        }
+    }
+
+    /// The running fetch from `provider`. The store must prune with each of its commits, so that
+    /// the next session starts from the new floor.
+    pub(crate) fn fetch_of(&self, provider: NodeId) -> Option<SessionKey> {
+        let session = self.peers.get(&provider)?.session.as_ref()?;
+        matches!(session.light, Some(LightStep::Fetch { .. })).then_some(session.key)
+    }
+
+    /// The most entries that `client` may upload (`SES-32`). There is no limit once this node's own
+    /// session has run to its end, since another would achieve nothing.
+    pub(crate) fn upload_max(&self, client: NodeId, me: NodeId) -> Option<u64> {
+        let outcome = self.peers.get(&client).map(|peer| peer.reported_outcome());
+        if matches!(outcome, Some(Outcome::Drained(_) | Outcome::Cut(_))) {
+            return None;
+        }
+        self.light_keep(me).map(Keep::transfer_max)
+    }
+
+    /// Fetches from a client whose upload was declined.
+    pub(crate) fn on_upload_declined(&mut self, client: NodeId, cx: &mut Context<'_>) {
+        self.record_claim(client, Claim::entry(cx.now), cx);
+    }
+}
