@@ -12,6 +12,7 @@
 //! | `topic` | everything about one topic; `Topic::handle` is its only entry |
 //! | `topic::local`, `own_chain` | the node's own writes |
 //! | `topic::ingest`, `topic::replicated` | entries on their way to disk, and which are elsewhere |
+//! | `topic::live` | which entries are new, and how large ones are fetched without a resync |
 //! | `topic::access` | whom this node trusts, who may write |
 //! | `topic::gossip`, `sequence`, `trickle`, `unauthentic` | hints out and in |
 //! | `topic::sessions`, `pace` | sessions out and in, and long downloads from several members |

@@ -115,6 +115,18 @@ pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
 /// Delay before a resync, plus up to 100% jitter, so that reordered gossip can arrive first.
 pub const BEHIND_SETTLE: Duration = Duration::from_millis(200);
 
+/// How long a topic stays synced while it fetches an announced entry (`GOS-20`): enough for a dial
+/// and 1 MiB on an ordinary link.
+pub const QUIET_FETCH_MAX: Duration = Duration::from_secs(3);
+
+/// How long an announcement explains the claims and holes that follow it. Other nodes fetch the
+/// entry first, and their watermarks then show it.
+pub const ANNOUNCEMENT_EXPLAINS_FOR: Duration = Duration::from_secs(10);
+
+/// Authors whose first gossiped entry is remembered. Only their dates make the entries of further
+/// ones live.
+pub const LIVE_AUTHORS_MAX: usize = 4_096;
+
 /// Falling behind this soon after catching up doubles [`BEHIND_SETTLE`]. A burst that overwhelms
 /// gossip then costs a few sessions instead of hundreds.
 pub const RESYNC_BACKOFF_WITHIN: Duration = Duration::from_secs(10);

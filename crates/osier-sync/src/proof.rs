@@ -51,15 +51,19 @@ impl Drained {
     /// Whether this adds nothing to `old`. Leaving the `disputed` state does count as news.
     pub(crate) fn repeats(&self, old: &Self, disputed: Option<StateHash>) -> bool {
         let has_settled = disputed == Some(old.state()) && self.state() != old.state();
-        let says_the_same = match (&self.completeness, &old.completeness) {
+        self.evidence.mode() == Mode::Equal && self.is_as_complete_as(old) && !has_settled
+    }
+
+    /// Whether the provider says the same of its completeness as in `old`.
+    pub(crate) fn is_as_complete_as(&self, old: &Self) -> bool {
+        match (&self.completeness, &old.completeness) {
             // The times move on with every checkpoint.
             (Completeness::Complete { away: new }, Completeness::Complete { away: old }) => new
                 .iter()
                 .map(|away| away.node)
                 .eq(old.iter().map(|away| away.node)),
             (new, old) => new == old,
-        };
-        self.evidence.mode() == Mode::Equal && says_the_same && !has_settled
+        }
     }
 }
 

@@ -8,6 +8,7 @@ mod bucket;
 mod completion;
 mod gossip;
 mod ingest;
+mod live;
 mod local;
 pub(crate) mod peers;
 mod replicated;
@@ -38,6 +39,7 @@ use self::{
         covering::{Inspections, LedgerFile},
     },
     ingest::Batch,
+    live::Live,
     peers::{compare::Comparisons, peer::Peer},
     sessions::{inbound::InboundSession, split::Split},
 };
@@ -109,6 +111,7 @@ pub(crate) struct Topic {
     held: StoreState,
     pub(crate) own: OwnChain,
     completion: Completion,
+    live: Live,
     completeness: CompletenessRecord,
     /// The `complete_until` that was last written to disk.
     completeness_saved_ms: u64,
@@ -218,6 +221,7 @@ impl Topic {
                 missing_text: setup.missing_text,
             },
             completion: Completion::new(contiguous(setup.newest), setup.holes, now.at),
+            live: Live::new(now.wall),
             completeness,
             completeness_saved_ms: completeness.complete_until.as_millis(),
             comparisons: Comparisons::new(now.at),

@@ -10,6 +10,7 @@ mod grant;
 mod granted;
 mod hint;
 mod light;
+mod live;
 mod marker;
 mod minority;
 mod parked;

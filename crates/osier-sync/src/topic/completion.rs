@@ -339,6 +339,11 @@ impl Topic {
             None
         };
         let withdrawn = withdrawal(&before, &reported);
+        if is_synced {
+            self.live.on_synced(cx.wall);
+        } else if reported == Report::Failed || withdrawn.is_some() {
+            self.live.on_away();
+        }
         self.completion.reported = reported;
         // `CaughtUp` answers a `Behind` that watchers have seen. `HistorySynced` always follows it,
         // since a topic that is behind has no current report to repeat.

@@ -114,7 +114,8 @@ impl Topic {
         peer.heard = cx.now;
         match message.body {
             Gossip::Live(wire) => self.on_gossip_entry(wire, cx),
-            Gossip::Announce { .. } => {
+            Gossip::Announce { author, seq, .. } => {
+                self.on_announce(signer, author, seq, cx.now);
                 self.note_announced_entry(signer, cx.now);
                 self.record_claim(signer, Claim::entry(cx.now), cx);
             }
@@ -155,7 +156,8 @@ impl Topic {
         for entry in judged.waiting {
             self.unauthentic.wait(entry);
         }
-        if !accepted.is_empty() {
+        if let Some(first) = accepted.first() {
+            self.live.heard(first.signer(), first.header().seq());
             self.commit(accepted, Origin::Gossip, cx);
         }
     }

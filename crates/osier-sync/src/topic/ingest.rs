@@ -3,11 +3,13 @@
 //! A batch leaves as `Output::Commit` and returns as `Input::Durable`. Nothing is acknowledged,
 //! gossiped or shown to watchers before that.
 
+use std::collections::BTreeSet;
+
 use osier_core::{
     CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
 };
 use osier_session::{BucketEvidence, Summary, Token, ViewError};
-use osier_status::{BehindCause, CommandError, EntryPhase, SyncEvent};
+use osier_status::{BehindCause, CommandError, SyncEvent};
 
 use super::{Topic, access::TrustChange, near_future};
 use crate::{
@@ -48,6 +50,8 @@ pub(super) struct Batch {
     links: Vec<ChainLink>,
     /// The greatest order key among the entries.
     newest: Option<OrderKey>,
+    /// The entries that are live by whichever path they came (`CMP-50`).
+    live: BTreeSet<EntryHash>,
     /// Applied once the batch is durable.
     control: Vec<ControlRecord>,
 }
@@ -116,7 +120,12 @@ impl Topic {
             _ => false,
         };
         let control = self.control_records(&entries);
+        let live = match origin {
+            Origin::Own => BTreeSet::new(),
+            _ => self.live.among(&entries, cx.wall),
+        };
         let pending = Batch {
+            live,
             origin,
             issued: cx.wall,
             links: entries
@@ -306,18 +315,12 @@ impl Topic {
             let entries = report.removed.len() as u64;
             self.emit(SyncEvent::Withdrawn { entries }, cx);
         }
-        let (Some((from, _)), Some((upto, _))) = (report.appended.first(), report.appended.last())
-        else {
+        if report.appended.is_empty() {
             return;
-        };
-        let phase = if is_live && self.completion.is_synced() {
-            EntryPhase::Live
-        } else {
-            EntryPhase::Backfill
-        };
-        let from = *from;
-        let upto = *upto;
-        self.emit(SyncEvent::Appended { from, upto, phase }, cx);
+        }
+        let is_all_live = is_live && self.completion.is_synced();
+        let is_live = |hash: &EntryHash| is_all_live || pending.live.contains(hash);
+        self.emit_appended(&report.appended, is_live, cx);
         for fork in report.forked {
             let event = SyncEvent::AuthorForked {
                 author: fork.author,
@@ -363,6 +366,9 @@ impl Topic {
         self.held.holes = holes;
         // A closed hole must not leave an allowance for a new one.
         self.completion.holes_accepted = self.completion.holes_accepted.min(holes);
+        if holes <= self.completion.holes_accepted {
+            self.live.holes_deferred = None;
+        }
         self.settle_claims();
         self.cover_by_state();
     }

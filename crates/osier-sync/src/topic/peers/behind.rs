@@ -49,6 +49,9 @@ impl ResyncBackoff {
 impl Topic {
     /// Withdraws "synced" and schedules sessions to fetch whatever is missing.
     pub(crate) fn fall_behind(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
+        if cause == BehindCause::LinkLost {
+            self.live.on_away();
+        }
         let was_synced = self.completion.is_synced();
         if was_synced {
             self.completion.resync_backoff.fell_behind(cx.now);
@@ -84,7 +87,9 @@ impl Topic {
             if let Some(claim) = self.unresolved_claim(node) {
                 most = most.max(claim.entries());
             }
-            self.peer_mut(node, cx.now).comparison.claim = None;
+            let comparison = &mut self.peer_mut(node, cx.now).comparison;
+            comparison.claim = None;
+            comparison.deferred = None;
         }
         most.saturating_sub(self.held.summary.set.count())
     }
@@ -137,7 +142,7 @@ impl Topic {
     }
 
     pub(crate) fn holes_due(&mut self, cx: &mut Context<'_>) {
-        if self.held.holes > self.completion.holes_accepted {
+        if self.held.holes > self.completion.holes_accepted && !self.defer_holes(cx) {
             // Each hole causes one resync: an author can name entries that never existed.
             self.completion.holes_accepted = self.held.holes;
             self.fall_behind(BehindCause::Gap, cx);

@@ -38,7 +38,7 @@ impl Claim {
     }
 
     /// The part of the claim that arrived at or after `since`.
-    fn after(self, since: Instant) -> Option<Self> {
+    pub(crate) fn after(self, since: Instant) -> Option<Self> {
         let left = Self {
             named: self.named.filter(|at| *at >= since),
             holds: self.holds.filter(|(at, _)| *at >= since),
@@ -105,6 +105,9 @@ impl Topic {
         for peer in self.peers.values_mut() {
             let comparison = &mut peer.comparison;
             comparison.claim = comparison.claim.and_then(|claim| claim.without(&mine));
+            if comparison.claim.is_none() {
+                comparison.deferred = None;
+            }
         }
     }
 
@@ -113,12 +116,19 @@ impl Topic {
         let standing = self.unresolved_claim(node);
         let peer = self.peer_mut(node, cx.now);
         peer.comparison.claim = standing;
+        let Some(claim) = standing else {
+            peer.comparison.deferred = None;
+            return;
+        };
         let drained = peer.proof().map(|proof| proof.ended);
-        if standing.is_none_or(|claim| self.is_being_fetched(node, &claim, cx.now)) {
+        if self.is_being_fetched(node, &claim, cx.now) && !self.is_quiet_fetch_overdue(node, cx.now)
+        {
             return;
         }
         if self.trusts(node) {
-            self.fall_behind(BehindCause::Watermark, cx);
+            if !self.fetch_quietly(node, cx) {
+                self.fall_behind(BehindCause::Watermark, cx);
+            }
         } else if drained.is_none_or(|at| cx.now.since(at) >= limit::UNTRUSTED_RESYNC_GAP) {
             self.peer_mut(node, cx.now).comparison.claim = None;
             if self.has_room_to_ask(node, cx.now) && !self.is_serving(node) {

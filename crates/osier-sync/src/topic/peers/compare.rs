@@ -65,6 +65,8 @@ pub(crate) struct Comparison {
     pub(crate) has_replaced: bool,
     /// Its unresolved claim.
     pub(crate) claim: Option<Claim>,
+    /// Since when that claim has waited for a quiet fetch (`GOS-20`).
+    pub(crate) deferred: Option<Instant>,
     /// When a watermark or session last showed equal histories.
     pub(crate) agreed: Option<Instant>,
     /// Its state and ours when its watermark last differed.

@@ -37,6 +37,8 @@ pub(crate) struct OutboundSession {
     pub(crate) last_progress: Instant,
     /// Whether this only re-checks a drained provider, whose evidence stays valid meanwhile.
     pub(crate) verifies: bool,
+    /// Whether it fetches announced entries in gossip's place (`GOS-20`).
+    pub(crate) is_quiet: bool,
     /// Whether the transfer is too slow to wait for (`POL-218`).
     is_crawling: bool,
     /// The wall clock at `opened`.
@@ -134,6 +136,7 @@ impl Topic {
             opened: cx.now,
             last_progress: cx.now,
             verifies,
+            is_quiet: false,
             is_crawling: false,
             opened_wall: cx.wall,
             checkpoint: None,
@@ -298,7 +301,8 @@ impl Topic {
         let Some(outbound) = self.outbound_mut(provider) else {
             return;
         };
-        let verifies = outbound.verifies;
+        // A quiet fetch expects a difference, and its claim is on record already.
+        let verifies = outbound.verifies && !outbound.is_quiet;
         let with_token = matches!(outbound.stage, Stage::Dialing { with_token: true });
         outbound.stage = Stage::Streaming(Granted {
             session,

@@ -221,6 +221,17 @@ impl Topic {
         if Some(session.opened) < last_loss || needs_text {
             return peer.reset_outcome();
         }
+        if session.is_quiet {
+            let comparison = &mut peer.comparison;
+            comparison.claim = comparison
+                .claim
+                .and_then(|claim| claim.after(session.opened));
+            comparison.deferred = None;
+            // The entries count as if gossip had delivered them, which leaves the evidence as it is.
+            if peer.proof().is_some_and(|old| proof.is_as_complete_as(old)) {
+                return;
+            }
+        }
         // Evidence that says nothing new leaves the old in place. A new session id would make every
         // periodic comparison emit `HistorySynced`.
         let disputed = peer.comparison.probe.map(|probe| probe.theirs);
