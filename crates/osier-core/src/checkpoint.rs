@@ -40,9 +40,19 @@ impl Checkpoint {
     /// Whether two checkpoints of one store come from different copies of it (`CMP-208`). A later
     /// run of the same copy would have begun with all that the earlier one had.
     pub fn diverges_from(&self, other: &Self) -> bool {
+        let overlaps =
+            self.run_start < other.version.position && other.run_start < self.version.position;
         self.run != other.run
-            && self.run_start < other.version.position
-            && other.run_start < self.version.position
+            && (overlaps || self.contradicts(other.version.position, other.set, other.state))
+    }
+
+    /// Whether one store cannot have had both this history and that one at `position`. Removing
+    /// entries changes the state without moving the position, but it also lowers the count.
+    pub fn contradicts(&self, position: u64, set: SetSum, state: StateHash) -> bool {
+        self.version.position == position
+            && self.set.count() == set.count()
+            && self.set != set
+            && self.state != state
     }
 
     /// Whether the lists are within their bounds.

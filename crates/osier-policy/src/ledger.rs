@@ -429,8 +429,15 @@ impl Ledger {
     /// Gives a checkpoint the store id under which it is kept. Two copies of a store that have grown
     /// apart are two stores: neither makes up for what the other has announced.
     fn assign_store<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
-        let original = self.records.get(&heard.key()).map(Record::newest);
-        if original.is_some_and(|original| heard.checkpoint.diverges_from(&original.checkpoint)) {
+        let Some(original) = self.records.get(&heard.key()).map(Record::newest) else {
+            return Cow::Borrowed(heard);
+        };
+        // A copy that began its run at the original's position shows what it is only while it stays
+        // there. Its later checkpoints would pass for the original's.
+        let is_known_copy = heard.checkpoint.run != original.checkpoint.run
+            && heard.checkpoint.run_start == original.checkpoint.version.position
+            && self.records.contains_key(&heard.as_of_a_copy().key());
+        if is_known_copy || heard.checkpoint.diverges_from(&original.checkpoint) {
             Cow::Owned(heard.as_of_a_copy())
         } else {
             Cow::Borrowed(heard)

@@ -189,6 +189,7 @@ impl Topic {
                 ledger.sequence(),
                 now.wall,
                 setup.point.last,
+                setup.summary,
             ),
             ledger,
             ledger_file: LedgerFile::default(),

@@ -461,3 +461,27 @@ fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
     assert_eq!(completions(&world, JOINER, 0), [0; 0]);
     assert!(world.detail(OWNER, 0).unwrap().is_recovering);
 }
+
+/// `CMP-208`: after a restart, a copy that has grown to the very position that it lost looks like
+/// the next run of the original. It may go on to write before it is told.
+#[test]
+fn a_rolled_back_archive_cannot_replace_its_announcement() {
+    for written_later in [0, 5] {
+        let mut world = two_archives();
+        world.act(&Action::BackUp { node: OWNER });
+        die_during_a_download(&mut world);
+        world.stop(JOINER);
+        world.roll_back(OWNER);
+        world.start(OWNER);
+        world.publish(OWNER, 0, 4_000);
+        world.run_for(30 * SEC);
+        world.stop(OWNER);
+        world.start(OWNER);
+        world.publish(OWNER, 0, written_later);
+        world.run_for(30 * SEC);
+        world.start(JOINER);
+        world.run_for(120 * SEC);
+        assert_eq!(completions(&world, JOINER, 0), [0; 0]);
+        assert!(world.detail(OWNER, 0).unwrap().is_recovering);
+    }
+}

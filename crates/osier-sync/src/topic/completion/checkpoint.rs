@@ -7,7 +7,7 @@ use osier_core::{
     Timestamp,
 };
 use osier_policy::Heard;
-use osier_session::{Checkpoints, Gossip, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
+use osier_session::{Checkpoints, Gossip, Lsn, Summary, limit::CHECKPOINTS_PASSED_ON_MAX};
 use osier_status::BehindCause;
 
 use crate::{context::Context, limit, topic::Topic};
@@ -21,6 +21,8 @@ pub(crate) struct Run {
     pub(crate) started: Timestamp,
     /// The end of the log at the start.
     pub(crate) start: Lsn,
+    /// What the store held then.
+    pub(crate) start_summary: Summary,
     /// When the node last woke up. Sessions that began earlier do not show who is in reach.
     pub(crate) awake_since: Instant,
     /// Whether a peer has given this node's connection to another with the same key.
@@ -44,12 +46,19 @@ pub(crate) struct Presented {
 }
 
 impl Run {
-    pub(crate) const fn new(id: u64, base_sequence: u64, started: Timestamp, start: Lsn) -> Self {
+    pub(crate) const fn new(
+        id: u64,
+        base_sequence: u64,
+        started: Timestamp,
+        start: Lsn,
+        start_summary: Summary,
+    ) -> Self {
         Self {
             id,
             base_sequence,
             started,
             start,
+            start_summary,
             awake_since: Instant::START,
             was_replaced: false,
             untrusted: VecDeque::new(),

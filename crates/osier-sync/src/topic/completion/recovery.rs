@@ -95,7 +95,11 @@ impl Topic {
                 && self.is_whole()
                 && self.held.last == self.run.start
                 && checkpoint.set != self.held.summary.set;
-            if theirs < ours || theirs == ours && !differs {
+            // After a rollback and another restart, the lost run's sequence numbers look familiar.
+            let start = self.run.start_summary;
+            let is_other_history = start.coverage.is_complete()
+                && checkpoint.contradicts(ours, start.set, start.state);
+            if theirs < ours || theirs == ours && !differs && !is_other_history {
                 // Nothing was lost. Later checkpoints must still supersede this one.
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
             }
