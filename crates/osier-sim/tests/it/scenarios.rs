@@ -9,6 +9,8 @@ mod derived;
 mod grant;
 mod granted;
 mod hint;
+mod light;
+mod live;
 mod marker;
 mod minority;
 mod parked;
