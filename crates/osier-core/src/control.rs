@@ -127,6 +127,9 @@ impl Manifest {
 }
 
 impl Control {
+    /// With the role `peer`, this rank grants write access and no trust.
+    pub const WRITER_RANK: u16 = u16::MAX;
+
     /// The bytes of a control entry's only item.
     pub fn to_bytes(&self) -> Vec<u8> {
         encode_canonical(self)

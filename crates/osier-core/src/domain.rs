@@ -49,6 +49,8 @@ pub enum Domain {
     BucketHead,
     /// A signed checkpoint.
     CheckpointV2,
+    /// The signed marker of an excerpt.
+    Excerpt,
 }
 
 impl Domain {
@@ -77,6 +79,7 @@ impl Domain {
             Self::BucketRecovery => "osier 2026 bucket recovery v1",
             Self::BucketHead => "osier bucket head v1",
             Self::CheckpointV2 => "osier checkpoint v2",
+            Self::Excerpt => "osier excerpt v1",
         }
     }
 

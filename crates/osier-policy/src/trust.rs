@@ -6,7 +6,7 @@ use std::{
     str::FromStr,
 };
 
-use osier_core::{NodeId, Role};
+use osier_core::{Control, NodeId, Role};
 
 use crate::{access_list::AccessList, limit};
 
@@ -169,7 +169,7 @@ impl Standing {
     /// A grant of this standing only lets a node write (`ENT-232`). A release that does not know
     /// that reads it as the last peer to ask.
     pub const WRITER: Self = Self {
-        rank: Rank::new(u16::MAX),
+        rank: Rank::new(Control::WRITER_RANK),
         role: Role::Peer,
     };
 }

@@ -34,6 +34,7 @@ use crate::{
         BucketSource, Connections, Decision, SessionCommand, SessionRequest, blocking, is_local,
         open_session, read_bucket, retain_dialable,
     },
+    timeline::Timelines,
     watch::Watchers,
 };
 
@@ -63,6 +64,7 @@ pub(crate) struct Driver {
     pub(crate) is_isolated: bool,
     pub(crate) watchers: Watchers,
     pub(crate) listeners: Listeners,
+    pub(crate) timelines: Timelines,
     pub(crate) counters: SharedCounters,
     pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
@@ -94,7 +96,10 @@ impl Driver {
                     Some(input) => self.on_disk(input),
                     None => return,
                 },
-                () = sleep_until(wake) => self.input(Input::Tick),
+                () = sleep_until(wake) => {
+                    self.close_abandoned_timelines();
+                    self.input(Input::Tick);
+                }
                 command = queues.commands.recv() => match command {
                     Some(Command::Stop) | None => return,
                     Some(command) => self.on_command(command),
@@ -150,6 +155,7 @@ impl Driver {
                 self.input(Input::Close { topic });
                 self.watchers.remove(topic);
                 self.listeners.remove(topic);
+                self.timelines.remove(topic);
                 // Closing makes the engine save its notes, so the commits are counted afterwards.
                 self.closing.push_back((self.disk.pushed(), reply));
                 self.acknowledge_closes();
@@ -177,7 +183,23 @@ impl Driver {
             Command::Listen(topic, reply) => {
                 let _ = reply.send(self.state(topic).map(|_| self.listeners.add(topic)));
             }
+            Command::Timeline(topic, wanted, reply) => {
+                self.close_abandoned_timelines();
+                let added = self
+                    .state(topic)
+                    .and_then(|_| self.timelines.add(topic, wanted));
+                let _ = reply.send(added.map(|(feed, open)| {
+                    self.input(open);
+                    feed
+                }));
+            }
             Command::Stop => unreachable!("`run` returns on `Stop`"),
+        }
+    }
+
+    fn close_abandoned_timelines(&mut self) {
+        for close in self.timelines.take_abandoned() {
+            self.input(close);
         }
     }
 
@@ -316,6 +338,7 @@ impl Driver {
                 let detail = || self.engine.detail(topic, self.awake_at);
                 self.watchers.deliver(topic, upto, &event, detail);
             }
+            Output::Timeline { timeline, state } => self.timelines.deliver(timeline, state),
             Output::Reply { command, result } => {
                 if let Some(reply) = self.replies.remove(&command) {
                     let _ = reply.send(result.map_err(NodeError::from));

@@ -2,11 +2,12 @@
 
 use osier_core::{Checkpoint, Completeness, Signed, Timestamp, TopicId};
 use osier_status::{CompletionDetail, TopicState};
-use osier_sync::{CommandId, Input, Reply, SessionEvent, SessionKey};
+use osier_sync::{CommandId, Input, Reply, SessionEvent, SessionKey, Wanted};
 use tokio::sync::oneshot;
 
 use crate::{
-    ephemeral::EphemeralStream, error::NodeError, net::SessionRequest, watch::EventStream,
+    ephemeral::EphemeralStream, error::NodeError, net::SessionRequest, timeline::TimelineFeed,
+    watch::EventStream,
 };
 
 pub(crate) type Responder<T> = oneshot::Sender<Result<T, NodeError>>;
@@ -40,6 +41,7 @@ pub(crate) enum Command {
     Topics(Responder<Vec<TopicId>>),
     Watch(TopicId, Responder<EventStream>),
     Listen(TopicId, Responder<EphemeralStream>),
+    Timeline(TopicId, Wanted, Responder<TimelineFeed>),
     /// The command channel closes when shutdown is complete.
     Stop,
 }

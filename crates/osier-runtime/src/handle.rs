@@ -13,7 +13,7 @@ use osier_core::{Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, Signed, 
 use osier_session::{BucketMarker, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{CommandId, Input, Rank, Reply, Rule};
+use osier_sync::{CommandId, Input, Rank, Reply, Rule, Wanted};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
@@ -25,7 +25,9 @@ use crate::{
     metric::{NodeMetrics, SharedCounters},
     net::{BucketSource, OwnAddresses},
     shutdown::StopReason,
-    start, topic,
+    start,
+    timeline::TimelineFeed,
+    topic,
     watch::EventStream,
 };
 
@@ -312,6 +314,16 @@ impl Node {
         self.call(|reply| Command::Watch(topic, reply)).await
     }
 
+    /// Has the engine prove a range of messages, before the rest of the topic if need be.
+    pub async fn timeline(
+        &self,
+        topic: TopicId,
+        wanted: Wanted,
+    ) -> Result<TimelineFeed, NodeError> {
+        self.call(|reply| Command::Timeline(topic, wanted, reply))
+            .await
+    }
+
     /// Ends sessions, finishes pending writes, and closes the socket and the store, which can then
     /// be reopened. Idempotent. Unresponsive peers delay it by a few seconds at most.
     pub async fn shutdown(&self) {
@@ -336,7 +348,7 @@ impl Node {
         stop_reason.unwrap_or(NodeError::Stopped)
     }
 
-    async fn apply(&self, input: Input) -> Result<(), NodeError> {
+    pub(crate) async fn apply(&self, input: Input) -> Result<(), NodeError> {
         self.call(|reply| Command::Apply(input, reply)).await
     }
 

@@ -34,6 +34,7 @@ mod problem;
 mod shutdown;
 mod start;
 mod store_writer;
+mod timeline;
 mod topic;
 mod watch;
 
@@ -47,6 +48,7 @@ pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
 pub use net::{BucketContents, BucketSource, EntryStream};
 pub use problem::{Health, Problem, Problems};
+pub use timeline::TimelineFeed;
 pub use topic::{
     create_topic, is_space, keep_rule, mark_space, space_role, topic_record, topic_rule,
     topic_ticket, trust_entry,

@@ -105,6 +105,10 @@ pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 /// Concurrent streams until an inbound peer proves that it shares a topic. Further ones wait.
 pub(crate) const UNPROVEN_STREAMS_MAX: u32 = 8;
 
+/// Open timelines of a node, each of which is evaluated after every event of its topic. Further
+/// ones are refused.
+pub(crate) const TIMELINES_MAX: usize = 1024;
+
 /// Receive window until that proof: enough for a hello on every stream.
 pub(crate) const UNPROVEN_WINDOW_BYTES: u32 = 64 * 1024;
 

@@ -25,6 +25,7 @@ use crate::{
     net::{Acceptor, Bound, BucketSource, Connections, NetContext, bind},
     shutdown,
     store_writer::StoreWriter,
+    timeline::Timelines,
     watch::Watchers,
 };
 
@@ -108,6 +109,7 @@ pub(crate) async fn start(
         buckets: buckets.clone(),
         is_isolated: config.is_isolated,
         watchers,
+        timelines: Timelines::default(),
         listeners: Listeners::new(Arc::clone(&counters)),
         counters: Arc::clone(&counters),
         sessions: BTreeMap::new(),

@@ -76,7 +76,11 @@ pub struct ClientConfig {
 
 impl ClientConfig {
     pub(crate) fn hello(&self, summary: Summary) -> Message {
-        Message::Hello(Hello {
+        Message::Hello(self.request(summary))
+    }
+
+    pub(crate) fn request(&self, summary: Summary) -> Hello {
+        Hello {
             versions: SUPPORTED.to_vec(),
             request: self.request,
             proof: self
@@ -85,7 +89,7 @@ impl ClientConfig {
             role: self.role,
             summary,
             token: self.token.clone(),
-        })
+        }
     }
 
     /// Checks the provider's version and its proof of membership (`SES-2`).

@@ -112,6 +112,8 @@ pub enum Violation {
     MarkerTwice,
     #[error("the client's verdict is for another session")]
     ReceivedSession,
+    #[error("the excerpt is not the one that was requested")]
+    ExcerptRange,
 }
 
 impl Violation {
@@ -140,6 +142,7 @@ impl Violation {
             | Self::MarkerRequest => "CMP-6",
             Self::MarkerSnapshot | Self::MarkerContent => "CMP-7",
             Self::MarkerTwice | Self::ReceivedSession => "CMP-8",
+            Self::ExcerptRange => "TML-6",
             Self::PeersForm => "SES-21",
             Self::CheckpointsForm => "SES-23",
         }

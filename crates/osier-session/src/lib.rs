@@ -31,6 +31,7 @@
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `slice` | a client that fetches only part of the history |
 //! | `light` | how a replay node fetches only what it keeps |
+//! | `excerpt` | a few messages with a marker of their own, for a timeline |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
@@ -43,6 +44,7 @@ mod bucket;
 mod channel;
 mod checkpoints;
 mod client;
+mod excerpt;
 mod fault;
 mod frame;
 mod gossip;
@@ -77,6 +79,10 @@ pub use bucket::{
 };
 pub use checkpoints::Checkpoints;
 pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
+pub use excerpt::{
+    Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Mark, MarkRange,
+    MarkTextInvalid, Selection, is_message, messages_before, messages_from, stored_entry,
+};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
 pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
@@ -98,6 +104,6 @@ pub use provider::{ProviderConfig, ProviderSession};
 pub use session::Session;
 pub use slice::{SliceSession, Span};
 pub use token::{ResumePoint, Token, TokenSeal};
-pub use version::{WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2};
+pub use version::{WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT};
 pub use view::{LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item};
 pub use watermark::Watermark;

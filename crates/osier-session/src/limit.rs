@@ -180,6 +180,23 @@ pub const UPLOAD_DECLINED_RETRY_MS: u64 = 2_000;
 /// of further ones is requested from the same provider again.
 pub const TEXTLESS_TRACKED_MAX: usize = 1 << 20;
 
+/// Messages on each side of an excerpt's anchor. A client that wants more asks again.
+pub const EXCERPT_MESSAGES_MAX: u32 = 1000;
+
+/// Bytes on each side of an excerpt's anchor, unless the first message is larger. The provider
+/// holds them in memory until they are sent. A client that wants more asks again.
+pub const EXCERPT_SIDE_BYTES: usize = 2 * 1024 * 1024;
+
+/// What a client takes in one excerpt: both sides, with a predecessor of the largest form for each
+/// message. More is the provider's fault.
+pub const EXCERPT_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Control records in an excerpt. A newcomer learns of further providers from its first session.
+pub const EXCERPT_GRANTS_MAX: usize = 64;
+
+/// Holes in an excerpt's marker, which must fit an envelope. With more, the excerpt proves nothing.
+pub const EXCERPT_HOLES_MAX: usize = 512;
+
 const _: () = assert!(FRAME_BYTES_MAX > osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096);
 const _: () = assert!(RANGE_FRAME_BYTES_MAX < FRAME_BYTES_MAX);
 const _: () = assert!(WANT_HASHES_MAX * 32 < FRAME_BYTES_MAX);

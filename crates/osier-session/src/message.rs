@@ -10,9 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoints::Checkpoints,
+    excerpt::{ExcerptMarker, Extent},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
     token::Token,
+    version::WIRE_VERSION_EXCERPT,
 };
 
 /// A message on a session's stream. Each variant names its sender.
@@ -52,6 +54,10 @@ pub enum Message {
     Peers(Vec<PeerAddress>),
     /// Both, once: what the sender and the archives hold.
     Checkpoints(Checkpoints),
+    /// Client: which messages it wants in an excerpt.
+    Extent(Extent),
+    /// Provider: the marker of an excerpt.
+    ExcerptEnd(Signed<ExcerptMarker>),
 }
 
 /// A client's request (`SES-2`).
@@ -82,6 +88,13 @@ pub struct Summary {
     pub authors: u64,
     /// How far back it reaches.
     pub coverage: Coverage,
+}
+
+impl Hello {
+    /// Whether an [`Extent`] follows, and the client wants no session (`TML-2`).
+    pub fn asks_for_excerpt(&self) -> bool {
+        self.versions == [WIRE_VERSION_EXCERPT]
+    }
 }
 
 impl Message {

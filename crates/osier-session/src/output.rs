@@ -5,6 +5,7 @@ use osier_core::{Entry, Role, SessionId, StateHash, Verified};
 use crate::{
     checkpoints::Checkpoints,
     client::Evidence,
+    excerpt::Excerpt,
     fault::{CloseCode, Fault},
     light::LightNext,
     marker::FailureReason,
@@ -90,6 +91,8 @@ pub enum ClientEnd {
     },
     /// A replay node's session has made way for the next step (`SES-30`).
     Light(LightNext),
+    /// The normal end of a [`crate::ExcerptSession`].
+    Excerpted(Box<Excerpt>),
     /// Not granted.
     Refused {
         reason: RefuseReason,
@@ -137,6 +140,7 @@ impl ClientEnd {
             | Self::Cut { .. }
             | Self::Sliced { .. }
             | Self::Light(_)
+            | Self::Excerpted(_)
             | Self::Refused { .. } => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
@@ -156,6 +160,8 @@ pub enum ProviderEnd {
         sent: u64,
         received: u64,
     },
+    /// An excerpt was sent.
+    Excerpted,
     /// Cancelled locally.
     Failed(FailureReason),
     Fault(Fault),
@@ -169,7 +175,7 @@ impl ProviderEnd {
     /// The code to close the stream with.
     pub fn close_code(&self) -> CloseCode {
         match self {
-            Self::Served { .. } => CloseCode::Done,
+            Self::Served { .. } | Self::Excerpted => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
             Self::Silent => CloseCode::Silent,

@@ -75,6 +75,21 @@ pub struct ProviderConfig {
     pub upload_max: Option<u64>,
 }
 
+impl ProviderConfig {
+    /// Whether the client knows the topic's secret (`SES-2`).
+    pub(crate) fn is_proven_by(&self, hello: &Hello) -> bool {
+        self.keys.topic() == self.topic
+            && proof::holds(
+                &self.keys,
+                self.client,
+                self.me.node_id(),
+                &self.binding,
+                hello.request,
+                &hello.proof,
+            )
+    }
+}
+
 impl std::fmt::Debug for ProviderConfig {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
@@ -137,17 +152,7 @@ impl ProviderSession {
             return Err(refuse(RefuseReason::Version));
         }
         let version = version::choose(&hello.versions).ok_or(refuse(RefuseReason::Version))?;
-        let me = config.me.node_id();
-        let proven = config.keys.topic() == config.topic
-            && proof::holds(
-                &config.keys,
-                config.client,
-                me,
-                &config.binding,
-                request,
-                &hello.proof,
-            );
-        if !proven {
+        if !config.is_proven_by(&hello) {
             return Err(refuse(RefuseReason::UnknownTopic));
         }
         Self::granted(config, version, &hello, now).map_err(|_| Refuse {
@@ -309,6 +314,8 @@ impl ProviderSession {
             | Message::Holes(_)
             | Message::CompleteV1(_)
             | Message::Complete(_)
+            | Message::Extent(_)
+            | Message::ExcerptEnd(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

@@ -5,8 +5,12 @@
 //! | 1 | |
 //! | 2 | a marker says how complete the provider's history is (`CMP-3`); `Peers` |
 //! | 3 | `Checkpoints` (`SES-23`) |
+//! | 4 | excerpts (`TML-2`), which is all that this version is offered for |
 
-/// The newest supported version. Bump it for any change that an older node would misread.
+/// The version of an excerpt. A release without excerpts refuses it in the usual way.
+pub const WIRE_VERSION_EXCERPT: u16 = 4;
+
+/// The newest version of a session. Any change that an older node would misread needs a new number.
 pub const WIRE_VERSION: u16 = 3;
 
 /// The last version without checkpoints.
@@ -15,7 +19,7 @@ pub const WIRE_VERSION_2: u16 = 2;
 /// The version whose markers say nothing of completeness.
 pub const WIRE_VERSION_1: u16 = 1;
 
-/// All supported versions, best first.
+/// All supported versions of a session, best first.
 pub(crate) const SUPPORTED: [u16; 3] = [WIRE_VERSION, WIRE_VERSION_2, WIRE_VERSION_1];
 
 /// The retry delay after a store error: about the time that a restart takes.

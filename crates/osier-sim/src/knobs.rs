@@ -148,6 +148,8 @@ knobs! {
     granted: 0,
     /// Additional nodes that write, gossip and serve without a grant.
     outsiders: 0,
+    /// Times that an application opens a timeline, or scrolls back in it.
+    timelines: 0,
     /// A deliberate [`crate::Flaw`] for testing the checkers, never drawn.
     canary: 0,
 }
@@ -167,6 +169,9 @@ impl Knobs {
         }
         if rng.chance(25) {
             knobs = draw_ordinary_life(&knobs, &mut rng);
+        }
+        if rng.chance(30) {
+            knobs.timelines = rng.range(2, 12);
         }
         knobs
     }

@@ -15,6 +15,7 @@ pub(crate) enum RngStream {
     Disk,
     NostrWorkload,
     Granting,
+    Timelines,
 }
 
 #[derive(Debug, Clone)]

@@ -18,7 +18,7 @@ use crate::{
     owner::plan_access,
     rng::{Rng, RngStream},
     trace::TraceMode,
-    workload::{Action, plan_faults, plan_writes},
+    workload::{Action, plan_faults, plan_timelines, plan_writes},
     world::World,
 };
 
@@ -93,7 +93,8 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
     let plan = plan_writes(&knobs, world.authors.len(), &mut writes);
     let changes = plan_access(world.seed, &knobs, world.authors.len());
     plan_outsiders(world, &knobs, all);
-    for (at, action) in [changes, plan, plan_faults(&knobs, &mut rng)].concat() {
+    let reads = plan_timelines(&knobs, &mut Rng::new(world.seed, RngStream::Timelines));
+    for (at, action) in [changes, plan, plan_faults(&knobs, &mut rng), reads].concat() {
         world.plan(at + SEC, action);
     }
     // The last nodes start late, so the owner and first archives are normally up.
@@ -245,6 +246,12 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     world.run_for(2 * SEC);
     // The last commands may still be waiting for the disk, or for a recovery.
     world.run_while(12 * SEC, |world| world.is_answering(core));
+    world.run_while(CONVERGED_WITHIN, |world| {
+        world.unproven_timeline().is_some()
+    });
+    if let Some(what) = world.unproven_timeline() {
+        world.fail(what);
+    }
     if let Some(what) = world.relay_mismatch(core) {
         world.fail(what);
     }

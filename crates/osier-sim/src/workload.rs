@@ -30,6 +30,12 @@ pub enum Action {
         author: usize,
         to: NodeIndex,
     },
+    /// Opens a timeline with this many messages, or scrolls back by as many.
+    ReadTimeline {
+        node: NodeIndex,
+        topic: usize,
+        size: u32,
+    },
     Start {
         node: NodeIndex,
     },
@@ -143,6 +149,19 @@ pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(
             let to = rng.index(honest);
             plan.push((rng.below(span), Action::Hostile { author, to }));
         }
+    }
+    plan
+}
+
+pub(crate) fn plan_timelines(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let mut plan = Vec::new();
+    for _ in 0..knobs.timelines {
+        let action = Action::ReadTimeline {
+            node: rng.index(usize::try_from(knobs.nodes).expect("few nodes")),
+            topic: rng.index(usize::try_from(knobs.topics).expect("few topics")),
+            size: *rng.pick(&[1, 3, 10, 50]),
+        };
+        plan.push((rng.below(knobs.fault_s * SEC), action));
     }
     plan
 }

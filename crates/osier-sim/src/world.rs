@@ -7,7 +7,7 @@
 //! | `dispatch`, `disk`, `bucket` | runs the engines, and executes their commits and reads |
 //! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
 //! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
-//! | `announce`, `claim`, `relay` | feeds the checks |
+//! | `announce`, `claim`, `relay`, `timeline` | feeds the checks |
 //! | `probe`, `meter` | shows scenarios what has happened |
 //! | `flaw` | deliberate bugs that the checks must find |
 
@@ -35,12 +35,13 @@ mod relay;
 mod send;
 mod session;
 mod swarm;
+mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
-use osier_sync::{Input, Inspection, OpenSession, SessionKey};
+use osier_sync::{Input, Inspection, OpenSession, SessionKey, TimelineId};
 
 pub use self::flaw::Flaw;
 use crate::{
@@ -166,6 +167,7 @@ pub struct World {
     /// The nodes that erased the text of an entry for a reason of their own.
     dropped_text: BTreeSet<(NodeIndex, EntryHash)>,
     announcements: announce::Announcements,
+    readers: BTreeMap<TimelineId, timeline::Reader>,
     /// Present if the nodes are relays.
     pub(crate) nostr: Option<NostrWorkload>,
     pub(crate) indexing: Indexing,
@@ -198,6 +200,7 @@ impl World {
             ephemerals: Vec::new(),
             dropped_text: BTreeSet::new(),
             announcements: announce::Announcements::default(),
+            readers: BTreeMap::new(),
             disks: Vec::new(),
             parked: BTreeMap::new(),
             buckets: BTreeMap::new(),

@@ -170,6 +170,7 @@ impl Engine {
             | Input::BucketAhead { topic, .. }
             | Input::Inspected { topic, .. }
             | Input::SetRule { topic, .. }
+            | Input::Timeline { topic, .. }
             | Input::Neighbor { topic, .. }
             | Input::Reached { topic, .. }
             | Input::Gossip { topic, .. }

@@ -12,7 +12,10 @@ use osier_session::{
 };
 use osier_status::CommandError;
 
-use crate::inspection::Inspected;
+use crate::{
+    inspection::Inspected,
+    timeline::{TimelineId, Wanted},
+};
 
 /// Matches a command with its [`crate::Output::Reply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -61,6 +64,13 @@ pub enum Input {
     },
     /// Choose the completion rule of a topic.
     SetRule { topic: TopicId, rule: Rule },
+    /// Opens or resizes a timeline. Answered by [`crate::Output::Timeline`] after every change.
+    Timeline {
+        topic: TopicId,
+        timeline: TimelineId,
+        /// `None` closes it.
+        wanted: Option<Wanted>,
+    },
     /// A gossip neighbour connected or disconnected.
     Neighbor {
         topic: TopicId,

@@ -19,6 +19,7 @@
 //! | `topic::peers` | each peer's link and addresses, and when to compare with it again |
 //! | `topic::completion` | the verdict, checkpoints, recovery, and what watchers are told |
 //! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove, for `topic::completion` |
+//! | `timeline`, `topic::timeline` | which range of messages is proven before the whole topic is |
 //! | `topic::bucket` | when to read a bucket, and what it proves |
 //! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
 //! | `reason` | the texts that explain an outcome to people |
@@ -43,6 +44,7 @@ mod schedule;
 mod sequence;
 mod session_driver;
 mod sleep;
+mod timeline;
 mod tips;
 mod topic;
 mod trickle;
@@ -60,4 +62,5 @@ pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
+pub use timeline::{Messages, TimelineId, TimelineState, TimelineVerdict, Wanted, horizon};
 pub use trickle::Trickle;

@@ -241,6 +241,34 @@ pub const SUPERSEDED_RETRY_MS: u64 = 500;
 /// Caps the delay that a provider may request for that, because the wait is not reported.
 pub const SUPERSEDED_RETRY_MAX_MS: u64 = 2_000;
 
+/// Excerpts that this node serves at once. Each holds up to 6 MiB of messages until they are sent.
+/// Further requests are refused as overloaded.
+pub const EXCERPTS_SERVED_MAX: usize = 128;
+
+/// The same for one peer: enough for the first screen of every channel of a space.
+pub const EXCERPTS_PER_PEER_MAX: usize = 48;
+
+/// The delay named in that refusal. An excerpt ends within a round trip.
+pub const EXCERPT_RETRY_MS: u64 = 100;
+
+/// Requests in flight for one timeline. Further providers wait for their turn.
+pub const EXCERPTS_ASKED_PER_TIMELINE_MAX: usize = 8;
+
+/// Untrusted nodes that a newcomer asks for the owner's grants. Its sessions try the others.
+pub const EXCERPTS_UNTRUSTED_MAX: usize = 3;
+
+/// The shortest time between two excerpts of the same messages from one provider.
+pub const EXCERPT_REFRESH_GAP: Duration = Duration::from_secs(1);
+
+/// The longest such time, for an archive that is not complete itself.
+pub const EXCERPT_REFRESH_GAP_MAX: Duration = Duration::from_secs(8);
+
+/// The messages of one timeline, in memory. At this size the timeline takes no further page.
+pub const TIMELINE_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Clocks differ a little, so a message counts as dated in the future only beyond this.
+pub const TIMELINE_CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
+
 const _: () = assert!(EPHEMERAL_SENT.count < EPHEMERAL_RECEIVED.count);
 const _: () = assert!(EPHEMERAL_SENT.burst < EPHEMERAL_RECEIVED.burst);
 const _: () = assert!(SUPERSEDED_RETRY_MS <= SUPERSEDED_RETRY_MAX_MS);

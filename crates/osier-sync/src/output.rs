@@ -9,14 +9,15 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_session::{
-    BucketReader, Checkpoints, FailureReason, Hello, LightStep, Lsn, PeerAddress, ReadGoal, Refuse,
-    RefuseReason, Source, Span, TextRequest, Token,
+    BucketReader, Checkpoints, Extent, FailureReason, Hello, LightStep, Lsn, PeerAddress, ReadGoal,
+    Refuse, RefuseReason, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
 use crate::{
     input::{AskId, BatchId, CommandId, SessionKey},
     inspection::Inspection,
+    timeline::{TimelineId, TimelineState},
 };
 
 /// An action for the driver to execute.
@@ -78,6 +79,11 @@ pub enum Output {
         /// Watchers must see the log up to this position first.
         upto: Lsn,
         event: SyncEvent,
+    },
+    /// Replaces the last state of this timeline. The store has all that it relies on.
+    Timeline {
+        timeline: TimelineId,
+        state: TimelineState,
     },
     Reply {
         command: CommandId,
@@ -150,6 +156,8 @@ pub struct OpenSession {
     pub slice: Option<Vec<Span>>,
     /// The step, if this node fetches only what it keeps.
     pub light: Option<LightStep>,
+    /// Fetch only these messages, and store nothing.
+    pub excerpt: Option<Box<Extent>>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
 }

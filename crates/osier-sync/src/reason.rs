@@ -72,12 +72,17 @@ pub(crate) fn entries(count: u64) -> String {
 
 /// Why an archive's history does not complete that of others; none if it does.
 pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
-    Some(match &proof.completeness {
+    if !proof.completeness.is_complete() && proof.evidence.version() == WIRE_VERSION_1 {
+        let why = "its release is too old to report whether it has the whole history; upgrade it";
+        return Some(why.to_owned());
+    }
+    lacking(&proof.completeness)
+}
+
+/// What an archive says that it lacks; none if it is complete.
+pub(crate) fn lacking(completeness: &Completeness) -> Option<String> {
+    Some(match completeness {
         Completeness::Complete { .. } => return None,
-        _ if proof.evidence.version() == WIRE_VERSION_1 => {
-            "its release is too old to report whether it has the whole history; upgrade it"
-                .to_owned()
-        }
         Completeness::Partial => "it is still syncing itself".to_owned(),
         Completeness::Outdated { unseen, .. } if unseen.is_empty() => {
             "it is checking whether it has lost entries".to_owned()

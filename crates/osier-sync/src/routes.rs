@@ -22,6 +22,8 @@ pub(crate) enum Side {
     Slice,
     /// It reads the peer's bucket.
     Bucket,
+    ExcerptClient,
+    ExcerptProvider,
 }
 
 #[derive(Debug, Default)]
@@ -50,11 +52,14 @@ impl Routes {
 
     /// Counts the inbound sessions of one client, or of all.
     pub(crate) fn served(&self, client: Option<NodeId>) -> usize {
+        self.count(Side::Provider, client)
+    }
+
+    /// Counts the sessions in which this node has this side, with one peer or with all.
+    pub(crate) fn count(&self, side: Side, peer: Option<NodeId>) -> usize {
         self.sessions
             .values()
-            .filter(|route| {
-                route.side == Side::Provider && client.is_none_or(|client| route.peer == client)
-            })
+            .filter(|route| route.side == side && peer.is_none_or(|peer| route.peer == peer))
             .count()
     }
 

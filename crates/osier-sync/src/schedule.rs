@@ -28,6 +28,8 @@ pub(crate) enum TopicTimer {
     OwnBucket,
     /// Writes have waited long enough for a recovery.
     HeldWrites,
+    /// A request for an excerpt is due, or has timed out.
+    Timelines,
     /// This provider's backoff is over.
     Retry(NodeId),
     /// The deadline of the session with this provider.

@@ -8,9 +8,9 @@ use std::{fmt, sync::Arc};
 
 use osier_core::{EntryHash, Instant, NodeId, NodeSecret};
 use osier_session::{
-    ClientConfig, ClientSession, FailureReason, Fault, FrameError, Hello, Message, Moved,
-    ProviderConfig, ProviderSession, Refuse, Session, SessionOutput, SliceSession, Source,
-    TokenSeal,
+    ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault, FrameError,
+    Hello, Message, Moved, ProviderConfig, ProviderSession, Refuse, Session, SessionOutput,
+    SliceSession, Source, TokenSeal,
 };
 
 use crate::{
@@ -30,6 +30,10 @@ impl SessionDriver {
 
     /// Starts a provider session, or returns the refusal to send.
     pub fn accept(config: ProviderConfig, hello: Hello, now: Instant) -> Result<Self, Refuse> {
+        if hello.asks_for_excerpt() {
+            let machine = ExcerptProvider::accept(config, &hello, now)?;
+            return Ok(Self(Box::new(machine)));
+        }
         Ok(Self(Box::new(ProviderSession::accept(config, hello, now)?)))
     }
 
@@ -187,6 +191,10 @@ impl OpenSession {
             checkpoints: self.checkpoints,
             text: self.text,
         };
+        if let Some(extent) = self.excerpt {
+            let machine = ExcerptSession::new(config, *extent, now)?;
+            return Ok(SessionDriver(Box::new(machine)));
+        }
         let Some(spans) = self.slice else {
             let machine = ClientSession::with_step(config, light, now)?;
             return Ok(SessionDriver(Box::new(machine)));

@@ -13,6 +13,7 @@ mod local;
 pub(crate) mod peers;
 mod replicated;
 pub(crate) mod sessions;
+mod timeline;
 mod wall_clock;
 
 use std::{
@@ -42,6 +43,7 @@ use self::{
     live::Live,
     peers::{compare::Comparisons, peer::Peer},
     sessions::{inbound::InboundSession, split::Split},
+    timeline::Timelines,
 };
 use crate::{
     context::Context,
@@ -106,6 +108,7 @@ pub(crate) struct Topic {
     /// Each client's checkpoint that counts as covered once a commit has been reported.
     awaited_covers: BTreeMap<NodeId, (BatchId, Arc<Heard>)>,
     split: Option<Split>,
+    timelines: Timelines,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
     held: StoreState,
@@ -214,6 +217,7 @@ impl Topic {
             inbound: BTreeMap::new(),
             awaited_covers: BTreeMap::new(),
             split: None,
+            timelines: Timelines::default(),
             batches: BTreeMap::new(),
             held: StoreState {
                 summary: setup.summary,
@@ -268,8 +272,8 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
             TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
             TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
-            // `inspect` runs after every event, so this timer only has to cause one.
-            TopicEvent::Timer(TopicTimer::Inspect) => {}
+            // What these wait for runs after every event, so they only have to cause one.
+            TopicEvent::Timer(TopicTimer::Inspect | TopicTimer::Timelines) => {}
             TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
             TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
@@ -282,6 +286,7 @@ impl Topic {
             self.evaluate_completion(cx);
             self.release_writes(cx);
         }
+        self.evaluate_timelines(cx);
         self.store_ledger(cx);
     }
 
@@ -334,6 +339,14 @@ impl Topic {
             Input::PeerLost { peer } => self.connection_lost(peer, cx),
             Input::Gossip { bytes, .. } => self.on_gossip(&bytes, cx),
             Input::GossipLagged { .. } => self.fall_behind(BehindCause::GossipLagged, cx),
+            Input::Timeline {
+                timeline, wanted, ..
+            } => self.set_timeline(timeline, wanted, cx),
+            Input::SessionRequested {
+                ask, peer, hello, ..
+            } if hello.asks_for_excerpt() => {
+                self.on_excerpt_request(ask, peer, &hello, cx);
+            }
             Input::SessionRequested {
                 ask, peer, hello, ..
             } => self.on_session_request(ask, peer, &hello, cx),

@@ -6,6 +6,7 @@
 
 mod checkpoint;
 mod checkpoint_v2;
+mod excerpt;
 mod gossip;
 mod marker;
 mod message;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use osier_core::{
     Control, Entry, EntryHash, NodeId, OrderKey, Seq, TopicId, Verified, WriteAccess,
 };
+use osier_session::{Mark, is_message};
 use osier_sync::Commit;
 
 use super::Checks;
@@ -42,6 +43,8 @@ impl Grants {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EntryInfo {
     pub(crate) key: OrderKey,
+    /// Its place in a timeline, if it is a message.
+    pub(crate) mark: Option<Mark>,
     author: NodeId,
     seq: Seq,
 }
@@ -50,6 +53,7 @@ impl EntryInfo {
     pub(crate) fn of(entry: &Verified<Entry>) -> Self {
         Self {
             key: entry.order_key(),
+            mark: is_message(entry).then(|| Mark::of(entry)),
             author: entry.signer(),
             seq: entry.header().seq(),
         }

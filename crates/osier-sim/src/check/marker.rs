@@ -23,6 +23,8 @@ impl World {
                     self.fail(format!("n{node} drained n{peer} ({lie:?}), and {what}"));
                 }
             }
+            // What it proves is checked when a timeline relies on it.
+            SessionEvent::ClientEnded(ClientEnd::Excerpted(_)) => {}
             SessionEvent::ClientEnded(end) => {
                 self.checks.undrained += 1;
                 match end {

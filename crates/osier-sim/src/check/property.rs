@@ -16,7 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, Timestamp, TopicId};
-use osier_session::Lsn;
+use osier_session::{Lsn, Mark};
 
 use super::Checks;
 use crate::{
@@ -60,6 +60,8 @@ pub(crate) struct Claim {
     pub(crate) topic: TopicId,
     /// The last log position that the application has been given.
     pub(crate) upto: Lsn,
+    /// For a claim about a range: the messages in it that the application lacks.
+    pub(crate) lacking: Option<BTreeSet<EntryHash>>,
     /// Every other archive that the node trusts, and the time since which it is listed as away.
     pub(crate) archives: Vec<(NodeIndex, Option<Timestamp>)>,
     pub(crate) about: About,
@@ -165,6 +167,12 @@ impl Checks {
         self.truth.seen_leaving.extend(0..self.lies.len());
     }
 
+    /// Every message that any node has stored.
+    pub(crate) fn messages(&self) -> impl Iterator<Item = (EntryHash, Mark)> {
+        let known = self.known.iter();
+        known.filter_map(|(hash, info)| Some((*hash, info.mark?)))
+    }
+
     /// Says why a claim is false, if it is.
     pub(crate) fn refutes(&self, claim: &Claim) -> Option<String> {
         // A node that vouches falsely, or hides what it holds, is beyond any rule but a majority.
@@ -260,8 +268,10 @@ impl Checks {
     fn is_missing(&self, claim: &Claim, hash: &EntryHash) -> bool {
         let holdings = self.holdings.get(&(claim.node, claim.topic));
         let position = holdings.and_then(|holdings| holdings.at.get(hash));
-        position.is_none_or(|position| *position > claim.upto)
-            && !self.withdrawn.contains(hash)
-            && !self.truth.declared_lost.contains(hash)
+        let is_lacking = match &claim.lacking {
+            Some(lacking) => lacking.contains(hash),
+            None => position.is_none_or(|position| *position > claim.upto),
+        };
+        is_lacking && !self.withdrawn.contains(hash) && !self.truth.declared_lost.contains(hash)
     }
 }

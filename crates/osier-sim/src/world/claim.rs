@@ -32,6 +32,7 @@ impl World {
             node: index,
             topic,
             upto,
+            lacking: None,
             archives: self.archives_in(&state, &synced.away),
             about: synced.as_of.map_or(About::Now { began }, About::Earlier),
             votes: self.votes_for(index, &state, &synced.away),
@@ -52,7 +53,7 @@ impl World {
     }
 
     /// The trusted nodes that stand behind a claim, if the topic's rule counts votes.
-    fn votes_for(&self, index: NodeIndex, state: &TopicState, away: &[Away]) -> usize {
+    pub(super) fn votes_for(&self, index: NodeIndex, state: &TopicState, away: &[Away]) -> usize {
         let spec = &self.nodes[index].spec;
         if !matches!(spec.rule, Rule::StrictMajority | Rule::Quorum { .. }) {
             return 0;
@@ -93,6 +94,7 @@ impl World {
             node: index,
             topic,
             upto: state.upto,
+            lacking: None,
             archives: self.archives_in(&state, &detail.away),
             about: About::Earlier(until),
             votes: 0,
@@ -148,7 +150,7 @@ impl World {
     }
 
     /// The archives that a node trusts, with their times in `away`.
-    fn archives_in(
+    pub(super) fn archives_in(
         &self,
         state: &TopicState,
         away: &[Away],

@@ -101,6 +101,7 @@ impl World {
                 }
                 self.checks.emitted(self.now, index, topic, upto, event);
             }
+            Output::Timeline { timeline, state } => self.on_timeline(index, timeline, state),
             Output::Reply { command, result } => {
                 trace!(self, index, "-> {command:?} {result:?}");
                 self.checks.replied(self.now, index, command, &result);

@@ -38,6 +38,7 @@ impl World {
                 change,
             } => self.change_access(topic, author_index, change),
             Action::Hostile { author, to } => self.hostile(author, to),
+            Action::ReadTimeline { node, topic, size } => self.read_timeline(node, topic, size),
             Action::Start { node } if !self.is_up(node) => self.start(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {
                 self.restart_in(node, span);

@@ -27,6 +27,7 @@ mod stays_synced;
 mod storm;
 mod support;
 mod swarm;
+mod timeline;
 mod trust;
 
 use osier_core::{Coverage, Role};

@@ -88,7 +88,13 @@ impl Topic {
     pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
-            changed |= self.access.note(record.seq, record.hash, record.control);
+            let is_revocation = matches!(record.control, Control::Revoke { .. });
+            if self.access.note(record.seq, record.hash, record.control) {
+                changed = true;
+                if is_revocation {
+                    self.timelines.revoked_at = Some(cx.now);
+                }
+            }
         }
         if changed {
             let before = self.trust.clone();

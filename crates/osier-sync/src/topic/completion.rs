@@ -532,7 +532,7 @@ impl Topic {
         )
     }
 
-    fn degraded_reason(&self, node: NodeId, reason: &Reason) -> DegradedReason {
+    pub(super) fn degraded_reason(&self, node: NodeId, reason: &Reason) -> DegradedReason {
         let lost = |cause: &str| DegradedReason::ProviderLost {
             cause: cause.to_owned(),
         };

@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 23] = [
+const DOMAINS: [Domain; 24] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -53,6 +53,7 @@ const DOMAINS: [Domain; 23] = [
     Domain::BucketRecovery,
     Domain::BucketHead,
     Domain::CheckpointV2,
+    Domain::Excerpt,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

@@ -74,7 +74,7 @@ fn judge<T: Payload + Serialize + Clone>(vector: &mut Value) {
     }
 }
 
-fn binding() -> Fields {
+pub(super) fn binding() -> Fields {
     Fields::default()
         .field("topic", [9; 32])
         .field("session", [0x55; 16])

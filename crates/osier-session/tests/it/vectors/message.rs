@@ -5,7 +5,7 @@ use osier_session::{FrameDecoder, Message, encode_frame, limit::FRAME_BYTES_MAX}
 use serde_json::{Value, json};
 
 use super::{
-    checkpoint_v2, entry, head_fields, marker, readable, summary_fields,
+    checkpoint_v2, entry, excerpt, head_fields, marker, readable, summary_fields,
     support::{Fields, File, sized, unannotated, varint},
     vector,
 };
@@ -21,12 +21,13 @@ const ABOUT: &[&str] = &[
 fn message_vectors_hold() {
     let mut file = File::open("message.json", ABOUT);
     let mut vectors = good();
+    vectors.extend(excerpt::messages());
     let names: Vec<String> = vectors.iter().map(name_of).collect();
     let kinds: std::collections::BTreeSet<&str> = names
         .iter()
         .map(|name| name.split(',').next().unwrap_or_default())
         .collect();
-    assert_eq!(kinds.len(), 17, "every variant has a vector");
+    assert_eq!(kinds.len(), 19, "every variant has a vector");
     vectors.extend(bad());
     file.list("messages", vectors, &judge);
     file.list("frames", frames(), &judge_frame);
@@ -75,7 +76,7 @@ fn judge_frame(vector: &mut Value) {
     }
 }
 
-fn kind(number: u8) -> Fields {
+pub(super) fn kind(number: u8) -> Fields {
     Fields::default().field("kind", [number])
 }
 

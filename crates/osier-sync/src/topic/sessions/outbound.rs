@@ -163,9 +163,36 @@ impl Topic {
             peers,
             slice: None,
             light,
+            excerpt: None,
             checkpoints: Some(checkpoints),
             text,
         }));
+    }
+
+    /// A request that shares nothing with the provider.
+    pub(crate) fn bare_request(
+        &self,
+        key: SessionKey,
+        provider: NodeId,
+        request: RequestId,
+    ) -> OpenSession {
+        let peer = self.peers.get(&provider);
+        OpenSession {
+            key,
+            topic: self.id(),
+            keys: self.keys.clone(),
+            provider,
+            addresses: peer.map(|peer| peer.addresses.clone()).unwrap_or_default(),
+            request,
+            role: self.role,
+            token: None,
+            peers: Vec::new(),
+            slice: None,
+            light: None,
+            excerpt: None,
+            checkpoints: None,
+            text: osier_session::TextRequest::default(),
+        }
     }
 
     /// Handles an event from an inbound or outbound session.
@@ -181,6 +208,9 @@ impl Topic {
         };
         match event {
             _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
+            _ if side == Side::ExcerptClient => self.on_excerpt_event((peer, key), event, cx),
+            // Its only event is its end.
+            _ if side == Side::ExcerptProvider => cx.routes.forget_session(key),
             SessionEvent::Ingest {
                 batch,
                 entries,

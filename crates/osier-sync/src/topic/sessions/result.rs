@@ -320,8 +320,8 @@ impl From<ClientEnd> for SessionResult {
             ClientEnd::Lost => {
                 Self::Lost("the connection closed before the marker arrived".to_owned())
             }
-            ClientEnd::Sliced { .. } => Self::Redundant,
             ClientEnd::Light(_) => Self::Continued,
+            ClientEnd::Sliced { .. } | ClientEnd::Excerpted(_) => Self::Redundant,
             ClientEnd::Silent => Self::Silent,
         }
     }

@@ -208,6 +208,7 @@ impl Topic {
             peers: Vec::new(),
             slice: Some(spans.clone()),
             light: None,
+            excerpt: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
         }));

@@ -1,0 +1,86 @@
+//! Excerpts: a few messages around one place in a topic, with a signed marker for just that range
+//! (`specs/15-timeline.md`).
+//!
+//! ```text
+//! client                                   provider
+//!   | Hello (version 4 only), Extent           |  takes a snapshot
+//!   |----------------------------------------->|
+//!   |  Checkpoints, Entries ..., ExcerptEnd    |
+//!   |<-----------------------------------------|
+//! ```
+//!
+//! The client stores nothing of it. Entries from the end of a long history would leave a gap in
+//! every chain, and turn the first sync from a plain stream into a comparison.
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | `mark` | the order of messages |
+//! | `select` | finding the messages on either side of a mark |
+//! | `provider`, `client` | the state machines |
+//! | `verify` | checking the marker, which yields an [`Excerpt`] |
+
+mod client;
+mod mark;
+mod provider;
+mod select;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+use osier_core::{
+    Completeness, Domain, EntryHash, NodeId, Payload, RequestId, SessionId, SetSum, TopicId,
+};
+use serde::{Deserialize, Serialize};
+
+pub use self::{
+    client::ExcerptSession,
+    mark::{Mark, MarkRange, MarkTextInvalid, is_message},
+    provider::ExcerptProvider,
+    select::{Selection, messages_before, messages_from, stored_entry},
+    verify::Excerpt,
+};
+use crate::message::Summary;
+
+/// Which messages a client wants (`TML-3`). The field order is the wire format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    pub anchor: Anchor,
+    /// The number of messages before the anchor.
+    pub older: u32,
+    /// The number of messages at or after the anchor.
+    pub newer: u32,
+    /// Whether to send the owner's records about providers too, which a newcomer needs to know
+    /// whose word counts.
+    pub with_grants: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Anchor {
+    At(Mark),
+    /// The place of this message, which the client does not know.
+    Message(EntryHash),
+}
+
+/// The marker that ends an excerpt (`TML-4`). The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExcerptMarker {
+    pub topic: TopicId,
+    pub session: SessionId,
+    pub requester: NodeId,
+    pub request: RequestId,
+    /// The snapshot has no other message in this range than those sent. `None` if it lacks the
+    /// message that the anchor names.
+    pub range: Option<MarkRange>,
+    /// The messages in the range.
+    pub messages: SetSum,
+    /// The predecessors that `TML-5` asks for and that the provider lacks itself.
+    pub holes: Vec<EntryHash>,
+    /// The whole snapshot.
+    pub summary: Summary,
+    pub completeness: Completeness,
+}
+
+impl Payload for ExcerptMarker {
+    const DOMAIN: Domain = Domain::Excerpt;
+    const WHAT: &'static str = "excerpt marker";
+}

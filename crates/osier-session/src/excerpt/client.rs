@@ -1,0 +1,178 @@
+//! The client side of an excerpt: asks, collects the entries in memory, and verifies the marker.
+
+use osier_core::{Instant, SignedEntry};
+
+use super::{Extent, verify::verify};
+use crate::{
+    channel::Channel,
+    client::ClientConfig,
+    fault::{Fault, Violation},
+    intake::Intake,
+    limit::EXCERPT_BYTES_MAX,
+    liveness::Moved,
+    marker::FailureReason,
+    message::{Entries, Hello, Message},
+    output::{ClientEnd, SessionOutput},
+    session::Session,
+    version::WIRE_VERSION_EXCERPT,
+    view::ViewError,
+};
+
+/// Ends with [`ClientEnd::Excerpted`] if the marker holds.
+pub struct ExcerptSession {
+    config: ClientConfig,
+    extent: Extent,
+    /// Only checks the form and the topic of each batch.
+    intake: Intake,
+    received: Vec<SignedEntry>,
+    received_bytes: usize,
+    channel: Channel,
+    is_over: bool,
+}
+
+impl ExcerptSession {
+    /// Queues the request. It does not wait for the provider's answer to `Hello`, so an excerpt
+    /// takes one round trip.
+    pub fn new(config: ClientConfig, extent: Extent, now: Instant) -> Result<Self, ViewError> {
+        let summary = config.source.view(config.topic)?.summary();
+        let hello = Hello {
+            versions: vec![WIRE_VERSION_EXCERPT],
+            ..config.request(summary)
+        };
+        let mut channel = Channel::new(now);
+        channel.send(Message::Hello(hello), now);
+        channel.send(Message::Extent(extent), now);
+        Ok(Self {
+            intake: Intake::new(config.topic, None),
+            config,
+            extent,
+            received: Vec::new(),
+            received_bytes: 0,
+            channel,
+            is_over: false,
+        })
+    }
+
+    fn on_message(&mut self, message: Message) -> Result<(), Fault> {
+        match message {
+            Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
+            Message::Entries(batch) => self.on_entries(batch)?,
+            Message::ExcerptEnd(signed) => {
+                let received = std::mem::take(&mut self.received);
+                let end = verify(&self.config, &self.extent, signed, received)?;
+                self.end(end);
+            }
+            Message::Refuse(refuse) if refuse.request == self.config.request => {
+                self.end(ClientEnd::Refused {
+                    reason: refuse.reason,
+                    retry_after_ms: refuse.retry_after_ms,
+                });
+            }
+            other => return Err(Fault::unexpected(other.name(), "fetching an excerpt")),
+        }
+        Ok(())
+    }
+
+    fn on_entries(&mut self, batch: Entries) -> Result<(), Fault> {
+        for entry in self.intake.parse(batch.entries)? {
+            self.received_bytes += entry.size();
+            self.received.push(entry);
+        }
+        if self.received_bytes > EXCERPT_BYTES_MAX {
+            return Err(Violation::TooManyEntries.into());
+        }
+        Ok(())
+    }
+
+    fn report_progress(&mut self, now: Instant) {
+        if !self.is_over && self.channel.liveness.should_report(now) {
+            self.channel.push(SessionOutput::Progress {
+                received: self.received.len() as u64,
+                expected: None,
+            });
+        }
+    }
+
+    fn end(&mut self, end: ClientEnd) {
+        if !std::mem::replace(&mut self.is_over, true) {
+            self.channel.push(SessionOutput::ClientEnded(end));
+        }
+    }
+}
+
+impl Session for ExcerptSession {
+    fn handle(&mut self, message: Message, now: Instant) {
+        if self.is_over {
+            return;
+        }
+        self.channel.liveness.on_message(false, now);
+        match self.on_message(message) {
+            Ok(()) => self.report_progress(now),
+            Err(fault) => self.fault(fault, now),
+        }
+    }
+
+    fn stream_moved(&mut self, bytes: Moved, now: Instant) {
+        if self.channel.liveness.on_bytes(bytes, now) {
+            self.report_progress(now);
+        }
+    }
+
+    fn work(&mut self, _now: Instant) -> bool {
+        false
+    }
+
+    fn has_work(&self) -> bool {
+        false
+    }
+
+    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
+
+    fn stream_closed(&mut self, _now: Instant) {
+        self.end(ClientEnd::Lost);
+    }
+
+    fn fault(&mut self, fault: Fault, _now: Instant) {
+        self.end(ClientEnd::Fault(fault));
+    }
+
+    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
+        self.end(ClientEnd::Failed(reason));
+    }
+
+    fn on_time(&mut self, now: Instant) {
+        if self.deadline().is_some_and(|deadline| now >= deadline) {
+            self.end(ClientEnd::Silent);
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        (!self.is_over).then(|| self.channel.liveness.timeout_at(true))
+    }
+
+    fn poll(&mut self) -> Option<SessionOutput> {
+        self.channel.pop()
+    }
+
+    fn has_output(&self) -> bool {
+        !self.channel.is_empty()
+    }
+
+    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
+        None
+    }
+
+    fn wants_input(&self) -> bool {
+        !self.is_over
+    }
+
+    fn is_over(&self) -> bool {
+        self.is_over
+    }
+}
+
+impl std::fmt::Debug for ExcerptSession {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "ExcerptSession({:?}, {:?})", self.config, self.extent)
+    }
+}

@@ -1,0 +1,308 @@
+//! The provider side of an excerpt: selects the messages from one snapshot, and signs their range.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use osier_core::{
+    Control, Entry, EntryHash, Instant, Item, NodeId, OrderKey, RequestId, Role, Signed, Verified,
+    WireEntry,
+};
+
+use super::{
+    Anchor, ExcerptMarker, Extent,
+    mark::{Mark, MarkRange},
+    select::{message, messages_before, messages_from, stored_entry},
+    verify::{gaps, sum_of},
+};
+use crate::{
+    channel::Channel,
+    fault::Fault,
+    limit::{
+        BATCH_BYTES_TARGET, BATCH_ENTRIES_MAX, EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX,
+        EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES,
+    },
+    liveness::Moved,
+    marker::FailureReason,
+    message::{Entries, Hello, Message, Refuse, RefuseReason},
+    output::{ProviderEnd, SessionOutput},
+    provider::ProviderConfig,
+    session::Session,
+    version::{STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT},
+    view::{View, ViewError},
+};
+
+/// Serves one excerpt. Ends with [`ProviderEnd::Excerpted`] once the client has closed its side.
+pub struct ExcerptProvider {
+    config: ProviderConfig,
+    request: RequestId,
+    state: State,
+    channel: Channel,
+}
+
+enum State {
+    AwaitingExtent,
+    Sending {
+        entries: VecDeque<WireEntry>,
+        marker: Box<ExcerptMarker>,
+    },
+    Sent,
+    Over,
+}
+
+impl ExcerptProvider {
+    /// Checks the client's proof, or returns the refusal to send.
+    pub fn accept(config: ProviderConfig, hello: &Hello, now: Instant) -> Result<Self, Refuse> {
+        if !config.is_proven_by(hello) {
+            return Err(Refuse {
+                request: hello.request,
+                reason: RefuseReason::UnknownTopic,
+                retry_after_ms: 0,
+            });
+        }
+        Ok(Self {
+            config,
+            request: hello.request,
+            state: State::AwaitingExtent,
+            channel: Channel::new(now),
+        })
+    }
+
+    /// The snapshot is taken after the checkpoint was signed, and so holds all of it (`SES-208`).
+    fn answer(&self, extent: &Extent) -> Result<State, ViewError> {
+        let view = &*self.config.source.view(self.config.topic)?;
+        let mut entries = VecDeque::new();
+        if extent.with_grants {
+            entries.extend(provider_grants(view)?.iter().map(|entry| entry.to_wire()));
+        }
+        let anchor = match extent.anchor {
+            Anchor::At(mark) => Some(mark),
+            Anchor::Message(hash) => message(view, &hash)?.map(|(mark, _)| mark),
+        };
+        let mut messages = BTreeMap::new();
+        let mut range = None;
+        if let Some(anchor) = anchor {
+            range = Some(select(view, anchor, extent, &mut messages)?);
+        }
+        entries.extend(messages.values().map(|entry| entry.to_wire()));
+        let mut holes = Vec::new();
+        for hash in gaps(&messages) {
+            match stored_entry(view, &hash)? {
+                Some(entry) => entries.push_back(without_items(&entry)),
+                None => holes.push(hash),
+            }
+        }
+        holes.truncate(EXCERPT_HOLES_MAX);
+        let marker = Box::new(ExcerptMarker {
+            topic: self.config.topic,
+            session: self.config.session,
+            requester: self.config.client,
+            request: self.request,
+            range,
+            messages: sum_of(&messages),
+            holes,
+            summary: view.summary(),
+            completeness: self.config.completeness.clone(),
+        });
+        Ok(State::Sending { entries, marker })
+    }
+
+    fn on_extent(&mut self, extent: &Extent, now: Instant) {
+        match self.answer(extent) {
+            Ok(state) => {
+                self.state = state;
+                let checkpoints = self.config.checkpoints.take();
+                self.channel
+                    .send_checkpoints(checkpoints, WIRE_VERSION_EXCERPT, now);
+            }
+            Err(error) => {
+                let refuse = Refuse {
+                    request: self.request,
+                    reason: RefuseReason::StoreError,
+                    retry_after_ms: STORE_RETRY_AFTER_MS,
+                };
+                self.channel.send(Message::Refuse(refuse), now);
+                self.fault(error.into(), now);
+            }
+        }
+    }
+
+    fn end(&mut self, end: ProviderEnd) {
+        if !self.is_over() {
+            self.state = State::Over;
+            self.channel.push(SessionOutput::ProviderEnded(end));
+        }
+    }
+}
+
+/// Collects the messages on both sides of `anchor`, and returns the range that they fill.
+fn select(
+    view: &dyn View,
+    anchor: Mark,
+    extent: &Extent,
+    messages: &mut BTreeMap<Mark, Verified<Entry>>,
+) -> Result<MarkRange, ViewError> {
+    let count = |asked: u32| asked.min(EXCERPT_MESSAGES_MAX) as usize;
+    let older = messages_before(view, anchor, count(extent.older), EXCERPT_SIDE_BYTES)?;
+    let newer = messages_from(view, anchor, count(extent.newer), EXCERPT_SIDE_BYTES)?;
+    let oldest = older.messages.keys().next().copied().unwrap_or(anchor);
+    let range = MarkRange {
+        from: older.next.map(|_| oldest),
+        until: newer.next,
+    };
+    messages.extend(older.messages);
+    messages.extend(newer.messages);
+    Ok(range)
+}
+
+/// The latest record about each node that was ever granted as a provider, archives first. Those
+/// about mere writers are left out: there may be thousands, and they decide no proof.
+fn provider_grants(view: &dyn View) -> Result<Vec<Verified<Entry>>, ViewError> {
+    let everything = OrderKey {
+        time: OrderKey::TIME_MAX,
+        hash: EntryHash::MIN,
+    };
+    let mut latest: BTreeMap<NodeId, (Role, Verified<Entry>)> = BTreeMap::new();
+    for hash in view.control_below(&everything)? {
+        let Some(entry) = stored_entry(view, &hash)? else {
+            continue;
+        };
+        let (node, role) = match Control::of(&entry) {
+            Some(
+                Control::Grant {
+                    node,
+                    rank: Control::WRITER_RANK,
+                    role: Role::Peer,
+                }
+                | Control::Revoke { node, .. },
+            ) => (node, None),
+            Some(Control::Grant { node, role, .. }) => (node, Some(role)),
+            _ => continue,
+        };
+        let earlier = latest.get(&node).map(|(role, _)| *role);
+        if let Some(best) = role.into_iter().chain(earlier).min() {
+            latest.insert(node, (best, entry));
+        }
+    }
+    let mut records: Vec<(Role, Verified<Entry>)> = latest.into_values().collect();
+    records.sort_by_key(|(role, _)| *role);
+    records.truncate(EXCERPT_GRANTS_MAX);
+    Ok(records.into_iter().map(|(_, entry)| entry).collect())
+}
+
+/// The header alone shows that an entry is no message of the range.
+fn without_items(entry: &Entry) -> WireEntry {
+    let items = entry.items().iter().map(|item| Item::Dropped(item.hash()));
+    WireEntry::from_parts(
+        entry.header_bytes().clone(),
+        &entry.signature(),
+        items.collect(),
+    )
+}
+
+fn next_batch(entries: &mut VecDeque<WireEntry>) -> Option<Entries> {
+    let mut batch = vec![entries.pop_front()?];
+    let mut bytes = batch[0].size();
+    while batch.len() < BATCH_ENTRIES_MAX
+        && let Some(entry) =
+            entries.pop_front_if(|entry| bytes + entry.size() <= BATCH_BYTES_TARGET)
+    {
+        bytes += entry.size();
+        batch.push(entry);
+    }
+    Some(Entries {
+        entries: batch,
+        token: None,
+    })
+}
+
+impl Session for ExcerptProvider {
+    fn handle(&mut self, message: Message, now: Instant) {
+        self.channel.liveness.on_message(false, now);
+        match (&self.state, message) {
+            (State::AwaitingExtent, Message::Extent(extent)) => self.on_extent(&extent, now),
+            (_, other) => self.fault(Fault::unexpected(other.name(), "serving an excerpt"), now),
+        }
+    }
+
+    fn stream_moved(&mut self, bytes: Moved, now: Instant) {
+        self.channel.liveness.on_bytes(bytes, now);
+    }
+
+    fn work(&mut self, _now: Instant) -> bool {
+        false
+    }
+
+    fn has_work(&self) -> bool {
+        false
+    }
+
+    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
+
+    fn stream_closed(&mut self, _now: Instant) {
+        match self.state {
+            State::Sent => self.end(ProviderEnd::Excerpted),
+            _ => self.end(ProviderEnd::Lost),
+        }
+    }
+
+    fn fault(&mut self, fault: Fault, _now: Instant) {
+        self.end(ProviderEnd::Fault(fault));
+    }
+
+    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
+        self.end(ProviderEnd::Failed(reason));
+    }
+
+    fn on_time(&mut self, now: Instant) {
+        if self.deadline().is_none_or(|deadline| now < deadline) {
+            return;
+        }
+        match self.state {
+            // The last bytes may still be on their way over a slow link. A normal end lets them
+            // arrive.
+            State::Sent => self.end(ProviderEnd::Excerpted),
+            _ => self.end(ProviderEnd::Silent),
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        (!self.is_over()).then(|| self.channel.liveness.timeout_at(true))
+    }
+
+    fn poll(&mut self) -> Option<SessionOutput> {
+        self.channel.pop()
+    }
+
+    fn has_output(&self) -> bool {
+        !self.channel.is_empty()
+    }
+
+    fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
+        let State::Sending { entries, marker } = &mut self.state else {
+            return None;
+        };
+        if self.channel.has_sends() {
+            return None;
+        }
+        self.channel.liveness.on_message(false, now);
+        if let Some(batch) = next_batch(entries) {
+            return Some(Message::Entries(batch));
+        }
+        let signed = Signed::sign(&self.config.me, &**marker);
+        self.state = State::Sent;
+        Some(Message::ExcerptEnd(signed))
+    }
+
+    fn wants_input(&self) -> bool {
+        !self.is_over()
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.state, State::Over)
+    }
+}
+
+impl std::fmt::Debug for ExcerptProvider {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "ExcerptProvider({:?})", self.config)
+    }
+}

@@ -1,0 +1,159 @@
+//! Finds the messages on either side of a mark, for an excerpt or for a local timeline.
+//!
+//! The store orders the entries of one millisecond by hash, and a timeline by author. So each step
+//! reads whole milliseconds. The cost does not depend on how deep in the history the mark lies.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use osier_core::{Entry, EntryHash, SignedEntry, Verified};
+use osier_reconcile::Bound;
+
+use super::mark::{Mark, is_message};
+use crate::view::{View, ViewError};
+
+/// The fewest entries that a step reads, so that a run of other records is passed quickly.
+const STEP_ENTRIES_MIN: usize = 16;
+
+/// The messages next to a mark.
+#[derive(Debug, Default)]
+pub struct Selection {
+    pub messages: BTreeMap<Mark, Verified<Entry>>,
+    /// The nearest message beyond these, if there is one.
+    pub next: Option<Mark>,
+    bytes: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    Older,
+    Newer,
+}
+
+/// The last `count` messages before `mark`. Only the first may exceed `bytes_max`.
+pub fn messages_before(
+    view: &dyn View,
+    mark: Mark,
+    count: usize,
+    bytes_max: usize,
+) -> Result<Selection, ViewError> {
+    let order = view.order();
+    let mut selection = Selection::default();
+    let mut end = rank_at(view, mark.time().as_millis().saturating_add(1))?;
+    while selection.next.is_none() && end > 0 {
+        let lowest = order.at(end.saturating_sub(selection.step(count)))?;
+        let start = rank_at(view, lowest.time)?;
+        for hash in hashes(view, start..end)? {
+            if let Some((place, entry)) = message(view, &hash)?
+                && place < mark
+            {
+                selection.insert(place, entry);
+                selection.trim(Direction::Older, count, bytes_max);
+            }
+        }
+        end = start;
+    }
+    Ok(selection)
+}
+
+/// The first `count` messages at or after `mark`. Only the first may exceed `bytes_max`.
+pub fn messages_from(
+    view: &dyn View,
+    mark: Mark,
+    count: usize,
+    bytes_max: usize,
+) -> Result<Selection, ViewError> {
+    let order = view.order();
+    let total = order.len()?;
+    let mut selection = Selection::default();
+    let mut start = rank_at(view, mark.time().as_millis())?;
+    while selection.next.is_none() && start < total {
+        let highest = order.at(total.min(start.saturating_add(selection.step(count))) - 1)?;
+        let end = rank_at(view, highest.time.saturating_add(1))?;
+        for hash in hashes(view, start..end)? {
+            if let Some((place, entry)) = message(view, &hash)?
+                && place >= mark
+            {
+                selection.insert(place, entry);
+                selection.trim(Direction::Newer, count, bytes_max);
+            }
+        }
+        start = end;
+    }
+    Ok(selection)
+}
+
+/// Reads an entry of the local store, which was verified before it was stored.
+pub fn stored_entry(
+    view: &dyn View,
+    hash: &EntryHash,
+) -> Result<Option<Verified<Entry>>, ViewError> {
+    let Some(wire) = view.entry(hash)? else {
+        return Ok(None);
+    };
+    let parsed = SignedEntry::parse(wire).map_err(|error| ViewError {
+        doing: "reading an entry",
+        cause: error.to_string(),
+    })?;
+    Ok(Some(parsed.trust_stored()))
+}
+
+impl Selection {
+    /// How many entries to read next. The one extra shows whether more messages follow.
+    fn step(&self, count: usize) -> u64 {
+        let missing = count.saturating_sub(self.messages.len());
+        missing.saturating_add(1).max(STEP_ENTRIES_MIN) as u64
+    }
+
+    fn insert(&mut self, mark: Mark, entry: Verified<Entry>) {
+        self.bytes += entry.size();
+        self.messages.insert(mark, entry);
+    }
+
+    /// Drops the farthest messages, so that memory stays bounded within a crowded millisecond. One
+    /// that lies beyond a dropped message goes too, although it may fit: it would leave a gap.
+    fn trim(&mut self, direction: Direction, count: usize, bytes_max: usize) {
+        loop {
+            let held = self.messages.len();
+            let farthest = match direction {
+                Direction::Older => self.messages.first_entry(),
+                Direction::Newer => self.messages.last_entry(),
+            };
+            let Some(farthest) = farthest else {
+                return;
+            };
+            let mark = *farthest.key();
+            let is_beyond = self.next.is_some_and(|next| match direction {
+                Direction::Older => mark < next,
+                Direction::Newer => mark > next,
+            });
+            let is_over = held > count || (held > 1 && self.bytes > bytes_max);
+            if !is_beyond && !is_over {
+                return;
+            }
+            self.bytes -= farthest.remove().size();
+            if !is_beyond {
+                self.next = Some(mark);
+            }
+        }
+    }
+}
+
+/// The number of entries before a millisecond.
+fn rank_at(view: &dyn View, time_ms: u64) -> Result<u64, ViewError> {
+    view.order().rank(&Bound::at_time(time_ms))
+}
+
+fn hashes(view: &dyn View, ranks: Range<u64>) -> Result<Vec<EntryHash>, ViewError> {
+    let mut hashes = Vec::new();
+    let mut take = |item: osier_reconcile::Item| hashes.push(EntryHash::from_bytes(item.id));
+    view.order().items(ranks, &mut take)?;
+    Ok(hashes)
+}
+
+pub(super) fn message(
+    view: &dyn View,
+    hash: &EntryHash,
+) -> Result<Option<(Mark, Verified<Entry>)>, ViewError> {
+    let entry = stored_entry(view, hash)?.filter(|entry| is_message(entry));
+    Ok(entry.map(|entry| (Mark::of(&entry), entry)))
+}

@@ -1,0 +1,181 @@
+//! Checks an excerpt's marker against the entries that arrived (`TML-6`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{
+    Control, Entry, EntryHash, KeyCache, NodeId, SetSum, Signed, SignedEntry, Verified,
+    authenticate,
+};
+
+use super::{
+    Anchor, ExcerptMarker, Extent,
+    mark::{Mark, MarkRange, is_message},
+};
+use crate::{
+    client::ClientConfig,
+    fault::{Fault, Violation},
+    output::{ClientEnd, CutReason},
+};
+
+/// Evidence that these are all the messages that a provider has in a range. Only verifying a marker
+/// creates it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Excerpt {
+    marker: ExcerptMarker,
+    messages: BTreeMap<Mark, Verified<Entry>>,
+    controls: Vec<Verified<Entry>>,
+}
+
+impl Excerpt {
+    pub const fn marker(&self) -> &ExcerptMarker {
+        &self.marker
+    }
+
+    pub const fn messages(&self) -> &BTreeMap<Mark, Verified<Entry>> {
+        &self.messages
+    }
+
+    /// The authentic control records that came with it. The caller must check their author.
+    pub fn controls(&self) -> &[Verified<Entry>] {
+        &self.controls
+    }
+}
+
+pub(super) fn verify(
+    config: &ClientConfig,
+    extent: &Extent,
+    signed: Signed<ExcerptMarker>,
+    received: Vec<SignedEntry>,
+) -> Result<ClientEnd, Fault> {
+    let mut keys = KeyCache::new();
+    let marker = open(config, signed, &mut keys)?;
+    let judged = authenticate(received, &mut keys, &|_, _| false);
+    // The successor that vouches for such an entry may lie outside the range (`ENT-10`).
+    if !judged.waiting.is_empty() {
+        return Ok(cut(CutReason::Unauthentic));
+    }
+    let mut shown = BTreeSet::new();
+    let mut messages = BTreeMap::new();
+    let mut controls = Vec::new();
+    for entry in judged.verified {
+        shown.insert(entry.hash());
+        let mark = Mark::of(&entry);
+        if is_message(&entry) && marker.range.is_some_and(|range| range.contains(&mark)) {
+            messages.insert(mark, entry);
+        } else if Control::of(&entry).is_some() {
+            controls.push(entry);
+        }
+    }
+    let arrived = sum_of(&messages);
+    if arrived.count() != marker.messages.count() {
+        return Ok(cut(CutReason::Count {
+            said: marker.messages.count(),
+            received: arrived.count(),
+        }));
+    }
+    if arrived != marker.messages {
+        return Ok(cut(CutReason::Set));
+    }
+    check_range(extent, marker.range, &messages)?;
+    let mut open = gaps(&messages);
+    open.retain(|hash| !shown.contains(hash) && !marker.holes.contains(hash));
+    if !open.is_empty() {
+        let open = open.len() as u64;
+        return Ok(cut(CutReason::Holes { open }));
+    }
+    Ok(ClientEnd::Excerpted(Box::new(Excerpt {
+        marker,
+        messages,
+        controls,
+    })))
+}
+
+pub(super) fn sum_of(messages: &BTreeMap<Mark, Verified<Entry>>) -> SetSum {
+    let mut sum = SetSum::EMPTY;
+    for entry in messages.values() {
+        sum.insert(&entry.hash());
+    }
+    sum
+}
+
+/// The predecessors that the range skips between two messages of one author (`TML-5`).
+pub(super) fn gaps(messages: &BTreeMap<Mark, Verified<Entry>>) -> BTreeSet<EntryHash> {
+    let held: BTreeSet<EntryHash> = messages.values().map(|entry| entry.hash()).collect();
+    let mut lowest: BTreeMap<NodeId, u64> = BTreeMap::new();
+    for entry in messages.values() {
+        let seq = entry.header().seq().get();
+        let known = lowest.entry(entry.signer()).or_insert(seq);
+        *known = seq.min(*known);
+    }
+    let mut gaps = BTreeSet::new();
+    for entry in messages.values() {
+        let header = entry.header();
+        if header.seq().get() > lowest[&entry.signer()]
+            && let Some(prev) = header.prev()
+            && !held.contains(&prev)
+        {
+            gaps.insert(prev);
+        }
+    }
+    gaps
+}
+
+const fn cut(reason: CutReason) -> ClientEnd {
+    ClientEnd::Cut { reason }
+}
+
+/// Verifies the signature, and that the marker answers this very request (`CMP-6`).
+fn open(
+    config: &ClientConfig,
+    signed: Signed<ExcerptMarker>,
+    keys: &mut KeyCache,
+) -> Result<ExcerptMarker, Violation> {
+    let verified = signed
+        .verify(keys)
+        .map_err(|_| Violation::MarkerSignature)?;
+    if verified.signer() != config.provider {
+        Err(Violation::MarkerSigner)
+    } else if verified.topic != config.topic {
+        Err(Violation::MarkerTopic)
+    } else if verified.requester != config.me {
+        Err(Violation::MarkerRequester)
+    } else if verified.request != config.request {
+        Err(Violation::MarkerRequest)
+    } else if !verified.completeness.is_well_formed() {
+        Err(Violation::MarkerContent)
+    } else {
+        Ok(verified.into_inner())
+    }
+}
+
+/// The range must touch the anchor, and each side must bring a message or reach its end. Otherwise
+/// a provider could prove some other range, or keep the client asking for ever.
+fn check_range(
+    extent: &Extent,
+    range: Option<MarkRange>,
+    messages: &BTreeMap<Mark, Verified<Entry>>,
+) -> Result<(), Violation> {
+    let (range, anchor) = match (range, extent.anchor) {
+        (None, Anchor::Message(_)) => return Ok(()),
+        (None, Anchor::At(_)) => return Err(Violation::ExcerptRange),
+        (Some(range), Anchor::At(mark)) => (range, mark),
+        (Some(range), Anchor::Message(hash)) => {
+            let found = messages.iter().find(|(_, entry)| entry.hash() == hash);
+            (range, *found.ok_or(Violation::ExcerptRange)?.0)
+        }
+    };
+    let older = messages.range(..anchor).count();
+    let newer = messages.len() - older;
+    let is_answered = |asked: u32, sent: usize, has_more: bool| {
+        sent <= asked as usize && (sent > 0 || asked == 0 || !has_more)
+    };
+    let is_valid = range.from.is_none_or(|from| from <= anchor)
+        && range.until.is_none_or(|until| anchor <= until)
+        && is_answered(extent.older, older, range.from.is_some())
+        && is_answered(extent.newer, newer, range.until.is_some());
+    if is_valid {
+        Ok(())
+    } else {
+        Err(Violation::ExcerptRange)
+    }
+}

@@ -1,0 +1,168 @@
+//! Applications that read timelines, and the property of "proven" (`TML-7`).
+//!
+//! It is the property of "complete", confined to the messages of a range. They may be in the
+//! node's store, or among the excerpts that the application has been given.
+
+use std::collections::BTreeSet;
+
+use osier_core::{Away, EntryHash, TopicId};
+use osier_session::{Anchor, Mark, MarkRange};
+use osier_sync::{Input, TimelineId, TimelineState, TimelineVerdict, Wanted};
+
+use super::World;
+use crate::{
+    check::property::{About, Claim},
+    clock::Time,
+    event::{Epoch, NodeIndex},
+};
+
+/// An application's timeline. It ends when its node stops.
+#[derive(Debug)]
+pub(super) struct Reader {
+    node: NodeIndex,
+    epoch: Epoch,
+    topic: TopicId,
+    wanted: Wanted,
+    state: Option<TimelineState>,
+}
+
+impl World {
+    /// Opens a timeline on the newest messages, or around `anchor`.
+    pub fn open_timeline(
+        &mut self,
+        node: NodeIndex,
+        topic: usize,
+        anchor: Option<Anchor>,
+        size: u32,
+    ) -> TimelineId {
+        let id = TimelineId(self.readers.len() as u64);
+        let reader = Reader {
+            node,
+            epoch: self.nodes[node].epoch,
+            topic: self.topics[topic].topic(),
+            wanted: Wanted {
+                anchor,
+                older: size,
+                newer: size,
+                grown: 0,
+            },
+            state: None,
+        };
+        self.readers.insert(id, reader);
+        self.scroll_back(id, 0);
+        id
+    }
+
+    pub fn scroll_back(&mut self, timeline: TimelineId, count: u32) {
+        let reader = self.readers.get_mut(&timeline).expect("it was opened");
+        reader.wanted.older += count;
+        let node = reader.node;
+        let input = Input::Timeline {
+            topic: reader.topic,
+            timeline,
+            wanted: Some(reader.wanted),
+        };
+        self.push_input(node, input);
+        self.settle();
+    }
+
+    pub fn timeline(&self, timeline: TimelineId) -> Option<&TimelineState> {
+        self.readers.get(&timeline)?.state.as_ref()
+    }
+
+    /// Opens a timeline, or scrolls back in the one that the node has.
+    pub(super) fn read_timeline(&mut self, node: NodeIndex, topic: usize, size: u32) {
+        if !self.is_awake(node) {
+            return;
+        }
+        let place = (node, self.nodes[node].epoch, self.topics[topic].topic());
+        let mut readers = self.readers.iter();
+        match readers.find(|(_, reader)| (reader.node, reader.epoch, reader.topic) == place) {
+            Some((id, _)) => self.scroll_back(*id, size),
+            None => _ = self.open_timeline(node, topic, None, size),
+        }
+    }
+
+    pub(super) fn on_timeline(&mut self, index: NodeIndex, id: TimelineId, state: TimelineState) {
+        trace!(self, index, "-> {id:?} {:?}", state.verdict);
+        let topic = self.readers[&id].topic;
+        // Without a time, the whole topic is complete, and that claim has been checked.
+        if let TimelineVerdict::Proven {
+            range: Some(range),
+            away,
+            began: Some(began),
+        } = &state.verdict
+        {
+            let began = self.nodes[index].clock.when(*began);
+            let lacking = self.lacking(index, topic, &state, *range);
+            if let Some(what) = self.refutes_range(index, topic, lacking, away, began) {
+                self.fail(format!("n{index}: a timeline is proven, and {what}"));
+            }
+        }
+        self.readers.get_mut(&id).expect("it was opened").state = Some(state);
+    }
+
+    /// The messages of a range that were ever written, and that the application cannot show.
+    fn lacking(
+        &self,
+        index: NodeIndex,
+        topic: TopicId,
+        state: &TimelineState,
+        range: MarkRange,
+    ) -> BTreeSet<EntryHash> {
+        let view = self.nodes[index].storage.view(topic);
+        let is_fetched = |mark: &Mark| state.excerpts.iter().any(|held| held.contains_key(mark));
+        let mut lacking = BTreeSet::new();
+        for (hash, mark) in self.checks.messages() {
+            let is_stored = view.holds(&hash).expect("memory can be read");
+            if range.contains(&mark) && !is_stored && !is_fetched(&mark) {
+                lacking.insert(hash);
+            }
+        }
+        lacking
+    }
+
+    fn refutes_range(
+        &self,
+        index: NodeIndex,
+        topic: TopicId,
+        lacking: BTreeSet<EntryHash>,
+        away: &[Away],
+        began: Time,
+    ) -> Option<String> {
+        let state = self.topic_state(index, topic)?;
+        self.checks.refutes(&Claim {
+            node: index,
+            topic,
+            upto: state.upto,
+            lacking: Some(lacking),
+            archives: self.archives_in(&state, away),
+            about: About::Now { began },
+            votes: self.votes_for(index, &state, away),
+        })
+    }
+
+    /// Says which timeline is not proven, although its node has a complete archive to ask.
+    pub(crate) fn unproven_timeline(&self) -> Option<String> {
+        for (id, reader) in &self.readers {
+            if !self.is_current(reader.node, reader.epoch) {
+                continue;
+            }
+            let state = self.topic_state(reader.node, reader.topic)?;
+            let archives = self.archives_in(&state, &[]);
+            let is_complete = |(archive, _): &(NodeIndex, _)| {
+                let state = self.topic_state(*archive, reader.topic);
+                let synced = state.and_then(|state| state.synced);
+                synced.is_some_and(|synced| synced.coverage.is_complete())
+            };
+            let verdict = reader.state.as_ref().map(|state| &state.verdict);
+            if !archives.is_empty()
+                && archives.iter().all(is_complete)
+                && !matches!(verdict, Some(TimelineVerdict::Proven { .. }))
+            {
+                return Some(format!("{id:?} of n{} is {verdict:?}", reader.node));
+            }
+        }
+        None
+    }
+}

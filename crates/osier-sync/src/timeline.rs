@@ -1,0 +1,83 @@
+//! What the driver asks of a timeline, and what the engine reports of it (`specs/15-timeline.md`).
+//!
+//! A timeline's messages come from two places: the store, which the engine never reads, and the
+//! excerpts that it has fetched. The engine says in which range the two together are proven whole.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use osier_core::{Away, Duration, Entry, Instant, NodeId, Timestamp, Verified};
+use osier_session::{Anchor, Mark, MarkRange};
+use osier_status::DegradedReason;
+
+use crate::limit::TIMELINE_CLOCK_TOLERANCE;
+
+/// The driver's id for an open timeline.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TimelineId(pub u64);
+
+/// The messages that a timeline shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Wanted {
+    /// `None` follows the present: its anchor is the [`horizon`].
+    pub anchor: Option<Anchor>,
+    /// The number of messages before the anchor.
+    pub older: u32,
+    /// The number of messages at or after the anchor.
+    pub newer: u32,
+    /// How many more it shows because they arrived live: before the horizon, or after any other
+    /// anchor. They are in the store, so they matter only when a provider is asked from the start.
+    pub grown: u32,
+}
+
+impl Wanted {
+    /// The numbers of messages on the two sides of the anchor, with those that arrived live.
+    pub const fn sides(&self) -> (u32, u32) {
+        match self.anchor {
+            None => (self.older.saturating_add(self.grown), self.newer),
+            Some(_) => (self.older, self.newer.saturating_add(self.grown)),
+        }
+    }
+}
+
+pub type Messages = Arc<BTreeMap<Mark, Verified<Entry>>>;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TimelineState {
+    pub verdict: TimelineVerdict,
+    /// The last excerpt of each trusted provider, even if it proves nothing any more.
+    pub excerpts: Vec<Messages>,
+    /// How far the archives' clocks are ahead of this node's, in whole minutes.
+    pub clock_lag: Duration,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TimelineVerdict {
+    /// The store and the excerpts hold every message of the range (`TML-7`).
+    Proven {
+        /// `None` if no archive has the message that the anchor names.
+        range: Option<MarkRange>,
+        away: Vec<Away>,
+        /// When the first of the providers was asked. `None` if the whole topic is complete.
+        began: Option<Instant>,
+    },
+    Pending {
+        /// Best first. Empty while waiting for a provider to connect or to finish its own sync.
+        waiting: Vec<NodeId>,
+    },
+    /// The rule asks for agreement, and the providers hold different histories.
+    Diverged,
+    Failed {
+        /// One for each provider that was needed, best first.
+        reasons: Vec<(NodeId, DegradedReason)>,
+    },
+}
+
+/// The place from which on messages count as dated in the future (`TML-9`).
+pub fn horizon(wall: Timestamp, clock_lag: Duration) -> Mark {
+    let ahead_ms = clock_lag
+        .as_millis()
+        .saturating_add(TIMELINE_CLOCK_TOLERANCE.as_millis());
+    Mark::at(Timestamp::from_millis(
+        wall.as_millis().saturating_add(ahead_ms),
+    ))
+}

@@ -1,0 +1,160 @@
+//! Proves the open timelines of a topic that is not complete, by asking providers for excerpts.
+//!
+//! This runs beside the sessions, and changes no outcome of theirs.
+//!
+//! | module | what it decides |
+//! | --- | --- |
+//! | `inquiry` | what one provider has proved for one timeline, and what to ask it next |
+//! | `ask` | whom to ask, and what an answer means |
+//! | `verdict` | whether the answers satisfy the topic's rule |
+//! | `serve` | the excerpts that other nodes ask for |
+
+mod ask;
+mod inquiry;
+mod serve;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{Duration, Instant, NodeId};
+use osier_policy::no_provider_at;
+use osier_session::MarkRange;
+
+use self::inquiry::Inquiry;
+use super::Topic;
+use crate::{
+    context::Context,
+    output::Output,
+    schedule::TopicTimer,
+    timeline::{TimelineId, TimelineState, TimelineVerdict, Wanted, horizon},
+};
+
+const MINUTE_MS: u64 = 60_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Timelines {
+    /// The driver limits their number.
+    open: BTreeMap<TimelineId, Timeline>,
+    /// The connected providers whose release has no excerpts.
+    older_releases: BTreeSet<NodeId>,
+    /// The connected providers that have sent their records of grants.
+    consulted: BTreeSet<NodeId>,
+    /// The providers whose first session has waited for an excerpt. That happens only once, so
+    /// that timelines cannot hold up the sync.
+    postponed: BTreeSet<NodeId>,
+    /// When the last revocation arrived. It may have removed messages that an excerpt still has.
+    pub(super) revoked_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Timeline {
+    wanted: Wanted,
+    inquiries: BTreeMap<NodeId, Inquiry>,
+    reported: Option<TimelineState>,
+}
+
+impl Topic {
+    /// Opens or resizes a timeline, or closes it.
+    pub(super) fn set_timeline(
+        &mut self,
+        id: TimelineId,
+        wanted: Option<Wanted>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(wanted) = wanted else {
+            if let Some(mut timeline) = self.timelines.open.remove(&id) {
+                timeline.cancel_requests(cx);
+            }
+            return;
+        };
+        let timeline = self.timelines.open.entry(id).or_insert(Timeline {
+            wanted,
+            inquiries: BTreeMap::new(),
+            reported: None,
+        });
+        timeline.wanted = wanted;
+    }
+
+    /// Runs after every event, so that it misses no moment at which a provider was out of reach.
+    pub(super) fn evaluate_timelines(&mut self, cx: &mut Context<'_>) {
+        let peers = &self.peers;
+        let is_connected = |node: &NodeId| peers.get(node).is_some_and(|peer| peer.is_connected());
+        // A provider that comes back may have been upgraded, or have new grants.
+        self.timelines.older_releases.retain(is_connected);
+        self.timelines.consulted.retain(is_connected);
+        if self.timelines.open.is_empty() {
+            return;
+        }
+        let mut open = std::mem::take(&mut self.timelines.open);
+        let mut deadlines = vec![no_provider_at(self.completion.waiting_since)];
+        for (id, timeline) in &mut open {
+            let state = self.evaluate_timeline(timeline, cx);
+            deadlines.extend(timeline.inquiries.values().filter_map(Inquiry::deadline));
+            if timeline.reported.as_ref() != Some(&state) {
+                timeline.reported = Some(state.clone());
+                let timeline = *id;
+                cx.push(Output::Timeline { timeline, state });
+            }
+        }
+        self.timelines.open = open;
+        if let Some(at) = deadlines.into_iter().filter(|at| *at > cx.now).min() {
+            cx.wake_at(TopicTimer::Timelines, at);
+        }
+    }
+
+    fn evaluate_timeline(
+        &mut self,
+        timeline: &mut Timeline,
+        cx: &mut Context<'_>,
+    ) -> TimelineState {
+        let clock_lag = self.clock_lag(timeline);
+        let verdict = if self.completion.is_complete() {
+            timeline.cancel_requests(cx);
+            timeline.inquiries.clear();
+            let away = self.completion.synced().map(|synced| synced.away.clone());
+            TimelineVerdict::Proven {
+                range: Some(MarkRange::ALL),
+                away: away.unwrap_or_default(),
+                began: None,
+            }
+        } else {
+            let horizon = horizon(cx.wall, clock_lag);
+            self.expire_excerpts(timeline, horizon, cx);
+            let verdict = self.timeline_verdict(timeline, horizon, cx);
+            self.ask_for_excerpts(timeline, &verdict, horizon, cx);
+            verdict
+        };
+        let inquiries = timeline.inquiries.values();
+        TimelineState {
+            verdict,
+            excerpts: inquiries.filter_map(Inquiry::messages).collect(),
+            clock_lag,
+        }
+    }
+
+    /// If this node's clock is behind, every recent message looks as if it came from the future. The
+    /// slowest archive decides, so that one wrong clock among them changes nothing (`TML-9`).
+    fn clock_lag(&self, timeline: &Timeline) -> Duration {
+        let archives = self
+            .peers
+            .iter()
+            .filter(|(node, _)| self.is_archive(**node));
+        let lags_ms = archives.filter_map(|(node, peer)| {
+            let in_excerpt = timeline.inquiries.get(node).and_then(Inquiry::checkpoint);
+            let in_session = peer.presented.as_ref().map(|presented| &presented.heard);
+            let heard = in_excerpt.or(in_session)?;
+            let theirs_ms = heard.checkpoint.time.as_millis();
+            Some(theirs_ms.saturating_sub(heard.at.as_millis()))
+        });
+        let lag_ms = lags_ms.min().unwrap_or(0);
+        Duration::from_millis(lag_ms - lag_ms % MINUTE_MS)
+    }
+}
+
+impl Timeline {
+    fn cancel_requests(&mut self, cx: &mut Context<'_>) {
+        for inquiry in self.inquiries.values_mut() {
+            inquiry.cancel_request(cx);
+        }
+    }
+}

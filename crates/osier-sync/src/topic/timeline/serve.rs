@@ -1,0 +1,56 @@
+//! Admits the requests of other nodes for excerpts.
+//!
+//! An excerpt moves entries in one direction only. So it neither replaces a session with the same
+//! node nor yields to one, and it teaches the provider nothing about the client.
+
+use osier_core::{NodeId, SessionId};
+use osier_session::{Hello, RefuseReason};
+
+use crate::{
+    context::Context,
+    input::AskId,
+    limit,
+    output::{AdmitSession, Output},
+    routes::Side,
+    topic::Topic,
+};
+
+impl Topic {
+    pub(crate) fn on_excerpt_request(
+        &mut self,
+        ask: AskId,
+        client: NodeId,
+        hello: &Hello,
+        cx: &mut Context<'_>,
+    ) {
+        let served = |client| cx.routes.count(Side::ExcerptProvider, client);
+        let refusal = if self.stopping {
+            Some(RefuseReason::Restarting)
+        } else if served(None) >= limit::EXCERPTS_SERVED_MAX
+            || served(Some(client)) >= limit::EXCERPTS_PER_PEER_MAX
+        {
+            Some(RefuseReason::Overloaded)
+        } else {
+            None
+        };
+        if let Some(reason) = refusal {
+            return cx.push(Output::refusal(ask, hello, reason, limit::EXCERPT_RETRY_MS));
+        }
+        let key = cx.next_session(client, Side::ExcerptProvider);
+        let session = SessionId::from_bytes(cx.random_bytes());
+        let completeness = self.completeness_for(client, cx.me, cx.now);
+        let checkpoints = self.checkpoints_for(client, &completeness, cx);
+        cx.push(Output::AdmitSession(AdmitSession {
+            ask,
+            key,
+            topic: self.id(),
+            keys: self.keys.clone(),
+            session,
+            role: self.role,
+            completeness,
+            checkpoints,
+            peers: Vec::new(),
+            upload_max: None,
+        }));
+    }
+}

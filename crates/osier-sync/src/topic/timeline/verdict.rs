@@ -1,0 +1,300 @@
+//! Decides whether a timeline is proven (`TML-7`).
+//!
+//! It asks the topic's own policy a hypothetical question: would the topic be complete if each
+//! provider that has sent an excerpt had been drained? Within the range of the excerpts that makes
+//! no difference, so the answer holds for the range.
+
+use std::collections::BTreeMap;
+
+use osier_core::{Away, Completeness, Coverage, Instant, NodeId, Role, SessionId, StateHash};
+use osier_policy::{
+    Account, Contiguous, Facts, Heard, Ledger, LocalFacts, Outcome, Proof, ProviderFacts,
+    ProviderWait, Reason, Rule, Verdict, Voucher, verdict,
+};
+use osier_session::{Mark, MarkRange, Summary};
+use osier_status::{DegradedReason, TopicPhase};
+
+use super::Timeline;
+use crate::{context::Context, reason, timeline::TimelineVerdict, topic::Topic};
+
+/// What the policy needs to know of an excerpt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct RangeProof {
+    pub(super) session: SessionId,
+    /// Of the provider's whole snapshot.
+    pub(super) coverage: Coverage,
+    pub(super) state: StateHash,
+    pub(super) completeness: Completeness,
+}
+
+impl Proof for RangeProof {
+    fn session(&self) -> SessionId {
+        self.session
+    }
+
+    fn coverage(&self) -> Coverage {
+        self.coverage
+    }
+
+    fn state(&self) -> StateHash {
+        self.state
+    }
+
+    fn completeness(&self) -> &Completeness {
+        &self.completeness
+    }
+}
+
+/// A provider whose messages in `range` are all here.
+struct Answer<'a> {
+    proof: RangeProof,
+    checkpoint: &'a Heard,
+    /// Its snapshot, which may be later than its checkpoint.
+    summary: Option<Summary>,
+    range: Option<MarkRange>,
+    began: Instant,
+}
+
+impl Topic {
+    /// The trusted providers whose word can prove a timeline, best first. Only an archive can
+    /// vouch for a range (`POL-208`), but others may have a vote.
+    pub(super) fn timeline_providers(&self) -> Vec<NodeId> {
+        let has_votes = matches!(self.rule, Rule::StrictMajority | Rule::Quorum { .. });
+        let mut nodes = Vec::new();
+        for (standing, node) in self.trust.entries() {
+            let counts =
+                standing.role == Role::Archive || (has_votes && self.rule.needs(standing.role));
+            // This node has no record of itself.
+            if counts && self.peers.contains_key(&node) {
+                nodes.push(node);
+            }
+        }
+        nodes
+    }
+
+    pub(super) fn timeline_verdict(
+        &self,
+        timeline: &Timeline,
+        horizon: Mark,
+        cx: &Context<'_>,
+    ) -> TimelineVerdict {
+        let mut answers = BTreeMap::new();
+        let mut outcomes = BTreeMap::new();
+        for node in self.timeline_providers() {
+            if let Some(answer) = self.answer_of(node, timeline, horizon) {
+                outcomes.insert(node, Outcome::Drained(answer.proof.clone()));
+                answers.insert(node, answer);
+            } else {
+                outcomes.insert(node, self.outcome_without_answer(node, timeline));
+            }
+        }
+        let ledger = self.ledger_after(&answers);
+        let facts = self.timeline_facts(outcomes, &ledger, cx);
+        let reasons = match verdict(self.rule, &facts) {
+            Verdict::Synced {
+                by: Voucher::Provider { proof, .. },
+                coverage: Coverage::Complete,
+                ..
+            } => {
+                let ranges = answers.values().filter_map(|answer| answer.range);
+                return TimelineVerdict::Proven {
+                    range: ranges.reduce(MarkRange::intersection),
+                    away: self.away_from(&answers, &ledger, &proof, cx.me),
+                    began: answers.values().map(|answer| answer.began).min(),
+                };
+            }
+            Verdict::Pending { waiting, .. } => return TimelineVerdict::Pending { waiting },
+            Verdict::Diverged { .. } => return TimelineVerdict::Diverged,
+            // A provider that has pruned, or that is no archive, confirms no range.
+            Verdict::Synced { .. } => facts
+                .providers
+                .keys()
+                .map(|node| (*node, Reason::Incomplete))
+                .collect(),
+            Verdict::Failed { reasons, .. } => reasons,
+        };
+        // A running sync may yet make the whole topic complete. The topic has deadlines of its own.
+        let is_syncing = matches!(
+            self.completion.phase(),
+            TopicPhase::Syncing | TopicPhase::Behind
+        );
+        if is_syncing && self.role != Role::Replay {
+            let waiting = Vec::new();
+            return TimelineVerdict::Pending { waiting };
+        }
+        let explain = |(node, reason): (NodeId, Reason)| {
+            let answer = answers.get(&node);
+            (
+                node,
+                self.excerpt_failure(node, timeline, answer, &ledger, &reason),
+            )
+        };
+        let reasons = reasons.into_iter().map(explain).collect();
+        TimelineVerdict::Failed { reasons }
+    }
+
+    fn answer_of<'a>(
+        &'a self,
+        node: NodeId,
+        timeline: &'a Timeline,
+        horizon: Mark,
+    ) -> Option<Answer<'a>> {
+        if self.timelines.older_releases.contains(&node) {
+            return self.answer_in_session(node);
+        }
+        let inquiry = timeline.inquiries.get(&node)?;
+        let evidence = inquiry.sufficient_evidence(&timeline.wanted, horizon)?;
+        Some(Answer {
+            proof: evidence.proof.clone(),
+            checkpoint: &evidence.checkpoint,
+            summary: Some(evidence.summary),
+            range: evidence.range,
+            began: evidence.began,
+        })
+    }
+
+    fn outcome_without_answer(&self, node: NodeId, timeline: &Timeline) -> Outcome<RangeProof> {
+        if self.timelines.older_releases.contains(&node) {
+            let peer = self.peers.get(&node);
+            let is_open = peer.is_some_and(|peer| peer.reported_outcome().is_open());
+            return if is_open {
+                Outcome::Unasked
+            } else {
+                Outcome::Lost
+            };
+        }
+        let inquiry = timeline.inquiries.get(&node);
+        match inquiry.and_then(|inquiry| inquiry.failure.as_ref()) {
+            Some((failure, _)) => failure.clone(),
+            None => Outcome::Unasked,
+        }
+    }
+
+    /// A release without excerpts proves in its sessions what this node keeps, and nothing older.
+    fn answer_in_session(&self, node: NodeId) -> Option<Answer<'_>> {
+        let peer = self.peers.get(&node)?;
+        let drained = peer.proof()?;
+        let presented = peer.presented.as_ref()?;
+        let floor = drained.coverage().floor();
+        let floor = floor.max(self.held.summary.coverage.floor());
+        Some(Answer {
+            proof: RangeProof {
+                session: drained.session(),
+                // The floor of the session may be ours. One that has pruned is never complete.
+                coverage: Coverage::Complete,
+                state: drained.state(),
+                completeness: drained.completeness.clone(),
+            },
+            checkpoint: &presented.heard,
+            summary: None,
+            began: drained.began,
+            range: Some(MarkRange {
+                from: floor.map(|floor| Mark::at(floor.time)),
+                until: None,
+            }),
+        })
+    }
+
+    /// The ledger as it would be if the archives that have answered had been drained.
+    fn ledger_after(&self, answers: &BTreeMap<NodeId, Answer<'_>>) -> Ledger {
+        let mut ledger = self.ledger.clone();
+        for (node, answer) in answers.iter().filter(|(node, _)| self.is_archive(**node)) {
+            ledger.meet(answer.checkpoint);
+            ledger.cover(answer.checkpoint);
+            if let Some(summary) = answer.summary {
+                ledger.cover_state(summary.set, summary.state);
+                ledger.cover_hint(*node, summary.set.count());
+            }
+        }
+        ledger
+    }
+
+    fn timeline_facts(
+        &self,
+        outcomes: BTreeMap<NodeId, Outcome<RangeProof>>,
+        ledger: &Ledger,
+        cx: &Context<'_>,
+    ) -> Facts<RangeProof> {
+        let providers = outcomes.into_iter().map(|(node, outcome)| {
+            let facts = ProviderFacts {
+                trust: self.trust.trusted(node),
+                connected: self
+                    .peers
+                    .get(&node)
+                    .is_some_and(|peer| peer.is_connected()),
+                account: ledger.account(node, matches!(outcome, Outcome::Drained(_))),
+                outcome,
+                ask_after: None,
+                may_be_ahead: false,
+            };
+            (node, facts)
+        });
+        Facts {
+            providers: providers.collect(),
+            me: LocalFacts {
+                // A node that can vouch for itself does so for the whole topic.
+                has_everything: false,
+                account: ledger.account(cx.me, false),
+                is_checking_bucket: false,
+                is_behind: false,
+                state: self.held.summary.state,
+                held: Contiguous::Nothing,
+            },
+            provider_wait: ProviderWait::at(self.completion.waiting_since, cx.now),
+        }
+    }
+
+    /// The archives that have not answered, and those that the voucher lists (`POL-207`).
+    fn away_from(
+        &self,
+        answers: &BTreeMap<NodeId, Answer<'_>>,
+        ledger: &Ledger,
+        voucher: &RangeProof,
+        me: NodeId,
+    ) -> Vec<Away> {
+        let listed = voucher.completeness.away().iter();
+        let mut away: BTreeMap<_, _> = listed.map(|away| (away.node, away.since)).collect();
+        away.remove(&me);
+        for node in self.peers_where(|node, _| self.is_archive(node)) {
+            if answers.contains_key(&node) && !ledger.has_absent_store(node) {
+                away.remove(&node);
+            } else {
+                let since = ledger.since(node).or(away.get(&node).copied());
+                away.insert(node, since.unwrap_or_default());
+            }
+        }
+        let away = away.into_iter().map(|(node, since)| Away { node, since });
+        away.collect()
+    }
+
+    fn excerpt_failure(
+        &self,
+        node: NodeId,
+        timeline: &Timeline,
+        answer: Option<&Answer<'_>>,
+        ledger: &Ledger,
+        reason: &Reason,
+    ) -> DegradedReason {
+        let inquiry = timeline.inquiries.get(&node);
+        if let Some((_, failure)) = inquiry.and_then(|inquiry| inquiry.failure.as_ref()) {
+            return failure.clone();
+        }
+        let is_ahead = ledger.account(node, answer.is_some()) == Account::Ahead;
+        let ahead = reason::ahead(ledger.announced(node));
+        let Some(answer) = answer else {
+            let cause = if is_ahead {
+                format!("it is not connected; {ahead}")
+            } else {
+                "it is not connected".to_owned()
+            };
+            return DegradedReason::ProviderLost { cause };
+        };
+        let reason = match (reason, reason::lacking(&answer.proof.completeness)) {
+            _ if is_ahead => ahead,
+            (Reason::Incomplete, Some(lacking)) => lacking,
+            (Reason::Incomplete, None) => "it is not trusted to keep the whole history".to_owned(),
+            (other, _) => return self.degraded_reason(node, other),
+        };
+        DegradedReason::Cut { reason }
+    }
+}
