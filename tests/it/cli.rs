@@ -6,4 +6,5 @@ pub(crate) mod demo;
 pub(crate) mod guidance;
 pub(crate) mod import;
 pub(crate) mod publish;
-pub(crate) mod typed;
+pub(crate) mod tail;
+mod typed;

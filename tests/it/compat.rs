@@ -46,6 +46,27 @@ fn a_new_owner_and_a_released_archive_confirm_each_other() {
     }
 }
 
+/// `TML-11`: it has no excerpts, so its sessions prove the window.
+#[test]
+fn a_released_owner_proves_the_newest_messages_of_a_new_joiner() {
+    for release in Program::releases() {
+        let owner = Node::start_of(&release, Folder::new());
+        let ticket = owner.new_topic("notes");
+        let written = lines("owner", BEFORE);
+        for batch in written.chunks(5) {
+            owner.publish_lines("notes", batch);
+        }
+        for role in ["peer", "replay"] {
+            let joiner = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "20")]);
+            joiner.join_as(&ticket, role);
+            let page = joiner.get("/v1/topics/notes/messages?limit=3");
+            let page: Value = serde_json::from_str(&page).unwrap();
+            assert_eq!(page["status"]["proven"], true, "{role}: {page}");
+            assert_eq!(page["messages"][2]["items"][0]["text"], written[BEFORE - 1]);
+        }
+    }
+}
+
 /// Each archive catches up on what the other took while it was off, and then confirms the history.
 fn archive_together(of_owner: &Program, of_archive: &Program) {
     let (owner, archive) = owner_and_archive(of_owner, of_archive);

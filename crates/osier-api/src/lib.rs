@@ -27,6 +27,7 @@ mod query;
 mod relay;
 mod space;
 mod status;
+mod timeline;
 mod topic;
 mod trust;
 mod wording;
@@ -57,6 +58,7 @@ pub use self::{
     relay::*,
     space::*,
     status::*,
+    timeline::*,
     topic::*,
     trust::*,
     wording::{completion::DUPLICATE_KEY, entries, error::paragraph, time},

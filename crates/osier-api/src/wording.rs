@@ -10,6 +10,7 @@ pub(crate) mod grant;
 mod network;
 pub(crate) mod provider;
 pub(crate) mod space;
+pub(crate) mod timeline;
 pub(crate) mod topic;
 
 use chrono::{DateTime, SecondsFormat};

@@ -72,6 +72,9 @@ pub(crate) struct RunArgs {
     /// Print the effective settings with the origin of each, and stop
     #[arg(long)]
     pub(crate) print_config: bool,
+    /// Stop when standard input closes, so that the node ends with the program that started it
+    #[arg(long)]
+    pub(crate) until_stdin_closes: bool,
 }
 
 impl RunArgs {
@@ -82,6 +85,7 @@ impl RunArgs {
             listen_api: self.listen_api.or(earlier.listen_api),
             listen_relay: self.listen_relay.or(earlier.listen_relay),
             print_config: self.print_config || earlier.print_config,
+            until_stdin_closes: self.until_stdin_closes || earlier.until_stdin_closes,
         }
     }
 }
@@ -136,6 +140,13 @@ pub(crate) enum Command {
     Watch(WatchArgs),
     /// Read history
     Log(LogArgs),
+    /// Remove a message's content on every node; for its author and the topic's owner
+    Retract {
+        /// Topic: name, id or id prefix
+        topic: String,
+        /// The message's hash, which `osier log --tail` prints
+        hash: String,
+    },
     /// Show topics, providers and how complete history is
     Status {
         /// Topic: name, id or id prefix; all when left out
@@ -268,6 +279,12 @@ pub(crate) struct LogArgs {
     /// Keep printing new entries; needs a running node
     #[arg(long)]
     pub(crate) follow: bool,
+    /// Print only the newest N messages, by time; a running node fetches them if it lacks them
+    #[arg(long, value_name = "N", conflicts_with_all = ["order", "after", "limit", "follow"])]
+    pub(crate) tail: Option<u32>,
+    /// Like --tail, for the messages before this one, given by its hash or mark [default N: 50]
+    #[arg(long, value_name = "HASH", conflicts_with_all = ["order", "after", "limit", "follow"])]
+    pub(crate) before: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

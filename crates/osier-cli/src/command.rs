@@ -12,6 +12,7 @@ pub(crate) mod import;
 pub(crate) mod log;
 pub(crate) mod man;
 pub(crate) mod member;
+pub(crate) mod message;
 pub(crate) mod moderate;
 pub(crate) mod nostr;
 pub(crate) mod print_config;

@@ -96,7 +96,7 @@ fn run(out: Output, cli: Cli) -> Result {
 fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {
     match command {
         Command::Run(args) if args.print_config => command::print_config::run(context, &layers),
-        Command::Run(_) => command::run::run(context, layers),
+        Command::Run(args) => command::run::run(context, layers, args.until_stdin_closes),
         Command::Reload => command::reload::run(context),
         Command::Member(member) => command::member::run(context, member),
         Command::Group(group) => command::group::run(context, group),
@@ -107,6 +107,7 @@ fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {
         Command::Export { topic } => command::export::run(context, &topic),
         Command::Watch(args) => command::watch::run(context, &args),
         Command::Log(args) => command::log::run(context, &args),
+        Command::Retract { topic, hash } => command::message::retract(context, &topic, &hash),
         Command::Status { topic } => command::status::run(context, topic.as_deref()),
         Command::Trust(trust) => command::trust::run(context, trust),
         Command::Grant(args) => command::trust::grant(context, &args),

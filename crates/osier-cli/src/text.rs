@@ -28,14 +28,20 @@ pub(crate) fn sentence(message: &Message) -> String {
 
 pub(crate) fn entry(out: Output, entry: &Entry) -> String {
     let time = out.paint(Tone::Faint, osier_api::time(entry.time_ms));
-    let content = match &entry.items[..] {
+    let shown = match &entry.items[..] {
         _ if is_control(entry) => "(control record: grant, revocation or space list)".to_owned(),
         items if is_retraction(entry) => retraction(items),
+        items => content(items),
+    };
+    format!("{time} {}/{}  {shown}", entry.author.short(), entry.seq)
+}
+
+pub(crate) fn content(items: &[Item]) -> String {
+    match items {
         [] => String::new(),
         [only] => preview(only),
         [first, rest @ ..] => format!("{} (and {} more items)", preview(first), rest.len()),
-    };
-    format!("{time} {}/{}  {content}", entry.author.short(), entry.seq)
+    }
 }
 
 pub(crate) fn is_control(entry: &Entry) -> bool {

@@ -185,6 +185,9 @@ pub enum Error {
     /// A cursor comes from a log that this node no longer has.
     #[error("the cursor {0} belongs to another log: this node was restored, or has joined again")]
     OtherLog(crate::Cursor),
+    /// An entry is not held, and no archive could say whether it exists.
+    #[error("entry {0} is not on this node, and no archive that could have it has answered")]
+    EntryOutOfReach(EntryHash),
     /// The node has [`TOPICS_MAX`](crate::TOPICS_MAX) topics.
     #[error(
         "cannot add the topic {name:?}: a node has at most {} topics",
@@ -269,6 +272,7 @@ impl Error {
             | Self::NoBucket(_)
             | Self::Node(NodeError::Command(CommandError::UnknownTopic(_))) => Fault::Unknown,
             Self::Stopped
+            | Self::EntryOutOfReach(_)
             | Self::Bucket(BucketError::Unreachable(_) | BucketError::Incomplete)
             | Self::Node(
                 NodeError::Stopped

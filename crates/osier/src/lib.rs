@@ -122,6 +122,7 @@ mod resolve;
 mod retract;
 mod space;
 mod stream;
+mod timeline;
 mod topic;
 
 pub use bytes::Bytes;
@@ -140,7 +141,7 @@ pub use osier_policy::{
     TopicState as SpaceStanding, WithdrawReason,
 };
 pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeError, NodeMetrics, Problem};
-pub use osier_session::{Lsn, Mode};
+pub use osier_session::{Lsn, Mark, MarkTextInvalid, Mode};
 pub use osier_status::{
     BehindCause, BehindState, BucketOutcome, BucketState, CommandError, CompletionDetail,
     Convergence, DegradedReason, EntryPhase, NextStep, NotGranted, NotGrantedBecause, PassedOn,
@@ -164,6 +165,10 @@ pub use self::{
         SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
     },
     stream::Watch,
+    timeline::{
+        Message, Pager, Place, Removal, TIMELINE_MESSAGES_MAX, Timeline, TimelineStatus,
+        TimelineUpdate, Unproven, Window,
+    },
     topic::{Topic, TopicInfo, Trusted},
 };
 // These serve the `osier` command. Releases have exported them here, so they stay.
@@ -183,7 +188,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// The newest version of each format that this crate reads and writes, for `osier --version`.
 #[doc(hidden)]
 pub const FORMATS: &[(&str, u32)] = &[
-    ("wire", osier_session::WIRE_VERSION as u32),
+    ("wire", osier_session::WIRE_VERSION_EXCERPT as u32),
     ("ticket", osier_core::TICKET_VERSION as u32),
     ("store", osier_store::FORMAT_VERSION),
     ("bucket", osier_bucket::FORMAT_VERSION as u32),

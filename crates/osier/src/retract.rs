@@ -1,10 +1,10 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
-use osier_core::{Entry, EntryHash, Kind, Retraction};
+use osier_core::{EntryHash, Kind, Retraction};
 
 use crate::{
     error::{Error, Result},
-    page::{blocking, stored},
+    page::blocking,
     topic::Topic,
 };
 
@@ -35,13 +35,7 @@ impl Topic {
     /// # }
     /// ```
     pub async fn retract(&self, hash: EntryHash) -> Result<EntryHash> {
-        let found = self.read(move |view| view.entry(&hash).map_err(Error::read));
-        let target = stored(found.await?.ok_or(Error::UnknownEntry(hash))?)?;
-        self.retract_entry(&target).await
-    }
-
-    /// Like [`Topic::retract`], for an entry of this topic that need not be in the store.
-    pub(crate) async fn retract_entry(&self, target: &Entry) -> Result<EntryHash> {
+        let target = self.entry(hash).await?.ok_or(Error::UnknownEntry(hash))?;
         let entry = target.hash();
         let header = target.header();
         let me = self.inner.id();

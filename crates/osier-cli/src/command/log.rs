@@ -2,7 +2,7 @@
 
 use osier_api::{Entry, Event, Message};
 
-use super::{Context, watch};
+use super::{Context, message, watch};
 use crate::{
     args::{LogArgs, LogOrder},
     failure::{Failure, Result},
@@ -10,6 +10,9 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
+    if args.tail.is_some() || args.before.is_some() {
+        return message::tail(context, args);
+    }
     let out = context.out;
     let order = order(args)?;
     let after = args.after.as_deref();
@@ -68,6 +71,8 @@ mod tests {
             after: after.map(str::to_owned),
             limit: None,
             follow,
+            tail: None,
+            before: None,
         }
     }
 

@@ -9,6 +9,7 @@ mod extract;
 mod grant;
 mod health;
 mod link;
+mod message;
 mod moderation;
 mod nostr;
 mod page;
@@ -16,6 +17,7 @@ mod provider;
 mod resolve;
 mod space;
 mod ticket_qr;
+mod timeline;
 mod topic;
 mod trust;
 mod visible;
@@ -24,6 +26,7 @@ use axum::http::{StatusCode, Uri};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use self::extract::{Body, NodeParam, Params, TopicParam};
+pub(crate) use self::timeline::Pagers;
 use crate::http::{error::ApiError, openapi, server::Shared};
 
 /// Paths that need no token.
@@ -64,6 +67,12 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(bucket::name_bucket))
         .routes(routes!(entry::page, entry::publish))
         .routes(routes!(event::stream))
+        .routes(routes!(message::page))
+        .routes(routes!(message::entry))
+        .routes(routes!(message::retract))
+        .routes(routes!(timeline::stream))
+        .routes(routes!(timeline::older))
+        .routes(routes!(timeline::newer))
         .routes(routes!(nostr::import))
         .routes(routes!(nostr::renew_import, nostr::end_import))
         .routes(routes!(nostr::mirror))

@@ -14,6 +14,12 @@ pub(crate) const PAGE_ENTRIES_MAX: usize = 1000;
 
 pub(crate) const PAGE_ENTRIES_DEFAULT: usize = 100;
 
+/// Messages in a timeline or a page: about a screen.
+pub(crate) const MESSAGES_DEFAULT: u32 = 50;
+
+/// How often a timeline of a topic that is not synced looks whether the topic's status has changed.
+pub(crate) const TIMELINE_STATUS_EVERY_MS: u64 = 1000;
+
 /// Lines per write, so that a batch fits one commit of the engine.
 pub(crate) const BATCH_LINES_MAX: usize = 4096;
 

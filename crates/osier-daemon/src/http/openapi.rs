@@ -31,6 +31,7 @@ const TOKEN: &str = "token";
     tags(
         (name = "topics", description = "Topics and their state"),
         (name = "entries", description = "Read, write and follow history"),
+        (name = "messages", description = "Timelines, and pages of messages"),
         (name = "trust", description = "Trust lists and grants"),
         (name = "spaces", description = "Several topics as one"),
         (name = "providers", description = "Providers and their sessions"),

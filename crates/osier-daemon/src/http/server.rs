@@ -118,6 +118,7 @@ pub(crate) struct Shared {
     /// A permit for each event stream.
     pub(crate) streams: Arc<Semaphore>,
     pub(crate) streams_max: usize,
+    pub(crate) pagers: api::Pagers,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) relay: Option<RelayFigures>,
     pub(crate) login_links: LoginLinks,
@@ -136,6 +137,7 @@ impl Shared {
             osier,
             streams: Arc::new(Semaphore::new(settings.streams_max)),
             streams_max: settings.streams_max,
+            pagers: Arc::default(),
             metrics: Arc::default(),
             relay: settings.relay.clone(),
             login_links: LoginLinks::new(settings.listen, &settings.token),

@@ -42,6 +42,7 @@ impl Error {
             Self::Node(NodeError::Command(CommandError::Recovering)) => {
                 "keep the node online until it has its entries back"
             }
+            Self::EntryOutOfReach(_) => "try again when an archive of the topic is connected",
             Self::Stopped => "start it again",
             Self::FeatureMissing { .. } => "use a build with that feature, which is on by default",
             _ => "",

@@ -74,6 +74,7 @@ impl Error {
             Self::NotOwner { .. } | Self::MayNotRetract { .. } => ErrorKind::NotPermitted,
             Self::PositionBeyond { .. } | Self::OtherLog(_) => ErrorKind::StartOver,
             Self::TooManyTopics { .. } => ErrorKind::LimitReached,
+            Self::EntryOutOfReach(_) => ErrorKind::Network,
             Self::Offline => ErrorKind::Offline,
             Self::Stopped => ErrorKind::Stopped,
             Self::TooOpen { .. }

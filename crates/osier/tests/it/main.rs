@@ -4,4 +4,5 @@ mod error_kind;
 mod key;
 mod released;
 mod space;
+mod timeline;
 mod topic_limit;

@@ -51,3 +51,9 @@ pub(super) fn interrupted() -> impl Future<Output = ()> {
 pub(super) async fn interrupted() {
     let _ = tokio::signal::ctrl_c().await;
 }
+
+/// Waits for the end of standard input. The system closes a pipe however its writer ends, so this
+/// works where a signal from the parent would not: after a kill, and on every platform.
+pub(super) async fn stdin_closed() {
+    let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
+}

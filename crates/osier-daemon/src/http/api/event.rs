@@ -83,14 +83,22 @@ pub(super) fn respond(
         let hint = "close one, or raise limits.streams_max in osier.toml";
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, error, hint)
     })?;
-    let shutdown = shared.shutdown.clone();
-    let events = events.take_until(async move {
-        // Also released when the client disconnects and the stream is dropped.
-        let _permit = permit;
-        shutdown.cancelled().await;
+    // The permit is released when the client disconnects and the stream is dropped.
+    let events = events.map(move |event| {
+        let _held = &permit;
+        event
     });
+    Ok(until_shutdown(shared, events))
+}
+
+/// Like [`respond`], for a stream that has a limit of its own.
+pub(super) fn until_shutdown(
+    shared: &Shared,
+    events: impl Stream<Item = Result<sse::Event, axum::Error>> + Send + 'static,
+) -> Response {
+    let events = events.take_until(shared.shutdown.clone().cancelled_owned());
     let keep_alive = KeepAlive::new().interval(Duration::from_secs(limit::KEEP_ALIVE_S));
-    Ok(Sse::new(events).keep_alive(keep_alive).into_response())
+    Sse::new(events).keep_alive(keep_alive).into_response()
 }
 
 async fn position(topic: &Topic, last: Option<&str>, from: &StreamQuery) -> ApiResult<Position> {

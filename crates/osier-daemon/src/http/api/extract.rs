@@ -7,7 +7,7 @@ use axum::{
     extract::{FromRequest, FromRequestParts, Path, Query, Request},
     http::{StatusCode, request::Parts},
 };
-use osier::{NodeId, Space, Topic};
+use osier::{EntryHash, NodeId, Space, Topic};
 use serde::de::DeserializeOwned;
 
 use super::resolve;
@@ -48,6 +48,19 @@ impl<S: Sync> FromRequestParts<S> for NodeParam {
         let hint = "a node id is 64 hex digits; `osier status` at that node prints it";
         let node = segment(parts, "node").await?;
         node.parse().map(Self).map_err(invalid(hint))
+    }
+}
+
+/// The entry's hash in `{hash}`.
+pub(crate) struct HashParam(pub(crate) EntryHash);
+
+impl<S: Sync> FromRequestParts<S> for HashParam {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
+        let hint = "an entry's hash is 64 hex digits; `osier log --json` prints it";
+        let hash = segment(parts, "hash").await?;
+        hash.parse().map(Self).map_err(invalid(hint))
     }
 }
 

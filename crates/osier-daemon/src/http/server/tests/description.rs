@@ -180,6 +180,12 @@ const APART: &[(&str, &str)] = &[
     ("get", "/v1/relay/decider"),
     ("put", "/v1/relay/decider"),
     ("delete", "/v1/relay/groups/{id}"),
+    ("get", "/v1/topics/{t}/timeline"),
+    ("post", "/v1/timelines/{id}/older"),
+    ("post", "/v1/timelines/{id}/newer"),
+    ("get", "/v1/topics/{t}/messages"),
+    ("get", "/v1/topics/{t}/entries/{hash}"),
+    ("post", "/v1/topics/{t}/entries/{hash}/retract"),
     ("get", "/v1/topics/{t}/events"),
     ("get", "/v1/spaces/{s}/events"),
     ("get", "/v1/topics/{t}/ephemeral"),
@@ -372,6 +378,36 @@ async fn refusals_and_token_requirements_match_the_description() {
         let (status, media, text) = send(&rig, &method, &request, Some("{}"), false);
         assert_eq!(status == 401, !open, "{method} {path}: {status} {text}");
         description.check(&method, &path, status, &media, &text);
+    }
+    rig.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timelines_and_messages_answer_as_they_are_described() {
+    let rig = with_lobby().await;
+    rig.post("/v1/topics/lobby/entries", "text/plain", b"a\nb\nc");
+    let description = Description::of(&rig);
+    let stream = "/v1/topics/lobby/timeline?newest=2";
+    let [(_, first)] = &rig.messages(stream, None, 1)[..] else {
+        panic!("one message was asked for");
+    };
+    let responses = &description.operation("get", "/v1/topics/{t}/timeline")["responses"];
+    let schema = &responses["200"]["content"]["text/event-stream"]["schema"];
+    description.validate("a timeline", schema, first);
+    let hash = first["put"][0]["hash"].as_str().unwrap();
+    for (method, path, expected) in [
+        ("get", "/v1/topics/{t}/entries/{hash}", 200),
+        ("post", "/v1/topics/{t}/entries/{hash}/retract", 201),
+        ("get", "/v1/topics/{t}/messages", 200),
+        ("post", "/v1/timelines/{id}/older", 404),
+        ("post", "/v1/timelines/{id}/newer", 404),
+    ] {
+        let request = path.replace("{t}", "lobby").replace("{hash}", hash);
+        let request = request.replace("{id}", "none");
+        let body = (method == "post").then_some(r#"{"count": 1}"#);
+        let (status, media, text) = send(&rig, method, &request, body, true);
+        assert_eq!(status, expected, "{method} {path}: {text}");
+        description.check(method, path, status, &media, &text);
     }
     rig.stop().await;
 }

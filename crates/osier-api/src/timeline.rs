@@ -1,0 +1,160 @@
+//! Timelines: a window on a topic's messages, and what is proven about it.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::{Away, Entry, Hex, Item, Status, wording::timeline as wording};
+
+/// An entry of kind 0 or 1.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct TimelineMessage {
+    pub hash: Hex,
+    pub author: Hex,
+    /// The sequence number in the author's chain, from 1.
+    pub seq: u64,
+    /// The author's clock, in milliseconds since 1970.
+    pub time_ms: u64,
+    pub kind: u64,
+    pub items: Vec<Item>,
+    /// Its place, which is the same on every node. Marks sort as plain strings.
+    pub mark: String,
+    /// Why no item has its content: `retracted`, `deleted`, `vanished`, `replaced`, `expired` or
+    /// `withheld`.
+    #[schema(required = true)]
+    pub removed: Option<String>,
+    /// Whether it is dated more than two minutes ahead of the clock.
+    pub future: bool,
+}
+
+impl TimelineMessage {
+    /// `shown` is the message's entry, without the items that must not be shown.
+    pub fn new(message: &osier::Message, shown: Entry) -> Self {
+        let has_content = |item: &Item| matches!(item, Item::Text(_) | Item::Base64(_));
+        let removed = match (message.removed, shown.items.first()) {
+            _ if shown.items.iter().any(has_content) => None,
+            (Some(osier::Removal::Retracted), _) => Some("retracted"),
+            (None, Some(Item::Gone(_))) if shown.kind == 0 => Some("retracted"),
+            (None | Some(osier::Removal::Dropped(_)), Some(Item::Gone(gone))) => Some(&*gone.why),
+            _ => Some("withheld"),
+        };
+        Self {
+            removed: removed.map(str::to_owned),
+            hash: shown.hash,
+            author: shown.author,
+            seq: shown.seq,
+            time_ms: shown.time_ms,
+            kind: shown.kind,
+            items: shown.items,
+            mark: message.mark.to_string(),
+            future: message.is_future,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
+pub struct TimelineStatus {
+    /// Whether no message is missing between the first and the last.
+    pub proven: bool,
+    /// Whether the node is still asking. If neither is true it has failed, and keeps trying.
+    pub loading: bool,
+    /// Why the window is not proven.
+    #[schema(required = true)]
+    pub reason: Option<String>,
+    /// Whether there are, or may be, messages before the window.
+    pub has_older: bool,
+    /// Whether there are, or may be, messages after the window.
+    pub has_newer: bool,
+    /// Whether this node has the whole topic.
+    pub complete: bool,
+    /// Why it does not.
+    #[schema(required = true)]
+    pub incomplete_reason: Option<String>,
+    /// The archives that are out of reach. A proof leaves out what they took after their `since`.
+    pub away: Vec<Away>,
+    /// One line to show. Its wording may change.
+    pub text: String,
+}
+
+impl TimelineStatus {
+    /// `topic` explains why the topic is not complete.
+    pub fn new(status: &osier::TimelineStatus, topic: Option<&Status>) -> Self {
+        Self {
+            proven: status.is_proven(),
+            loading: status.is_loading(),
+            reason: status.unproven.as_ref().map(wording::reason),
+            has_older: status.has_older,
+            has_newer: status.has_newer,
+            complete: status.is_topic_complete,
+            incomplete_reason: (!status.is_topic_complete).then(|| wording::incomplete(topic)),
+            away: status.away.iter().map(Away::new).collect(),
+            text: wording::text(status),
+        }
+    }
+}
+
+/// A message of a timeline's stream.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum TimelineEvent {
+    /// The changes since the last one. The first has the whole window.
+    Timeline {
+        /// Names this timeline in the routes that widen it.
+        id: String,
+        /// The number of pages that this reflects.
+        revision: u64,
+        /// Insert these, or replace the message with the same hash.
+        put: Vec<TimelineMessage>,
+        /// These have left the window.
+        drop: Vec<Hex>,
+        /// New messages to notify of, even if they are dated before the window.
+        live: Vec<TimelineMessage>,
+        status: TimelineStatus,
+    },
+    /// The stream cannot go on. Always last.
+    Broken { error: String },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct MessagePage {
+    /// Oldest first.
+    pub messages: Vec<TimelineMessage>,
+    pub status: TimelineStatus,
+}
+
+/// How many messages to add to a timeline.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Widen {
+    pub count: u32,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Widened {
+    /// The page has arrived with the first update of this revision or later that is not `loading`.
+    pub revision: u64,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct TimelineQuery {
+    /// Start with this many of the newest messages, 1 to 10,000. Default: 50.
+    pub newest: Option<u32>,
+    /// Instead of `newest`: start around this message, given by its mark or its hash.
+    pub around: Option<String>,
+    /// With `around`: the number of messages on each side of it, 1 to 9,999. Default: 50.
+    pub size: Option<u32>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct MessagesQuery {
+    /// 1 to 9,999. Default: 50.
+    pub limit: Option<u32>,
+    /// The messages before this one, given by its mark or its hash. Default: the newest.
+    pub before: Option<String>,
+    /// Instead of `before`: the messages after this one.
+    pub after: Option<String>,
+}

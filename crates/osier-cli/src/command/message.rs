@@ -1,0 +1,51 @@
+//! `osier log --tail` and `osier retract`: the commands that deal with messages, not with the log.
+
+use osier_api::{MessagePage, TimelineMessage, Written};
+
+use super::Context;
+use crate::{
+    args::LogArgs,
+    client::{escape, topic_path},
+    failure::Result,
+    output::{Output, Tone},
+    text,
+};
+
+pub(crate) fn tail(context: &Context, args: &LogArgs) -> Result {
+    let out = context.out;
+    let mut query = Vec::new();
+    query.extend(args.tail.map(|count| format!("limit={count}")));
+    query.extend((args.before.iter()).map(|before| format!("before={}", escape(before.trim()))));
+    let path = format!("{}/messages?{}", topic_path(&args.topic), query.join("&"));
+    let page: MessagePage = context.connect()?.get(&path)?;
+    for message in &page.messages {
+        out.print(message, line(out, message))?;
+    }
+    if !page.status.proven || !page.status.away.is_empty() {
+        out.note(text::one_line(&page.status.text));
+    }
+    Ok(())
+}
+
+/// The hash is printed in full, because `--before` and `osier retract` take it.
+fn line(out: Output, message: &TimelineMessage) -> String {
+    let time = out.paint(Tone::Faint, osier_api::time(message.time_ms));
+    let hash = out.paint(Tone::Faint, &message.hash);
+    let content = match &message.removed {
+        Some(why) => format!("({why})"),
+        None => text::content(&message.items),
+    };
+    format!("{time} {hash} {}  {content}", message.author.short())
+}
+
+pub(crate) fn retract(context: &Context, topic: &str, hash: &str) -> Result {
+    let path = format!(
+        "{}/entries/{}/retract",
+        topic_path(topic),
+        escape(hash.trim())
+    );
+    let written: Written = context.connect()?.post(&path, &serde_json::json!({}))?;
+    let text = "Retracted. Members remove the content as they sync. Nodes of releases without \
+                retractions keep it, as may anybody who has read it.";
+    context.out.print(&written, text)
+}

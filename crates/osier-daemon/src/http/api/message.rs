@@ -1,0 +1,113 @@
+//! Single messages and single pages of them: `/v1/topics/{t}/messages`, and entries by hash.
+
+use axum::{Json, extract::State, http::StatusCode};
+use osier::{Message, Place, Topic, Unproven, Window};
+use osier_api::{Entry, MessagePage, MessagesQuery, TimelineMessage, TimelineStatus, Written, hex};
+
+use super::{Params, TopicParam, extract::HashParam, visible};
+use crate::http::{
+    error::{ApiError, ApiResult, invalid},
+    limit,
+    server::Shared,
+};
+
+/// One page of messages in timeline order: the newest, or those before or after a message.
+///
+/// Answers once the page is proven, or the node has found that it cannot prove it now.
+#[utoipa::path(get, path = "/v1/topics/{t}/messages", tag = "messages",
+    params(MessagesQuery),
+    responses((status = 200, body = MessagePage)))]
+pub(crate) async fn page(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    Params(query): Params<MessagesQuery>,
+) -> ApiResult<Json<MessagePage>> {
+    let limit = query.limit.unwrap_or(limit::MESSAGES_DEFAULT);
+    let window = match (&query.before, &query.after) {
+        _ if limit == 0 => return Err(ApiError::bad("`limit` is 0", "ask for a message or more")),
+        (None, None) => Window::newest(limit),
+        (Some(before), None) => Window::around(place(before)?, limit, 0),
+        (None, Some(after)) => Window::around(place(after)?, 0, limit.saturating_add(1)),
+        (Some(_), Some(_)) => {
+            let error = "`before` and `after` are both given";
+            return Err(ApiError::bad(error, "use one of them"));
+        }
+    };
+    let update = topic.timeline(window).await?.loaded().await?;
+    let mut status = status(&shared, &topic, &update.status).await?;
+    if update.status.unproven == Some(Unproven::NoSuchMessage) {
+        let error = "the topic has no message with this hash";
+        return Err(ApiError::not_found(
+            error,
+            "use the hash or the mark of a message",
+        ));
+    }
+    // The window includes the message that the query names, and the page does not.
+    let mut found = update.messages.to_vec();
+    if let Some(place) = update.place {
+        let named = found.iter().any(|message| message.mark == place);
+        found.retain(|message| message.mark != place);
+        if query.after.is_some() {
+            status.has_older |= named;
+            status.has_newer |= found.len() > limit as usize;
+            found.truncate(limit as usize);
+        } else {
+            status.has_newer |= named;
+        }
+    }
+    let mut messages = Vec::new();
+    for message in &found {
+        messages.push(show(&shared, message)?);
+    }
+    Ok(Json(MessagePage { messages, status }))
+}
+
+/// One entry. A node that lacks part of the history asks the archives for it, if it is a message.
+#[utoipa::path(get, path = "/v1/topics/{t}/entries/{hash}", tag = "entries",
+    params(("hash" = String, Path, description = "The entry's hash")),
+    responses((status = 200, body = Entry)))]
+pub(crate) async fn entry(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    HashParam(hash): HashParam,
+) -> ApiResult<Json<Entry>> {
+    let found = topic.entry(hash).await?;
+    let found = found.ok_or(osier::Error::UnknownEntry(hash))?;
+    Ok(Json(visible::show(&shared, &found, None)?))
+}
+
+/// Removes a message's content on every node. Only its author and the topic's owner can.
+#[utoipa::path(post, path = "/v1/topics/{t}/entries/{hash}/retract", tag = "entries",
+    params(("hash" = String, Path, description = "The message's hash")),
+    responses((status = 201, body = Written)))]
+pub(crate) async fn retract(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    HashParam(hash): HashParam,
+) -> ApiResult<(StatusCode, Json<Written>)> {
+    // The record counts towards `own_seq`, so it must not slip between a check and its write.
+    let _guard = shared.writes.read().await;
+    let hashes = vec![hex(topic.retract(hash).await?)];
+    Ok((StatusCode::CREATED, Json(Written::Hashes { hashes })))
+}
+
+pub(super) fn place(text: &str) -> ApiResult<Place> {
+    text.parse().map_err(invalid("a message's hash works too"))
+}
+
+pub(super) fn show(shared: &Shared, message: &Message) -> osier::Result<TimelineMessage> {
+    let shown = visible::show(shared, &message.entry, None)?;
+    Ok(TimelineMessage::new(message, shown))
+}
+
+pub(super) async fn status(
+    shared: &Shared,
+    topic: &Topic,
+    status: &osier::TimelineStatus,
+) -> osier::Result<TimelineStatus> {
+    if status.is_topic_complete {
+        return Ok(TimelineStatus::new(status, None));
+    }
+    let topic = osier_api::Topic::read(topic, shared.osier.id()).await?;
+    Ok(TimelineStatus::new(status, Some(&topic.status)))
+}

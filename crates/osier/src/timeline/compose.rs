@@ -1,0 +1,289 @@
+//! Puts a timeline's stored and fetched messages together, and says what is proven of the result.
+
+use std::collections::BTreeMap;
+
+use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp, TopicId};
+use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_entry};
+use osier_store::Store;
+use osier_sync::{Messages, TimelineState, TimelineVerdict, Wanted, horizon};
+
+use super::{
+    stored::{NEW_ENTRIES_MAX, Stored, read_log, stored_message},
+    update::{Message, Removal, Unproven},
+    window::TIMELINE_MESSAGES_MAX,
+};
+use crate::{
+    error::{Error, Result},
+    page,
+};
+
+/// What has happened since the last composition.
+#[derive(Debug, Default)]
+pub(super) struct News {
+    /// The ranges of the log that arrived live, each as (after, up to).
+    pub(super) live: Vec<(Lsn, Lsn)>,
+    /// Whether entries may have left the store by a revocation.
+    pub(super) has_removals: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Composition {
+    pub(super) messages: Vec<Message>,
+    pub(super) live: Vec<Message>,
+    pub(super) place: Option<Mark>,
+    pub(super) unproven: Option<Unproven>,
+    pub(super) away: Vec<Away>,
+    pub(super) has_older: bool,
+    pub(super) has_newer: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Composer {
+    topic: TopicId,
+    owner: NodeId,
+    pub(super) wanted: Wanted,
+    /// Where the anchor stands, once it is known. Never set for the newest messages.
+    place: Option<Mark>,
+    stored: Option<Stored>,
+    excerpts: Vec<Messages>,
+    /// The messages of `excerpts`.
+    fetched: BTreeMap<Mark, Message>,
+    /// The range of the last proof.
+    proven: Option<MarkRange>,
+    /// The range that the last composition showed.
+    shown: Option<MarkRange>,
+}
+
+impl Composer {
+    pub(super) fn new(topic: TopicId, owner: NodeId, wanted: Wanted) -> Self {
+        Self {
+            topic,
+            owner,
+            wanted,
+            place: None,
+            stored: None,
+            excerpts: Vec::new(),
+            fetched: BTreeMap::new(),
+            proven: None,
+            shown: None,
+        }
+    }
+
+    /// `state` must have been taken before this call, so that the snapshot holds all that it relies
+    /// on. Without one the node is offline. Blocks on the disk.
+    pub(super) fn compose(
+        &mut self,
+        store: &Store,
+        state: Option<&TimelineState>,
+        news: &News,
+        wall: Timestamp,
+    ) -> Result<Composition> {
+        let view = &*page::view(store, self.topic)?;
+        let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
+        let horizon = horizon(wall, clock_lag);
+        let mut composition = Composition {
+            live: self.read_live(view, news, horizon).map_err(Error::read)?,
+            ..Composition::default()
+        };
+        if let Some(state) = state.filter(|state| state.excerpts != self.excerpts) {
+            self.adopt(store, &state.excerpts)?;
+        }
+        let bounds = self.judge(state, &mut composition);
+        composition.place = self.find_place(view).map_err(Error::read)?;
+        let anchor = match (self.wanted.anchor, composition.place) {
+            (None, _) => horizon,
+            (Some(_), Some(place)) => place,
+            (Some(_), None) => {
+                composition.unproven.get_or_insert(Unproven::NoSuchMessage);
+                return Ok(composition);
+            }
+        };
+        let stored = self.read_store(store, view, anchor, news)?;
+        self.select(&stored, anchor, bounds, &mut composition);
+        self.stored = Some(stored);
+        for message in composition.messages.iter_mut().chain(&mut composition.live) {
+            message.is_future = message.mark >= horizon;
+        }
+        Ok(composition)
+    }
+
+    /// Reads the messages that arrived live, and makes room for those that continue the window.
+    fn read_live(
+        &mut self,
+        view: &dyn View,
+        news: &News,
+        horizon: Mark,
+    ) -> Result<Vec<Message>, ViewError> {
+        let mut live = Vec::new();
+        let oldest = Lsn::new(view.point().last.get().saturating_sub(NEW_ENTRIES_MAX));
+        for (after, upto) in &news.live {
+            read_log(view, oldest.max(*after), *upto, |entry| {
+                if is_message(&entry) {
+                    live.push(stored_message(view, entry)?);
+                }
+                Ok(())
+            })?;
+        }
+        for message in &live {
+            let is_on_growing_side = match self.place {
+                Some(place) => message.mark >= place,
+                None => message.mark < horizon,
+            };
+            let is_shown = self
+                .shown
+                .is_some_and(|shown| shown.contains(&message.mark));
+            let (older, newer) = self.wanted.sides();
+            if is_on_growing_side && is_shown && older.max(newer) < TIMELINE_MESSAGES_MAX {
+                self.wanted.grown += 1;
+            }
+        }
+        Ok(live)
+    }
+
+    fn adopt(&mut self, store: &Store, excerpts: &[Messages]) -> Result<()> {
+        let mut earlier = std::mem::take(&mut self.fetched);
+        for (mark, entry) in excerpts.iter().flat_map(|excerpt| excerpt.iter()) {
+            // Excerpts come from trusted providers only.
+            merge(&mut self.fetched, Message::new(entry.clone(), true));
+            if let Some(known) = earlier.remove(mark) {
+                // The record of its retraction may have been pruned since.
+                if known.removed == Some(Removal::Retracted) {
+                    self.fetched.insert(*mark, known);
+                }
+            } else if store.is_retracted(entry)? {
+                self.fetched.entry(*mark).and_modify(Message::retract);
+            }
+        }
+        self.excerpts = excerpts.to_vec();
+        Ok(())
+    }
+
+    /// Reads the engine's verdict, and returns the range to which the window is confined.
+    fn judge(&mut self, state: Option<&TimelineState>, composition: &mut Composition) -> MarkRange {
+        let unproven = match state.map(|state| &state.verdict) {
+            Some(TimelineVerdict::Proven { range, away, .. }) => {
+                composition.away.clone_from(away);
+                self.proven = *range;
+                if let Some(range) = range {
+                    return *range;
+                }
+                Unproven::NoSuchMessage
+            }
+            Some(TimelineVerdict::Pending { waiting }) => {
+                composition.unproven = Some(Unproven::Waiting(waiting.clone()));
+                // During a first sync, the stored messages before the window may be years older than
+                // the page that is on its way. They must not stand in for it.
+                let mut bounds = self.proven.unwrap_or(MarkRange::ALL);
+                if self.wanted.anchor.is_none() {
+                    bounds.until = None;
+                }
+                return bounds;
+            }
+            Some(TimelineVerdict::Diverged) => Unproven::Diverged,
+            Some(TimelineVerdict::Failed { reasons }) => Unproven::Failed(reasons.clone()),
+            None => Unproven::Offline,
+        };
+        composition.unproven = Some(unproven);
+        MarkRange::ALL
+    }
+
+    fn find_place(&mut self, view: &dyn View) -> Result<Option<Mark>, ViewError> {
+        if self.place.is_none() {
+            self.place = match self.wanted.anchor {
+                None => None,
+                Some(Anchor::At(mark)) => Some(mark),
+                Some(Anchor::Message(hash)) => {
+                    let stored = stored_entry(view, &hash)?.filter(|entry| is_message(entry));
+                    let stored = stored.map(|entry| Mark::of(&entry));
+                    stored.or_else(|| find(&mut self.fetched, hash).map(|found| found.mark))
+                }
+            };
+        }
+        Ok(self.place)
+    }
+
+    /// Brings the stored messages up to date, and applies the new retractions to all copies.
+    fn read_store(
+        &mut self,
+        store: &Store,
+        view: &dyn View,
+        anchor: Mark,
+        news: &News,
+    ) -> Result<Stored> {
+        let known = self.stored.take();
+        let known = known.filter(|known| !news.has_removals && known.can_follow(view, anchor));
+        let mut stored = if let Some(mut stored) = known {
+            for record in stored.follow(view).map_err(Error::read)? {
+                let Some(target) = Retraction::of(&record).map(|found| found.target()) else {
+                    continue;
+                };
+                for copies in [&mut stored.messages, &mut self.fetched] {
+                    if let Some(message) = find(copies, target)
+                        && Retraction::applies(record.signer(), self.owner, message.entry.header())
+                    {
+                        message.retract();
+                    }
+                }
+            }
+            stored
+        } else {
+            // The log was skipped, and any retractions in it.
+            for message in self.fetched.values_mut() {
+                if message.removed.is_none() && store.is_retracted(&message.entry)? {
+                    message.retract();
+                }
+            }
+            Stored::at(view, anchor)
+        };
+        let (older, newer) = self.wanted.sides();
+        let sides = (older as usize, newer as usize);
+        stored.resize(view, anchor, sides).map_err(Error::read)?;
+        Ok(stored)
+    }
+
+    /// Takes the messages nearest to the anchor, within `bounds`.
+    fn select(
+        &mut self,
+        stored: &Stored,
+        anchor: Mark,
+        bounds: MarkRange,
+        composition: &mut Composition,
+    ) {
+        let mut range = bounds.intersection(stored.range);
+        let mut all = stored.messages.clone();
+        for message in self.fetched.values() {
+            merge(&mut all, message.clone());
+        }
+        let mut messages: Vec<Message> = all.into_values().collect();
+        messages.retain(|message| range.contains(&message.mark));
+        let (older, newer) = self.wanted.sides();
+        let middle = messages.partition_point(|message| message.mark < anchor);
+        if let Some(beyond) = messages.get(middle + newer as usize) {
+            range.until = Some(beyond.mark);
+            messages.truncate(middle + newer as usize);
+        }
+        if middle > older as usize {
+            messages.drain(..middle - older as usize);
+            range.from = Some(messages.first().map_or(anchor, |first| first.mark));
+        }
+        // Only a proof shows that a side has reached its end.
+        let is_open = composition.unproven.is_some();
+        composition.has_older = range.from.is_some() || is_open;
+        composition.has_newer = range.until.is_some() || (is_open && self.place.is_some());
+        composition.messages = messages;
+        self.shown = Some(range);
+    }
+}
+
+/// The first copy stands, unless it lacks its content for no reason. So the store's copy goes first:
+/// this node has verified why it dropped something.
+fn merge(messages: &mut BTreeMap<Mark, Message>, new: Message) {
+    let known = messages.get(&new.mark);
+    if known.is_none_or(|known| known.removed == Some(Removal::Withheld)) {
+        messages.insert(new.mark, new);
+    }
+}
+
+fn find(messages: &mut BTreeMap<Mark, Message>, hash: EntryHash) -> Option<&mut Message> {
+    messages.values_mut().find(|message| message.hash() == hash)
+}

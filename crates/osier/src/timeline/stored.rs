@@ -1,0 +1,154 @@
+//! The part of the local store that a timeline shows, kept in memory.
+//!
+//! A new entry or a further page costs only its own reads, however large the window has grown.
+
+use std::collections::BTreeMap;
+
+use osier_core::{Entry, Retraction, SignedEntry, Verified};
+use osier_session::{
+    Lsn, Mark, MarkRange, Selection, View, ViewError, is_message, messages_before, messages_from,
+};
+use osier_sync::limit::TIMELINE_BYTES_MAX;
+
+use super::update::Message;
+use crate::page::PAGE_BYTES_MAX;
+
+/// New entries that are read one by one. After more, reading the window again is cheaper.
+pub(super) const NEW_ENTRIES_MAX: u64 = 1024;
+
+/// All stored messages of a range.
+#[derive(Debug)]
+pub(super) struct Stored {
+    pub(super) messages: BTreeMap<Mark, Message>,
+    pub(super) range: MarkRange,
+    /// The end of the log that this reflects.
+    upto: Lsn,
+}
+
+impl Stored {
+    /// An empty range at `anchor`.
+    pub(super) fn at(view: &dyn View, anchor: Mark) -> Self {
+        Self {
+            messages: BTreeMap::new(),
+            range: MarkRange {
+                from: Some(anchor),
+                until: Some(anchor),
+            },
+            upto: view.point().last,
+        }
+    }
+
+    /// Whether it can be brought up to date by reading the end of the log.
+    pub(super) fn can_follow(&self, view: &dyn View, anchor: Mark) -> bool {
+        let new = view.point().last.get().saturating_sub(self.upto.get());
+        new <= NEW_ENTRIES_MAX
+            && self.range.from.is_none_or(|from| from <= anchor)
+            && self.range.until.is_none_or(|until| anchor <= until)
+    }
+
+    /// Takes in the entries that were stored since, and returns the retractions among them.
+    pub(super) fn follow(&mut self, view: &dyn View) -> Result<Vec<Verified<Entry>>, ViewError> {
+        let mut retractions = Vec::new();
+        let last = view.point().last;
+        read_log(view, self.upto, last, |entry| {
+            if Retraction::of(&entry).is_some() {
+                retractions.push(entry);
+            } else if is_message(&entry) && self.range.contains(&Mark::of(&entry)) {
+                let message = stored_message(view, entry)?;
+                self.messages.insert(message.mark, message);
+            }
+            Ok(())
+        })?;
+        self.upto = last;
+        Ok(retractions)
+    }
+
+    /// Reads or forgets messages at both ends, until the sides of `anchor` have these sizes.
+    pub(super) fn resize(
+        &mut self,
+        view: &dyn View,
+        anchor: Mark,
+        (older, newer): (usize, usize),
+    ) -> Result<(), ViewError> {
+        let newer_held = self.messages.range(anchor..).count();
+        let older_held = self.messages.len() - newer_held;
+        for _ in older..older_held {
+            self.forget_oldest(anchor);
+        }
+        for _ in newer..newer_held {
+            self.range.until = self.messages.pop_last().map(|(mark, _)| mark);
+        }
+        let bytes: usize = self.messages.values().map(|held| held.entry.size()).sum();
+        let Some(room) = TIMELINE_BYTES_MAX.checked_sub(bytes) else {
+            // New messages must go on arriving, so the oldest makes room for them.
+            if older_held > 1 {
+                self.forget_oldest(anchor);
+            }
+            return Ok(());
+        };
+        if let Some(from) = self.range.from
+            && (older_held < older || older == 0)
+        {
+            let found = messages_before(view, from, older.saturating_sub(older_held), room)?;
+            let oldest = found.messages.keys().next().copied().unwrap_or(from);
+            self.range.from = found.next.map(|_| oldest);
+            self.add(view, found)?;
+        }
+        if let Some(until) = self.range.until
+            && (newer_held < newer || newer == 0)
+        {
+            let found = messages_from(view, until, newer.saturating_sub(newer_held), room)?;
+            self.range.until = found.next;
+            self.add(view, found)?;
+        }
+        Ok(())
+    }
+
+    fn forget_oldest(&mut self, anchor: Mark) {
+        self.messages.pop_first();
+        let oldest = self.messages.keys().next().copied();
+        self.range.from = Some(oldest.map_or(anchor, |oldest| oldest.min(anchor)));
+    }
+
+    fn add(&mut self, view: &dyn View, found: Selection) -> Result<(), ViewError> {
+        for (mark, entry) in found.messages {
+            self.messages.insert(mark, stored_message(view, entry)?);
+        }
+        Ok(())
+    }
+}
+
+/// Calls `each` for the entries after one position, up to another.
+pub(super) fn read_log(
+    view: &dyn View,
+    mut after: Lsn,
+    upto: Lsn,
+    mut each: impl FnMut(Verified<Entry>) -> Result<(), ViewError>,
+) -> Result<(), ViewError> {
+    while after < upto {
+        let count = usize::try_from(upto.get() - after.get()).unwrap_or(usize::MAX);
+        let page = view.log(after, count, PAGE_BYTES_MAX)?;
+        // Pruned entries leave gaps, so the page may end before `upto` or run beyond it.
+        after = match page.entries.last() {
+            Some((last, _)) if !page.done => *last,
+            _ => upto,
+        };
+        for (_, wire) in page.entries.into_iter().filter(|(at, _)| *at <= upto) {
+            let parsed = SignedEntry::parse(wire).map_err(|error| ViewError {
+                doing: "reading the log",
+                cause: error.to_string(),
+            })?;
+            each(parsed.trust_stored())?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn stored_message(
+    view: &dyn View,
+    entry: Verified<Entry>,
+) -> Result<Message, ViewError> {
+    // Any member can pass an entry on without its text, and give any reason (`CMP-43`).
+    let is_explained = entry.has_all_text() || view.missing_items(&entry.hash())?.is_empty();
+    Ok(Message::new(entry, is_explained))
+}

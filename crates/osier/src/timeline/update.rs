@@ -1,0 +1,147 @@
+//! What a timeline delivers: messages, and what is known about them.
+
+use std::sync::Arc;
+
+use osier_core::{Away, DropReason, Entry, EntryHash, Item, Kind, NodeId, SignedEntry, Verified};
+use osier_session::Mark;
+use osier_status::{DegradedReason, TopicPhase};
+
+/// A timeline at one moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TimelineUpdate {
+    /// The whole window, oldest first, in the same order on every node.
+    pub messages: Arc<[Message]>,
+    /// The messages that were written since the last update while this node was synced. These are
+    /// the ones to notify of. One that is dated earlier than the window is here too.
+    pub live: Vec<Message>,
+    /// What is proven.
+    pub status: TimelineStatus,
+    /// Where the place of [`Window::around`](crate::Window::around) stands, once that is known.
+    pub place: Option<Mark>,
+    /// The number of pages that have been asked for and that this update reflects.
+    pub revision: u64,
+}
+
+/// An entry that is meant to be shown: application data or Nostr events.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Message {
+    /// The entry, with its author, time and items.
+    pub entry: Verified<Entry>,
+    /// Its place in the timeline.
+    pub mark: Mark,
+    /// Why none of its items has any bytes, if that is so.
+    pub removed: Option<Removal>,
+    /// Whether it is dated more than two minutes ahead of the clock.
+    pub is_future: bool,
+}
+
+/// Why a message has no content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Removal {
+    /// Its author or the topic's owner has retracted it.
+    Retracted,
+    /// A Nostr relay has erased its events.
+    Dropped(DropReason),
+    /// It arrived without its content, and nothing here explains why.
+    Withheld,
+}
+
+/// What is known about a timeline's window.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TimelineStatus {
+    /// Why messages may be missing between the first and the last. `None` if the window is proven,
+    /// as firmly as a complete topic is.
+    pub unproven: Option<Unproven>,
+    /// Whether there are, or may be, messages before the window.
+    pub has_older: bool,
+    /// Whether there are, or may be, messages after the window.
+    pub has_newer: bool,
+    /// Whether this node has the whole topic. If not, [`Topic::info`](crate::Topic::info) says why.
+    pub is_topic_complete: bool,
+    /// How syncing the whole topic stands. `None` while offline.
+    pub topic_phase: Option<TopicPhase>,
+    /// The archives that are out of reach. A proof leaves out what they took after their `since`.
+    pub away: Vec<Away>,
+}
+
+/// Why a window is not proven.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unproven {
+    /// The node is waiting for these providers. If there are none, it is waiting for an archive to
+    /// connect, or for the whole history.
+    Waiting(Vec<NodeId>),
+    /// No provider could prove it, for these reasons. The node keeps trying.
+    Failed(Vec<(NodeId, DegradedReason)>),
+    /// The topic's rule asks for agreement, and the providers hold different histories.
+    Diverged,
+    /// The window's place is the hash of no message of this topic.
+    NoSuchMessage,
+    /// The node was opened offline.
+    Offline,
+}
+
+impl TimelineStatus {
+    /// Whether no message is missing between the first and the last.
+    pub const fn is_proven(&self) -> bool {
+        self.unproven.is_none()
+    }
+
+    /// Whether the node is still asking. This is the time for a spinner.
+    pub const fn is_loading(&self) -> bool {
+        matches!(self.unproven, Some(Unproven::Waiting(_)))
+    }
+}
+
+impl Message {
+    /// `is_explained` says that the reason beside a dropped item can be believed.
+    pub(super) fn new(entry: Verified<Entry>, is_explained: bool) -> Self {
+        let items = entry.items();
+        let has_content = items.iter().any(|item| item.bytes().is_some());
+        let reason = items.iter().find_map(Item::reason).filter(|_| is_explained);
+        let removal = match (entry.header().kind(), reason) {
+            (_, None) => Removal::Withheld,
+            // Nothing else deletes application data.
+            (Kind::APPLICATION, Some(DropReason::Deleted)) => Removal::Retracted,
+            (_, Some(reason)) => Removal::Dropped(reason),
+        };
+        Self {
+            mark: Mark::of(&entry),
+            removed: (!has_content).then_some(removal),
+            is_future: false,
+            entry,
+        }
+    }
+
+    /// Drops the content of a copy that was made before its retraction arrived.
+    pub(super) fn retract(&mut self) {
+        let numbers = (0..=u16::MAX).take(self.entry.items().len());
+        let gone = numbers
+            .map(|number| (number, DropReason::Deleted))
+            .collect();
+        let parsed = SignedEntry::parse(self.entry.to_wire_without(&gone));
+        self.entry = parsed
+            .expect("dropping items keeps an entry valid")
+            .trust_stored();
+        self.removed = Some(Removal::Retracted);
+    }
+
+    /// The hash of its entry.
+    pub fn hash(&self) -> EntryHash {
+        self.entry.hash()
+    }
+
+    /// The node that wrote it.
+    pub fn author(&self) -> NodeId {
+        self.entry.signer()
+    }
+
+    /// Its first item, if that is here and is UTF-8.
+    pub fn text(&self) -> Option<&str> {
+        str::from_utf8(self.entry.items().first()?.bytes()?).ok()
+    }
+}

@@ -1,0 +1,116 @@
+//! Which messages an application asks for.
+
+use std::str::FromStr;
+
+use osier_core::EntryHash;
+use osier_runtime::NodeError;
+use osier_session::{Anchor, Mark, MarkTextInvalid};
+use osier_status::CommandError;
+
+use crate::error::{Error, Result};
+
+/// The most messages on one side of a timeline's place. Every update carries all of them. To go
+/// further, open another timeline around the last one.
+pub const TIMELINE_MESSAGES_MAX: u32 = 10_000;
+
+/// The messages with which a [`Timeline`](crate::Timeline) starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Window {
+    pub(super) anchor: Option<Anchor>,
+    pub(super) older: u32,
+    pub(super) newer: u32,
+}
+
+/// A place in a timeline: a [`Mark`], or the [`EntryHash`] of a message. It parses from either.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Place(Anchor);
+
+impl Window {
+    /// The newest `count` messages. The window grows as new ones arrive.
+    ///
+    /// Messages that are dated in the future take none of these places. Up to `count` of them
+    /// follow the others.
+    pub const fn newest(count: u32) -> Self {
+        Self {
+            anchor: None,
+            older: count,
+            newer: count,
+        }
+    }
+
+    /// The `older` messages before a place, and the `newer` ones from it on. A message that stands
+    /// at the place is the first of the newer ones.
+    pub fn around(place: impl Into<Place>, older: u32, newer: u32) -> Self {
+        let Place(anchor) = place.into();
+        Self {
+            anchor: Some(anchor),
+            older,
+            // Only the message itself tells where it stands.
+            newer: newer.max(u32::from(matches!(anchor, Anchor::Message(_)))),
+        }
+    }
+}
+
+impl From<Mark> for Place {
+    fn from(mark: Mark) -> Self {
+        Self(Anchor::At(mark))
+    }
+}
+
+impl From<EntryHash> for Place {
+    fn from(hash: EntryHash) -> Self {
+        Self(Anchor::Message(hash))
+    }
+}
+
+impl FromStr for Place {
+    type Err = MarkTextInvalid;
+
+    fn from_str(text: &str) -> Result<Self, MarkTextInvalid> {
+        match text.parse::<EntryHash>() {
+            Ok(hash) => Ok(hash.into()),
+            Err(_) => text.parse::<Mark>().map(Self::from),
+        }
+    }
+}
+
+/// A window, with all the pages that were added to it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Request {
+    pub(super) window: Window,
+    /// The number of pages.
+    pub(super) revision: u64,
+}
+
+impl Request {
+    pub(super) fn new(window: Window) -> Result<Self> {
+        check(window)?;
+        let revision = 0;
+        Ok(Self { window, revision })
+    }
+
+    /// Returns the new revision.
+    pub(super) fn widen(&mut self, older: u32, newer: u32) -> Result<u64> {
+        let mut window = self.window;
+        window.older = window.older.saturating_add(older);
+        window.newer = window.newer.saturating_add(newer);
+        check(window)?;
+        self.window = window;
+        self.revision += 1;
+        Ok(self.revision)
+    }
+}
+
+fn check(window: Window) -> Result<()> {
+    let cause = match window.older.max(window.newer) {
+        0 => "a timeline needs at least one message".to_owned(),
+        1..=TIMELINE_MESSAGES_MAX => return Ok(()),
+        _ => format!(
+            "a timeline has at most {TIMELINE_MESSAGES_MAX} messages on each side; to go further, \
+             open another one around its first or last message"
+        ),
+    };
+    Err(Error::Node(NodeError::Command(CommandError::Invalid(
+        cause,
+    ))))
+}
