@@ -27,7 +27,7 @@ pub(crate) struct Args {
     /// Fail if a row misses its target.
     #[arg(long)]
     pub(crate) strict: bool,
-    /// Interleaved rounds of `cold-join` and the relay rows; the median is reported.
+    /// Interleaved rounds of the rows that join a topic, and of the relay rows; the median is reported.
     #[arg(long, default_value_t = 3)]
     pub(crate) rounds: u32,
     /// Another relay to compare with: `name=ws://address` if it is running and empty, or
@@ -79,6 +79,14 @@ pub(crate) enum Row {
     /// Two nodes sync many topics.
     #[value(alias = "P9")]
     ManyTopics,
+    /// A new node shows the newest 50 messages, proven, on loopback and over a slow link.
+    FirstScreen,
+    /// A light node joins a space of 20 channels, and shows the newest messages of each.
+    LightSpace,
+    /// A timeline adds a page of messages that the node holds.
+    PageBack,
+    /// An empty node downloads a whole history over a slow link.
+    LinkJoin,
     /// Publishing events, in bulk and one at a time.
     #[value(alias = "B1")]
     RelayIngest,

@@ -21,6 +21,11 @@ pub(crate) fn secret(n: u64) -> NodeSecret {
     NodeSecret::from_bytes(&bytes)
 }
 
+/// The time of entry number `n`, in milliseconds.
+pub(crate) const fn time_of(n: u64) -> u64 {
+    1_700_000_000_000 + n * 333
+}
+
 /// Generates the entries. Each author has a key and, once it has written, the end of its chain.
 #[derive(Debug)]
 pub(crate) struct EntryGenerator {
@@ -31,9 +36,13 @@ pub(crate) struct EntryGenerator {
 
 impl EntryGenerator {
     pub(crate) fn new(authors: u64) -> Self {
+        Self::in_topic(ticket().topic(), authors)
+    }
+
+    pub(crate) fn in_topic(topic: TopicId, authors: u64) -> Self {
         let authors = (0..authors).map(|n| (secret(n), None)).collect();
         Self {
-            topic: ticket().topic(),
+            topic,
             authors,
             written: 0,
         }
@@ -50,7 +59,7 @@ impl EntryGenerator {
             seq: last.map_or(Seq::FIRST, |(seq, _)| seq.next().expect("short chains")),
             prev: last.map(|(_, hash)| hash),
             deps: Vec::new(),
-            time: Timestamp::from_millis(1_700_000_000_000 + self.written * 333),
+            time: Timestamp::from_millis(time_of(self.written)),
             kind: Kind::APPLICATION,
             items: vec![Bytes::from(body)],
         };

@@ -11,6 +11,7 @@
 //! | [`baseline`] | the least work that a task needs, such as plain redb inserts |
 //! | [`dataset`], [`corpus`] | generated entries, and generated Nostr events |
 //! | [`pair`] | a sync session between two stores, without a network |
+//! | [`link`] | a network link with a delay and a capacity |
 //! | [`relay`], [`client`] | the relays under test, and the WebSocket client that loads them |
 //! | [`process`] | child processes and their resource usage |
 #![expect(clippy::print_stdout, reason = "the table is the product")]
@@ -31,6 +32,7 @@ mod baseline;
 mod client;
 mod corpus;
 mod dataset;
+mod link;
 mod pair;
 mod process;
 mod relay;

@@ -1,4 +1,5 @@
-//! The benchmark rows. Each module is named after its row, and [`relay`] has all `relay-*` rows.
+//! The benchmark rows. Each module is named after its row. [`relay`] has all `relay-*` rows, and
+//! [`timeline`] those of an application.
 
 pub(crate) mod cold_join;
 pub(crate) mod idle_topics;
@@ -11,6 +12,7 @@ pub(crate) mod silent_bucket;
 mod small_difference;
 mod swarm_traffic;
 mod synced_latency;
+mod timeline;
 
 use std::path::Path;
 
@@ -42,6 +44,12 @@ impl Row {
             }
             Self::SilentBucket => silent_bucket::run(report),
             Self::ManyTopics => block_on(many_topics::run(&args.sizes(&[1_100, 10_000]), report)),
+            Self::FirstScreen => {
+                on_all_cores(timeline::first_screen(&[1_000, 1_000_000], args, report))
+            }
+            Self::LightSpace => on_all_cores(timeline::light_space(&[50_000], args, report)),
+            Self::PageBack => on_all_cores(timeline::page_back(&[1_000_000], args, report)),
+            Self::LinkJoin => on_all_cores(timeline::link_join(&[200_000], args, report)),
             Self::RelayIngest => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),
             Self::RelayPages => block_on(relay::on_filled(&[100_000], args, report, relay::pages)),
             Self::RelayFanOut => {
@@ -78,6 +86,11 @@ fn block_on(load: impl Future<Output = Result<()>>) -> Result<()> {
         .enable_all()
         .build()?
         .block_on(load)
+}
+
+/// Runs nodes in this process, as an application would.
+fn on_all_cores(row: impl Future<Output = Result<()>>) -> Result<()> {
+    tokio::runtime::Runtime::new()?.block_on(Box::pin(row))
 }
 
 /// Creates store number `n` in `folder`.
