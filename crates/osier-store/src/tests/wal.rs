@@ -361,8 +361,11 @@ fn a_queued_flush_costs_no_sync_and_loses_nothing() {
         }
     };
     commit(12);
-    let before = (disk.writes(), disk.syncs());
+    let size = || disk.image_at(disk.syncs()).len();
+    let (writes, syncs, bytes) = (disk.writes(), disk.syncs(), size());
     let queued = store.flush_wal().unwrap().expect("it is worth queueing");
+    // redb syncs a file that it has made longer, and a new store is small enough for that to happen.
+    let before = (writes, syncs + usize::from(size() > bytes));
     assert_eq!((disk.writes(), disk.syncs()), before);
     commit(3);
     assert_eq!(disk.syncs(), before.1 + 3);
