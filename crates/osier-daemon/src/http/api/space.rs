@@ -7,9 +7,9 @@ use axum::{
     response::{Response, sse},
 };
 use futures_util::stream::unfold;
-use osier::{Role, Space, SpaceUpdate, Ticket, TicketKind};
+use osier::{Role, Space, SpaceMessageWatch, SpaceUpdate, Ticket, TicketKind};
 use osier_api::{
-    AddSpace, AddSpaceTopic, Entry, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
+    AddSpace, AddSpaceTopic, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
     Spaces, TopicTicket, hex,
 };
 
@@ -18,6 +18,7 @@ use super::{
     extract::SpaceParam,
     resolve,
     topic::{check_deletion, check_name, parse_role, parse_writing, ticket_of},
+    visible,
 };
 use crate::http::{
     error::{ApiError, ApiResult, invalid},
@@ -215,22 +216,37 @@ pub(crate) async fn stream(
 }
 
 async fn stream_with_messages(shared: &Shared, space: &Space) -> ApiResult<Response> {
-    let events = unfold(space.watch_messages().await?, |mut watch| async move {
-        let message = loop {
-            match watch.next().await? {
-                SpaceUpdate::Event(event) => break SpaceMessage::new(&event, watch.completion()),
-                SpaceUpdate::Message(message) => {
-                    break SpaceMessage::Entry {
-                        topic: hex(message.topic.id()),
-                        name: message.topic.name().to_owned(),
-                        phase: message.phase,
-                        entry: Entry::new(&message.entry, Some(message.position)),
-                    };
-                }
-                _ => {}
-            }
-        };
-        Some((sse::Event::default().json_data(message), watch))
+    let watch = space.watch_messages().await?;
+    let events = unfold(Some((shared.clone(), watch)), |state| async move {
+        let (shared, mut watch) = state?;
+        let message = next_message(&shared, &mut watch).await?;
+        let is_last = matches!(message, SpaceMessage::Broken { .. });
+        let state = (!is_last).then_some((shared, watch));
+        Some((sse::Event::default().json_data(message), state))
     });
     event::respond(shared, events)
+}
+
+async fn next_message(shared: &Shared, watch: &mut SpaceMessageWatch) -> Option<SpaceMessage> {
+    let message = loop {
+        match watch.next().await? {
+            SpaceUpdate::Event(event) => {
+                return Some(SpaceMessage::new(&event, watch.completion()));
+            }
+            SpaceUpdate::Message(message) => break message,
+            _ => {}
+        }
+    };
+    match visible::show(shared, &message.entry, Some(message.position)) {
+        Ok(entry) => Some(SpaceMessage::Entry {
+            topic: hex(message.topic.id()),
+            name: message.topic.name().to_owned(),
+            phase: message.phase,
+            entry,
+        }),
+        Err(osier::Error::Stopped) => None,
+        Err(error) => Some(SpaceMessage::Broken {
+            error: error.to_string(),
+        }),
+    }
 }

@@ -45,6 +45,16 @@ async fn a_space_with_all_its_messages_is_one_stream() {
     let later = space.create_topic(Writing::Open, "later").await.unwrap();
     later.publish("two").await.unwrap();
     assert_eq!(next("entry")["name"], "later");
+
+    // A topic that is listed later is sent from its start, without what was retracted.
+    let old = rig.osier.create_topic("old").await.unwrap();
+    old.retract(old.publish("oops").await.unwrap())
+        .await
+        .unwrap();
+    old.publish("three").await.unwrap();
+    space.add(&old).await.unwrap();
+    assert_eq!(next("entry")["entry"]["items"][0]["gone"]["why"], "deleted");
+    assert_eq!(next("entry")["entry"]["items"][0]["text"], "three");
     assert_eq!(rig.get("/v1/spaces/team/events").status(), 503);
     rig.stop().await;
 }
