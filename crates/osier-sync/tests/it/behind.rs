@@ -36,7 +36,8 @@ fn an_announced_entry_stays_missing_after_a_matching_watermark() {
     harness.receive_gossip(1, Gossip::Watermark(Watermark { summary, last }));
     harness.receive_gossip(9, Gossip::Live(entry.to_wire()));
     harness.finish_commits();
-    harness.advance(1_000);
+    // The fetch gets no answer (`GOS-20`).
+    harness.advance(4_000);
     assert_eq!(count_behind(&mut harness), 1);
 }
 

@@ -24,11 +24,12 @@ fn a_replayed_announcement_causes_no_resync() {
     let said = harness.sign_gossip(1, announced());
     harness.receive_signed(&said);
     harness.advance(1_000);
-    assert_eq!(harness.phase(), TopicPhase::Behind);
-    harness.drain_empty();
-    assert_eq!(harness.phase(), TopicPhase::Synced);
+    let (_, key) = harness.take_opened().pop().expect("the entry is fetched");
+    harness.start_session(key, Mode::Equal);
+    harness.drain_session(key, &[]);
     harness.receive_signed(&said);
     harness.advance(1_000);
+    assert!(harness.take_opened().is_empty());
     assert_eq!(harness.phase(), TopicPhase::Synced);
 }
 
