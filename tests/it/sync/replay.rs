@@ -50,7 +50,7 @@ fn entries_taken(node: &Node) -> u32 {
     let metrics = node.get("/metrics");
     let mut values = metrics
         .lines()
-        .filter_map(|line| line.strip_prefix("osier_disk_entries_total "));
+        .filter_map(|line| line.strip_prefix("osier_node_disk_entries_total "));
     let value = values.next().expect("the metric exists");
     value.parse().expect("a counter is a number")
 }
