@@ -23,6 +23,10 @@ pub struct Trusted {
     pub role: Option<Role>,
     /// `owner`, `grant` (by the owner) or `own` (this node's list).
     pub source: String,
+    /// In the response to a grant: what it does, and where, in sentences for people.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub text: Option<String>,
 }
 
 impl Trusted {
@@ -33,6 +37,7 @@ impl Trusted {
             rank: trusted.rank.map(Rank::get),
             role: trusted.role.map(Role::from),
             source: trusted.source.to_owned(),
+            text: None,
         }
     }
 }
@@ -43,7 +48,8 @@ impl Trusted {
 pub struct SetTrust {
     /// 100 when left out.
     pub rank: Option<u16>,
-    /// `archive`, `replay` or `peer`; `archive` when left out.
+    /// `archive`, `replay` or `peer`; `archive` when left out. A grant also takes `writer`, without a
+    /// rank: the node may write, and is not trusted.
     pub role: Option<String>,
 }
 
@@ -51,4 +57,8 @@ pub struct SetTrust {
 pub struct Distrusted {
     pub node: Hex,
     pub trusted: bool,
+    /// In the response to a revocation: what it does and does not prevent, in sentences for people.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub text: Option<String>,
 }

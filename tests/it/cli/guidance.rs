@@ -149,7 +149,8 @@ fn a_refused_writer_is_told_the_write_grant() {
     let writer = Node::start();
     writer.join(&owner.ok(&["topic", "new", "news", "--writing", "granted"]));
     let (_, error) = fails(&writer.data(), &["publish", "news", "hello"]);
-    assert_eq!(json(&owner.data(), &suggested(&error))["role"], "writer");
+    let granted = json(&owner.data(), &suggested(&error));
+    assert_eq!(granted["trusted"], false, "{granted}");
     writer.until_status("news", |status| status["may_write"] == true);
     writer.ok(&["publish", "news", "hello"]);
 }

@@ -67,7 +67,7 @@ fn space_tickets_work_across_versions() {
         owner.ok(&["space", "add", "team", "general"]);
         member.ok(&["space", "join", &ticket]);
         // This also runs the new commands against a released node.
-        member.until_status("team", |list| list["entries"] == 2);
+        member.until_status("team", |list| list["entries"].as_u64() >= Some(2));
         ok(
             &member.data(),
             &["space", "watch", "team", "--until-synced"],

@@ -1,6 +1,6 @@
 //! `osier trust` edits this node's trust list; `grant` and `revoke` edit that of every member.
 
-use osier_api::{Distrusted, Granted, NamedBucket, Revoked, SetGrant, SetTrust, Trust, Trusted};
+use osier_api::{Distrusted, NamedBucket, SetTrust, Trust, Trusted};
 
 use super::Context;
 use crate::{
@@ -48,19 +48,19 @@ pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
         bucket,
     } = args;
     let client = context.connect()?;
-    let request = SetGrant {
+    let request = SetTrust {
         rank: *rank,
         role: Some(role.clone()),
     };
-    let granted: Granted = client.put(&path(topic, "grants", node), &request)?;
+    let granted: Trusted = client.put(&path(topic, "grants", node), &request)?;
     if let Some(url) = bucket {
         let url = Some(url.to_string());
         client.put::<NamedBucket>(&path(topic, "buckets", node), &NamedBucket { url })?;
     }
-    let text = match granted.text.as_str() {
+    let text = match &granted.text {
         // An older node sends no text.
-        "" => format!("everybody in {topic} may count on {node} as {role}"),
-        text => one_line(text),
+        None => format!("everybody in {topic} may count on {node} as {role}"),
+        Some(text) => one_line(text),
     };
     context.out.print(&granted, text)
 }
@@ -68,10 +68,10 @@ pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
 pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&str>) -> Result {
     let query = after.map_or_else(String::new, |hash| format!("?after={}", escape(hash)));
     let path = path(topic, "grants", node) + &query;
-    let revoked: Revoked = context.connect()?.delete(&path)?;
-    let text = match revoked.text.as_str() {
-        "" => format!("revoked {node} in {topic}; members apply this as they sync"),
-        text => one_line(text),
+    let revoked: Distrusted = context.connect()?.delete(&path)?;
+    let text = match &revoked.text {
+        None => format!("revoked {node} in {topic}; members apply this as they sync"),
+        Some(text) => one_line(text),
     };
     context.out.print(&revoked, text)
 }

@@ -2,7 +2,7 @@
 
 use axum::{Json, extract::State};
 use osier::{NodeId, Rank, Role, Topic};
-use osier_api::{GrantReach, GrantTarget, Granted, RevokeQuery, Revoked, SetGrant};
+use osier_api::{Distrusted, GrantReach, GrantTarget, RevokeQuery, SetTrust, Trusted};
 
 use super::{Body, NodeParam, Params, TopicParam, extract::SpaceParam};
 use crate::http::{
@@ -12,38 +12,38 @@ use crate::http::{
 
 /// As the owner, lets a node write and, unless it is only a writer, makes all members trust it.
 #[utoipa::path(put, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
-    request_body = SetGrant, responses((status = 200, body = Granted)))]
+    request_body = SetTrust, responses((status = 200, body = Trusted)))]
 pub(crate) async fn grant(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
     NodeParam(node): NodeParam,
-    Body(request): Body<SetGrant>,
-) -> ApiResult<Json<Granted>> {
+    Body(request): Body<SetTrust>,
+) -> ApiResult<Json<Trusted>> {
     Ok(Json(grant_in(&shared, &topic, node, &request).await?))
 }
 
 /// Revokes a grant. In a granted topic, the node's entries past `after` leave the history.
 #[utoipa::path(delete, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
     params(RevokeQuery),
-    responses((status = 200, body = Revoked)))]
+    responses((status = 200, body = Distrusted)))]
 pub(crate) async fn revoke(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
     NodeParam(node): NodeParam,
     Params(query): Params<RevokeQuery>,
-) -> ApiResult<Json<Revoked>> {
+) -> ApiResult<Json<Distrusted>> {
     Ok(Json(revoke_in(&shared, &topic, node, &query).await?))
 }
 
 /// As the owner, grants a node in a space and all its topics, also later ones.
 #[utoipa::path(put, path = "/v1/spaces/{s}/grants/{node}", tag = "spaces",
-    request_body = SetGrant, responses((status = 200, body = Granted)))]
+    request_body = SetTrust, responses((status = 200, body = Trusted)))]
 pub(crate) async fn grant_in_space(
     State(shared): State<Shared>,
     SpaceParam(space): SpaceParam,
     NodeParam(node): NodeParam,
-    Body(request): Body<SetGrant>,
-) -> ApiResult<Json<Granted>> {
+    Body(request): Body<SetTrust>,
+) -> ApiResult<Json<Trusted>> {
     Ok(Json(
         grant_in(&shared, space.control(), node, &request).await?,
     ))
@@ -52,13 +52,13 @@ pub(crate) async fn grant_in_space(
 /// Revokes a grant in a space and all its topics. The node can still read them.
 #[utoipa::path(delete, path = "/v1/spaces/{s}/grants/{node}", tag = "spaces",
     params(RevokeQuery),
-    responses((status = 200, body = Revoked)))]
+    responses((status = 200, body = Distrusted)))]
 pub(crate) async fn revoke_in_space(
     State(shared): State<Shared>,
     SpaceParam(space): SpaceParam,
     NodeParam(node): NodeParam,
     Params(query): Params<RevokeQuery>,
-) -> ApiResult<Json<Revoked>> {
+) -> ApiResult<Json<Distrusted>> {
     Ok(Json(
         revoke_in(&shared, space.control(), node, &query).await?,
     ))
@@ -68,19 +68,19 @@ async fn grant_in(
     shared: &Shared,
     topic: &Topic,
     node: NodeId,
-    request: &SetGrant,
-) -> ApiResult<Granted> {
+    request: &SetTrust,
+) -> ApiResult<Trusted> {
     let provider = parse_provider(request)?;
     match provider {
         Some((rank, role)) => topic.grant(node, rank, role).await?,
         None => topic.grant_writer(node).await?,
     };
     let target = target(shared, topic, node).await?;
-    Ok(Granted::new(&target, node, provider))
+    Ok(target.granted(node, provider))
 }
 
 /// The rank and role in which the node is trusted. `None` for a writer.
-fn parse_provider(request: &SetGrant) -> ApiResult<Option<(Rank, Role)>> {
+fn parse_provider(request: &SetTrust) -> ApiResult<Option<(Rank, Role)>> {
     let role = match (request.role.as_deref(), request.rank) {
         (Some("writer"), None) | (Some("writer" | "peer"), Some(u16::MAX)) => return Ok(None),
         (Some("writer"), Some(_)) => {
@@ -104,7 +104,7 @@ async fn revoke_in(
     topic: &Topic,
     node: NodeId,
     query: &RevokeQuery,
-) -> ApiResult<Revoked> {
+) -> ApiResult<Distrusted> {
     let was_granted = topic.is_granted(node)?;
     match query.after.as_deref() {
         None => topic.revoke(node).await?,
@@ -117,7 +117,7 @@ async fn revoke_in(
         }
     };
     let target = target(shared, topic, node).await?;
-    Ok(Revoked::new(&target, node, was_granted))
+    Ok(target.revoked(node, was_granted))
 }
 
 async fn target(shared: &Shared, topic: &Topic, node: NodeId) -> ApiResult<GrantTarget> {

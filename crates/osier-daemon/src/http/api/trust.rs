@@ -61,6 +61,7 @@ pub(crate) async fn remove(
     Ok(Json(Distrusted {
         node,
         trusted: false,
+        text: None,
     }))
 }
 
