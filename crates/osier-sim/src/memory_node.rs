@@ -35,6 +35,7 @@ pub(crate) struct MemoryNodeSpec {
 
 /// What the node needs its host to do.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "passed on, never stored")]
 pub(crate) enum HostAction {
     /// An engine output other than a session command or grant.
     Output(Output),

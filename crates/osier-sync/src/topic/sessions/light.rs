@@ -12,7 +12,7 @@ use crate::{
 
 impl Topic {
     /// What this node keeps, if it has no use for anything older. Others count on a trusted archive
-    /// to fetch everything. So does a node that offloads, which only the session can tell.
+    /// to fetch everything. A node that offloads needs everything too, but only the session can tell.
     fn light_keep(&self, me: NodeId) -> Option<Keep> {
         let is_light = self.role == Role::Replay && !self.is_archive(me);
         self.keep.filter(|_| is_light)

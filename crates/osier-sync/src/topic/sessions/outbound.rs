@@ -30,6 +30,7 @@ use crate::{
 };
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct OutboundSession {
     pub(crate) key: SessionKey,
     pub(crate) stage: Stage,
@@ -234,7 +235,7 @@ impl Topic {
                 self.session_progress(peer, received.max(with_help), expected, cx);
             }
             SessionEvent::ClientEnded(ClientEnd::Light(next)) => {
-                self.next_light_step(peer, next, cx)
+                self.next_light_step(peer, next, cx);
             }
             SessionEvent::ClientEnded(end) => self.client_ended(peer, end, cx),
             SessionEvent::Unreachable { cause } => {
