@@ -133,9 +133,9 @@ pub enum SyncEvent {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = When))]
 #[serde(rename_all = "snake_case")]
 pub enum EntryPhase {
-    /// Caught up on in a session.
+    /// Written before this node joined, or while it was away.
     Backfill,
-    /// Written here, or gossiped as it was written.
+    /// Written here, or while this node was following the topic.
     Live,
 }
 

@@ -566,7 +566,7 @@ impl Inner {
         self.topic_changes.send_modify(|changes| *changes += 1);
     }
 
-    async fn lock_topic(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
+    pub(crate) async fn lock_topic(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
         let at = usize::from(id.as_bytes()[0]) % self.topic_locks.len();
         self.topic_locks[at].lock().await
     }

@@ -66,6 +66,8 @@ impl Task {
         };
         let mut engine = None;
         if let Some(node) = topic.inner.running() {
+            // A topic that a space is joining is in the store a moment before the engine has it.
+            let _joined = topic.inner.lock_topic(topic.id()).await;
             let feed = node.timeline(topic.id(), wanted).await?;
             engine = Some((feed, node.events(topic.id()).await?));
         }
