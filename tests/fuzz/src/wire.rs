@@ -5,8 +5,8 @@ use osier_core::{
 };
 use osier_reconcile::Frame;
 use osier_session::{
-    BucketMarker, FrameDecoder, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed,
-    Token, TokenSeal, decode_gossip, encode_frame,
+    BucketMarker, ExcerptMarker, FrameDecoder, HistorySyncComplete, HistorySyncCompleteV1,
+    HistorySyncFailed, Token, TokenSeal, decode_gossip, encode_frame,
 };
 
 /// Bytes of a gossip message.
@@ -22,6 +22,7 @@ pub fn envelope(bytes: &[u8]) {
     unsigned::<HistorySyncFailed>(bytes);
     unsigned::<BucketMarker>(bytes);
     unsigned::<Checkpoint>(bytes);
+    unsigned::<ExcerptMarker>(bytes);
     let _ = decode_gossip(bytes, ROOM, &mut KeyCache::new());
 }
 
