@@ -280,7 +280,8 @@ pub(crate) struct LogArgs {
     #[arg(long)]
     pub(crate) follow: bool,
     /// Print only the newest N messages, by time; a running node fetches them if it lacks them
-    #[arg(long, value_name = "N", conflicts_with_all = ["order", "after", "limit", "follow"])]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..10_000))]
+    #[arg(conflicts_with_all = ["order", "after", "limit", "follow"])]
     pub(crate) tail: Option<u32>,
     /// Like --tail, for the messages before this one, given by its hash or mark [default N: 50]
     #[arg(long, value_name = "HASH", conflicts_with_all = ["order", "after", "limit", "follow"])]

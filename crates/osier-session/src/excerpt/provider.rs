@@ -71,7 +71,8 @@ impl ExcerptProvider {
         let view = &*self.config.source.view(self.config.topic)?;
         let mut entries = VecDeque::new();
         if extent.with_grants {
-            entries.extend(provider_grants(view)?.iter().map(|entry| entry.to_wire()));
+            let grants = provider_grants(control_entries(view)?);
+            entries.extend(grants.iter().map(|entry| entry.to_wire()));
         }
         let anchor = match extent.anchor {
             Anchor::At(mark) => Some(mark),
@@ -153,18 +154,24 @@ fn select(
     Ok(range)
 }
 
-/// The latest record about each node that was ever granted as a provider, archives first. Those
-/// about mere writers are left out: there may be thousands, and they decide no proof.
-fn provider_grants(view: &dyn View) -> Result<Vec<Verified<Entry>>, ViewError> {
+/// The owner's control entries, in chain order.
+fn control_entries(view: &dyn View) -> Result<Vec<Verified<Entry>>, ViewError> {
     let everything = OrderKey {
         time: OrderKey::TIME_MAX,
         hash: EntryHash::MIN,
     };
-    let mut latest: BTreeMap<NodeId, (Role, Verified<Entry>)> = BTreeMap::new();
+    let mut entries = Vec::new();
     for hash in view.control_below(&everything)? {
-        let Some(entry) = stored_entry(view, &hash)? else {
-            continue;
-        };
+        entries.extend(stored_entry(view, &hash)?);
+    }
+    Ok(entries)
+}
+
+/// The latest record about each node that was ever granted as a provider, archives first. Those
+/// about mere writers are left out: there may be thousands, and they decide no proof.
+pub(super) fn provider_grants(controls: Vec<Verified<Entry>>) -> Vec<Verified<Entry>> {
+    let mut latest: BTreeMap<NodeId, (Role, Verified<Entry>)> = BTreeMap::new();
+    for entry in controls {
         let (node, role) = match Control::of(&entry) {
             Some(
                 Control::Grant {
@@ -185,7 +192,7 @@ fn provider_grants(view: &dyn View) -> Result<Vec<Verified<Entry>>, ViewError> {
     let mut records: Vec<(Role, Verified<Entry>)> = latest.into_values().collect();
     records.sort_by_key(|(role, _)| *role);
     records.truncate(EXCERPT_GRANTS_MAX);
-    Ok(records.into_iter().map(|(_, entry)| entry).collect())
+    records.into_iter().map(|(_, entry)| entry).collect()
 }
 
 /// The header alone shows that an entry is no message of the range.

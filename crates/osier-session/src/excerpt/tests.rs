@@ -213,15 +213,8 @@ fn an_excerpt_brings_the_latest_record_of_each_provider() {
         grant(12, u16::MAX, Role::Peer),
         grant(11, u16::MAX, Role::Peer),
     ];
-    let with_grants = true;
-    let excerpt = fetch(
-        &records,
-        Extent {
-            with_grants,
-            ..newest(5)
-        },
-    );
-    assert_eq!(excerpt.controls(), [records[0].clone(), records[3].clone()]);
+    let sent = provider::provider_grants(records.to_vec());
+    assert_eq!(sent, [records[0].clone(), records[3].clone()]);
 }
 
 /// `TML-5`: the entry between is dated outside the range, and its header shows that.

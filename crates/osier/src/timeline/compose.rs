@@ -92,7 +92,11 @@ impl Composer {
         composition.place = self.find_place(view).map_err(Error::read)?;
         let anchor = match (self.wanted.anchor, composition.place) {
             (None, _) => horizon,
-            (Some(_), Some(place)) => place,
+            (Some(_), Some(place)) => {
+                // A revocation may remove the message, and its place remains.
+                self.wanted.anchor = Some(Anchor::At(place));
+                place
+            }
             (Some(_), None) => {
                 composition.unproven.get_or_insert(Unproven::NoSuchMessage);
                 return Ok(composition);
@@ -275,15 +279,47 @@ impl Composer {
     }
 }
 
-/// The first copy stands, unless it lacks its content for no reason. So the store's copy goes first:
-/// this node has verified why it dropped something.
+/// Keeps the better of two copies. One that was removed for a reason beats one with content: a
+/// light node may never get the record of a retraction, and learns of it from an archive's excerpt.
 fn merge(messages: &mut BTreeMap<Mark, Message>, new: Message) {
+    let rank = |message: &Message| match message.removed {
+        Some(Removal::Withheld) => 0,
+        None => 1,
+        Some(Removal::Dropped(_)) => 2,
+        Some(Removal::Retracted) => 3,
+    };
     let known = messages.get(&new.mark);
-    if known.is_none_or(|known| known.removed == Some(Removal::Withheld)) {
+    if known.is_none_or(|known| rank(known) < rank(&new)) {
         messages.insert(new.mark, new);
     }
 }
 
 fn find(messages: &mut BTreeMap<Mark, Message>, hash: EntryHash) -> Option<&mut Message> {
     messages.values_mut().find(|message| message.hash() == hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::Chain;
+
+    use super::*;
+
+    /// The timeline read the text from the store, which has pruned it since. The node slept through
+    /// the retraction.
+    #[test]
+    fn a_retracted_copy_beats_one_with_text_in_either_order() {
+        let with_text = Message::new(Chain::new(1).next(b"text"), true);
+        let mut retracted = with_text.clone();
+        retracted.retract();
+        let withheld = Message::new(retracted.entry.clone(), false);
+        for (worse, better) in [(&with_text, &retracted), (&withheld, &with_text)] {
+            for copies in [[worse, better], [better, worse]] {
+                let mut messages = BTreeMap::new();
+                for copy in copies {
+                    merge(&mut messages, copy.clone());
+                }
+                assert_eq!(messages[&better.mark], *better);
+            }
+        }
+    }
 }

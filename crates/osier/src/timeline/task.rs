@@ -8,7 +8,7 @@ use std::{
 
 use futures_util::FutureExt;
 use osier_runtime::{EventStream, TimelineFeed, wall_clock};
-use osier_session::Lsn;
+use osier_session::{Anchor, Lsn, Mark, is_message, stored_entry};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
 use osier_sync::Wanted;
 use parking_lot::Mutex;
@@ -59,7 +59,7 @@ impl Task {
     ) -> Result<Self> {
         let request = *requests.borrow();
         let wanted = Wanted {
-            anchor: request.window.anchor,
+            anchor: locate(topic, request.window.anchor).await?,
             older: request.window.older,
             newer: request.window.newer,
             grown: 0,
@@ -208,6 +208,19 @@ impl Task {
             feed.resize(running, wanted).await?;
         }
         Ok(())
+    }
+}
+
+/// Replaces the hash of a stored message by its mark, which means something to a provider even if
+/// it lacks that message.
+async fn locate(topic: &Topic, anchor: Option<Anchor>) -> Result<Option<Anchor>> {
+    let Some(Anchor::Message(hash)) = anchor else {
+        return Ok(anchor);
+    };
+    let stored = topic.read(move |view| stored_entry(view, &hash).map_err(Error::read));
+    match stored.await? {
+        Some(entry) if is_message(&entry) => Ok(Some(Anchor::At(Mark::of(&entry)))),
+        _ => Ok(anchor),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Duration, NodeId, RequestId};
+use osier_core::{Duration, NodeId, RequestId, Timestamp};
 use osier_policy::{CutReason, Outcome, Phase};
 use osier_session::{ClientEnd, Excerpt, Extent, Mark, RefuseReason};
 use osier_status::DegradedReason;
@@ -30,8 +30,7 @@ impl Topic {
         horizon: Mark,
         cx: &mut Context<'_>,
     ) {
-        let floor = self.held.summary.coverage.floor();
-        let floor = floor.map(|floor| floor.time).unwrap_or_default();
+        let floor = self.floor_time();
         let wanted = timeline.wanted;
         timeline.inquiries.retain(|node, inquiry| {
             let peer = self.peers.get(node);
@@ -58,6 +57,11 @@ impl Topic {
             }
             true
         });
+    }
+
+    fn floor_time(&self) -> Timestamp {
+        let floor = self.held.summary.coverage.floor();
+        floor.map(|floor| floor.time).unwrap_or_default()
     }
 
     pub(super) fn ask_for_excerpts(
@@ -93,6 +97,7 @@ impl Topic {
                 key: self.request_excerpt(node, extent, cx),
                 purpose,
                 horizon,
+                floor: self.floor_time(),
                 began: cx.now,
                 last_progress: cx.now,
                 checkpoint: None,

@@ -42,8 +42,8 @@ pub(super) struct Evidence {
     pub(super) range: Option<MarkRange>,
     messages: Messages,
     bytes: usize,
-    /// The time of its newest message that was not dated in the future.
-    newest: Timestamp,
+    /// Entries that came after the first snapshot are taken to be dated later than this.
+    reaches: Timestamp,
 }
 
 #[derive(Debug)]
@@ -51,6 +51,8 @@ pub(super) struct Request {
     pub(super) key: SessionKey,
     pub(super) purpose: Purpose,
     pub(super) horizon: Mark,
+    /// The time of the store's floor when it was made.
+    pub(super) floor: Timestamp,
     pub(super) began: Instant,
     pub(super) last_progress: Instant,
     pub(super) checkpoint: Option<Arc<Heard>>,
@@ -186,6 +188,8 @@ impl Evidence {
         let marker = excerpt.marker();
         let messages = excerpt.messages();
         let newest = messages.range(..request.horizon).next_back();
+        let newest = newest.map(|(mark, _)| mark.time()).unwrap_or_default();
+        let signed = checkpoint.checkpoint.time.min(checkpoint.at);
         Self {
             began: request.began,
             checkpoint,
@@ -198,7 +202,8 @@ impl Evidence {
             },
             range: marker.range,
             bytes: messages.values().map(|entry| entry.size()).sum(),
-            newest: newest.map(|(mark, _)| mark.time()).unwrap_or_default(),
+            // With the floor among them, wrong clocks cannot make it expire as soon as it arrives.
+            reaches: newest.max(signed).max(request.floor),
             messages: Arc::new(messages.clone()),
         }
     }
@@ -219,24 +224,17 @@ impl Evidence {
         for (mark, entry) in excerpt.messages() {
             self.bytes += entry.size();
             messages.insert(*mark, entry.clone());
-            if purpose == Purpose::Newer {
-                self.newest = self.newest.max(mark.time());
-            }
         }
     }
 
-    /// Whether messages may lie between this evidence and what the store has, or the present.
+    /// Whether the timeline may have missed something that came after this evidence.
     pub(super) fn is_overtaken(&self, wanted: &Wanted, horizon: Mark, floor: Timestamp) -> bool {
-        match self.range.map(|range| range.until) {
-            None => false,
-            // It relies on the store for whatever came later, and the store has pruned some of that.
-            // The floor can rise to one millisecond past the newest entry (`STO-221`).
-            Some(None) => {
-                let signed = self.checkpoint.checkpoint.time.min(self.checkpoint.at);
-                floor.as_millis() > self.newest.max(signed).as_millis().saturating_add(1)
-            }
-            Some(Some(until)) => wanted.anchor.is_none() && until < horizon,
-        }
+        // It relies on the store for later messages and retractions, and the store has pruned some
+        // of those. The floor can rise to one millisecond past the newest entry (`STO-221`).
+        let is_pruned = floor.as_millis() > self.reaches.as_millis().saturating_add(1);
+        let until = self.range.and_then(|range| range.until);
+        let ends_in_the_past = until.is_some_and(|until| until < horizon);
+        is_pruned || (wanted.anchor.is_none() && ends_in_the_past)
     }
 
     /// The request that continues it, if it has fewer messages than are wanted.

@@ -11,7 +11,7 @@ use osier_policy::{
     Account, Contiguous, Facts, Heard, Ledger, LocalFacts, Outcome, Proof, ProviderFacts,
     ProviderWait, Reason, Rule, Verdict, Voucher, verdict,
 };
-use osier_session::{Mark, MarkRange, Summary};
+use osier_session::{Anchor, Mark, MarkRange, Summary};
 use osier_status::{DegradedReason, TopicPhase};
 
 use super::Timeline;
@@ -140,7 +140,7 @@ impl Topic {
         horizon: Mark,
     ) -> Option<Answer<'a>> {
         if self.timelines.older_releases.contains(&node) {
-            return self.answer_in_session(node);
+            return self.answer_in_session(node, timeline.wanted.anchor);
         }
         let inquiry = timeline.inquiries.get(&node)?;
         let evidence = inquiry.sufficient_evidence(&timeline.wanted, horizon)?;
@@ -171,12 +171,21 @@ impl Topic {
     }
 
     /// A release without excerpts proves in its sessions what this node keeps, and nothing older.
-    fn answer_in_session(&self, node: NodeId) -> Option<Answer<'_>> {
+    fn answer_in_session(&self, node: NodeId, anchor: Option<Anchor>) -> Option<Answer<'_>> {
         let peer = self.peers.get(&node)?;
         let drained = peer.proof()?;
         let presented = peer.presented.as_ref()?;
         let floor = drained.coverage().floor();
         let floor = floor.max(self.held.summary.coverage.floor());
+        let from = floor.map(|floor| Mark::at(floor.time));
+        let is_out_of_range = from.is_some_and(|from| match anchor {
+            None => false,
+            Some(Anchor::At(mark)) => mark < from,
+            Some(Anchor::Message(_)) => true,
+        });
+        if is_out_of_range {
+            return None;
+        }
         Some(Answer {
             proof: RangeProof {
                 session: drained.session(),
@@ -188,10 +197,7 @@ impl Topic {
             checkpoint: &presented.heard,
             summary: None,
             began: drained.began,
-            range: Some(MarkRange {
-                from: floor.map(|floor| Mark::at(floor.time)),
-                until: None,
-            }),
+            range: Some(MarkRange { from, until: None }),
         })
     }
 
@@ -278,6 +284,10 @@ impl Topic {
         let inquiry = timeline.inquiries.get(&node);
         if let Some((_, failure)) = inquiry.and_then(|inquiry| inquiry.failure.as_ref()) {
             return failure.clone();
+        }
+        if self.timelines.older_releases.contains(&node) && answer.is_none() {
+            let reason = "its release cannot send older messages alone; upgrade it".to_owned();
+            return DegradedReason::Refused { reason };
         }
         let is_ahead = ledger.account(node, answer.is_some()) == Account::Ahead;
         let ahead = reason::ahead(ledger.announced(node));
