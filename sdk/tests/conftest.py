@@ -4,10 +4,17 @@ import json
 import os
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
+from typing import TypeAlias
 
 import pytest
+from osier_client import Osier, Snapshot, Timeline
+
+LOOPBACK = "127.0.0.1:0"
+
+Start: TypeAlias = Callable[[str], Osier]
 
 
 class Node:
@@ -44,3 +51,28 @@ def node(tmp_path: Path) -> Iterator[Node]:
         yield node
     finally:
         node.kill()
+
+
+@pytest.fixture
+def start(tmp_path: Path) -> Iterator[Start]:
+    """Starts a private node. The same name gives the same data directory."""
+    with ExitStack() as nodes:
+        yield lambda name: nodes.enter_context(Osier.start(tmp_path / name, listen_p2p=LOOPBACK))
+
+
+def shown(snapshot: Snapshot) -> list[str | None]:
+    return [message.removed or message.text for message in snapshot.messages]
+
+
+def until_shown(view: Timeline, expected: list[str]) -> Snapshot:
+    """Waits until the window is proven and has exactly these messages."""
+    for snapshot in view:
+        # Pytest shows this if the test times out.
+        print(shown(snapshot), snapshot.status)
+        if snapshot.status.proven and shown(snapshot) == expected:
+            return snapshot
+    raise AssertionError("the timeline was closed")
+
+
+def numbers(first: int, end: int) -> list[str]:
+    return [str(number) for number in range(first, end)]

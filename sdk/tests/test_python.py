@@ -29,6 +29,17 @@ def test_names_text_and_bytes_arrive_unchanged(node: Node) -> None:
     assert (texts(first), second["items"]) == ([text], [{"base64": "/w=="}])
 
 
+def test_texts_returns_only_messages(node: Node, tmp_path: Path) -> None:
+    osier = Osier(node.data_dir)
+    absent = Node(tmp_path / "absent").run("topic", "new", "photos", "--json")
+    node.run("grant", "lobby", json.loads(absent)["owner"])
+    node.run("moderate", "ban", "key", "ab" * 32)
+    osier.publish("lobby", "hello")
+    stream = osier.follow("lobby")
+    entries = [next_entry(stream)["entry"] for _ in range(3)]
+    assert {entry["kind"]: texts(entry) for entry in entries} == {2: [], 86: [], 0: ["hello"]}
+
+
 def test_status_says_why_a_topic_is_incomplete(node: Node, tmp_path: Path) -> None:
     node.run("topic", "join", Node(tmp_path / "absent").run("topic", "new", "photos"))
     osier = Osier(node.data_dir)

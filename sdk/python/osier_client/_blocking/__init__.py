@@ -1,0 +1,1 @@
+"""The blocking SDK, which `osier_client` exports."""

@@ -1,0 +1,162 @@
+"""The node."""
+
+import atexit
+import os
+from collections.abc import Generator, Mapping
+from pathlib import Path
+from typing import Self
+
+from .._core import calls, space_calls
+from .._core.endpoint import Endpoint, resolve_data_dir
+from .._core.events import Disconnected, Space
+from .._core.process import NodeProcess
+from .._core.streams import TopicStream
+from ..schema import Message, Role, Status, Topic, Writing
+from .space import SpaceHandle
+from .topic import TopicHandle
+from .transport import Transport
+
+
+class Osier:
+    """The node that runs on a data directory. Topics are given by name, id or id prefix.
+
+    The constructor does not contact the node. Threads may share the object and its handles.
+    """
+
+    def __init__(self, data_dir: str | Path | None = None) -> None:
+        self._endpoint = Endpoint(resolve_data_dir(data_dir))
+        self._transport = Transport(self._endpoint)
+        self._id: str | None = None
+
+    @classmethod
+    def start(
+        cls,
+        data_dir: str | Path,
+        *,
+        listen_p2p: str | None = None,
+        settings: Mapping[str, object] | None = None,
+        binary: str | Path | None = None,
+    ) -> Self:
+        """Runs a private node, which ends with `close` or with this process.
+
+        `settings` has keys of osier.toml, such as "limits.replay_entries".
+        """
+        node = cls(Path(data_dir).expanduser().absolute())
+        process = NodeProcess(node.data_dir, binary, listen_p2p, settings)
+        try:
+            node._id = process.wait_until_ready()
+        except BaseException:
+            process.stop()
+            raise
+        node._endpoint.process = process
+        atexit.register(node._close_at_exit, os.getpid())
+        return node
+
+    @classmethod
+    def connect(cls, data_dir: str | Path | None = None) -> Self:
+        """Uses a node that is running already, and fails if there is none."""
+        node = cls(data_dir)
+        node._id = node._transport.run(calls.node_id())
+        return node
+
+    @property
+    def id(self) -> str:
+        """The node's public key, which owners grant and which is the author of its messages."""
+        if self._id is None:
+            self._id = self._transport.run(calls.node_id())
+        return self._id
+
+    @property
+    def data_dir(self) -> Path:
+        return self._endpoint.data_dir
+
+    @data_dir.setter
+    def data_dir(self, data_dir: Path) -> None:
+        self._endpoint.data_dir = data_dir
+        self._id = None
+
+    def create_topic(self, name: str, *, writing: Writing | None = None) -> TopicHandle:
+        """Creates a topic that this node owns. With "granted", only granted nodes may write."""
+        label = self._transport.run(calls.add("topics", name=name, writing=writing))
+        return TopicHandle(self._transport, label)
+
+    def join_topic(self, ticket: str, *, role: Role | None = None) -> TopicHandle:
+        """Returns at once, and the history follows. A new topic's default role is "peer"."""
+        label = self._transport.run(calls.add("topics", ticket=ticket, role=role))
+        return TopicHandle(self._transport, label)
+
+    def topic(self, topic: str) -> TopicHandle:
+        label = self._transport.run(calls.find("topics", topic))
+        return TopicHandle(self._transport, label)
+
+    def topics(self) -> list[Topic]:
+        """All topics of the node, each with its sync state."""
+        return self._transport.run(calls.topics())
+
+    def create_space(self, name: str) -> SpaceHandle:
+        label = self._transport.run(calls.add("spaces", name=name))
+        return SpaceHandle(self._transport, label)
+
+    def join_space(
+        self,
+        ticket: str,
+        *,
+        role: Role | None = None,
+        timeout: float = space_calls.LIST_TIMEOUT_S,
+    ) -> SpaceHandle:
+        """Joins a space and its topics, and returns once the list of topics is here.
+
+        If the list cannot be fetched, or not within about `timeout` seconds, the error has the code
+        "no_list" and the node's reason. The node stays in the space, and keeps trying.
+        """
+        label = self._transport.run(space_calls.join(ticket, role, timeout))
+        return SpaceHandle(self._transport, label)
+
+    def space(self, space: str) -> SpaceHandle:
+        label = self._transport.run(calls.find("spaces", space))
+        return SpaceHandle(self._transport, label)
+
+    def spaces(self) -> list[Space]:
+        """All spaces of the node, each with its status."""
+        return self._transport.run(space_calls.spaces())
+
+    def status(self, topic: str) -> Status:
+        """Whether the history is `complete` right now. If not, `text` says why."""
+        return self._transport.run(calls.topic_status(topic))
+
+    def publish(self, topic: str, *entries: str | bytes, force: bool = False) -> list[str]:
+        """Appends all entries or none, and returns their hashes once they are durable.
+
+        `force` writes even if the node is recovering lost entries, which may fork its chain.
+        """
+        return self._transport.run(calls.publish(topic, entries, force))
+
+    def follow(
+        self, topic: str, after: str = "start"
+    ) -> Generator[Message | Disconnected, None, None]:
+        """Yields the state, then entries and sync events, and resumes if the node restarts.
+
+        `after` is "start", "now" or the `cursor` of an earlier message. If the node has been
+        restored since, it raises an `OsierError` with the code "start_over".
+        """
+        return self._transport.follow(TopicStream(topic, after))
+
+    def close(self) -> None:
+        """Ends all timelines and streams. Stops the node if `start` has started it."""
+        try:
+            self._transport.close()
+        finally:
+            if self._endpoint.process is not None:
+                self._endpoint.process.stop()
+        atexit.unregister(self._close_at_exit)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _close_at_exit(self, parent_pid: int) -> None:
+        # A forked child shares its parent's sockets, and must not shut them down.
+        if os.getpid() == parent_pid:
+            self.close()

@@ -1,0 +1,84 @@
+"""Runs calls and streams with blocking I/O."""
+
+import json
+import time
+from collections.abc import Callable, Generator, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import httpx
+from httpx_sse import EventSource
+
+from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, refusal
+from .._core.error import OsierError
+from .._core.steps import Pause, Request, Steps, T
+from .._core.streams import RETRY_S, Stream
+
+
+class Transport:
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.endpoint = endpoint
+        self._http = httpx.Client(**CLIENT_OPTIONS)
+        # The method `close` of each open timeline.
+        self.timelines: set[Callable[[], None]] = set()
+
+    def run(self, steps: Steps[T]) -> T:
+        try:
+            step = next(steps)
+            while True:
+                try:
+                    result = self._perform(step)
+                except OsierError as error:
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+        except StopIteration as stop:
+            value: T = stop.value
+            return value
+
+    def follow(
+        self, stream: Stream, interrupt: Interrupt | None = None
+    ) -> Generator[Any, None, None]:
+        """Yields events and reconnects, until it is interrupted or the client is closed."""
+        interrupt = interrupt or Interrupt()
+        with self.endpoint.interrupt_on_close(interrupt):
+            while not interrupt.event.is_set():
+                failure = None
+                try:
+                    with self._request(Request("GET", stream.route())) as response:
+                        interrupt.attach(response)
+                        for event in EventSource(response).iter_sse():
+                            # A keep-alive arrives as an event without data.
+                            if event.data:
+                                yield stream.receive(event.json())
+                except OsierError as error:
+                    failure = error
+                if interrupt.event.is_set():
+                    return
+                disconnected = stream.lose(failure)
+                if disconnected is not None:
+                    yield disconnected
+                interrupt.event.wait(RETRY_S)
+
+    def close(self) -> None:
+        # Subscribers may still make calls while they handle their last snapshot.
+        for close_timeline in self.timelines.copy():
+            close_timeline()
+        self.endpoint.close()
+
+    def _perform(self, step: Request | Pause) -> Any:
+        if isinstance(step, Pause):
+            time.sleep(step.seconds)
+            return None
+        with self._request(step) as response:
+            return json.loads(response.read())
+
+    @contextmanager
+    def _request(self, request: Request) -> Iterator[httpx.Response]:
+        try:
+            with self._http.stream(**self.endpoint.arguments(request)) as response:
+                if not response.is_success:
+                    raise refusal(response.status_code, response.read())
+                yield response
+        except httpx.TransportError as error:
+            raise self.endpoint.unreachable(error) from error

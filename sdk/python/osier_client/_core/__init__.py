@@ -1,0 +1,1 @@
+"""What the blocking SDK and the one for asyncio share."""

@@ -1,0 +1,107 @@
+"""How to reach the node on a data directory, and what to say if that fails."""
+
+import json
+import os
+import socket
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from .error import OsierError
+from .process import NodeProcess
+from .steps import Request
+
+CLIENT_OPTIONS: dict[str, Any] = {
+    # An idle stream carries a keep-alive every 15 s.
+    "timeout": 60,
+    # No proxy may see the token.
+    "trust_env": False,
+    # Without idle connections there is nothing to close.
+    "limits": httpx.Limits(max_keepalive_connections=0),
+}
+
+
+def resolve_data_dir(data_dir: str | Path | None) -> Path:
+    data_home = Path(os.getenv("XDG_DATA_HOME") or Path.home() / ".local/share")
+    named = data_dir or os.getenv("OSIER_DATA_DIR") or data_home / "osier"
+    return Path(named).expanduser()
+
+
+class Endpoint:
+    def __init__(self, data_dir: Path) -> None:
+        self.data_dir = data_dir
+        self.process: NodeProcess | None = None
+        self._is_closed = False
+        self._interrupts: set[Interrupt] = set()
+
+    def arguments(self, request: Request) -> dict[str, Any]:
+        """The request, as httpx takes it."""
+        if self._is_closed:
+            raise OsierError(f"the client of the node on {self.data_dir} is closed", "")
+        # Read for each request, because both change when the node restarts.
+        try:
+            address = json.loads((self.data_dir / "run.json").read_text())["api"]
+            token = (self.data_dir / "api.token").read_text().strip()
+        except (OSError, ValueError, KeyError) as error:
+            raise self.unreachable(error) from error
+        if not address:
+            raise self.unreachable("its API is off")
+        return {
+            "method": request.method,
+            "url": f"http://{address}{request.path}",
+            "headers": {"Authorization": f"Bearer {token}"},
+            "json": request.body,
+        }
+
+    def unreachable(self, cause: object) -> OsierError:
+        # The timeouts of httpx may have no text.
+        error = f"cannot reach a node on {self.data_dir} ({str(cause) or type(cause).__name__})"
+        if self.process is None:
+            return OsierError(error, "start one with `osier run`")
+        return OsierError(error, self.process.describe_exit() or "")
+
+    @contextmanager
+    def interrupt_on_close(self, interrupt: "Interrupt") -> Iterator[None]:
+        self._interrupts.add(interrupt)
+        try:
+            yield
+        finally:
+            self._interrupts.discard(interrupt)
+
+    def close(self) -> None:
+        """Ends all streams, and refuses further requests."""
+        self._is_closed = True
+        for interrupt in self._interrupts.copy():
+            interrupt.trigger()
+
+
+def refusal(status: int, body: bytes) -> OsierError:
+    try:
+        fields = json.loads(body)
+        return OsierError(fields["error"], fields["hint"], status, fields.get("code"))
+    except (ValueError, KeyError, TypeError):
+        return OsierError(f"unexpected HTTP {status}", "", status)
+
+
+class Interrupt:
+    """Ends a stream from outside, even while its reader waits for the socket."""
+
+    def __init__(self) -> None:
+        self.event = threading.Event()
+        self._socket: socket.socket | None = None
+
+    def attach(self, response: httpx.Response) -> None:
+        self._socket = response.extensions["network_stream"].get_extra_info("socket")
+        if self.event.is_set():
+            self.trigger()
+
+    def trigger(self) -> None:
+        self.event.set()
+        if self._socket is not None:
+            # The reader may have closed the socket already.
+            with suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)

@@ -1,0 +1,96 @@
+"""The types of a space's status, and of the events that are not in `schema`."""
+
+import builtins
+from typing import Literal, TypeAlias, TypedDict
+
+from ..schema import Badge, Entry, Role, When
+
+
+class Disconnected(TypedDict):
+    """The stream lost the node. Completeness is unknown until the next `state` message."""
+
+    type: Literal["disconnected"]
+    text: str
+
+
+class Listening(TypedDict):
+    """Ephemeral items arrive from now on."""
+
+    type: Literal["listening"]
+
+
+class Ephemeral(TypedDict):
+    """An item that no node stores. `text` is None if it is not UTF-8."""
+
+    type: Literal["ephemeral"]
+    text: str | None
+    bytes: builtins.bytes
+
+
+EphemeralEvent: TypeAlias = Listening | Ephemeral | Disconnected
+
+Standing: TypeAlias = Literal["pending", "synced", "degraded"]
+
+
+class ListedTopic(TypedDict):
+    id: str
+    name: str
+    state: Standing
+
+
+class IncompleteTopic(TypedDict):
+    id: str
+    name: str
+    reason: str
+
+
+class SpaceStatus(TypedDict):
+    """Whether the list and all topics of a space are `complete`. If not, `text` says why."""
+
+    complete: bool
+    incomplete: list[IncompleteTopic]
+    text: str
+    badge: Badge
+    verdict: str
+    version: int | None
+    control: Standing
+    topics: list[ListedTopic]
+
+
+class Space(SpaceStatus):
+    id: str
+    name: str
+    role: Role
+    shares_grants: bool
+
+
+class SpaceState(SpaceStatus):
+    type: Literal["state"]
+
+
+class SpaceSynced(TypedDict):
+    type: Literal["space_synced"]
+    version: int
+    topics: int
+    degraded: list[str]
+    complete: bool
+    incomplete: list[IncompleteTopic]
+
+
+class SpaceWithdrawn(TypedDict):
+    type: Literal["space_withdrawn"]
+    reason: str
+    waiting: list[str]
+
+
+class SpaceEntry(TypedDict):
+    """A message has arrived in the topic with the id `topic` and the name `name`."""
+
+    type: Literal["entry"]
+    topic: str
+    name: str
+    phase: When
+    entry: Entry
+
+
+SpaceEvent: TypeAlias = SpaceState | SpaceSynced | SpaceWithdrawn | SpaceEntry | Disconnected

@@ -1,0 +1,111 @@
+"""Messages: the entries that an app shows."""
+
+import base64
+import builtins
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, TypeAlias
+
+from ..schema import Entry, Item
+
+Removal: TypeAlias = Literal["retracted", "deleted", "vanished", "replaced", "expired", "withheld"]
+
+# Application data and Nostr events. All other kinds are records for the nodes themselves.
+MESSAGE_KINDS = (0, 1)
+
+
+@dataclass(frozen=True, kw_only=True)
+class TopicMessage:
+    """One message. `time_ms` is by its author's clock, and `removed` says why it has no content."""
+
+    hash: str
+    author: str
+    seq: int
+    time_ms: int
+    kind: int
+    items: list[Item]
+    removed: Removal | None
+
+    @property
+    def text(self) -> str | None:
+        """The first item that is left, or None if it is not UTF-8 or the message is removed."""
+        content = _first_content(self.items)
+        return content if isinstance(content, str) else None
+
+    @property
+    def bytes(self) -> builtins.bytes | None:
+        """The first item that is left, or None if the message is removed."""
+        content = _first_content(self.items)
+        return content.encode() if isinstance(content, str) else content
+
+
+@dataclass(frozen=True, kw_only=True)
+class TimelineMessage(TopicMessage):
+    """Marks sort in timeline order. A `future` message is dated ahead of this node's clock."""
+
+    mark: str
+    future: bool
+
+
+@dataclass(frozen=True)
+class Sent:
+    """A message that is safely on this node's disk."""
+
+    hash: str
+
+
+def texts(entry: Entry) -> list[str]:
+    """A message's text items. Other entries, such as grants and moderation records, have none."""
+    if entry["kind"] not in MESSAGE_KINDS:
+        return []
+    return [text for item in entry["items"] if isinstance(text := item.get("text"), str)]
+
+
+def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
+    return TimelineMessage(
+        **_entry_fields(data), removed=data["removed"], mark=data["mark"], future=data["future"]
+    )
+
+
+def parse_entry(entry: Mapping[str, Any]) -> TopicMessage | None:
+    """Returns None for an entry that is not a message."""
+    if entry["kind"] not in MESSAGE_KINDS:
+        return None
+    return TopicMessage(**_entry_fields(entry), removed=_removal(entry["items"]))
+
+
+def encode_item(content: str | bytes) -> dict[str, str]:
+    if isinstance(content, str):
+        return {"text": content}
+    return {"base64": base64.b64encode(content).decode()}
+
+
+def decode_item(item: Mapping[str, Any]) -> str | bytes | None:
+    """Returns None for an item whose content was removed."""
+    if "text" in item:
+        return str(item["text"])
+    if "base64" in item:
+        return base64.b64decode(item["base64"])
+    return None
+
+
+def _entry_fields(data: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: data[name] for name in ("hash", "author", "seq", "time_ms", "kind", "items")}
+
+
+def _first_content(items: Sequence[Mapping[str, Any]]) -> str | bytes | None:
+    for item in items:
+        content = decode_item(item)
+        if content is not None:
+            return content
+    return None
+
+
+def _removal(items: Sequence[Mapping[str, Any]]) -> Removal | None:
+    if not items or _first_content(items) is not None:
+        return None
+    for item in items:
+        if "gone" in item:
+            why: Removal = item["gone"]["why"]
+            return why
+    return "withheld"

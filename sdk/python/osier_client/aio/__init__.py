@@ -1,0 +1,8 @@
+"""The calls of `osier_client` for asyncio. Errors, messages and statuses are the same types."""
+
+from ._node import Osier
+from ._space import SpaceHandle
+from ._timeline import Timeline
+from ._topic import TopicHandle
+
+__all__ = ["Osier", "SpaceHandle", "Timeline", "TopicHandle"]

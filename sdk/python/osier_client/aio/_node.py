@@ -1,0 +1,141 @@
+"""The node."""
+
+import asyncio
+from collections.abc import AsyncGenerator, Mapping
+from pathlib import Path
+from typing import Self
+
+from .._core import calls, space_calls
+from .._core.endpoint import Endpoint, resolve_data_dir
+from .._core.events import Disconnected, Space
+from .._core.process import NodeProcess
+from .._core.streams import TopicStream
+from ..schema import Message, Role, Status, Topic, Writing
+from ._space import SpaceHandle
+from ._topic import TopicHandle
+from ._transport import Transport
+
+
+class Osier:
+    """The node that runs on a data directory. Topics are given by name, id or id prefix.
+
+    `start` and `connect` make one. Use it and its handles in one event loop.
+    """
+
+    id: str
+    """The node's public key, which owners grant and which is the author of its messages."""
+
+    def __init__(self, data_dir: str | Path | None = None) -> None:
+        self.data_dir = resolve_data_dir(data_dir)
+        self._endpoint = Endpoint(self.data_dir)
+        self._transport = Transport(self._endpoint)
+
+    @classmethod
+    async def start(
+        cls,
+        data_dir: str | Path,
+        *,
+        listen_p2p: str | None = None,
+        settings: Mapping[str, object] | None = None,
+        binary: str | Path | None = None,
+    ) -> Self:
+        """Runs a private node, which ends with `close` or with this process.
+
+        `settings` has keys of osier.toml, such as "limits.replay_entries".
+        """
+        node = cls(Path(data_dir).expanduser().absolute())
+        process = NodeProcess(node.data_dir, binary, listen_p2p, settings)
+        try:
+            node.id = await asyncio.to_thread(process.wait_until_ready)
+        except BaseException:
+            await asyncio.to_thread(process.stop)
+            raise
+        node._endpoint.process = process
+        return node
+
+    @classmethod
+    async def connect(cls, data_dir: str | Path | None = None) -> Self:
+        """Uses a node that is running already, and fails if there is none."""
+        node = cls(data_dir)
+        node.id = await node._transport.run(calls.node_id())
+        return node
+
+    async def create_topic(self, name: str, *, writing: Writing | None = None) -> TopicHandle:
+        """Creates a topic that this node owns. With "granted", only granted nodes may write."""
+        label = await self._transport.run(calls.add("topics", name=name, writing=writing))
+        return TopicHandle(self._transport, label)
+
+    async def join_topic(self, ticket: str, *, role: Role | None = None) -> TopicHandle:
+        """Returns at once, and the history follows. A new topic's default role is "peer"."""
+        label = await self._transport.run(calls.add("topics", ticket=ticket, role=role))
+        return TopicHandle(self._transport, label)
+
+    async def topic(self, topic: str) -> TopicHandle:
+        label = await self._transport.run(calls.find("topics", topic))
+        return TopicHandle(self._transport, label)
+
+    async def topics(self) -> list[Topic]:
+        """All topics of the node, each with its sync state."""
+        return await self._transport.run(calls.topics())
+
+    async def create_space(self, name: str) -> SpaceHandle:
+        label = await self._transport.run(calls.add("spaces", name=name))
+        return SpaceHandle(self._transport, label)
+
+    async def join_space(
+        self,
+        ticket: str,
+        *,
+        role: Role | None = None,
+        timeout: float = space_calls.LIST_TIMEOUT_S,
+    ) -> SpaceHandle:
+        """Joins a space and its topics, and returns once the list of topics is here.
+
+        If the list cannot be fetched, or not within about `timeout` seconds, the error has the code
+        "no_list" and the node's reason. The node stays in the space, and keeps trying.
+        """
+        label = await self._transport.run(space_calls.join(ticket, role, timeout))
+        return SpaceHandle(self._transport, label)
+
+    async def space(self, space: str) -> SpaceHandle:
+        label = await self._transport.run(calls.find("spaces", space))
+        return SpaceHandle(self._transport, label)
+
+    async def spaces(self) -> list[Space]:
+        """All spaces of the node, each with its status."""
+        return await self._transport.run(space_calls.spaces())
+
+    async def status(self, topic: str) -> Status:
+        """Whether the history is `complete` right now. If not, `text` says why."""
+        return await self._transport.run(calls.topic_status(topic))
+
+    async def publish(self, topic: str, *entries: str | bytes, force: bool = False) -> list[str]:
+        """Appends all entries or none, and returns their hashes once they are durable.
+
+        `force` writes even if the node is recovering lost entries, which may fork its chain.
+        """
+        return await self._transport.run(calls.publish(topic, entries, force))
+
+    def follow(
+        self, topic: str, after: str = "start"
+    ) -> AsyncGenerator[Message | Disconnected, None]:
+        """Yields the state, then entries and sync events, and resumes if the node restarts.
+
+        `after` is "start", "now" or the `cursor` of an earlier message. If the node has been
+        restored since, it raises an `OsierError` with the code "start_over".
+        """
+        return self._transport.follow(TopicStream(topic, after))
+
+    async def close(self) -> None:
+        """Ends all timelines and streams. Stops the node if `start` has started it."""
+        try:
+            await self._transport.close()
+        finally:
+            if self._endpoint.process is not None:
+                await asyncio.to_thread(self._endpoint.process.stop)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

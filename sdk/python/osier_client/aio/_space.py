@@ -1,0 +1,69 @@
+"""The handle of a space."""
+
+from collections.abc import AsyncGenerator
+
+from .._core import calls, space_calls
+from .._core.calls import GrantRole, Label
+from .._core.events import Space, SpaceEvent
+from .._core.streams import SpaceStream
+from ..schema import Writing
+from ._topic import TopicHandle
+from ._transport import Transport
+
+
+class SpaceHandle:
+    """Topics that share a ticket and grants, such as the channels of a chat server."""
+
+    def __init__(self, transport: Transport, label: Label) -> None:
+        self._transport = transport
+        self.id = label.id
+        self.name = label.name
+
+    def __repr__(self) -> str:
+        return f"<SpaceHandle {self.name!r} {self.id[:8]}>"
+
+    async def topic(self, topic: str) -> TopicHandle:
+        """Finds a listed topic by its name or id. Waits for an unknown one while the list syncs."""
+        label = await self._transport.run(space_calls.topic(Label(self.id, self.name), topic))
+        return TopicHandle(self._transport, label)
+
+    async def topics(self) -> list[TopicHandle]:
+        """The listed topics, by name."""
+        labels = await self._transport.run(space_calls.topics(self.id))
+        return [TopicHandle(self._transport, label) for label in labels]
+
+    async def create_topic(self, name: str, *, writing: Writing | None = None) -> TopicHandle:
+        """As the owner, creates a topic and lists it. All members then join it."""
+        label = await self._transport.run(space_calls.create_topic(self.id, name, writing))
+        return TopicHandle(self._transport, label)
+
+    async def status(self) -> Space:
+        """Whether the list and all topics are `complete` right now. If not, `text` says why."""
+        return await self._transport.run(space_calls.status(self.id))
+
+    def follow(self, *, messages: bool = True) -> AsyncGenerator[SpaceEvent, None]:
+        """Yields the state, its changes, and each message that arrives in any topic of the space.
+
+        It reconnects if the node restarts, and skips the messages that arrived in between.
+        """
+        return self._transport.follow(SpaceStream(self.id, messages))
+
+    async def ticket(self) -> str:
+        """Whoever has the ticket can join the space and read all of its topics."""
+        return await self._transport.run(calls.ticket("spaces", self.id))
+
+    async def grant(self, node: str, role: GrantRole, *, rank: int | None = None) -> str:
+        """Like `TopicHandle.grant`, for all present and later topics of the space."""
+        return await self._transport.run(calls.grant("spaces", self.id, node, role, rank))
+
+    async def revoke(self, node: str) -> str:
+        """As the owner, ends a grant. The returned text says what that does not prevent."""
+        return await self._transport.run(calls.revoke("spaces", self.id, node))
+
+    async def share_grants(self) -> None:
+        """Makes the grants of a space from an earlier release apply to its topics."""
+        await self._transport.run(space_calls.share_grants(self.id))
+
+    async def leave(self, *, delete_history: bool = False) -> None:
+        """Deletes this node's copy of all topics. An archive must confirm with `delete_history`."""
+        await self._transport.run(calls.leave("spaces", self.id, delete_history))

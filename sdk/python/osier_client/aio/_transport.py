@@ -1,0 +1,82 @@
+"""Runs calls and streams with asyncio."""
+
+import asyncio
+import json
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+
+import httpx
+from httpx_sse import EventSource
+
+from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, refusal
+from .._core.error import OsierError
+from .._core.steps import Pause, Request, Steps, T
+from .._core.streams import RETRY_S, Stream
+
+
+class Transport:
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.endpoint = endpoint
+        self._http = httpx.AsyncClient(**CLIENT_OPTIONS)
+        # The method `close` of each open timeline.
+        self.timelines: set[Callable[[], Awaitable[None]]] = set()
+
+    async def run(self, steps: Steps[T]) -> T:
+        try:
+            step = next(steps)
+            while True:
+                try:
+                    result = await self._perform(step)
+                except OsierError as error:
+                    step = steps.throw(error)
+                else:
+                    step = steps.send(result)
+        except StopIteration as stop:
+            value: T = stop.value
+            return value
+
+    async def follow(self, stream: Stream) -> AsyncGenerator[Any, None]:
+        """Yields events and reconnects, until the client is closed."""
+        interrupt = Interrupt()
+        with self.endpoint.interrupt_on_close(interrupt):
+            while not interrupt.event.is_set():
+                failure = None
+                try:
+                    async with self._request(Request("GET", stream.route())) as response:
+                        interrupt.attach(response)
+                        async for event in EventSource(response).aiter_sse():
+                            # A keep-alive arrives as an event without data.
+                            if event.data:
+                                yield stream.receive(event.json())
+                except OsierError as error:
+                    failure = error
+                if interrupt.event.is_set():
+                    return
+                disconnected = stream.lose(failure)
+                if disconnected is not None:
+                    yield disconnected
+                await asyncio.sleep(RETRY_S)
+
+    async def close(self) -> None:
+        # Subscribers may still make calls while they handle their last snapshot.
+        for close_timeline in self.timelines.copy():
+            await close_timeline()
+        self.endpoint.close()
+
+    async def _perform(self, step: Request | Pause) -> Any:
+        if isinstance(step, Pause):
+            await asyncio.sleep(step.seconds)
+            return None
+        async with self._request(step) as response:
+            return json.loads(await response.aread())
+
+    @asynccontextmanager
+    async def _request(self, request: Request) -> AsyncIterator[httpx.Response]:
+        try:
+            async with self._http.stream(**self.endpoint.arguments(request)) as response:
+                if not response.is_success:
+                    raise refusal(response.status_code, await response.aread())
+                yield response
+        except httpx.TransportError as error:
+            raise self.endpoint.unreachable(error) from error
