@@ -1,16 +1,21 @@
 //! Translates engine commits into store batches, and runs store maintenance.
 
+mod eraser;
 mod merge;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Forks, TopicId};
+use osier_session::Keep;
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
 use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
 
-use self::merge::{Merge, new_entries};
+use self::{
+    eraser::Eraser,
+    merge::{Merge, new_entries},
+};
 use crate::{clock::Clock, disk::CommitWriter, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
 #[derive(Debug)]
@@ -27,6 +32,7 @@ pub(crate) struct StoreWriter {
     has_unlisted: bool,
     /// Topics with unreported changes to their forks.
     forked: BTreeSet<TopicId>,
+    eraser: Eraser,
 }
 
 impl CommitWriter for StoreWriter {
@@ -87,6 +93,7 @@ impl CommitWriter for StoreWriter {
     }
 
     fn maintain(&mut self) -> Option<PruneReport> {
+        self.eraser.poll();
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
             return self.continue_prune(topic, unreplicated);
         }
@@ -129,6 +136,7 @@ impl StoreWriter {
     /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         Self {
+            eraser: Eraser::new(store.clone()),
             store,
             clock,
             unpruned: BTreeMap::new(),
@@ -146,6 +154,11 @@ impl StoreWriter {
         let topic = merge.topic(commit.topic);
         let mut removed = Vec::new();
         let mut missed = false;
+        if commit.prunes
+            && let Err(error) = self.prune_fully(commit, topic)
+        {
+            tracing::warn!(topic = ?commit.topic, %error, "cannot prune");
+        }
         // The store reports one result for each topic of a transaction. What cannot be traced to
         // one commit goes with the topic's last, so that it is reported once.
         if part.last {
@@ -169,6 +182,23 @@ impl StoreWriter {
             missed,
             missing_text: topic.missing_text,
         }]
+    }
+
+    /// Prunes without a pause, because the next session must start from the new floor (`SES-30`).
+    fn prune_fully(
+        &self,
+        commit: &Commit,
+        committed: &mut CommittedTopic,
+    ) -> Result<(), StoreError> {
+        let unreplicated = commit
+            .unreplicated
+            .map(|(author, from)| Unreplicated { author, from });
+        let pruned = self
+            .store
+            .prune(commit.topic, self.now_ms(), unreplicated)?;
+        committed.summary = pruned.summary;
+        committed.hole_count = pruned.holes;
+        Ok(())
     }
 
     /// Periodically runs one prune step on a topic with limited retention, and leaves the rest to
@@ -257,6 +287,15 @@ fn batch_of(commits: &[Commit]) -> Batch {
     batch
 }
 
+/// A retention, as the engine knows it.
+pub(crate) const fn keep(retention: Retention) -> Option<Keep> {
+    match retention {
+        Retention::All => None,
+        Retention::Newest { entries } => Some(Keep::Newest { entries }),
+        Retention::Within { ms } => Some(Keep::Within { ms }),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use osier_core::{
@@ -271,6 +310,7 @@ mod tests {
 
     fn commit(batch: u64, entries: Vec<osier_core::Verified<osier_core::Entry>>) -> Commit {
         Commit {
+            prunes: false,
             batch: BatchId(batch),
             topic: topic(),
             entries,

@@ -35,6 +35,7 @@ pub(crate) struct MemoryNodeSpec {
 
 /// What the node needs its host to do.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "passed on, never stored")]
 pub(crate) enum HostAction {
     /// An engine output other than a session command or grant.
     Output(Output),
@@ -90,6 +91,7 @@ impl MemoryNode {
         self.push_input(Input::Open(Box::new(TopicSetup {
             ticket: self.spec.ticket.clone(),
             role: self.spec.role,
+            keep: None,
             rule: self.spec.rule,
             trust: self.spec.trust.clone(),
             tokens: self.tokens.clone().into_iter().collect(),

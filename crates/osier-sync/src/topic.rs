@@ -8,6 +8,7 @@ mod bucket;
 mod completion;
 mod gossip;
 mod ingest;
+mod live;
 mod local;
 pub(crate) mod peers;
 mod replicated;
@@ -24,7 +25,7 @@ use osier_core::{
     TokenBucket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
-use osier_session::{Lsn, MissingText, Summary, Token};
+use osier_session::{Keep, Lsn, MissingText, Summary, Token};
 use osier_status::{BehindCause, SyncEvent};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -38,6 +39,7 @@ use self::{
         covering::{Inspections, LedgerFile},
     },
     ingest::Batch,
+    live::Live,
     peers::{compare::Comparisons, peer::Peer},
     sessions::{inbound::InboundSession, split::Split},
 };
@@ -86,6 +88,7 @@ pub(crate) struct Topic {
     keys: TopicKeys,
     ticket: Ticket,
     role: Role,
+    keep: Option<Keep>,
     rule: Rule,
     trust: TrustList,
     access: AccessList,
@@ -108,6 +111,7 @@ pub(crate) struct Topic {
     held: StoreState,
     pub(crate) own: OwnChain,
     completion: Completion,
+    live: Live,
     completeness: CompletenessRecord,
     /// The `complete_until` that was last written to disk.
     completeness_saved_ms: u64,
@@ -185,6 +189,7 @@ impl Topic {
                 ledger.sequence(),
                 now.wall,
                 setup.point.last,
+                setup.summary,
             ),
             ledger,
             ledger_file: LedgerFile::default(),
@@ -199,6 +204,7 @@ impl Topic {
             own,
             keys,
             role: setup.role,
+            keep: setup.keep,
             rule: setup.rule,
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),
@@ -216,6 +222,7 @@ impl Topic {
                 missing_text: setup.missing_text,
             },
             completion: Completion::new(contiguous(setup.newest), setup.holes, now.at),
+            live: Live::new(now.wall),
             completeness,
             completeness_saved_ms: completeness.complete_until.as_millis(),
             comparisons: Comparisons::new(now.at),

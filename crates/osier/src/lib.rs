@@ -119,6 +119,7 @@ mod port;
 mod position;
 mod record;
 mod resolve;
+mod retract;
 mod space;
 mod stream;
 mod topic;
@@ -159,7 +160,8 @@ pub use self::{
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{
-        IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceState, SpaceWatch,
+        GrantScope, IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceMessage,
+        SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
     },
     stream::Watch,
     topic::{Topic, TopicInfo, Trusted},

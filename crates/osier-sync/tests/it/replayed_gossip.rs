@@ -24,11 +24,11 @@ fn a_replayed_announcement_causes_no_resync() {
     let said = harness.sign_gossip(1, announced());
     harness.receive_signed(&said);
     harness.advance(1_000);
-    assert_eq!(harness.phase(), TopicPhase::Behind);
+    // The announced entry is fetched (`GOS-20`).
     harness.drain_empty();
-    assert_eq!(harness.phase(), TopicPhase::Synced);
     harness.receive_signed(&said);
     harness.advance(1_000);
+    assert!(harness.take_opened().is_empty());
     assert_eq!(harness.phase(), TopicPhase::Synced);
 }
 
