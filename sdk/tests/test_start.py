@@ -58,8 +58,10 @@ def test_settings_apply_and_a_misspelled_one_is_refused(tmp_path: Path) -> None:
     settings = {"limits.streams_max": 1, "discovery": {"relays": [], "dns": False}}
     with Osier.start(tmp_path / "node", listen_p2p=LOOPBACK, settings=settings) as node:
         topic = node.create_topic("notes")
-        with topic.timeline(), pytest.raises(OsierError, match="too many"):
-            topic.timeline()
+        stream = topic.follow()
+        next(stream)
+        with pytest.raises(OsierError, match="too many"):
+            next(topic.follow())
     with pytest.raises(OsierError, match=r"limits\.streams_max"):
         Osier.start(tmp_path / "node", listen_p2p=LOOPBACK, settings={"limits.stream_max": 1})
 

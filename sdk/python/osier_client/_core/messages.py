@@ -10,8 +10,11 @@ from ..schema import Entry, Item
 
 Removal: TypeAlias = Literal["retracted", "deleted", "vanished", "replaced", "expired", "withheld"]
 
-# Application data and Nostr events. All other kinds are records for the nodes themselves.
-MESSAGE_KINDS = (0, 1)
+APPLICATION_KIND = 0
+NOSTR_KIND = 1
+
+# All other kinds are records for the nodes themselves.
+MESSAGE_KINDS = (APPLICATION_KIND, NOSTR_KIND)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -71,7 +74,7 @@ def parse_entry(entry: Mapping[str, Any]) -> TopicMessage | None:
     """Returns None for an entry that is not a message."""
     if entry["kind"] not in MESSAGE_KINDS:
         return None
-    return TopicMessage(**_entry_fields(entry), removed=_removal(entry["items"]))
+    return TopicMessage(**_entry_fields(entry), removed=_removal(entry["kind"], entry["items"]))
 
 
 def encode_item(content: str | bytes) -> dict[str, str]:
@@ -101,11 +104,14 @@ def _first_content(items: Sequence[Mapping[str, Any]]) -> str | bytes | None:
     return None
 
 
-def _removal(items: Sequence[Mapping[str, Any]]) -> Removal | None:
+def _removal(kind: int, items: Sequence[Mapping[str, Any]]) -> Removal | None:
     if not items or _first_content(items) is not None:
         return None
     for item in items:
         if "gone" in item:
             why: Removal = item["gone"]["why"]
+            # A retracted item is stored as "deleted", and nothing else deletes application data.
+            if kind == APPLICATION_KIND and why == "deleted":
+                return "retracted"
             return why
     return "withheld"
