@@ -40,10 +40,9 @@ def join(ticket: str, role: Role | None, timeout_s: float) -> Steps[Label]:
     failing_s = 0.0
     for pause in _pauses(timeout_s):
         state = yield from status(space.id)
-        # While the list is syncing, the version that is here may be an early one.
+        if (yield from _has_list(state)):
+            return space
         if state["control"] != "pending":
-            if state["version"] is not None:
-                return space
             failing_s += pause.seconds
             if failing_s > _FAILURE_GRACE_S:
                 break
@@ -85,6 +84,20 @@ def create_topic(space: str, name: str, writing: Writing | None) -> Steps[Label]
 
 def share_grants(space: str) -> Steps[None]:
     yield Request("POST", path("spaces", space, "share-grants"))
+
+
+def _has_list(state: Space) -> Steps[bool]:
+    if state["version"] is None:
+        return False
+    if state["control"] != "pending":
+        return True
+    # While the list is syncing, the version that is here may be an early one. But once an archive
+    # has sent all that it has, there is no need to wait for an owner who is away.
+    control = yield from calls.topic_info(state["id"])
+    return any(
+        provider["trusted"] and provider["role"] == "archive" and provider["outcome"] == "drained"
+        for provider in control["providers"]
+    )
 
 
 def _listed(space: Label, state: Space, named: str) -> Label | None:
