@@ -1,0 +1,108 @@
+import type { Message, Role, Space, Status, Topic } from "./api.js";
+import type { Content } from "./content.js";
+import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
+import { awaitList, SpaceHandle } from "./space.js";
+import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } from "./topic.js";
+import { spacePath, type Transport, topicPath } from "./transport.js";
+
+export interface JoinOptions {
+  /** What this node keeps. By default it keeps its role, and is a `peer` in what is new to it. */
+  role?: Role;
+}
+
+export interface JoinSpaceOptions extends JoinOptions {
+  /** Ends the wait for the list of topics. The space stays joined. */
+  signal?: AbortSignal;
+}
+
+/** The calls on a node, however it is reached. Topics and spaces go by name, id or id prefix. */
+export class Client {
+  readonly #transport: Transport;
+
+  constructor(transport: Transport) {
+    this.#transport = transport;
+  }
+
+  /** Creates a topic that this node owns. */
+  async createTopic(name: string, { writing }: CreateTopicOptions = {}): Promise<TopicHandle> {
+    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", { name, writing });
+    return new TopicHandle(this.#transport, topic);
+  }
+
+  /** Joins a topic, and resolves without waiting for its history. Joining again does no harm. */
+  async joinTopic(ticket: string, { role }: JoinOptions = {}): Promise<TopicHandle> {
+    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", { ticket, role });
+    return new TopicHandle(this.#transport, topic);
+  }
+
+  /** A topic that the node already has. */
+  async topic(name: string): Promise<TopicHandle> {
+    const topic = await this.#transport.request<Topic>("GET", topicPath(name));
+    return new TopicHandle(this.#transport, topic);
+  }
+
+  /** All of the node's topics, each with its sync state. */
+  async topics(): Promise<Topic[]> {
+    return (await this.#transport.request<{ topics: Topic[] }>("GET", "/v1/topics")).topics;
+  }
+
+  /** Creates an empty space that this node owns. */
+  async createSpace(name: string): Promise<SpaceHandle> {
+    const space = await this.#transport.request<Space>("POST", "/v1/spaces", { name });
+    return SpaceHandle.open(this.#transport, space);
+  }
+
+  /**
+   * Joins a space and all its topics, and resolves once their list is here. If the list cannot be
+   * synced, one from an earlier run is used. Without one, the error has the code `"no_list"`.
+   */
+  async joinSpace(ticket: string, { role, signal }: JoinSpaceOptions = {}): Promise<SpaceHandle> {
+    const joined = await this.#transport.request<Space>("POST", "/v1/spaces", { ticket, role });
+    return SpaceHandle.open(this.#transport, await awaitList(this.#transport, joined, signal));
+  }
+
+  /** A space that the node already has, with the list that it has. It waits for no other node. */
+  async space(name: string): Promise<SpaceHandle> {
+    const space = await this.#transport.request<Space>("GET", spacePath(name));
+    return SpaceHandle.open(this.#transport, space);
+  }
+
+  /** All of the node's spaces, each with its sync state. */
+  async spaces(): Promise<Space[]> {
+    return (await this.#transport.request<{ spaces: Space[] }>("GET", "/v1/spaces")).spaces;
+  }
+
+  /** Whether the history is `complete` right now. If not, `text` says why. */
+  async status(topic: string): Promise<Status> {
+    return (await this.#transport.request<Topic>("GET", topicPath(topic))).status;
+  }
+
+  /** Appends all entries or none, and returns their hashes once they are durable. */
+  publish(topic: string, ...args: [...Content[], PublishOptions]): Promise<string[]>;
+  publish(topic: string, ...entries: Content[]): Promise<string[]>;
+  publish(topic: string, ...args: (Content | PublishOptions)[]): Promise<string[]> {
+    const last = args.at(-1);
+    if (isOptions(last))
+      return publish(this.#transport, topic, args.slice(0, -1) as Content[], last);
+    return publish(this.#transport, topic, args as Content[], {});
+  }
+
+  /**
+   * Yields the state, then entries and sync events, and resumes if the node restarts. If it has
+   * been restored, this throws an error with the code `"start_over"`.
+   */
+  follow(topic: string, options: FollowOptions = {}): AsyncGenerator<Message | Disconnected, void> {
+    return followTopic(this.#transport, topic, options);
+  }
+
+  /** Ends all timelines and streams. Later calls fail with the code `"closed"`. */
+  async close(): Promise<void> {
+    this.#transport.close();
+  }
+}
+
+/** Any other object stays an entry, so that a mistaken one fails instead of being left out. */
+function isOptions(value: unknown): value is PublishOptions {
+  if (Object.prototype.toString.call(value) !== "[object Object]") return false;
+  return Object.keys(value as object).every((key) => key === "force");
+}

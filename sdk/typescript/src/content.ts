@@ -1,0 +1,96 @@
+// Converts between the API's items and an app's text and bytes.
+
+import type { Entry, Item, RawTimelineMessage, Removal } from "./api.js";
+import { OsierError } from "./error.js";
+
+/** What an app can publish. */
+export type Content = string | Uint8Array;
+
+export interface Payload {
+  /** Null if the content is not UTF-8, or was removed. */
+  text: string | null;
+  /** Null if the content was removed. */
+  bytes: Uint8Array | null;
+}
+
+/** `text` and `bytes` are those of the first item that has content. Only Nostr entries have more. */
+export interface TopicMessage extends Payload {
+  hash: string;
+  /** The id of the node that wrote it. */
+  author: string;
+  seq: number;
+  /** The author's clock, in milliseconds since 1970. */
+  time_ms: number;
+  /** 0 for an app's data, and 1 for Nostr events. */
+  kind: number;
+  items: Item[];
+  /** Why the message has no content, or null if it has. */
+  removed: Removal | null;
+}
+
+export interface TimelineMessage extends TopicMessage {
+  /** The place in the timeline. Marks sort as plain strings. */
+  mark: string;
+  /** Whether it is dated ahead of this node's clock. Such messages sort last. */
+  future: boolean;
+}
+
+/** An entry's text items, without binary items. Control and moderation records have none. */
+export function texts(entry: Pick<Entry, "kind" | "items">): string[] {
+  if (!isMessage(entry)) return [];
+  return entry.items.flatMap((item) => ("text" in item ? [item.text] : []));
+}
+
+export function isMessage({ kind }: Pick<Entry, "kind">): boolean {
+  return kind === PLAIN_KIND || kind === NOSTR_KIND;
+}
+
+export function topicMessage({ hash, author, seq, time_ms, kind, items }: Entry): TopicMessage {
+  const payload = decode(items);
+  const removed = payload.bytes ? null : removal(items);
+  return { hash, author, seq, time_ms, kind, items, removed, ...payload };
+}
+
+export function timelineMessage(raw: RawTimelineMessage): TimelineMessage {
+  return { ...raw, ...decode(raw.items) };
+}
+
+export function encode(content: Content): Item {
+  if (typeof content === "string") return { text: content };
+  const bytes = toBytes(content);
+  let binary = "";
+  for (const byte of bytes) binary += String.fromCharCode(byte);
+  return { base64: btoa(binary) };
+}
+
+export function decode(items: Item[]): Payload {
+  for (const item of items) {
+    if ("text" in item) return { text: item.text, bytes: new TextEncoder().encode(item.text) };
+    if ("base64" in item) {
+      const bytes = Uint8Array.from(atob(item.base64), (letter) => letter.charCodeAt(0));
+      return { text: null, bytes };
+    }
+  }
+  return { text: null, bytes: null };
+}
+
+/** JavaScript callers may also pass an ArrayBuffer or an array of bytes. */
+function toBytes(content: unknown): Uint8Array {
+  if (content instanceof ArrayBuffer) return new Uint8Array(content);
+  if (ArrayBuffer.isView(content)) {
+    return new Uint8Array(content.buffer, content.byteOffset, content.byteLength);
+  }
+  if (Array.isArray(content) && content.every(Number.isInteger)) return Uint8Array.from(content);
+  const hint = "pass a string or a Uint8Array; JSON.stringify turns an object into a string";
+  throw new OsierError(`cannot send a value of the type ${typeof content}`, hint);
+}
+
+function removal(items: Item[]): Removal {
+  for (const item of items) {
+    if ("gone" in item) return item.gone.why as Removal;
+  }
+  return "withheld";
+}
+
+const PLAIN_KIND = 0;
+const NOSTR_KIND = 1;

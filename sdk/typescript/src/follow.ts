@@ -1,0 +1,76 @@
+// Streams that outlast a restart of the node.
+
+import type { Message } from "./api.js";
+import { hasCode, OsierError } from "./error.js";
+import { sleep } from "./sleep.js";
+import { type Transport, topicPath, withQuery } from "./transport.js";
+
+/** The stream lost the node. Completeness is unknown until the next `state` message. */
+export type Disconnected = { type: "disconnected"; text: string };
+
+export interface StreamOptions {
+  /** Ends the stream. */
+  signal?: AbortSignal;
+}
+
+export interface FollowOptions extends StreamOptions {
+  /** `"start"`, `"now"` or the `cursor` of an earlier message. */
+  after?: string;
+}
+
+export type Broken = { type: "broken"; error: string };
+
+/** The pause before a lost stream is opened again. */
+export const RETRY_MS = 1000;
+
+export async function* followTopic(
+  transport: Transport,
+  topic: string,
+  { after = "start", signal }: FollowOptions,
+): AsyncGenerator<Message | Disconnected, void> {
+  const path = (): string => withQuery(`${topicPath(topic)}/events`, { from: after });
+  for await (const message of reconnecting<Message>(transport, path, signal)) {
+    if (message.type !== "disconnected") {
+      // Resume by id: the name may refer to another topic by then.
+      topic = message.topic;
+      after = message.cursor || message.position;
+    }
+    yield message;
+  }
+}
+
+/** Opens `path()` again whenever the node is lost. A failure of the first connection is thrown. */
+export async function* reconnecting<T extends { type: string }>(
+  transport: Transport,
+  path: () => string,
+  signal?: AbortSignal,
+): AsyncGenerator<T | Disconnected, void> {
+  let started = false;
+  while (!signal?.aborted) {
+    let connected = false;
+    let reason = "the node closed the stream";
+    try {
+      for await (const message of transport.stream<T | Broken>(path(), signal)) {
+        if (isBroken(message)) throw new OsierError(message.error, "run `osier check`", 500);
+        connected = true;
+        started = true;
+        yield message;
+      }
+    } catch (error) {
+      if (signal?.aborted || hasCode(error, "closed")) return;
+      if (!started || !isTemporary(error)) throw error;
+      reason = error.message;
+    }
+    if (connected) yield { type: "disconnected", text: `reconnecting: ${reason}` };
+    await sleep(RETRY_MS, signal);
+  }
+}
+
+/** The node is away, has restarted with another token, or is busy. */
+export function isTemporary(error: unknown): error is OsierError {
+  return error instanceof OsierError && [undefined, 401, 503].includes(error.status);
+}
+
+function isBroken(message: { type: string }): message is Broken {
+  return message.type === "broken";
+}

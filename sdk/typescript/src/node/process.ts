@@ -1,0 +1,149 @@
+import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
+import type { Socket } from "node:net";
+import { createInterface } from "node:readline";
+import { hasCode, OsierError } from "../error.js";
+import { sleep } from "../sleep.js";
+import { cannotRun, findBinary } from "./binary.js";
+
+/** Settings by their dotted names in `osier.toml`, such as `"limits.replay_entries"`. */
+export type Settings = Record<string, string | number | boolean | string[]>;
+
+export interface StartOptions {
+  /** Where the node keeps its key and its history. It is created if it is missing. */
+  dataDir: string;
+  /** The UDP address for other nodes. `"127.0.0.1:0"` restricts the node to this machine. */
+  listenP2p?: string;
+  settings?: Settings;
+  /** The path of the program `osier`, if it is not the one that came with this package. */
+  binary?: string;
+  /** Receives each line of the node's log. */
+  onLog?: (line: string) => void;
+}
+
+/** A start waits this long for a directory in use: the last run's node may still be stopping. */
+const IN_USE_WAIT_MS = 5000;
+const IN_USE_RETRY_MS = 250;
+
+/** A node that has not stopped after this time is killed. What it has acknowledged is on disk. */
+const STOP_WAIT_MS = 30_000;
+
+/** The log lines that are kept to explain a failure. */
+const LOG_LINES_MAX = 10;
+
+const PRIVATE_NODE: Settings = { listen_api: "127.0.0.1:0", listen_relay: "off" };
+
+/** A child process `osier run`. It stops when its standard input closes, however this one ends. */
+export class NodeProcess {
+  nodeId = "";
+  /** How the process has ended, if it has. */
+  ending: string | undefined;
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #ended: Promise<void>;
+  readonly #log: string[] = [];
+  #spawnError: OsierError | undefined;
+
+  private constructor(options: StartOptions, extraArgs: string[]) {
+    const binary = findBinary(options.binary);
+    const args = ["--json", `--data-dir=${options.dataDir}`, "run", ...extraArgs];
+    this.#child = spawn(binary, args, {
+      env: environment(options),
+      // Ctrl-C goes to the terminal's process group. The app may still need the node to react.
+      detached: process.platform !== "win32",
+      windowsHide: true,
+    });
+    this.#child.on("error", (cause) => {
+      this.#spawnError = cannotRun(binary, cause);
+    });
+    // Closing the input of a process that has just ended is no failure.
+    this.#child.stdin.on("error", () => {});
+    createInterface(this.#child.stderr).on("line", (line) => {
+      this.#log.push(line);
+      if (this.#log.length > LOG_LINES_MAX) this.#log.shift();
+      options.onLog?.(line);
+    });
+    this.#ended = new Promise((resolve) => {
+      this.#child.on("close", (status, signal) => {
+        const last = this.#log.at(-1);
+        this.ending = signal ? `it was ended by ${signal}` : `it exited with ${status}: ${last}`;
+        resolve();
+      });
+    });
+  }
+
+  /** Resolves once the node serves its API. */
+  static async start(options: StartOptions): Promise<NodeProcess> {
+    await NodeProcess.#checkSettings(options);
+    const deadline = Date.now() + IN_USE_WAIT_MS;
+    for (;;) {
+      const node = new NodeProcess(options, ["--until-stdin-closes"]);
+      try {
+        node.nodeId = (await node.#output<{ node: string }>()).node;
+        node.#keepProgramRunning(false);
+        return node;
+      } catch (error) {
+        await node.stop();
+        if (!hasCode(error, "in_use") || Date.now() > deadline) throw error;
+      }
+      await sleep(IN_USE_RETRY_MS);
+    }
+  }
+
+  /** The node only warns of a variable that it does not know, and an app would not see that. */
+  static async #checkSettings(options: StartOptions): Promise<void> {
+    const names = Object.keys(options.settings ?? {});
+    if (names.length === 0) return;
+    const known = await new NodeProcess(options, ["--print-config"]).#output<object>();
+    const unknown = names.find((name) => !(name in known));
+    if (unknown === undefined) return;
+    const hint = "`osier run --print-config` prints every setting";
+    throw new OsierError(`cannot start a node: there is no setting ${unknown}`, hint);
+  }
+
+  async stop(): Promise<void> {
+    this.#keepProgramRunning(true);
+    this.#child.stdin.end();
+    const timer = setTimeout(() => this.#child.kill("SIGKILL"), STOP_WAIT_MS);
+    await this.#ended;
+    clearTimeout(timer);
+  }
+
+  /** The one line of JSON that the program prints when it is ready. */
+  async #output<T>(): Promise<T> {
+    const line = await new Promise<string | undefined>((resolve) => {
+      createInterface(this.#child.stdout).once("line", resolve);
+      void this.#ended.then(() => resolve(undefined));
+    });
+    if (line === undefined) throw this.#startError();
+    return JSON.parse(line);
+  }
+
+  #startError(): OsierError {
+    if (this.#spawnError) return this.#spawnError;
+    const log = this.#log.join("\n").replace(/^osier: /gm, "");
+    const code = log.includes("another osier is using it") ? "in_use" : undefined;
+    return new OsierError(`cannot start a node: ${log || this.ending}`, undefined, undefined, code);
+  }
+
+  /** The node alone is no reason for a finished script to stay. */
+  #keepProgramRunning(keep: boolean): void {
+    const pipes = [this.#child.stdin, this.#child.stdout, this.#child.stderr] as Socket[];
+    for (const handle of [this.#child, ...pipes.filter((pipe) => !pipe.destroyed)]) {
+      if (keep) handle.ref();
+      else handle.unref();
+    }
+  }
+}
+
+/** Every setting has a variable, and variables override a settings file. */
+function environment({ listenP2p, settings }: StartOptions): NodeJS.ProcessEnv {
+  const variables: NodeJS.ProcessEnv = { ...process.env, NO_COLOR: "1" };
+  // The node would warn that it does not know this one.
+  delete variables.OSIER_BIN;
+  const chosen: Settings = { ...PRIVATE_NODE, ...settings };
+  if (listenP2p) chosen.listen_p2p = listenP2p;
+  for (const [name, value] of Object.entries(chosen)) {
+    const text = Array.isArray(value) ? JSON.stringify(value) : String(value);
+    variables[`OSIER_${name.replaceAll(".", "_").toUpperCase()}`] = text;
+  }
+  return variables;
+}

@@ -1,0 +1,190 @@
+import type {
+  Entry,
+  Item,
+  Message,
+  RawTimelineMessage,
+  Status,
+  TimelineStatus,
+  Topic,
+  Writing,
+} from "./api.js";
+import {
+  type Content,
+  decode,
+  encode,
+  isMessage,
+  type Payload,
+  type TimelineMessage,
+  type TopicMessage,
+  timelineMessage,
+  topicMessage,
+} from "./content.js";
+import { hasStatus } from "./error.js";
+import {
+  type Disconnected,
+  type FollowOptions,
+  followTopic,
+  reconnecting,
+  type StreamOptions,
+} from "./follow.js";
+import {
+  type GrantOptions,
+  grant,
+  type LeaveOptions,
+  leave,
+  type RevokeOptions,
+  revoke,
+  ticket,
+} from "./membership.js";
+import { Timeline, type TimelineOptions } from "./timeline.js";
+import { type Transport, topicPath, withQuery } from "./transport.js";
+
+export interface CreateTopicOptions {
+  /** With `"granted"`, only the owner and the nodes that it grants may write. */
+  writing?: Writing;
+}
+
+export interface PublishOptions {
+  /** Writes even if the node is recovering lost entries, which may fork its chain. */
+  force?: boolean;
+}
+
+/** `before` and `after` take a hash or a mark. Without either, the page is the newest one. */
+export interface PageOptions {
+  limit?: number;
+  before?: string;
+  after?: string;
+}
+
+export interface Page {
+  /** Oldest first. */
+  messages: TimelineMessage[];
+  status: TimelineStatus;
+}
+
+/** `listening` comes first, and again after each reconnect. */
+export type EphemeralMessage = { type: "listening" } | ({ type: "ephemeral" } & Payload);
+
+type RawEphemeral = { type: "listening" } | { type: "ephemeral"; item: Item };
+
+/** A topic that the node has joined. */
+export class TopicHandle {
+  readonly id: string;
+  readonly name: string;
+  readonly #transport: Transport;
+  readonly #path: string;
+
+  constructor(transport: Transport, { id, name }: { id: string; name: string }) {
+    this.id = id;
+    this.name = name;
+    this.#transport = transport;
+    this.#path = topicPath(id);
+  }
+
+  /** Opens a live window, which the node syncs before the rest of the history. */
+  timeline(options: TimelineOptions = {}): Timeline {
+    return new Timeline(this.#transport, this.id, options);
+  }
+
+  /** Appends a message, and resolves once it is on this node's disk. */
+  async publish(content: Content, options: PublishOptions = {}): Promise<{ hash: string }> {
+    const [hash] = await publish(this.#transport, this.id, [content], options);
+    return { hash: hash as string };
+  }
+
+  /** Removes a message's content on every node. Only its author and the topic's owner may. */
+  async retract(hash: string): Promise<void> {
+    await this.#transport.request("POST", `${this.#entryPath(hash)}/retract`);
+  }
+
+  /** The message with this hash, or null if this node does not hold one. */
+  async message(hash: string): Promise<TopicMessage | null> {
+    try {
+      const entry = await this.#transport.request<Entry>("GET", this.#entryPath(hash));
+      return isMessage(entry) ? topicMessage(entry) : null;
+    } catch (error) {
+      if (!hasStatus(error, 404)) throw error;
+      // This throws if the 404 was about the topic.
+      await this.info();
+      return null;
+    }
+  }
+
+  /** Reads one page, once the node has proven it or has failed to. `status` says which. */
+  async messages({ limit, before, after }: PageOptions = {}): Promise<Page> {
+    type RawPage = { messages: RawTimelineMessage[]; status: TimelineStatus };
+    const path = withQuery(`${this.#path}/messages`, { limit, before, after });
+    const { messages, status } = await this.#transport.request<RawPage>("GET", path);
+    return { messages: messages.map(timelineMessage), status };
+  }
+
+  /** Sends to the members that are online, and stores nothing. Returns whether it was sent. */
+  async sendEphemeral(content: Content): Promise<boolean> {
+    const path = `${this.#path}/ephemeral`;
+    return (await this.#transport.request<{ sent: boolean }>("POST", path, encode(content))).sent;
+  }
+
+  /** Yields the ephemeral items that arrive from now on. Some may be lost. */
+  async *ephemeral(
+    options: StreamOptions = {},
+  ): AsyncGenerator<EphemeralMessage | Disconnected, void> {
+    const path = (): string => `${this.#path}/ephemeral`;
+    for await (const message of reconnecting<RawEphemeral>(this.#transport, path, options.signal)) {
+      if (message.type === "ephemeral") {
+        yield { type: "ephemeral", ...decode([message.item]) };
+      } else {
+        yield message;
+      }
+    }
+  }
+
+  /** Yields the state, then every entry and sync event, in order of arrival. */
+  follow(options: FollowOptions = {}): AsyncGenerator<Message | Disconnected, void> {
+    return followTopic(this.#transport, this.id, options);
+  }
+
+  /** Whether the history is `complete` right now. If not, `text` says why. */
+  async status(): Promise<Status> {
+    return (await this.info()).status;
+  }
+
+  /** Everything that the node knows about the topic, such as its `owner` and `may_write`. */
+  info(): Promise<Topic> {
+    return this.#transport.request("GET", this.#path);
+  }
+
+  /** The ticket with which others join. Whoever has it can read the topic for good. */
+  ticket(): Promise<string> {
+    return ticket(this.#transport, this.#path);
+  }
+
+  /** As the owner, gives a node a role in this topic. `text` says what has happened. */
+  grant(node: string, options: GrantOptions): Promise<{ text: string }> {
+    return grant(this.#transport, this.#path, node, options);
+  }
+
+  /** As the owner, ends a grant. `text` says what that does and does not prevent. */
+  revoke(node: string, options: RevokeOptions = {}): Promise<{ text: string }> {
+    return revoke(this.#transport, this.#path, node, options);
+  }
+
+  /** Leaves the topic, and deletes this node's copy of it. */
+  leave(options: LeaveOptions = {}): Promise<void> {
+    return leave(this.#transport, this.#path, options);
+  }
+
+  #entryPath(hash: string): string {
+    return `${this.#path}/entries/${encodeURIComponent(hash)}`;
+  }
+}
+
+export async function publish(
+  transport: Transport,
+  topic: string,
+  contents: Content[],
+  { force }: PublishOptions,
+): Promise<string[]> {
+  const path = withQuery(`${topicPath(topic)}/entries`, { force });
+  const body = { entries: contents.map(encode) };
+  return (await transport.request<{ hashes: string[] }>("POST", path, body)).hashes;
+}

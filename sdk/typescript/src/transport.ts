@@ -1,0 +1,33 @@
+export type Method = "GET" | "POST" | "PUT" | "DELETE";
+
+/**
+ * A way to reach a node's API. It fails only with `OsierError`, whose code is `"closed"` after
+ * `close`.
+ */
+export interface Transport {
+  request<T>(method: Method, path: string, body?: object): Promise<T>;
+  /** Yields the messages of one connection to an event stream. */
+  stream<T>(path: string, signal?: AbortSignal): AsyncGenerator<T, void>;
+  /** Ends all requests and streams. */
+  close(): void;
+}
+
+type Query = Record<string, string | number | boolean | undefined>;
+
+export function topicPath(topic: string): string {
+  return `/v1/topics/${encodeURIComponent(topic)}`;
+}
+
+export function spacePath(space: string): string {
+  return `/v1/spaces/${encodeURIComponent(space)}`;
+}
+
+/** Leaves out the parameters that are undefined or false. */
+export function withQuery(path: string, query: Query): string {
+  const pairs: string[] = [];
+  for (const [name, value] of Object.entries(query)) {
+    if (value === undefined || value === false) continue;
+    pairs.push(`${name}=${encodeURIComponent(value)}`);
+  }
+  return pairs.length > 0 ? `${path}?${pairs.join("&")}` : path;
+}
