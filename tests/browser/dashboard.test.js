@@ -249,7 +249,7 @@ test("a stream that breaks resumes where it stopped", async (t) => {
   await until("what was missed is shown", async () => (await dots.count()) === 8);
   await link.filter({ hasText: "live" }).waitFor();
   const taken = proxy.requests.filter(({ url, last }) => url.includes("/events") && last !== null);
-  assert.equal(await page.locator("#messages li").count(), 8);
+  await until("its messages are too", async () => (await page.locator("#messages li").count()) === 8);
   assert.match(taken.at(-1).last, new RegExp(`^${Number(end) - 3}-[0-9a-f]{16}$`));
 });
 

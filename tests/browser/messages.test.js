@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, before, test } from "node:test";
 
-import { launch } from "./support/browser.js";
-import { audit, logIn, message, openTopic, press, send } from "./support/dashboard.js";
+import { launch, open } from "./support/browser.js";
+import { audit, logIn, message, openTab, openTopic, press, send } from "./support/dashboard.js";
 import { Node, lines } from "./support/node.js";
+import { FlakyProxy } from "./support/proxy.js";
 import { until } from "./support/wait.js";
 
 let browser;
@@ -43,7 +44,7 @@ test("paging shows every message once and in order while new ones arrive", async
   assert.deepEqual(await shown(page), [...lines(170), ...lines(3, "new")].reverse());
 });
 
-test("paging crosses the gap that a revocation leaves", async (t) => {
+test("what a revocation has removed takes no place on the first screen", async (t) => {
   const [owner, writer] = [await Node.start(t), await Node.start(t)];
   await owner.osier("topic", "new", "news", "--writing", "granted");
   await owner.publish("news", lines(3));
@@ -55,8 +56,92 @@ test("paging crosses the gap that a revocation leaves", async (t) => {
   await owner.osier("revoke", "news", writer.id, "--after", "none");
   const page = await logIn(t, browser, owner);
   await openTopic(page, "news");
-  await showAll(page);
+  await message(page, "line 3").waitFor();
   assert.deepEqual(await shown(page), lines(3).reverse());
+  assert.ok(await page.locator("#older").isHidden());
+});
+
+test("a writer retracts its own message, and readers see that", async (t) => {
+  const [owner, member] = [await Node.start(t), await Node.start(t)];
+  await member.osier("topic", "join", await owner.newTopic("news"));
+  await owner.publish("news", ["oops"]);
+  const [mine, theirs] = [await logIn(t, browser, owner), await logIn(t, browser, member)];
+  for (const page of [mine, theirs]) {
+    await openTopic(page, "news");
+    await message(page, "oops").waitFor();
+  }
+  const retract = (page) => page.getByRole("button", { name: /^Retract the message/ });
+  assert.equal(await retract(theirs).count(), 0);
+  await retract(mine).click();
+  await audit(mine, "retract");
+  assert.match(await owner.osier("log", "news"), /oops/, "not before it is confirmed");
+  await press(mine, "Retract");
+  for (const page of [mine, theirs]) {
+    await message(page, "Retracted").waitFor();
+    assert.deepEqual(await shown(page), [""]);
+  }
+  assert.equal(await retract(mine).count(), 0);
+  await openTab(theirs, "Sync");
+  await until("the graph has forgotten the text", async () => {
+    await theirs.locator("#graph").focus();
+    for (const key of ["Escape", "ArrowLeft", "ArrowLeft"]) await theirs.keyboard.press(key);
+    return /Retracted/.test(await theirs.locator("#graph-entry").textContent());
+  });
+});
+
+test("the note says when messages may be missing, and a reader keeps their place", async (t) => {
+  const node = await Node.start(t);
+  await node.publish("lobby", lines(120));
+  const proxy = await FlakyProxy.to(t, node.address);
+  const page = await open(t, browser);
+  await page.goto(`${proxy.base}/${new URL(node.link).hash}`);
+  await press(page, "Show older messages");
+  await message(page, "line 21").waitFor();
+  const note = page.locator("#messages-note");
+  const proven = await note.textContent();
+  proxy.cut();
+  await note.getByText("Messages may be missing").waitFor();
+  proxy.mend();
+  await until("the note is as before", async () => (await note.textContent()) === proven);
+  assert.deepEqual(await shown(page), lines(120).slice(20).reverse());
+});
+
+test("a topic whose owner is away is not called empty", async (t) => {
+  const [owner, member] = [await Node.start(t), await Node.start(t)];
+  const ticket = await owner.newTopic("news");
+  await owner.kill();
+  await member.osier("topic", "join", ticket);
+  const page = await logIn(t, browser, member);
+  await openTopic(page, "lobby");
+  const note = page.locator("#messages-note");
+  await note.getByText("No messages yet").waitFor();
+  await openTopic(page, "news");
+  const { status } = await member.api("GET", "/v1/topics/news/messages");
+  assert.equal(status.proven, false);
+  await note.getByText(status.text.slice(0, 20)).waitFor();
+  assert.doesNotMatch(await note.textContent(), /No messages yet/);
+});
+
+test("a hidden page gives its connections back", async (t) => {
+  const node = await Node.start(t);
+  const page = await logIn(t, browser, node);
+  const hasStreams = (count) => async () => {
+    const headers = { Authorization: `Bearer ${node.token}` };
+    const metrics = await (await fetch(`${node.base}/metrics`, { headers })).text();
+    return metrics.includes(`\nosier_api_streams ${count}\n`);
+  };
+  // A browser under test calls every page visible.
+  const setHidden = (value) =>
+    page.evaluate((value) => {
+      Object.defineProperty(document, "hidden", { value, configurable: true });
+      document.dispatchEvent(new Event("visibilitychange"));
+    }, value);
+  await until("two streams are open", hasStreams(2));
+  await setHidden(true);
+  await until("they are closed", hasStreams(0));
+  await node.publish("lobby", ["meanwhile"]);
+  await setHidden(false);
+  await message(page, "meanwhile").waitFor();
 });
 
 test("markup, bytes, long texts and Nostr events are shown as readable text", async (t) => {

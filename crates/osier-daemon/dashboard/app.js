@@ -5,6 +5,7 @@
 
 import * as access from "./access.js";
 import * as chart from "./chart.js";
+import { KIND } from "./content.js";
 import { at, field, set, text } from "./dom.js";
 import * as form from "./form.js";
 import { short } from "./format.js";
@@ -65,8 +66,8 @@ async function autoLogIn() {
 }
 
 function showLogin() {
-  stream.abort();
   selected = undefined;
+  connect();
   for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   at("board").hidden = true;
   at("login").hidden = false;
@@ -145,7 +146,8 @@ function render() {
   sidebar.topics(topics, selected?.id);
   if (selected?.id !== previous) {
     at("activity").replaceChildren();
-    follow();
+    if (selected) messages.select(selected);
+    connect();
     if (selected && tab === "invite") invite.load(selected);
   }
   if (!selected) return;
@@ -156,30 +158,42 @@ function render() {
   chart.draw(selected, Date.now());
 }
 
-/** Restarts the stream for the selected topic. */
+/**
+ * Opens the selected topic's two streams. A hidden page opens none, because all pages of a browser
+ * share six connections to the node.
+ */
+function connect() {
+  follow();
+  messages.disconnect();
+  if (selected && !document.hidden) messages.connect();
+}
+
+/** Restarts the event stream for the selected topic. */
 function follow() {
   stream.abort();
   stream = new AbortController();
   streamed = Infinity;
   problems.stream = "";
   graph.clear();
-  if (!selected) return;
+  if (!selected || document.hidden) return;
+  // The entries up to here are read with all retractions applied.
+  let settled = Infinity;
   node.follow(selected.id, graph.SHOWN, stream.signal, {
-    start(position) {
+    start() {
       graph.clear();
-      messages.start(position);
       drawSoon();
     },
     event(event) {
       streamed = Number(event.position);
+      settled = Math.min(settled, event.upto ?? Infinity);
       if (event.entry) {
         graph.add(event.entry, event.phase === "live");
-        messages.add({ ...event.entry, position: event.position }, event.phase === "live");
         drawSoon();
       }
       status.logActivity(event);
-      // A revocation removed entries that may be on screen. `lagged` may have hidden one.
-      if (event.type === "withdrawn" || event.type === "lagged") follow();
+      // The graph may show what has just been removed. `lagged` may have hidden a revocation.
+      const isRetraction = event.entry?.kind === KIND.retraction && streamed > settled;
+      if (isRetraction || event.type === "withdrawn" || event.type === "lagged") follow();
       poll();
     },
     health: (problem) => showHealth("stream", problem),
@@ -190,7 +204,6 @@ function drawSoon() {
   if (drawTimer) return;
   drawTimer = setTimeout(() => {
     drawTimer = 0;
-    messages.draw();
     graph.draw();
   }, DRAW_MS);
 }
@@ -255,5 +268,6 @@ at("skip").addEventListener("click", (event) => {
 });
 at("theme").addEventListener("click", toggleTheme);
 addEventListener("hashchange", navigate);
+document.addEventListener("visibilitychange", connect);
 setInterval(status.tick, 250);
 autoLogIn();

@@ -2,7 +2,8 @@
 
 import { plural, short } from "./format.js";
 
-export const KIND = { nostr: 1, control: 2, moderation: 86 };
+export const KIND = { plain: 0, nostr: 1, control: 2, retraction: 3, moderation: 86 };
+export const RETRACTED = { label: "Retracted", body: "" };
 const PREVIEW_BYTES = 16;
 
 /** @type {Record<number, string>} */
@@ -29,10 +30,12 @@ const NOSTR_ENCRYPTED = [4, 13, 1059];
  * @property {number} [time] A Nostr event's own time, in milliseconds.
  */
 
-/** @param {Entry} entry @param {Item} item @returns {Content} */
+/** @param {{kind: number}} entry @param {Item} item @returns {Content} */
 export function describe(entry, item) {
   if (entry.kind === KIND.control) return { label: "Change of settings", body: "" };
   if (entry.kind === KIND.moderation) return { label: "Moderation record", body: "" };
+  if (entry.kind === KIND.retraction) return { label: "Retraction of a message", body: "" };
+  if (item.gone?.why === "retracted") return RETRACTED;
   if (item.base64 !== undefined) return binary(atob(item.base64));
   if (item.text === undefined) {
     return { label: `No longer stored${item.gone ? `: ${item.gone.why}` : ""}`, body: "" };

@@ -1,9 +1,9 @@
-// The Messages tab: the composer, and a window over the newest messages.
+// The Messages tab: the composer, and a timeline of the newest messages.
 
-import { describe, KIND } from "./content.js";
-import { announce, at, field, find, rows, set, text } from "./dom.js";
+import { describe, KIND, RETRACTED } from "./content.js";
+import { announce, at, dialog, field, find, prose, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
-import { moment, short } from "./format.js";
+import { moment, sentence, short } from "./format.js";
 import * as node from "./node.js";
 
 /** Messages shown at first, and added by "Show older messages". */
@@ -11,6 +11,12 @@ const PAGE = 50;
 
 /** New messages that can arrive before they push out the older ones that the reader asked for. */
 const SLACK = 1000;
+
+/** The largest window that the node opens. */
+const WINDOW_MAX = 10000;
+
+/** Updates that arrive within this time are drawn together. */
+const DRAW_MS = 50;
 
 /** Longer messages are collapsed. */
 const PREVIEW_LINES = 12;
@@ -22,92 +28,137 @@ let topic;
 /** Unsent text of the topics that are not selected, by id. @type {Map<string, string>} */
 const drafts = new Map();
 
-/**
- * `messages` holds, oldest first, every message after position `cursor`. The newest `limit` are
- * shown. One entry can hold many messages.
- */
-const emptyLog = () => ({
-  messages: /** @type {{entry: Entry, index: number}[]} */ ([]),
-  cursor: 0,
+const emptyView = () => ({
+  /** The node's window, by hash. @type {Map<string, TimelineMessage>} */
+  messages: new Map(),
+  /** Rows shown. A message of Nostr events has a row for each, and may hold thousands. */
   limit: PAGE,
   slack: 0,
-  started: false,
-  paging: false,
+  /** Undefined without a connection. @type {TimelineUpdate | undefined} */
+  update: undefined,
+  /** Why there is no connection. */
+  problem: "Waiting for this node to send its messages…",
 });
-let log = emptyLog();
+let view = emptyView();
+let stream = new AbortController();
+let drawTimer = 0;
+
+/** Called after each change of `view.update`, for a page of older messages that is awaited. */
+let onChange = () => {};
+
+/** The message that the dialog asks about. */
+let retracting = { topic: "", hash: "" };
 
 /** @param {Topic} next */
-export function show(next) {
+export function select(next) {
   const previous = topic;
   topic = next;
   if (next.id !== previous?.id) {
     if (previous) drafts.set(previous.id, field("draft").value);
     form.reset("composer");
-    form.reset("older");
     field("draft").value = drafts.get(next.id) ?? "";
     // If the topic was left from elsewhere, further keystrokes must not go to another one.
     field("draft").blur();
-    log = emptyLog();
-    draw();
   }
-  at("read-only").hidden = topic.may_write;
-  text(at("messages-note"), note());
+  form.reset("older");
+  view = emptyView();
+  draw();
 }
 
-/** @param {number} cursor */
-export function start(cursor) {
-  log = { ...emptyLog(), cursor, started: true };
+/** @param {Topic} current The selected topic, as the latest poll describes it. */
+export function show(current) {
+  at("read-only").hidden = current.may_write;
 }
 
-/** @param {Entry} entry @param {boolean} isLive */
-export function add(entry, isLive) {
-  const added = split(entry);
-  log.messages.push(...added);
-  const growth = Math.min(added.length, log.slack);
-  log.limit += growth;
-  log.slack -= growth;
-  if (isLive && added.length && entry.author !== node.me.node) {
-    announce(`New message from ${short(entry.author)}`);
-  }
+export function connect() {
+  stream = new AbortController();
+  node.timeline(topic.id, stream.signal, {
+    // A reader who has paged back keeps those messages across a reconnect.
+    size: () => Math.min(Math.max(PAGE, view.messages.size), WINDOW_MAX),
+    update: apply,
+    lost: (problem) => lose(`Messages may be missing: ${problem}. Trying again…`),
+  });
 }
 
-/** @param {Entry} entry */
-const split = (entry) =>
-  entry.kind === KIND.control ? [] : entry.items.map((_, index) => ({ entry, index }));
+export function disconnect() {
+  stream.abort();
+  lose(emptyView().problem);
+}
 
-export function draw() {
-  const shown = log.messages.slice(-log.limit);
-  if (shown.length < log.messages.length && !log.paging) {
-    // Forget whole entries only, because paging cannot resume inside one.
-    log.messages = log.messages.slice(-log.limit - shown[0].index);
-    log.cursor = Number(shown[0].entry.position) - 1;
+/** @param {string} problem */
+function lose(problem) {
+  view.update = undefined;
+  view.problem = problem;
+  onChange();
+  drawSoon();
+}
+
+/** @param {TimelineUpdate} update */
+function apply(update) {
+  // A new connection sends the whole window, without what has left it meanwhile.
+  if (!view.update) view.messages.clear();
+  view.update = update;
+  for (const hash of update.drop) view.messages.delete(hash);
+  for (const message of update.put) view.messages.set(message.hash, message);
+  for (const message of update.live) {
+    const growth = Math.min(message.items.length, view.slack);
+    view.limit += growth;
+    view.slack -= growth;
+    if (message.author !== node.me.node) announce(`New message from ${short(message.author)}`);
   }
-  at("older").hidden = log.cursor === 0 && shown.length === log.messages.length;
+  onChange();
+  drawSoon();
+}
+
+function drawSoon() {
+  drawTimer ||= setTimeout(draw, DRAW_MS);
+}
+
+/** One row for each item in the window, newest first. A retracted message has only one. */
+function allRows() {
+  const messages = [...view.messages.values()];
+  messages.sort((one, other) => (one.mark < other.mark ? -1 : 1));
+  const ascending = messages.flatMap((message) => {
+    const items = message.removed === "retracted" ? message.items.slice(0, 1) : message.items;
+    return items.map((item, index) => ({ message, item, index }));
+  });
+  return ascending.reverse();
+}
+
+function draw() {
+  clearTimeout(drawTimer);
+  drawTimer = 0;
+  const all = allRows();
+  // Messages from the future come first, and must not take the place of real ones.
+  const future = all.filter(({ message }) => message.future).slice(-view.limit);
+  const dated = all.filter(({ message }) => !message.future);
+  const status = view.update?.status;
+  at("older").hidden = !status?.has_older && dated.length <= view.limit;
   rows(
     at("messages"),
-    shown.reverse(),
-    // An erased item gets a new row, because rows are filled only once.
-    ({ entry, index }) => `${entry.hash}/${index}${entry.items[index].gone ? "/gone" : ""}`,
-    (row, it, isNew) => {
-      if (isNew) fill(row, it.entry, it.entry.items[it.index]);
+    [...future, ...dated.slice(0, view.limit)],
+    // A changed message gets a new row, because rows are filled only once.
+    ({ message, item, index }) =>
+      [message.hash, index, message.removed, message.future, Object.keys(item)].join("/"),
+    (row, { message, item }, isNew) => {
+      if (isNew) fill(row, message, item);
     },
   );
-  text(at("messages-note"), note());
+  const isEmpty = status?.proven && !status.has_older && all.length === 0;
+  const note = status?.text ?? view.problem;
+  prose(at("messages-note"), isEmpty ? `No messages yet. ${sentence(note)}` : note);
 }
 
-function note() {
-  if (!log.started) return "Waiting for this node to send its messages…";
-  if (!topic.status.complete) return "The history is not complete, so messages may be missing.";
-  return log.messages.length || log.cursor ? "" : "No messages yet.";
-}
-
-/** @param {HTMLElement} row @param {Entry} entry @param {Item} item */
-function fill(row, entry, item) {
-  const { body, label = "", raw = "", time = entry.time_ms } = describe(entry, item);
-  const author = entry.author === node.me.node ? "this node" : short(entry.author);
+/** @param {HTMLElement} row @param {TimelineMessage} message @param {Item} item */
+function fill(row, message, item) {
+  /** @type {import("./content.js").Content} */
+  const content = message.removed === "retracted" ? RETRACTED : describe(message, item);
+  const { body, label = "", raw = "", time = message.time_ms } = content;
+  const isOwn = message.author === node.me.node;
+  const author = isOwn ? "this node" : short(message.author);
   text(find(row, ".author"), raw ? `via ${author}` : author);
-  set(find(row, ".author"), { title: entry.author });
-  text(find(row, "time"), moment(time));
+  set(find(row, ".author"), { title: message.author });
+  text(find(row, "time"), message.future ? `${moment(time)} (in the future)` : moment(time));
   text(find(row, ".kind"), label);
   find(row, "details").hidden = !raw;
   text(find(row, "details code"), raw);
@@ -122,25 +173,56 @@ function fill(row, entry, item) {
     more.onclick = () => expand(!whole);
   };
   expand(more.hidden);
+
+  const button = find(row, ".retract");
+  // An entry of Nostr events holds what many people wrote. Moderation removes single ones.
+  button.hidden = !isOwn || message.kind !== KIND.plain || message.removed !== null;
+  set(button, { "aria-label": `Retract the message of ${moment(time)}` });
+  button.onclick = () => askToRetract(message.hash, preview || label);
+}
+
+/** @param {string} hash @param {string} preview */
+function askToRetract(hash, preview) {
+  retracting = { topic: topic.id, hash };
+  form.reset("retract-form");
+  text(at("retract-body"), preview);
+  dialog("retract").showModal();
+}
+
+async function retract() {
+  await node.write("POST", `/v1/topics/${retracting.topic}/entries/${retracting.hash}/retract`);
+  dialog("retract").close();
+  text(at("retract-body"), "");
+  // The button that had the focus goes with the text.
+  at("messages-tab").focus({ preventScroll: true });
+  announce("Message retracted");
 }
 
 async function showOlder() {
-  // Selecting another topic replaces `log` while this waits.
-  const [target, id] = [log, topic.id];
+  // Selecting another topic replaces `view` while this waits.
+  const target = view;
   const oldest = at("messages").lastElementChild;
   target.slack = SLACK;
-  if (target.messages.length < target.limit + PAGE) {
-    target.paging = true;
-    const entries = await node.entriesUpTo(id, target.cursor, PAGE).finally(() => {
-      target.paging = false;
-    });
-    target.messages = entries.flatMap(split).concat(target.messages);
-    target.cursor = entries.length < PAGE ? 0 : Number(entries[0].position) - 1;
-  }
+  const isShort = allRows().length < target.limit + PAGE;
+  if (isShort && target.update?.status.has_older) await loadOlder(target.update.id);
+  if (target !== view) return;
   target.limit += PAGE;
   draw();
   const next = oldest?.nextElementSibling ?? oldest;
   if (next instanceof HTMLElement && document.activeElement !== at("draft")) next.focus();
+}
+
+/** Ends when the page has come, or cannot. The note then says why. @param {string} id */
+async function loadOlder(id) {
+  const { revision } = await node.write("POST", `/v1/timelines/${id}/older`, { count: PAGE });
+  await new Promise((done) => {
+    onChange = () => {
+      const { update } = view;
+      if (update?.id !== id || (update.revision >= revision && !update.status.loading)) done(null);
+    };
+    // The update may have overtaken the reply.
+    onChange();
+  });
 }
 
 async function send() {
@@ -156,7 +238,8 @@ async function send() {
 
 export function init() {
   form.onSubmit("composer", "Waiting for this node to store the message…", send);
-  form.onSubmit("older", "Waiting for this node to read older messages…", showOlder);
+  form.onSubmit("older", "Waiting for this node to load older messages…", showOlder);
+  form.onSubmit("retract-form", "Waiting for this node to retract the message…", retract);
   at("draft").addEventListener("keydown", (event) => {
     // On-screen keyboards have no Shift+Enter, so there Enter starts a new line.
     const isTouch = matchMedia("(pointer: coarse)").matches;

@@ -76,30 +76,10 @@ export const write = (method, path, body) =>
   });
 
 /**
- * The newest `count` entries up to and including position `end`, oldest first.
- *
- * The API pages only forwards. This page ships with the node, so it may rely on positions being
- * integers. Pruning and revocations leave gaps in them, hence the widening search.
- * @param {string} topic @param {number} end @param {number} count
- */
-export async function entriesUpTo(topic, end, count) {
-  for (let span = count; ; span *= 2) {
-    /** @type {Entry[]} */
-    let found = [];
-    for (let after = Math.max(0, end - span); after < end; ) {
-      const page = await read(`/v1/topics/${topic}/entries?after=${after}&limit=${span}`);
-      found = [...found, ...page.entries].filter((it) => Number(it.position) <= end).slice(-count);
-      after = page.done ? end : Number(page.next);
-    }
-    if (found.length === count || span >= end) return found;
-  }
-}
-
-/**
  * Follows a topic from its last `tail` entries until `signal` aborts, resuming after errors.
  * @param {string} topic @param {number} tail @param {AbortSignal} signal
  * @param {object} on
- * @param {(position: number) => void} on.start Earlier events are void; entries follow `position`.
+ * @param {() => void} on.start Earlier events are void.
  * @param {(event: StreamEvent) => void} on.event
  * @param {(problem: string) => void} on.health Called with "" while the stream works.
  */
@@ -116,7 +96,7 @@ export async function follow(topic, tail, signal, on) {
       on.health("");
       for await (const event of body ? events(body) : []) {
         if (signal.aborted) return;
-        if (!last) on.start(Number(event.position));
+        if (!last) on.start();
         on.event(event);
         last = event.cursor;
         wait = RETRY_MS.min;
@@ -136,9 +116,39 @@ export async function follow(topic, tail, signal, on) {
 }
 
 /**
+ * Follows a timeline of a topic's newest messages until `signal` aborts, reopening it after errors.
+ * @param {string} topic @param {AbortSignal} signal
+ * @param {object} on
+ * @param {() => number} on.size How many messages to ask for.
+ * @param {(update: TimelineUpdate) => void} on.update
+ * @param {(problem: string) => void} on.lost
+ */
+export async function timeline(topic, signal, on) {
+  let wait = RETRY_MS.min;
+  while (!signal.aborted) {
+    let problem = "the connection to this node was lost";
+    try {
+      const path = `/v1/topics/${topic}/timeline?newest=${on.size()}`;
+      const { body } = await request(path, { signal });
+      for await (const update of body ? events(body) : []) {
+        if (signal.aborted) return;
+        if (update.type === "broken") throw new ApiError(update.error);
+        on.update(update);
+        wait = RETRY_MS.min;
+      }
+    } catch (error) {
+      if (error instanceof ApiError) problem = error.message;
+    }
+    if (signal.aborted) return;
+    on.lost(problem);
+    await new Promise((done) => setTimeout(done, wait));
+    wait = Math.min(wait * 2, RETRY_MS.max);
+  }
+}
+
+/**
  * Parses the node's server-sent events, one `data:` line each. `EventSource` cannot send a token.
  * @param {ReadableStream} body
- * @returns {AsyncGenerator<StreamEvent>}
  */
 async function* events(body) {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();

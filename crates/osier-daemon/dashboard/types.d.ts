@@ -92,13 +92,39 @@ interface Entry {
   time_ms: number;
   kind: number;
   items: Item[];
-  position: string;
 }
 
 interface Item {
   text?: string;
   base64?: string;
   gone?: { why: string };
+}
+
+interface TimelineMessage {
+  hash: string;
+  author: string;
+  time_ms: number;
+  kind: number;
+  items: Item[];
+  mark: string;
+  removed: string | null;
+  future: boolean;
+}
+
+interface TimelineStatus {
+  proven: boolean;
+  loading: boolean;
+  has_older: boolean;
+  text: string;
+}
+
+interface TimelineUpdate {
+  id: string;
+  revision: number;
+  put: TimelineMessage[];
+  drop: string[];
+  live: TimelineMessage[];
+  status: TimelineStatus;
 }
 
 interface StreamEvent {
@@ -109,6 +135,7 @@ interface StreamEvent {
   tone: string;
   entry?: Entry;
   phase?: string;
+  upto?: number;
 }
 
 interface Action {

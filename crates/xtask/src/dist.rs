@@ -1,4 +1,5 @@
-//! Release files: a stripped binary, a Debian package, a container file and their checksums.
+//! Release files: a stripped binary, a Debian package, a container file, the SDKs' packages and
+//! their checksums.
 
 use std::fs;
 
@@ -13,7 +14,7 @@ use crate::{
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     // Report a missing tool before the long build.
-    system::debhelper()?;
+    packaging_tools()?;
     build(workspace, "--package osier-cli")?;
     let out = workspace.target.join("dist");
     package(&out)?;
@@ -32,7 +33,7 @@ pub(crate) fn build(workspace: &Workspace, programs: &str) -> Result<()> {
 /// Packages the development build, which the other suites share, and uses it in a clean root.
 pub(crate) fn test(workspace: &Workspace) -> Result<()> {
     system::namespaces()?;
-    system::debhelper()?;
+    packaging_tools()?;
     system::mmdebstrap()?;
     let out = workspace.target.join("dist-test");
     fs::create_dir_all(&out)?;
@@ -43,13 +44,21 @@ pub(crate) fn test(workspace: &Workspace) -> Result<()> {
     Cmd::new("tests/package/install.sh").args([out]).run()
 }
 
+fn packaging_tools() -> Result<()> {
+    system::debhelper()?;
+    system::node()?;
+    system::python()
+}
+
 /// Writes the other release files beside the stripped binary in `out`.
 fn package(out: &Utf8Path) -> Result<()> {
     // Guides and scripts name the package by a wildcard, which an earlier version must not match.
     for name in packages(out)? {
         fs::remove_file(out.join(name))?;
     }
-    debian(&out.join("osier"), out)?;
+    let binary = out.join("osier");
+    debian(&binary, out)?;
+    sdks(&binary, out)?;
     fs::copy("packaging/Containerfile", out.join("Containerfile"))?;
     let sums = Cmd::new("sha256sum Containerfile osier")
         .args(packages(out)?)
@@ -58,16 +67,27 @@ fn package(out: &Utf8Path) -> Result<()> {
     Ok(fs::write(out.join("SHA256SUMS"), sums)?)
 }
 
-/// The names of the Debian packages in a directory.
+/// The names of the Debian, npm and Python packages in a directory.
 fn packages(dir: &Utf8Path) -> Result<Vec<String>> {
     let mut names = Vec::new();
     for file in dir.read_dir_utf8()? {
         let file = file?;
-        if file.path().extension() == Some("deb") {
+        if matches!(file.path().extension(), Some("deb" | "tgz" | "whl")) {
             names.push(file.file_name().to_owned());
         }
     }
+    names.sort();
     Ok(names)
+}
+
+/// The npm packages and the wheel. They contain the binary, so installing them needs no compiler.
+fn sdks(binary: &Utf8Path, out: &Utf8Path) -> Result<()> {
+    let npm = |line| Cmd::new(line).dir("sdk/typescript");
+    npm("npm ci --no-audit --no-fund --ignore-scripts").run()?;
+    npm("npm run dist --").args([binary, out]).run()?;
+    Cmd::new("python3 sdk/python/build_wheel.py")
+        .args([binary, out])
+        .run()
 }
 
 /// debhelper writes the package into the parent of the directory that it runs in.
