@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { binary, emptyDir, LIMIT, numbers, start, until } from "./support.js";
+import { binary, emptyDir, LIMIT, LOOPBACK, numbers, start, until } from "./support.js";
 
 const run = promisify(execFile);
 
@@ -34,7 +34,8 @@ test("the packages install without a registry, and run a chat", LIMIT, async (t)
   const [out, app] = [emptyDir(), emptyDir()];
   // A stand-in that runs the program: compressing a development build would take minutes.
   const program = join(emptyDir(), "osier");
-  writeFileSync(program, `#!/bin/sh\nexec '${binary}' "$@"\n`, { mode: 0o755 });
+  const standIn = `#!/bin/sh\nOSIER_LISTEN_P2P=${LOOPBACK} exec '${binary}' "$@"\n`;
+  writeFileSync(program, standIn, { mode: 0o755 });
   const pack = fileURLToPath(new URL("../scripts/pack.js", import.meta.url));
   await run(process.execPath, [pack, program, out]);
 

@@ -5,13 +5,13 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, type TestContext, test } from "node:test";
 import { Osier } from "osier-client";
-import { emptyDir, LIMIT, runFile, start, until } from "./support.js";
+import { emptyDir, LIMIT, LOOPBACK, runFile, start, until } from "./support.js";
 
 /** Runs `code` in another process, after it has started a `node` and printed its id. */
 async function script(t: TestContext, dataDir: string, code: string, env: object = {}) {
   const source = `
     import { Osier } from "osier-client";
-    const node = await Osier.start({ dataDir: ${JSON.stringify(dataDir)} });
+    const node = await Osier.start(${JSON.stringify({ dataDir, listenP2p: LOOPBACK })});
     console.log(node.id);
     ${code}`;
   const app = spawn(process.execPath, ["--input-type=module", "--eval", source], {
@@ -52,7 +52,9 @@ describe("a private node", LIMIT, () => {
 
   test("a finished script exits, and the next one can start at once", async (t) => {
     const home = emptyDir();
-    const { exited, id } = await script(t, "~/data", "await node.topics();", { HOME: home });
+    // Either variable would make the start fail if it reached the node.
+    const env = { HOME: home, OSIER_ROLE: "boss", OSIER_CONFIG: join(home, "absent") };
+    const { exited, id } = await script(t, "~/data", "await node.topics();", env);
     assert.deepEqual(await exited, [0, null]);
     assert.equal((await start(t, { dataDir: join(home, "data") })).id, id);
   });

@@ -13,8 +13,7 @@ export const binary = process.env.OSIER_BIN ?? assert.fail("set OSIER_BIN");
 /** Only a test that hangs reaches this. */
 export const LIMIT = { timeout: 600_000 };
 
-// Also for the programs that the tests start.
-process.env.OSIER_LISTEN_P2P = "127.0.0.1:0";
+export const LOOPBACK = "127.0.0.1:0";
 
 const root = mkdtempSync(join(tmpdir(), "osier-"));
 process.on("exit", () => rmSync(root, { recursive: true, force: true, maxRetries: 5 }));
@@ -24,7 +23,8 @@ export function emptyDir(): string {
 }
 
 export async function start(t: TestContext, options: Partial<StartOptions> = {}): Promise<Osier> {
-  const node = await Osier.start({ dataDir: join(emptyDir(), "data"), ...options });
+  const dataDir = join(emptyDir(), "data");
+  const node = await Osier.start({ dataDir, listenP2p: LOOPBACK, ...options });
   t.after(() => node.close());
   return node;
 }

@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import type { Socket } from "node:net";
+import { devNull } from "node:os";
 import { createInterface } from "node:readline";
 import { hasCode, OsierError } from "../error.js";
 import { sleep } from "../sleep.js";
@@ -134,11 +135,15 @@ export class NodeProcess {
   }
 }
 
-/** Every setting has a variable, and variables override a settings file. */
+/**
+ * Passes the settings as variables. The user's own variables and `osier.toml` are meant for another
+ * node: they could name its port, or a bucket to which this one would then upload.
+ */
 function environment({ listenP2p, settings }: StartOptions): NodeJS.ProcessEnv {
-  const variables: NodeJS.ProcessEnv = { ...process.env, NO_COLOR: "1" };
-  // The node would warn that it does not know this one.
-  delete variables.OSIER_BIN;
+  const variables: NodeJS.ProcessEnv = { NO_COLOR: "1", OSIER_CONFIG: devNull };
+  for (const [name, value] of Object.entries(process.env)) {
+    if (name === "OSIER_LOG" || !name.startsWith("OSIER_")) variables[name] ??= value;
+  }
   const chosen: Settings = { ...PRIVATE_NODE, ...settings };
   if (listenP2p) chosen.listen_p2p = listenP2p;
   for (const [name, value] of Object.entries(chosen)) {
