@@ -39,7 +39,8 @@ function main(): void {
   try {
     stageSdk(join(stage, "sdk"), manifest);
     stageProgram(join(stage, "program"), manifest, binary);
-    npm(["pack", "--loglevel=warn", "--pack-destination", out, "./sdk", "./program"], stage);
+    const pack = ["pack", "--loglevel=warn", "--pack-destination", out, "./sdk", "./program"];
+    execFileSync("npm", pack, { cwd: stage, stdio: "inherit" });
   } finally {
     rmSync(stage, { recursive: true });
   }
@@ -89,12 +90,6 @@ function copy(names: string[], dir: string): void {
 
 function writeManifest(dir: string, manifest: Manifest): void {
   writeFileSync(join(dir, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
-}
-
-function npm(args: string[], cwd: string): void {
-  const script = process.env.npm_execpath;
-  if (!script) throw new Error("run this script through npm: npm run dist -- BINARY OUT_DIR");
-  execFileSync(process.execPath, [script, ...args], { cwd, stdio: "inherit" });
 }
 
 main();
