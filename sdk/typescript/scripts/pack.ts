@@ -60,10 +60,15 @@ function checkVersion(binary: string, version: string): void {
 
 function stageSdk(dir: string, manifest: Manifest): void {
   copy(["dist", "README.md", ...LICENCES], dir);
-  // This dependency is not in the source, where `npm ci` would look for it in the registry.
-  const optionalDependencies = { [PLATFORM_PACKAGE]: manifest.version };
-  const unused = { scripts: undefined, devDependencies: undefined };
-  writeManifest(dir, { ...manifest, ...unused, optionalDependencies });
+  writeManifest(dir, {
+    ...manifest,
+    scripts: undefined,
+    devDependencies: undefined,
+    // npm looks up `optionalDependencies` in its registry even if it was given their files. Until
+    // the packages are published there, anybody could take that name and supply the program.
+    peerDependencies: { [PLATFORM_PACKAGE]: manifest.version },
+    peerDependenciesMeta: { [PLATFORM_PACKAGE]: { optional: true } },
+  });
 }
 
 function stageProgram(dir: string, { version, license }: Manifest, binary: string): void {

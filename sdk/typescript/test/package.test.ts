@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
@@ -43,8 +46,18 @@ test("the packages install without a registry, and run a chat", LIMIT, async (t)
   const variables = Object.entries(process.env).filter(([name]) => !/^npm_|^OSIER_BIN$/.test(name));
   const options = { cwd: app, env: Object.fromEntries(variables) };
   const files = readdirSync(out).map((name) => join(out, name));
-  const install = ["install", "--offline", "--cache", emptyDir(), "--prefix", app, ...files];
+  const asked: unknown[] = [];
+  const registry = createServer((request, response) => {
+    asked.push(request.url);
+    response.writeHead(404).end();
+  });
+  await once(registry.listen(0, "127.0.0.1"), "listening");
+  t.after(() => registry.close());
+  const url = `http://127.0.0.1:${(registry.address() as AddressInfo).port}`;
+  const flags = ["--no-audit", "--no-update-notifier", "--noproxy=127.0.0.1", `--registry=${url}`];
+  const install = ["install", ...flags, "--cache", emptyDir(), "--prefix", app, ...files];
   assert.doesNotMatch((await run("npm", install, options)).stderr, /warn.*(script|osier)/);
+  assert.deepEqual(asked, []);
   const installed = readdirSync(join(app, "node_modules")).filter((name) => name[0] !== ".");
   assert.equal(installed.length, 2);
   for (const name of installed) assert(existsSync(join(app, "node_modules", name, "LICENSE-MIT")));
