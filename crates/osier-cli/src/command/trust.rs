@@ -9,7 +9,7 @@ use crate::{
     failure::Result,
     output::Tone,
     table,
-    text::or_dash,
+    text::{one_line, or_dash},
 };
 
 pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
@@ -48,12 +48,20 @@ pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
         bucket,
     } = args;
     let client = context.connect()?;
-    let granted: Trusted = client.put(&path(topic, "grants", node), &body(*rank, role))?;
+    let request = SetTrust {
+        rank: *rank,
+        role: Some(role.clone()),
+    };
+    let granted: Trusted = client.put(&path(topic, "grants", node), &request)?;
     if let Some(url) = bucket {
         let url = Some(url.to_string());
         client.put::<NamedBucket>(&path(topic, "buckets", node), &NamedBucket { url })?;
     }
-    let text = format!("everybody in {topic} may count on {node} as {role} with rank {rank}");
+    let text = match &granted.text {
+        // An older node sends no text.
+        None => format!("everybody in {topic} may count on {node} as {role}"),
+        Some(text) => one_line(text),
+    };
     context.out.print(&granted, text)
 }
 
@@ -61,7 +69,10 @@ pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&
     let query = after.map_or_else(String::new, |hash| format!("?after={}", escape(hash)));
     let path = path(topic, "grants", node) + &query;
     let revoked: Distrusted = context.connect()?.delete(&path)?;
-    let text = format!("revoked {node} in {topic}; members apply this as they sync");
+    let text = match &revoked.text {
+        None => format!("revoked {node} in {topic}; members apply this as they sync"),
+        Some(text) => one_line(text),
+    };
     context.out.print(&revoked, text)
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
 use osier_policy::{Heard, Outcome, Phase, silent_at};
-use osier_session::{Checkpoints, ClientEnd, FailureReason, Lsn, Mode, Summary};
+use osier_session::{Checkpoints, ClientEnd, FailureReason, LightStep, Lsn, Mode, Summary};
 use osier_status::{DegradedReason, SyncEvent};
 
 use crate::{
@@ -30,6 +30,7 @@ use crate::{
 };
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct OutboundSession {
     pub(crate) key: SessionKey,
     pub(crate) stage: Stage,
@@ -37,6 +38,8 @@ pub(crate) struct OutboundSession {
     pub(crate) last_progress: Instant,
     /// Whether this only re-checks a drained provider, whose evidence stays valid meanwhile.
     pub(crate) verifies: bool,
+    /// Whether it fetches announced entries in gossip's place (`GOS-20`).
+    pub(crate) is_quiet: bool,
     /// Whether the transfer is too slow to wait for (`POL-218`).
     is_crawling: bool,
     /// The wall clock at `opened`.
@@ -51,6 +54,10 @@ pub(crate) struct OutboundSession {
     pub(crate) volume: Volume,
     /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
+    /// The step, if this node fetches only what it keeps (`SES-30`).
+    pub(crate) light: Option<LightStep>,
+    /// Whether the provider has just answered an earlier step.
+    pub(crate) continues: bool,
 }
 
 /// Throttles a session's events.
@@ -84,6 +91,16 @@ impl OutboundSession {
 impl Topic {
     /// Opens a session. With `verifies`, the provider keeps its current outcome meanwhile.
     pub(crate) fn open_session(&mut self, provider: NodeId, verifies: bool, cx: &mut Context<'_>) {
+        self.open_step(provider, verifies, self.first_light_step(cx), cx);
+    }
+
+    pub(super) fn open_step(
+        &mut self,
+        provider: NodeId,
+        verifies: bool,
+        light: Option<LightStep>,
+        cx: &mut Context<'_>,
+    ) {
         if self.stopping {
             return;
         }
@@ -120,6 +137,7 @@ impl Topic {
             opened: cx.now,
             last_progress: cx.now,
             verifies,
+            is_quiet: false,
             is_crawling: false,
             opened_wall: cx.wall,
             checkpoint: None,
@@ -128,6 +146,8 @@ impl Topic {
             storing: 0,
             volume: Volume::default(),
             own,
+            light,
+            continues: false,
         });
         let addresses = peer.addresses.clone();
         cx.cancel(TopicTimer::Retry(provider));
@@ -143,6 +163,7 @@ impl Topic {
             token,
             peers,
             slice: None,
+            light,
             checkpoints: Some(checkpoints),
             text,
         }));
@@ -213,6 +234,9 @@ impl Topic {
                     .min(expected.unwrap_or(0));
                 self.session_progress(peer, received.max(with_help), expected, cx);
             }
+            SessionEvent::ClientEnded(ClientEnd::Light(next)) => {
+                self.next_light_step(peer, next, cx);
+            }
             SessionEvent::ClientEnded(end) => self.client_ended(peer, end, cx),
             SessionEvent::Unreachable { cause } => {
                 self.on_session_end(peer, SessionResult::Lost(cause), cx);
@@ -278,7 +302,8 @@ impl Topic {
         let Some(outbound) = self.outbound_mut(provider) else {
             return;
         };
-        let verifies = outbound.verifies;
+        // A quiet fetch expects a difference, and its claim is on record already.
+        let verifies = outbound.verifies && !outbound.is_quiet;
         let with_token = matches!(outbound.stage, Stage::Dialing { with_token: true });
         outbound.stage = Stage::Streaming(Granted {
             session,
