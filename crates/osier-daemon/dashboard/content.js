@@ -35,7 +35,8 @@ export function describe(entry, item) {
   if (entry.kind === KIND.control) return { label: "Change of settings", body: "" };
   if (entry.kind === KIND.moderation) return { label: "Moderation record", body: "" };
   if (entry.kind === KIND.retraction) return { label: "Retraction of a message", body: "" };
-  if (item.gone?.why === "retracted") return RETRACTED;
+  // A retracted item is stored as `deleted`, and nothing else deletes a plain message.
+  if (entry.kind === KIND.plain && item.gone?.why === "deleted") return RETRACTED;
   if (item.base64 !== undefined) return binary(atob(item.base64));
   if (item.text === undefined) {
     return { label: `No longer stored${item.gone ? `: ${item.gone.why}` : ""}`, body: "" };

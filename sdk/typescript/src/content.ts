@@ -47,7 +47,7 @@ export function isMessage({ kind }: Pick<Entry, "kind">): boolean {
 
 export function topicMessage({ hash, author, seq, time_ms, kind, items }: Entry): TopicMessage {
   const payload = decode(items);
-  const removed = payload.bytes ? null : removal(items);
+  const removed = payload.bytes ? null : removal(kind, items);
   return { hash, author, seq, time_ms, kind, items, removed, ...payload };
 }
 
@@ -85,9 +85,12 @@ function toBytes(content: unknown): Uint8Array {
   throw new OsierError(`cannot send a value of the type ${typeof content}`, hint);
 }
 
-function removal(items: Item[]): Removal {
+function removal(kind: number, items: Item[]): Removal {
   for (const item of items) {
-    if ("gone" in item) return item.gone.why as Removal;
+    if (!("gone" in item)) continue;
+    // A retracted item is stored as `deleted`, and nothing else deletes an app's data.
+    if (kind === PLAIN_KIND && item.gone.why === "deleted") return "retracted";
+    return item.gone.why as Removal;
   }
   return "withheld";
 }
