@@ -124,12 +124,14 @@ test("a topic whose owner is away is not called empty", async (t) => {
 
 test("a hidden page gives its connections back", async (t) => {
   const node = await Node.start(t);
-  const page = await logIn(t, browser, node);
-  const hasStreams = (count) => async () => {
-    const headers = { Authorization: `Bearer ${node.token}` };
-    const metrics = await (await fetch(`${node.base}/metrics`, { headers })).text();
-    return metrics.includes(`\nosier_api_streams ${count}\n`);
-  };
+  const page = await open(t, browser);
+  const streams = new Set();
+  page.on("request", (request) => {
+    if (/\/(events|timeline)\b/.test(request.url())) streams.add(request);
+  });
+  page.on("requestfailed", (request) => streams.delete(request));
+  const hasStreams = (count) => () => streams.size === count;
+  await page.goto(node.link);
   // A browser under test calls every page visible.
   const setHidden = (value) =>
     page.evaluate((value) => {
