@@ -118,9 +118,10 @@ fn a_node_runs_whatever_its_topics_are_called() {
     let node = Node::start_in(folder);
     let note = testing::note(1, 10, "a note");
     Client::connect(&node).publish_all([&note]);
+    // The space has only its list, and the record that it shares its grants.
     assert_eq!(
         (entries(&node, "a"), entries(&node, "team")),
-        (json!(1), json!(1))
+        (json!(1), json!(2))
     );
     node.new_topic("b");
 
