@@ -158,7 +158,8 @@ pub(super) async fn link_join(sizes: &[u64], args: &Args, report: &mut Report) -
     for size in args.sizes(sizes) {
         let archive = Node::open(FAR).await?;
         let topic = archive.filled_topic("bench", size).await?;
-        let entry_bytes = screen(&topic).await?.1.messages[0].entry.size() as f64;
+        let sample = screen(&topic).await?.1.messages[0].entry.to_wire();
+        let entry_bytes = osier_core::encode_canonical(&sample).len() as f64;
         for _ in 0..args.rounds {
             let link = Link::to(archive.address()?)?;
             let joiner = Node::open(NEAR).await?;
