@@ -109,4 +109,6 @@ impl ErrorBody {
     pub const RECOVERING: &str = "recovering";
     /// The code of a resume point that belongs to a log which this node no longer has.
     pub const START_OVER: &str = "start_over";
+    /// The code of a write that a browser's storage quota has no room for.
+    pub const QUOTA: &str = "quota";
 }

@@ -55,8 +55,7 @@ impl FromStr for Location {
         let parsed = if text.contains("://") {
             Url::parse(text)
         } else {
-            let path = std::path::absolute(text).map_err(|_| invalid("it is empty"))?;
-            let url = Url::from_file_path(path).map_err(|()| invalid("it is not a path"))?;
+            let url = directory_url(text).map_err(invalid)?;
             // Parsing resolves `..`.
             Url::parse(url.as_str())
         };
@@ -96,6 +95,17 @@ impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
+}
+
+#[cfg(not(target_family = "wasm"))]
+fn directory_url(text: &str) -> Result<Url, &'static str> {
+    let path = std::path::absolute(text).map_err(|_| "it is empty")?;
+    Url::from_file_path(path).map_err(|()| "it is not a path")
+}
+
+#[cfg(target_family = "wasm")]
+fn directory_url(_: &str) -> Result<Url, &'static str> {
+    Err("a browser has no directories")
 }
 
 #[cfg(test)]

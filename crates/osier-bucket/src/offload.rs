@@ -11,8 +11,9 @@ use std::{
 use futures_util::FutureExt;
 use osier_core::{Entry, OrderKey, Verified};
 use osier_session::Copies;
+use osier_task::block_in_place;
 use parking_lot::Mutex;
-use tokio::{runtime::Handle, sync::Semaphore, task::block_in_place, time::Instant};
+use tokio::{runtime::Handle, sync::Semaphore, time::Instant};
 
 use crate::{
     error::{BucketError, Result},

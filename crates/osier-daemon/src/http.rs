@@ -5,7 +5,6 @@
 
 mod api;
 mod auth;
-mod error;
 pub(crate) mod in_process;
 mod limit;
 mod login_link;

@@ -13,7 +13,6 @@
 //! | `offline` | the API without a listener or a network |
 //! | `error`, [`advice`], `reporter` | what the operator is told |
 
-pub mod advice;
 pub mod config;
 mod daemon;
 mod error;
@@ -22,6 +21,8 @@ pub mod nostr;
 mod offline;
 mod reporter;
 mod running;
+
+pub use osier_http::advice;
 
 pub use self::{
     daemon::Daemon,

@@ -7,6 +7,7 @@
 mod access_list;
 #[cfg_attr(unix, path = "unix.rs")]
 #[cfg_attr(windows, path = "windows.rs")]
+#[cfg_attr(target_family = "wasm", path = "browser.rs")]
 mod system;
 
 use std::{
@@ -69,7 +70,7 @@ fn parent(path: &Path) -> PathBuf {
 
 /// The bytes that this user may still write to the file system of `path`, if the system tells.
 pub fn free_bytes(path: &Path) -> Option<u64> {
-    fs4::available_space(path).ok()
+    system::available_space(path).ok()
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::{
     time::SystemTime,
 };
 
+pub(crate) use fs4::available_space;
 use rustix::fs::{Dir, Mode, OFlags, openat};
 
 use crate::Exposure;

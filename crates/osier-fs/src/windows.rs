@@ -6,6 +6,7 @@ use std::{
     path::Path,
 };
 
+pub(crate) use fs4::available_space;
 use windows_permissions::{
     LocalBox, SecurityDescriptor,
     constants::{SeObjectType, SecurityInformation},

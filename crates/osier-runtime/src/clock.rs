@@ -1,20 +1,21 @@
 //! The source of time for the engine and the sessions.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use osier_core::{Instant, Timestamp};
 use osier_sync::Now;
+use osier_task::SystemTime;
 
 /// Reads the monotonic clock since the node's start, and the wall clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
-    start: std::time::Instant,
+    start: osier_task::Instant,
 }
 
 impl Clock {
     pub(crate) fn start() -> Self {
         Self {
-            start: std::time::Instant::now(),
+            start: osier_task::Instant::now(),
         }
     }
 
@@ -31,12 +32,12 @@ impl Clock {
         Instant::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX))
     }
 
-    /// Converts a deadline for tokio, capped at a year from now to avoid overflow.
-    pub(crate) fn wake_at(&self, at: Instant) -> tokio::time::Instant {
-        const YEAR: std::time::Duration = std::time::Duration::from_hours(365 * 24);
-        let offset = std::time::Duration::from_nanos(at.as_nanos());
+    /// Converts a deadline for a timer, capped at a year from now to avoid overflow.
+    pub(crate) fn wake_at(&self, at: Instant) -> osier_task::Instant {
+        const YEAR: Duration = Duration::from_hours(365 * 24);
+        let offset = Duration::from_nanos(at.as_nanos());
         let latest = self.start.elapsed() + YEAR;
-        tokio::time::Instant::from_std(self.start + offset.min(latest))
+        self.start + offset.min(latest)
     }
 }
 
@@ -46,16 +47,18 @@ pub fn wall_clock() -> Timestamp {
 }
 
 /// Sleeps until `at`, or forever if it is `None`.
-pub(crate) async fn until(at: Option<tokio::time::Instant>) {
+pub(crate) async fn until(at: Option<osier_task::Instant>) {
     match at {
-        Some(at) => tokio::time::sleep_until(at).await,
+        Some(at) => osier_task::sleep_until(at).await,
         None => std::future::pending().await,
     }
 }
 
 /// Clamps times before 1970 to zero. Timestamps are only hints, so a bad clock must not panic.
 fn wall(now: SystemTime) -> Timestamp {
-    let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since = now
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default();
     Timestamp::from_millis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
@@ -65,9 +68,9 @@ mod tests {
 
     #[test]
     fn a_clock_before_1970_is_stamped_zero() {
-        let early = UNIX_EPOCH - std::time::Duration::from_secs(1);
+        let early = SystemTime::UNIX_EPOCH - Duration::from_secs(1);
         assert_eq!(wall(early), Timestamp::from_millis(0));
-        let late = UNIX_EPOCH + std::time::Duration::from_secs(2);
+        let late = SystemTime::UNIX_EPOCH + Duration::from_secs(2);
         assert_eq!(wall(late), Timestamp::from_millis(2000));
     }
 
@@ -75,6 +78,6 @@ mod tests {
     fn an_endless_deadline_becomes_a_distant_wakeup() {
         let clock = Clock::start();
         let wake = clock.wake_at(Instant::from_nanos(u64::MAX));
-        assert!(wake > tokio::time::Instant::now() + std::time::Duration::from_hours(1));
+        assert!(wake > osier_task::Instant::now() + Duration::from_hours(1));
     }
 }

@@ -5,16 +5,12 @@
 //! The driver never blocks on this thread. The queue's limit is soft: while it is exceeded, the
 //! driver stops reading from peers.
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-    thread::JoinHandle,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use osier_core::{Forks, TopicId};
 use osier_sync::{Commit, DiskError, Input, PruneReport, TopicReport};
-use parking_lot::{Condvar, Mutex};
+use osier_task::{Condvar, Instant, Thread};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use crate::{
@@ -63,7 +59,7 @@ pub(crate) trait CommitWriter: Send + 'static {
 }
 
 /// Resolves to the cause if the disk failed.
-pub(crate) type DiskThread = JoinHandle<Option<String>>;
+pub(crate) type DiskThread = Thread<Option<String>>;
 
 /// The driver's end of the disk thread.
 #[derive(Debug)]
@@ -96,10 +92,8 @@ impl Disk {
     ) -> Result<Self, NodeError> {
         let queue = Arc::new(Queue::default());
         let taken = Arc::clone(&queue);
-        let work = move || run(writer, &taken, &events, &counters);
-        let thread = std::thread::Builder::new()
-            .name("osier-disk".to_owned())
-            .spawn(work)
+        let work = async move { run(writer, &taken, &events, &counters).await };
+        let thread = Thread::start("osier-disk", work)
             .map_err(|error| NodeError::Thread(error.to_string()))?;
         Ok(Self {
             queue,
@@ -116,7 +110,7 @@ impl Disk {
         state.bytes += bytes(&commit);
         state.commits.push_back(commit);
         drop(state);
-        self.queue.changed.notify_one();
+        self.queue.changed.notify();
     }
 
     pub(crate) fn on_finished(&mut self) {
@@ -146,7 +140,7 @@ impl Disk {
     /// Lets the thread exit once the queue is empty.
     pub(crate) fn close(&mut self) -> Option<DiskThread> {
         self.queue.state.lock().closed = true;
-        self.queue.changed.notify_one();
+        self.queue.changed.notify();
         self.thread.take()
     }
 }
@@ -160,10 +154,10 @@ impl Drop for Disk {
 impl Queue {
     /// Takes one transaction's worth of commits, which is empty after a timeout. Returns `None`
     /// once the queue is closed and drained.
-    fn take(&self, timeout: Duration) -> Option<Vec<Commit>> {
+    async fn take(&self, timeout: Duration) -> Option<Vec<Commit>> {
         let idle = |state: &mut QueueState| state.commits.is_empty() && !state.closed;
+        self.changed.wait_while(&self.state, idle, timeout).await;
         let mut state = self.state.lock();
-        self.changed.wait_while_for(&mut state, idle, timeout);
         if state.commits.is_empty() && state.closed {
             return None;
         }
@@ -198,7 +192,7 @@ fn bytes(commit: &Commit) -> usize {
 }
 
 /// Runs until the queue closes or the disk fails, and returns the cause of a failure.
-fn run(
+async fn run(
     mut writer: impl CommitWriter,
     queue: &Queue,
     events: &mpsc::Sender<Input>,
@@ -206,7 +200,7 @@ fn run(
 ) -> Option<String> {
     let mut throttle = LogThrottle::default();
     // Queued commits are still written after the driver has exited.
-    let send = |input| drop(events.blocking_send(input));
+    let send = async |input| drop(events.send(input).await);
     loop {
         let has_upkeep = writer.has_upkeep();
         // How long to wait for commits. Maintenance never waits, but yields to whatever is queued.
@@ -219,7 +213,7 @@ fn run(
         } else {
             DISK_CHECK_INTERVAL
         };
-        let commits = queue.take(idle)?;
+        let commits = queue.take(idle).await?;
         if has_upkeep && commits.is_empty() {
             writer.do_upkeep();
         }
@@ -232,7 +226,7 @@ fn run(
             && !writer.needs_maintenance();
         // Forks go first, so they are in the topic's state by the time their event is emitted.
         while let Some((topic, forks)) = writer.changed_forks() {
-            send(Input::Forks { topic, forks });
+            send(Input::Forks { topic, forks }).await;
         }
         // Every commit gets exactly one answer, in order, even if it failed. The driver counts the
         // answers to know which commits have finished.
@@ -244,11 +238,11 @@ fn run(
                 }
             }
             let batch = commit.batch;
-            send(Input::Durable { batch, result });
+            send(Input::Durable { batch, result }).await;
         }
         // One step only, and after the answers, so that no acknowledgement waits for it.
         if let Some(report) = writer.maintain() {
-            send(Input::Pruned(report));
+            send(Input::Pruned(report)).await;
         }
         // A failed commit alone does not end the thread, since a full disk can recover. After a
         // permanent failure, returning closes `events`, which stops the driver.
@@ -304,6 +298,13 @@ mod tests {
             unreplicated: None,
             notes: Vec::new(),
         }
+    }
+
+    /// Waits for the thread's end, and returns the cause of its failure.
+    fn finish(disk: &mut Disk) -> Option<String> {
+        let runtime = tokio::runtime::Builder::new_current_thread().build();
+        let ended = disk.close().unwrap().join();
+        runtime.unwrap().block_on(ended).unwrap()
     }
 
     /// Blocks until released, then records each transaction's batches. Rejects batch 13.
@@ -440,7 +441,7 @@ mod tests {
         ));
         disk.push(commit(2, 1));
         assert!(finished.blocking_recv().is_none());
-        let cause = disk.close().unwrap().join().unwrap();
+        let cause = finish(&mut disk);
         assert_eq!(cause.as_deref(), Some("broken for good"));
     }
 
@@ -449,7 +450,7 @@ mod tests {
         let (events, mut finished) = mpsc::channel(16);
         let mut disk = Disk::start(Unreadable, events, SharedCounters::default()).unwrap();
         assert!(finished.blocking_recv().is_none());
-        let cause = disk.close().unwrap().join().unwrap();
+        let cause = finish(&mut disk);
         assert_eq!(cause.as_deref(), Some("unreadable"));
     }
 
@@ -501,7 +502,7 @@ mod tests {
         disk.push(commit(13, 1));
         disk.push(commit(14, 1));
         (0..3).for_each(|_| go.send(()).unwrap());
-        disk.close().unwrap().join().unwrap();
+        finish(&mut disk);
         let mut failed = Vec::new();
         while let Ok(Input::Durable { batch, result }) = finished.try_recv() {
             if result.is_err() {

@@ -15,11 +15,8 @@ use osier_sync::{
     AdmitSession, AskId, CommandId, Engine, Input, Inspection, Now, OpenSession, Output,
     ReadBucket, Reply, SessionEvent, SessionKey, has_slept, limit::AWAKE_CHECK_EVERY,
 };
-use tokio::{
-    sync::{Notify, mpsc, oneshot},
-    task::spawn_blocking,
-    time::sleep_until,
-};
+use osier_task::{block_in_place, cooperate, sleep_until, spawn_blocking};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::{
     clock::Clock,
@@ -31,7 +28,7 @@ use crate::{
     limit::{INLINE_PUBLISH_BYTES_MAX, SESSION_COMMANDS_MAX},
     metric::SharedCounters,
     net::{
-        BucketSource, Connections, Decision, SessionCommand, SessionRequest, blocking, is_local,
+        BucketSource, Connections, Decision, SessionCommand, SessionRequest, is_local,
         open_session, read_bucket, retain_dialable,
     },
     timeline::Timelines,
@@ -79,6 +76,7 @@ impl Driver {
     /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
     pub(crate) async fn run(&mut self, queues: &mut DriverQueues) {
         loop {
+            cooperate().await;
             // Even an idle node reads the clock regularly, so that a long gap between two readings
             // can only mean a suspension.
             let check = self.awake_at.at.after(AWAKE_CHECK_EVERY);
@@ -253,7 +251,7 @@ impl Driver {
     /// than signing one small entry.
     fn signing_input(&mut self, input: Input) {
         if self.bulk_publish {
-            blocking(|| self.input(input));
+            block_in_place(|| self.input(input));
             // Queued writes are signed when an earlier commit returns, so the flag stays set until
             // every command has its answer.
             self.bulk_publish = !self.replies.is_empty();

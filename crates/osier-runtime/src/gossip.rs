@@ -31,12 +31,10 @@ use futures_util::{
 use iroh::{Endpoint, EndpointId, Watcher, endpoint::Connection};
 use osier_core::{NodeId, TopicId};
 use osier_sync::Input;
+use osier_task::{Instant, TaskTracker, timeout};
 use parking_lot::Mutex;
-use tokio::{
-    sync::{Notify, mpsc},
-    time::{Instant, timeout},
-};
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio::sync::{Notify, mpsc};
+use tokio_util::sync::CancellationToken;
 
 use self::{
     links::{GossipLink, Links, Sent},
@@ -242,7 +240,7 @@ impl Inner {
 
     fn dropped(&self, state: &mut SwarmsState) {
         self.counters.gossip_dropped.one();
-        if let Some(dropped) = state.dropped.hit(std::time::Instant::now()) {
+        if let Some(dropped) = state.dropped.hit(Instant::now()) {
             tracing::warn!(
                 dropped,
                 "a neighbour is too slow for gossip; it will resync"
@@ -332,7 +330,7 @@ impl Inner {
             reason = wire::write(&connection, frames) => reason,
             () = self.read(&connection, probation) => "closed",
             () = self.unused(&connection) => "unused",
-            () = heartbeat(&connection, probation, || self.connections.len()) => "closed",
+            () = heartbeat(&connection, probation, || self.connections.running()) => "closed",
             () = probation.failed() => "no topic in common",
             () = self.closed.cancelled() => "closing",
         };

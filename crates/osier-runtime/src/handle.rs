@@ -371,7 +371,7 @@ impl Node {
     ) -> Result<T, NodeError> {
         let store = self.store()?;
         let me = self.id();
-        let done = tokio::task::spawn_blocking(move || work(&store, me)).await;
+        let done = osier_task::spawn_blocking(move || work(&store, me)).await;
         done.map_err(|_| NodeError::Stopped)?
     }
 }

@@ -1,6 +1,8 @@
 //! Rate limiting for repetitive log lines.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use osier_task::Instant;
 
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
 

@@ -24,6 +24,8 @@ mod local_network;
 mod own;
 mod reporter;
 mod session;
+#[cfg_attr(target_family = "wasm", path = "net/no_socket.rs")]
+mod socket;
 mod stream;
 mod transport;
 
@@ -37,7 +39,7 @@ pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};
 pub(crate) use heartbeat::{heartbeat, shared_tick};
 pub(crate) use own::OwnAddresses;
-pub(crate) use session::{SessionCommand, blocking};
+pub(crate) use session::SessionCommand;
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 
 /// `SES-1`.

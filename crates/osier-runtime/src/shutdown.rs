@@ -11,11 +11,8 @@ use std::{
 use futures_util::FutureExt;
 use osier_session::CloseCode;
 use osier_sync::Input;
-use tokio::{
-    sync::mpsc::WeakSender,
-    task::{JoinHandle, spawn_blocking},
-    time::{Instant, sleep_until, timeout},
-};
+use osier_task::{Instant, JoinHandle, sleep_until, timeout};
+use tokio::sync::mpsc::WeakSender;
 
 use crate::{
     disk::DiskThread,
@@ -104,13 +101,12 @@ async fn close(
 
 /// Waits for the disk thread and returns its failure, if any.
 async fn join(thread: Option<DiskThread>) -> Option<NodeError> {
-    let thread = thread?;
-    match spawn_blocking(move || thread.join()).await {
-        Ok(Ok(failure)) => failure.map(|cause| NodeError::StoreUnusable {
+    match thread?.join().await {
+        Some(failure) => failure.map(|cause| NodeError::StoreUnusable {
             doing: "writing",
             cause,
         }),
-        _ => Some(NodeError::Failed),
+        None => Some(NodeError::Failed),
     }
 }
 

@@ -79,7 +79,7 @@ pub(crate) async fn start(
     };
     let reason = Arc::clone(&stop_reason);
     let stop = commands_in.downgrade();
-    let acceptor = tokio::spawn(shutdown::stop_after(
+    let acceptor = osier_task::spawn(shutdown::stop_after(
         accepting,
         swarms.clone(),
         reason,
@@ -119,7 +119,7 @@ pub(crate) async fn start(
         closing: std::collections::VecDeque::new(),
     };
     let task = shutdown::run_to_end(driver, queues, acceptor, Arc::clone(&stop_reason));
-    tokio::spawn(task);
+    osier_task::spawn(task);
     let inner = Inner {
         id,
         stop_reason,

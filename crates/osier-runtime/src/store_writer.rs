@@ -11,6 +11,7 @@ use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
 use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
+use osier_task::Job;
 
 use self::{
     eraser::Eraser,
@@ -126,8 +127,7 @@ impl StoreWriter {
             return Ok(());
         };
         // The store writes what is left when it closes, so nobody has to join the thread.
-        let thread = std::thread::Builder::new().name("osier-flush".to_owned());
-        if let Err(error) = thread.spawn(move || writes.write_out()) {
+        if let Err(error) = Job::start("osier-flush", move || writes.write_out()) {
             tracing::debug!(%error, "cannot start a thread to flush the write-ahead log");
         }
         Ok(())

@@ -11,6 +11,7 @@ pub(crate) mod disk_space;
 pub(crate) mod format;
 pub(crate) mod open;
 pub(crate) mod probe;
+pub(crate) mod sole;
 
 use std::{
     fs,

@@ -47,6 +47,7 @@ pub use acl::quarantine::{
     QUARANTINE_PER_AUTHOR_MAX,
 };
 pub use error::{StoreError, StoreFault};
+pub use file::sole::SoleFile;
 pub use offload::step::OffloadStep;
 #[cfg(any(test, feature = "testing"))]
 pub use offload::testing::MemoryBucket;

@@ -204,6 +204,7 @@ impl Store {
     /// On error nothing is written, unless [`Store::failure`] is set: then the whole batch may
     /// appear after reopening.
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
+        self.check_quota("commit entries to")?;
         let run = || {
             let writer = &mut *self.writer()?;
             // The store may be reopened without a projection, which then misses the replay. So the
@@ -374,6 +375,10 @@ impl Store {
 
     pub(crate) fn projections(&self) -> &[Arc<dyn Projection>] {
         &self.inner.options.projections
+    }
+
+    pub(crate) fn options(&self) -> &StoreOptions {
+        &self.inner.options
     }
 
     pub(crate) fn offloader(&self) -> &Offloader {

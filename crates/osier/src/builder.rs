@@ -3,11 +3,19 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use osier_bucket::service::{Advice, BucketSettings, Setup};
+use osier_core::{NodeSecret, Role};
 use osier_runtime::{Discovery, NodeConfig, Problems, new_secret, random_bytes};
 use osier_session::StoreId;
-use osier_store::{Projection, StoreOptions};
+use osier_store::{Projection, SoleFile, Store, StoreOptions};
 
-use crate::{error::Result, feature, home::Home, key::NodeKey, node::Osier, page, port};
+use crate::{
+    error::Result,
+    feature,
+    home::Home,
+    key::NodeKey,
+    node::{JoinDefaults, Osier, Storage},
+    page, port,
+};
 
 /// A replay node's default retention, per topic.
 const REPLAY_ENTRIES: u64 = 100_000;
@@ -44,7 +52,7 @@ pub struct Builder {
     discovery: Discovery,
     offline: bool,
     is_isolated: bool,
-    pub(crate) replay_entries: u64,
+    defaults: JoinDefaults,
 }
 
 impl Default for Builder {
@@ -61,7 +69,10 @@ impl Default for Builder {
             discovery: Discovery::default(),
             offline: false,
             is_isolated: false,
-            replay_entries: REPLAY_ENTRIES,
+            defaults: JoinDefaults {
+                role: Role::Peer,
+                replay_entries: REPLAY_ENTRIES,
+            },
         }
     }
 }
@@ -176,7 +187,15 @@ impl Builder {
     /// How many entries to keep per topic in the replay role.
     #[must_use]
     pub fn replay_entries(mut self, entries: u64) -> Self {
-        self.replay_entries = entries;
+        self.defaults.replay_entries = entries;
+        self
+    }
+
+    /// The role in a topic or space that is joined without one. Default: [`Role::Peer`].
+    #[must_use]
+    #[doc(hidden)]
+    pub fn default_role(mut self, role: Role) -> Self {
+        self.defaults.role = role;
         self
     }
 
@@ -228,17 +247,18 @@ impl Builder {
     /// If the directory is unusable, the store is damaged, in use or without its key, the
     /// address cannot be bound, a setting needs a cargo feature that this build lacks, or an
     /// environment variable for the configured bucket is malformed.
-    pub async fn open(self) -> Result<Osier> {
+    pub async fn open(mut self) -> Result<Osier> {
         self.require_features()?;
         if !self.offline {
             self.buckets.check_environment()?;
         }
         let home = Home::at(&self.data_dir);
         let opened = home.clone();
-        let options = self.store;
+        let options = self.store.clone();
+        let key = self.key.take();
         let (secret, store) = page::blocking(move || {
             opened.create()?;
-            let secret = match self.key {
+            let secret = match key {
                 Some(key) => {
                     opened.check_supplied_key(key.node_id())?;
                     key.0
@@ -257,24 +277,10 @@ impl Builder {
             Ok((secret, store))
         })
         .await?;
-        let buckets = Setup {
-            data_dir: self.data_dir,
-            secret: secret.clone(),
-            settings: self.buckets,
-            advice: self.advice,
-            problems: Problems::default(),
-            is_online: !self.offline,
-        };
-        let mut listen = self.listen;
         if self.keeps_port {
-            listen = port::with_last(listen, &home, &store)?;
+            self.listen = port::with_last(self.listen, &home, &store)?;
         }
-        let config = NodeConfig::new(secret)
-            .listen(listen)
-            .announce(self.announce)
-            .discovery(self.discovery)
-            .isolated(self.is_isolated);
-        let osier = Osier::new(home, config, store, buckets, self.replay_entries);
+        let osier = self.assemble(Storage::Directory, secret, store);
         let buckets = &osier.inner.buckets;
         buckets.attach_to_store().await?;
         if !self.offline {
@@ -289,6 +295,39 @@ impl Builder {
             osier.resume_grant_copies()?;
         }
         Ok(osier)
+    }
+
+    /// Opens a node that has no data directory, as in a browser: `file` holds its key and its store.
+    ///
+    /// # Errors
+    /// If the file is damaged or cannot be written.
+    #[doc(hidden)]
+    pub async fn open_sole(mut self, file: impl SoleFile, name: &str) -> Result<Osier> {
+        let fresh = StoreId::from_bytes(random_bytes()?);
+        let store = self.store.clone().open_sole(file, name, fresh)?;
+        let secret = store.key_or(new_secret()?)?;
+        self.data_dir = PathBuf::new();
+        let osier = self.assemble(Storage::SoleFile, secret, store);
+        osier.inner.node().await?;
+        osier.resume_grant_copies()?;
+        Ok(osier)
+    }
+
+    fn assemble(&self, storage: Storage, secret: NodeSecret, store: Store) -> Osier {
+        let buckets = Setup {
+            data_dir: self.data_dir.clone(),
+            secret: secret.clone(),
+            settings: self.buckets.clone(),
+            advice: self.advice,
+            problems: Problems::default(),
+            is_online: !self.offline,
+        };
+        let config = NodeConfig::new(secret)
+            .listen(self.listen)
+            .announce(self.announce.clone())
+            .discovery(self.discovery.clone())
+            .isolated(self.is_isolated);
+        Osier::new(storage, config, store, buckets, self.defaults)
     }
 
     fn require_features(&self) -> Result<()> {

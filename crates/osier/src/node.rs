@@ -42,12 +42,13 @@ pub struct Osier {
 }
 
 pub(crate) struct Inner {
-    home: Home,
+    pub(crate) home: Home,
+    pub(crate) storage: Storage,
     config: NodeConfig,
     /// Taken at shutdown, which closes the file.
     store: Mutex<Option<Store>>,
     pub(crate) buckets: Arc<Buckets>,
-    replay_entries: u64,
+    pub(crate) defaults: JoinDefaults,
     /// Started on open, or by the first write if opened offline.
     node: OnceCell<Node>,
     topic_changes: watch::Sender<u64>,
@@ -59,9 +60,26 @@ pub(crate) struct Inner {
     topic_locks: [tokio::sync::Mutex<()>; 32],
 }
 
+/// Where a node keeps its key and its store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Storage {
+    Directory,
+    /// One file holds everything, and [`Home`] names nothing. Such a node uses no buckets.
+    SoleFile,
+}
+
+/// What a node keeps of a topic that it joins.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct JoinDefaults {
+    /// The role, if the application names none.
+    pub(crate) role: Role,
+    /// The entries that it keeps in the replay role.
+    pub(crate) replay_entries: u64,
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct JoinOptions {
-    /// If `None`, a known topic keeps its role and a new one gets [`Role::Peer`].
+    /// If `None`, a known topic keeps its role and a new one gets that of [`JoinDefaults`].
     pub(crate) role: Option<Role>,
     /// Makes the topic a space, whose listed topics get this role. If `None`, a known space stays one.
     pub(crate) space_role: Option<Role>,
@@ -98,19 +116,20 @@ impl Osier {
     }
 
     pub(crate) fn new(
-        home: Home,
+        storage: Storage,
         config: NodeConfig,
         store: Store,
         buckets: Setup,
-        replay_entries: u64,
+        defaults: JoinDefaults,
     ) -> Self {
         let problems = buckets.problems.clone();
         let inner = Arc::new_cyclic(|host: &Weak<Inner>| Inner {
-            home,
+            home: Home::at(&buckets.data_dir),
+            storage,
             config,
             store: Mutex::new(Some(store)),
             buckets: Arc::new(Buckets::new(host.clone(), buckets)),
-            replay_entries,
+            defaults,
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
             labels: LabelCache::default(),
@@ -227,7 +246,9 @@ impl Osier {
             let _guard = node.inner.lock_topic(ticket.topic()).await;
             node.reopen(&ticket, options).await
         };
-        tokio::spawn(joining).await.map_err(|_| Error::Stopped)?
+        osier_task::spawn(joining)
+            .await
+            .map_err(|_| Error::Stopped)?
     }
 
     async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
@@ -245,7 +266,7 @@ impl Osier {
         }
         let running = self.inner.running();
         let id = ticket.topic();
-        if known.is_none() && self.home().has_left(id) {
+        if known.is_none() && self.inner.has_left(id)? {
             let store = self.inner.store()?;
             let record = record.clone();
             let save = move || {
@@ -288,12 +309,12 @@ impl Osier {
         let role = match (options.role, known) {
             (Some(role), _) => role,
             (None, Some(known)) => known.role,
-            (None, None) => Role::Peer,
+            (None, None) => self.inner.defaults.role,
         };
         let rule = known
             .and_then(|known| topic_rule(known).ok())
             .unwrap_or_default();
-        let mut record = record::encode(ticket, role, rule, self.inner.replay_entries);
+        let mut record = record::encode(ticket, role, rule, self.inner.defaults.replay_entries);
         // A replay node keeps its size unless the role is asked for again.
         if options.role.is_none()
             && let Some(known) = known
@@ -353,13 +374,13 @@ impl Osier {
             }
             inner.buckets.forget(id)?;
             let store = inner.store()?;
-            let home = inner.home.clone();
+            let node = Arc::clone(&inner);
             let me = inner.id();
             let remove = move || {
                 // A topic that cannot be read must still be removable.
                 let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
                 if !matches!(own, Ok(None)) {
-                    home.remember_left(id)?;
+                    node.remember_left(id)?;
                 }
                 Ok(store.remove_topic(id)?)
             };
@@ -368,7 +389,9 @@ impl Osier {
             inner.topics_changed();
             Ok(())
         };
-        tokio::spawn(leaving).await.map_err(|_| Error::Stopped)?
+        osier_task::spawn(leaving)
+            .await
+            .map_err(|_| Error::Stopped)?
     }
 
     /// Signals each change to [`Osier::topics`].
@@ -550,8 +573,13 @@ impl Inner {
 
     /// Boxed, because the future that starts iroh is large, and its type too deep for callers.
     pub(crate) fn start_once(&self, store: Store) -> BoxFuture<'_, Result<&Node, NodeError>> {
-        let start = || Node::start_with_buckets(self.config.clone(), store, self.buckets.reader());
-        Box::pin(self.node.get_or_try_init(start))
+        let start = async || match self.storage {
+            Storage::Directory => {
+                Node::start_with_buckets(self.config.clone(), store, self.buckets.reader()).await
+            }
+            Storage::SoleFile => Node::start(self.config.clone(), store).await,
+        };
+        Box::pin(osier_task::sendable(self.node.get_or_try_init(start)))
     }
 
     pub(crate) fn running(&self) -> Option<&Node> {

@@ -301,7 +301,7 @@ pub(crate) fn stored(wire: WireEntry) -> Result<Verified<Entry>> {
 pub(crate) async fn blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    tokio::task::spawn_blocking(read)
+    osier_task::spawn_blocking(read)
         .await
         .map_err(|_| Error::Stopped)?
 }

@@ -17,7 +17,7 @@ use osier_core::{Control, Manifest, Role, Ticket, TopicId, Writing};
 use osier_policy::{SpaceManifest, TopicHistory};
 use osier_runtime::{NodeError, is_space};
 use osier_status::CommandError;
-use tokio::task::AbortHandle;
+use osier_task::AbortHandle;
 pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 
 use self::completion::{Observed, PENDING, history_in};
@@ -269,7 +269,9 @@ impl Space {
             let _guard = node.inner.spaces.ownership.lock().await;
             change.await
         };
-        tokio::spawn(changing).await.map_err(|_| Error::Stopped)?
+        osier_task::spawn(changing)
+            .await
+            .map_err(|_| Error::Stopped)?
     }
 
     async fn list(&self, topic: &Topic) -> Result<u64> {
@@ -357,7 +359,7 @@ impl Space {
     /// As [`Space::watch`].
     pub async fn follow(&self) -> Result<()> {
         let watch = self.watch().await?;
-        let follower = tokio::spawn(watch.run()).abort_handle();
+        let follower = osier_task::spawn(watch.run()).abort_handle();
         let mut followers = self.node.inner.spaces.followers.lock();
         followers.retain(|_, follower| !follower.is_finished());
         // Each follower watches every topic, and a topic has only so many watchers.

@@ -99,7 +99,7 @@ impl Topic {
         let mut task = Task::start(self, requested, Arc::clone(&unread)).await?;
         let (publisher, mut updates) = watch::channel(task.update().await?);
         updates.mark_changed();
-        tokio::spawn(task.run(publisher));
+        osier_task::spawn(task.run(publisher));
         Ok(Timeline {
             updates,
             unread,

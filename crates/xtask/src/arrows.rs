@@ -13,6 +13,7 @@ const LAYERS: &[(&str, u8, &str)] = &[
     ("core", 1, ""),
     ("reconcile", 1, ""),
     ("fs", 1, ""),
+    ("task", 1, ""),
     ("policy", 2, "core"),
     ("session", 2, "core reconcile"),
     ("nostr", 2, "core reconcile"),
@@ -20,12 +21,16 @@ const LAYERS: &[(&str, u8, &str)] = &[
     ("store", 3, "core reconcile fs session"),
     ("sync", 4, "core session policy status"),
     ("nostr-db", 4, "core fs nostr store"),
-    ("runtime", 5, "core session status sync store"),
-    ("bucket", 6, "core fs policy session status store runtime"),
+    ("runtime", 5, "core task session status sync store"),
+    (
+        "bucket",
+        6,
+        "core fs task policy session status store runtime",
+    ),
     (
         "osier",
         7,
-        "core fs policy session status sync store runtime bucket",
+        "core fs task policy session status sync store runtime bucket",
     ),
     (
         "sim",
@@ -34,10 +39,12 @@ const LAYERS: &[(&str, u8, &str)] = &[
     ),
     ("api", 8, "osier"),
     ("relay", 8, "nostr nostr-db osier"),
-    ("daemon", 9, "fs osier api relay"),
-    ("cli", 10, "fs osier api relay daemon"),
-    ("bench", 10, "*"),
-    ("tests", 10, "*"),
+    ("http", 9, "task osier api"),
+    ("daemon", 10, "fs osier api relay http"),
+    ("web", 10, "osier http"),
+    ("cli", 11, "fs osier api relay daemon"),
+    ("bench", 11, "*"),
+    ("tests", 11, "*"),
 ];
 
 /// Crates without clocks, randomness or I/O.

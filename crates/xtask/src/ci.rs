@@ -5,7 +5,7 @@ use anyhow::{Context, Result};
 use crate::{
     api, arrows, features, format, platforms,
     process::Cmd,
-    report, spec, tidy,
+    report, spec, tidy, web,
     workspace::{MANIFESTS, Workspace},
 };
 
@@ -35,6 +35,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     api::run(workspace)?;
     features::run()?;
     platforms::run(workspace)?;
+    web::lint(workspace)?;
     println!("\nall checks passed");
     Ok(())
 }

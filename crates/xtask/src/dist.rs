@@ -8,7 +8,7 @@ use cargo_metadata::camino::Utf8Path;
 
 use crate::{
     process::Cmd,
-    system,
+    system, web,
     workspace::{Workspace, git},
 };
 
@@ -16,6 +16,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     // Report a missing tool before the long build.
     packaging_tools()?;
     build(workspace, "--package osier-cli")?;
+    web::build(workspace)?;
     let out = workspace.target.join("dist");
     package(&out)?;
     println!("\nthe release files are in {out}");
@@ -35,6 +36,7 @@ pub(crate) fn test(workspace: &Workspace) -> Result<()> {
     system::namespaces()?;
     packaging_tools()?;
     system::mmdebstrap()?;
+    web::build(workspace)?;
     let out = workspace.target.join("dist-test");
     fs::create_dir_all(&out)?;
     Cmd::new("strip -o")

@@ -9,6 +9,7 @@ mod arrows;
 mod case;
 mod ci;
 mod clients;
+mod cross;
 mod dist;
 mod end_to_end;
 mod features;
@@ -26,6 +27,7 @@ mod test;
 mod tidy;
 mod tool;
 mod vector;
+mod web;
 mod workspace;
 
 use std::process::ExitCode;
@@ -57,6 +59,8 @@ enum Task {
     Ci,
     /// Build the release files into target/dist
     Dist,
+    /// Build the WebAssembly module into sdk/typescript/wasm
+    Web,
     /// Format all code
     Fmt {
         /// Change nothing; fail where something would change
@@ -103,6 +107,7 @@ fn run(task: Task) -> Result<()> {
         Task::Test { suites, strict } => test::run(&workspace, suites, strict),
         Task::Ci => ci::run(&workspace),
         Task::Dist => dist::run(&workspace),
+        Task::Web => web::build(&workspace),
         Task::Fmt { check } => format::run(check),
         Task::Api => api::run(&workspace),
         Task::Arrows => arrows::run(),

@@ -2,16 +2,11 @@
 //!
 //! Nothing is linked, so their C compilers and SDKs are not needed, and the C code is not compiled.
 
-use std::env;
-
 use anyhow::Result;
 
-use crate::{process::Cmd, tool, workspace::Workspace};
+use crate::{cross, workspace::Workspace};
 
-const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];
-
-/// conda-forge has no standard library for macOS in the version of `rust-toolchain.toml`.
-const CONDA_RUST: &str = "1.96.0";
+const TARGETS: [&str; 2] = [cross::WINDOWS, cross::MACOS];
 
 /// The `links` names of the packages that compile C. Cargo skips a build script if the
 /// configuration supplies its output.
@@ -23,7 +18,7 @@ const C_LIBRARIES: [&str; 4] = [
 ];
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
-    let mut clippy = cargo(workspace)?
+    let mut clippy = cross::cargo(workspace, &TARGETS)?
         .args(["clippy", "--locked", "--package", "osier-cli"])
         // BLAKE3 has no `links` name. This is how its build script learns of its feature `pure`.
         .env("CARGO_FEATURE_PURE", "1")
@@ -40,29 +35,4 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
         // A path is eight bytes larger on Windows, which takes some errors over this lint's limit.
         .args(["-A", "clippy::result_large_err"])
         .run()
-}
-
-/// A cargo that has the standard library of each target.
-fn cargo(workspace: &Workspace) -> Result<Cmd> {
-    if !tool::has_micromamba() {
-        Cmd::new("rustup target add").args(TARGETS).run()?;
-        return Ok(Cmd::program("cargo"));
-    }
-    let prefix = workspace.cache.join(format!("tools/rust-{CONDA_RUST}"));
-    let host = Cmd::new("rustc --print host-tuple").output()?;
-    let mut packages = vec![format!("rust=={CONDA_RUST}")];
-    for target in TARGETS.into_iter().chain([host.trim()]) {
-        packages.push(format!("rust-std-{target}=={CONDA_RUST}"));
-    }
-    let is_installed = |target| prefix.join("lib/rustlib").join(target).exists();
-    if !TARGETS.into_iter().all(is_installed) {
-        // Their dependencies are a C toolchain, which the machine has.
-        packages.push("--no-deps".to_owned());
-        tool::conda_install(&packages, &prefix)?;
-    }
-    let bin = prefix.join("bin");
-    let path = format!("{bin}:{}", env::var("PATH")?);
-    Ok(Cmd::program(bin.join("cargo"))
-        .env("PATH", path)
-        .env("CARGO", bin.join("cargo")))
 }

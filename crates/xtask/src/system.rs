@@ -38,6 +38,11 @@ pub(crate) fn faketime() -> Result<String> {
     Ok(library)
 }
 
+pub(crate) fn clang() -> Result<()> {
+    let present = works("clang --version") && works("llvm-ar --version");
+    install_unless(present, "clang llvm")
+}
+
 pub(crate) fn debhelper() -> Result<()> {
     install_unless(works("dh --list"), "debhelper")
 }

@@ -14,6 +14,7 @@ use crate::{
     process::Cmd,
     report, system,
     tool::Tool,
+    web,
     workspace::{self, Workspace, XTASK_MANIFEST},
 };
 
@@ -38,6 +39,8 @@ pub(crate) enum Suite {
     Package,
     /// The dashboard and the example page in a real browser
     Browser,
+    /// The node as WebAssembly, and the chat example, in a real browser
+    Web,
     /// The simulator: fixed seeds, then seeds derived from the commit
     Sim,
     /// Third-party Nostr clients and a relay against a running node
@@ -93,6 +96,7 @@ fn run_suite(workspace: &Workspace, suite: Suite, left_out: &mut LeftOut) -> Res
         Suite::It => end_to_end::run(workspace, left_out),
         Suite::Package => build().and_then(|()| dist::test(workspace)),
         Suite::Browser => build().and_then(|()| browser(workspace)),
+        Suite::Web => build().and_then(|()| web::test(workspace)),
         Suite::Sim => build().and_then(|()| sim(workspace)),
         Suite::Clients => build().and_then(|()| clients::run(workspace)),
         Suite::Interop => build().and_then(|()| interop::run(workspace, left_out)),

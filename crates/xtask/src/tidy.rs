@@ -41,7 +41,7 @@ fn dependencies(workspace: &Workspace) -> Result<()> {
             .command(workspace)?
             .args(["--locked", "--workspace", "--manifest-path", manifest])
             .args(["check", "bans", "licenses", "sources"])
-            // Both workspaces share deny.toml, and neither uses all of it.
+            // The workspaces share deny.toml, and none uses all of it.
             .args(["--allow", "license-not-encountered"])
             .args(["--allow", "license-exception-not-encountered"])
             .run()

@@ -8,9 +8,10 @@ use cargo_metadata::{MetadataCommand, camino::Utf8PathBuf};
 use crate::{process::Cmd, system};
 
 pub(crate) const XTASK_MANIFEST: &str = "crates/xtask/Cargo.toml";
+pub(crate) const BINDGEN_MANIFEST: &str = "crates/osier-web/bindgen/Cargo.toml";
 
-/// xtask is a separate workspace, so checks have to visit both.
-pub(crate) const MANIFESTS: [&str; 2] = ["Cargo.toml", XTASK_MANIFEST];
+/// Each is a separate workspace, so checks have to visit all.
+pub(crate) const MANIFESTS: [&str; 3] = ["Cargo.toml", XTASK_MANIFEST, BINDGEN_MANIFEST];
 
 #[derive(Debug)]
 pub(crate) struct Workspace {

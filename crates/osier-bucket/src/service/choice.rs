@@ -176,9 +176,14 @@ impl Choices {
 
 fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     match fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(cause) if is_absent(&cause) => Ok(None),
         read => read.map_err(|cause| ServiceError::file("read", path, cause)),
     }
+}
+
+/// A browser has no files, and so has made no choice.
+fn is_absent(cause: &io::Error) -> bool {
+    cause.kind() == io::ErrorKind::NotFound || cfg!(target_family = "wasm")
 }
 
 fn write(path: &Path, value: &impl Serialize) -> Result<()> {
@@ -197,7 +202,7 @@ fn write(path: &Path, value: &impl Serialize) -> Result<()> {
 
 fn remove(path: &Path) -> Result<()> {
     match fs::remove_file(path) {
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(cause) if is_absent(&cause) => Ok(()),
         removed => removed.map_err(|cause| ServiceError::file("remove", path, cause)),
     }
 }

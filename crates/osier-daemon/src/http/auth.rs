@@ -8,9 +8,10 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use osier_http::ApiError;
 use subtle::ConstantTimeEq;
 
-use crate::http::{error::ApiError, limit, server::ApiServerError};
+use crate::http::{limit, server::ApiServerError};
 
 #[derive(Clone)]
 pub(crate) struct Guard {

@@ -36,10 +36,11 @@ impl InProcess {
             streams_max: 0,
             ..Settings::new(([127, 0, 0, 1], 0).into(), String::new())
         };
-        let router = Router::from(api::guarded())
+        let shared = Shared::new(osier, &settings);
+        let router = Router::from(api::guarded(&shared))
             .fallback(api::not_found)
             .layer(DefaultBodyLimit::max(request_bytes_max));
-        Self(router.with_state(Shared::new(osier, &settings)))
+        Self(router.with_state(shared))
     }
 
     pub(crate) async fn call(&self, request: Request<Vec<u8>>) -> Response<Bytes> {

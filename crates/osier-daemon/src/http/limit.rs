@@ -1,36 +1,12 @@
-//! The local API's limits.
+//! The limits of the local API's server. `osier_http` has those of single routes.
 
-/// Default request size: sixteen entries of the largest size. Beyond it: status 413.
-pub(crate) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
+pub(crate) use osier_http::REQUEST_BYTES_MAX;
 
 /// Request size without a token, which need only fit a login code. Beyond it: status 413.
 pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4096;
 
 /// Default number of open streams, each of which buffers a page. Beyond it: status 503.
 pub(crate) const STREAMS_MAX: usize = 64;
-
-/// A larger `limit` is clamped to this.
-pub(crate) const PAGE_ENTRIES_MAX: usize = 1000;
-
-pub(crate) const PAGE_ENTRIES_DEFAULT: usize = 100;
-
-/// Messages in a timeline or a page: about a screen.
-pub(crate) const MESSAGES_DEFAULT: u32 = 50;
-
-/// How often a timeline of a topic that is not synced looks whether the topic's status has changed.
-pub(crate) const TIMELINE_STATUS_EVERY_MS: u64 = 1000;
-
-/// Lines per write, so that a batch fits one commit of the engine.
-pub(crate) const BATCH_LINES_MAX: usize = 4096;
-
-/// Bytes per write of lines. A longer line is written alone.
-pub(crate) const BATCH_BYTES_MAX: usize = 1024 * 1024;
-
-/// A pause this long flushes the batch: longer than gaps in an upload, too short to notice.
-pub(crate) const BATCH_DELAY_MS: u64 = 50;
-
-/// Idle time before a stream sends a comment, so that both ends notice a dead connection.
-pub(crate) const KEEP_ALIVE_S: u64 = 15;
 
 /// Requests are abandoned after this, so that a stalled client cannot block a shutdown.
 pub(crate) const SHUTDOWN_GRACE_S: u64 = 3;

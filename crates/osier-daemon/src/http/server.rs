@@ -11,13 +11,9 @@ use axum::{
 };
 use osier::Osier;
 use osier_api::RelayNumbers;
+use osier_http::NostrRemovals;
 use serde_json::Value;
-use tokio::{
-    net::TcpListener,
-    sync::{RwLock, Semaphore},
-    task::JoinSet,
-    time::timeout,
-};
+use tokio::{net::TcpListener, task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 use tower_http::cors::CorsLayer;
 
@@ -115,46 +111,36 @@ pub enum ApiServerError {
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) osier: Osier,
-    /// A permit for each event stream.
-    pub(crate) streams: Arc<Semaphore>,
-    pub(crate) streams_max: usize,
-    pub(crate) pagers: api::Pagers,
+    /// What the routes of `osier_http` work with.
+    pub(crate) common: osier_http::Shared,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) relay: Option<RelayFigures>,
     pub(crate) login_links: LoginLinks,
     pub(crate) description: Arc<Value>,
-    /// Shared by ordinary writes, and exclusive for those that check `own_seq`.
-    pub(crate) writes: Arc<RwLock<()>>,
     pub(crate) nostr: Option<Arc<NostrService>>,
     pub(crate) running: Option<Arc<Running>>,
-    /// Cancelled when the server ends, so that streams end too.
-    pub(crate) shutdown: CancellationToken,
 }
 
 impl Shared {
     pub(crate) fn new(osier: Osier, settings: &Settings) -> Self {
+        let nostr = settings.nostr.clone();
+        let removals = nostr.map(|nostr| nostr as Arc<dyn NostrRemovals>);
         Self {
+            common: osier_http::Shared::new(osier.clone(), settings.streams_max, removals),
             osier,
-            streams: Arc::new(Semaphore::new(settings.streams_max)),
-            streams_max: settings.streams_max,
-            pagers: Arc::default(),
             metrics: Arc::default(),
             relay: settings.relay.clone(),
             login_links: LoginLinks::new(settings.listen, &settings.token),
             description: Arc::default(),
-            writes: Arc::default(),
             nostr: settings.nostr.clone(),
             running: settings.running.clone(),
-            shutdown: CancellationToken::new(),
         }
     }
+}
 
-    pub(crate) async fn topics(&self) -> osier::Result<Vec<osier_api::Topic>> {
-        let mut topics = Vec::new();
-        for topic in self.osier.topics()? {
-            topics.push(osier_api::Topic::read(&topic, self.osier.id()).await?);
-        }
-        Ok(topics)
+impl AsRef<Osier> for Shared {
+    fn as_ref(&self) -> &Osier {
+        &self.osier
     }
 }
 
@@ -184,7 +170,7 @@ impl ApiServer {
         settings.listen = address;
         let guard = Guard::new(&settings.token, address.port(), origins);
         let shared = Shared::new(osier, &settings);
-        let shutdown = shared.shutdown.clone();
+        let shutdown = shared.common.shutdown.clone();
         let login_links = shared.login_links.clone();
         let app = router(shared, guard, &settings);
         let stop = shutdown.clone().cancelled_owned();
@@ -230,7 +216,7 @@ impl ApiServer {
 }
 
 fn router(mut shared: Shared, guard: Guard, settings: &Settings) -> Router {
-    let (guarded, mut description) = api::guarded().split_for_parts();
+    let (guarded, mut description) = api::guarded(&shared).split_for_parts();
     let (open, without_token) = api::open().split_for_parts();
     description.merge(without_token);
     shared.description = Arc::new(openapi::describe(description));

@@ -1,8 +1,10 @@
 //! The parts of the relay that work without its listener.
 
 use osier::{Osier, Topic};
+use osier_http::{HiddenItems, NostrRemovals};
 use osier_relay::{Attached, Exporter, Importer, Mirror, Moderator, Target};
 use parking_lot::RwLock;
+use tokio::task::block_in_place;
 
 use super::target::{default_topic, routed};
 use crate::{
@@ -53,5 +55,17 @@ impl NostrService {
     /// The relay's routes, with another topic for the events that match none.
     pub(crate) fn routed_target(&self, default: Topic) -> Result<Target> {
         routed(&self.osier, &self.relay.read(), Some(default))
+    }
+}
+
+impl NostrRemovals for NostrService {
+    fn deleted(&self, entry: &osier::Entry) -> osier::Result<HiddenItems> {
+        let found = block_in_place(|| self.exporter.deleted_items(entry));
+        found.map_err(|error| osier::Error::Read(error.to_string()))
+    }
+
+    fn unserved(&self, entry: &osier::Entry) -> osier::Result<HiddenItems> {
+        let found = block_in_place(|| self.exporter.hidden_items(entry));
+        found.map_err(|error| osier::Error::Read(error.to_string()))
     }
 }

@@ -7,7 +7,7 @@ use std::{
 
 use iroh::EndpointId;
 use osier_core::TopicId;
-use tokio::time::Instant;
+use osier_task::Instant;
 
 use super::rejoin::RejoinQueue;
 use crate::limit::{REJOIN_WAIT_MAX, REJOIN_WAIT_MIN, SWARM_DIALS_MAX, SWARM_PEERS_MAX};

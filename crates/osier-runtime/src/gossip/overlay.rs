@@ -14,9 +14,9 @@ use iroh_gossip::proto::{
 };
 use osier_core::TopicId;
 use osier_sync::Input;
+use osier_task::Instant;
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
-use tokio::time::Instant;
 
 use super::{
     membership::{Change, Membership},

@@ -8,7 +8,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use iroh::EndpointId;
-use tokio::time::Instant;
+use osier_task::Instant;
 
 use crate::limit::{REJOIN_WAIT_MIN, REJOINS_MAX};
 

@@ -8,7 +8,8 @@ use iroh::{
 };
 use iroh_gossip::proto::{self, Message, state::MessageKind};
 use lru::LruCache;
-use tokio::{sync::mpsc, time::timeout};
+use osier_task::timeout;
+use tokio::sync::mpsc;
 
 use super::links::Queued;
 use crate::limit::{

@@ -12,11 +12,9 @@ use iroh::endpoint::{Incoming, IncomingAddr};
 use osier_core::NodeId;
 use osier_session::{Hello, Refuse};
 use osier_sync::{AdmitSession, AskId};
+use osier_task::timeout;
 use parking_lot::Mutex;
-use tokio::{
-    sync::{mpsc, oneshot},
-    time::timeout,
-};
+use tokio::sync::{mpsc, oneshot};
 
 use super::{Connections, Protocol, node_id, session::SessionCommand};
 use crate::{

@@ -17,14 +17,12 @@ use std::{
     sync::Arc,
 };
 
-use futures_util::{
-    StreamExt,
-    stream::{self, BoxStream},
-};
+use futures_util::stream;
 use iroh::{
     EndpointAddr, EndpointId, RelayUrl, TransportAddr,
     address_lookup::{AddressLookup, EndpointData, EndpointInfo, Error, Item},
 };
+use n0_future::boxed::BoxStream;
 use osier_core::NodeId;
 use osier_session::PeerAddress;
 use parking_lot::Mutex;
@@ -139,13 +137,14 @@ impl AddressBook {
 }
 
 impl AddressLookup for AddressBook {
-    fn resolve(&self, peer: EndpointId) -> Option<BoxStream<'static, Result<Item, Error>>> {
+    fn resolve(&self, peer: EndpointId) -> Option<BoxStream<Result<Item, Error>>> {
         let addresses = self.addresses(node_id(peer));
         if addresses.is_empty() {
             return None;
         }
         let info = EndpointInfo::from_parts(peer, EndpointData::new(addresses));
-        Some(stream::iter([Ok(Item::new(info, PROVENANCE, None))]).boxed())
+        let item = Item::new(info, PROVENANCE, None);
+        Some(Box::pin(stream::iter([Ok(item)])))
     }
 }
 
@@ -244,6 +243,7 @@ fn parse(text: &str) -> Result<TransportAddr, AddressInvalid> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::StreamExt;
     use osier_core::testing::secret;
 
     use super::*;

@@ -10,15 +10,12 @@ use futures_util::{
 use osier_core::{Checkpoint, NodeId, Role, Signed, Ticket, TopicId, WireEntry};
 use osier_session::{BucketFault, BucketMarker, Part, ReadGoal};
 use osier_sync::{ReadBucket, SessionCommand, SessionEvent};
-use tokio::{
-    sync::{Semaphore, mpsc},
-    time::timeout,
-};
+use osier_task::{block_in_place, timeout};
+use tokio::sync::{Semaphore, mpsc};
 
 use super::{
     NetContext,
     backlog::wait_for_offloading,
-    blocking,
     reporter::{SessionReporter, Side},
 };
 use crate::limit::DOWNLOAD_QUEUED_EVERY;
@@ -97,7 +94,7 @@ async fn run(
             parts,
             read,
         }) => {
-            let missing = blocking(|| reader.open(marker, checkpoint, &parts));
+            let missing = block_in_place(|| reader.open(marker, checkpoint, &parts));
             if !missing.is_empty() {
                 entries = in_turn(&net.downloads, || read(missing));
             }
@@ -116,12 +113,12 @@ async fn run(
             command = commands.recv() => match command {
                 Some(SessionCommand::Durable { batch, ok, withheld }) => {
                     wait_for_offloading(net, request.ticket.topic()).await;
-                    blocking(|| reader.durable(batch, ok, withheld));
+                    block_in_place(|| reader.durable(batch, ok, withheld));
                 }
                 _ => return,
             },
             batch = entries.next(), if reader.wants_input() => {
-                blocking(|| reader.handle(batch, net.clock.at()));
+                block_in_place(|| reader.handle(batch, net.clock.at()));
             }
         }
     }

@@ -10,8 +10,9 @@ use iroh::{
 use osier_core::NodeId;
 use osier_session::CloseCode;
 use osier_sync::Input;
+use osier_task::sleep;
 use parking_lot::Mutex;
-use tokio::{sync::watch, time::sleep};
+use tokio::sync::watch;
 
 use super::{
     AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::accept_session, endpoint_id,

@@ -8,8 +8,9 @@ use std::sync::{
 use osier_core::NodeSecret;
 use osier_session::{Source, TokenSeal};
 use osier_sync::AskId;
+use osier_task::TaskTracker;
 use tokio::sync::{Semaphore, mpsc};
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::sync::CancellationToken;
 
 use crate::{
     clock::Clock,

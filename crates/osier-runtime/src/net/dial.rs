@@ -5,15 +5,13 @@ use std::sync::Arc;
 use iroh::endpoint::{Connection, RecvStream, SendStream};
 use osier_session::{CloseCode, Hello, Message};
 use osier_sync::{AdmitSession, OpenSession, SessionDriver};
-use tokio::{
-    sync::{mpsc, oneshot},
-    time::timeout,
-};
+use osier_task::{block_in_place, timeout};
+use tokio::sync::{mpsc, oneshot};
 
 use super::{
     Connections, Decision, Probation, SessionRequest, binding, node_id,
     reporter::{SessionReporter, Side},
-    session::{Runner, SessionCommand, blocking},
+    session::{Runner, SessionCommand},
     stream::Wire,
 };
 use crate::{
@@ -54,7 +52,7 @@ async fn run_client(
     let source = Arc::clone(&net.source);
     let now = net.clock.at();
     let topic = open.topic;
-    match blocking(|| open.start(net.me.node_id(), binding, source, now)) {
+    match block_in_place(|| open.start(net.me.node_id(), binding, source, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
             Runner::new(machine, wire, commands, reporter)
@@ -168,7 +166,7 @@ async fn serve(
     let source = Arc::clone(&net.source);
     let config = grant.into_config(net.me.clone(), net.seal.clone(), client, binding, source);
     let now = net.clock.at();
-    match blocking(|| SessionDriver::accept(config, hello, now)) {
+    match block_in_place(|| SessionDriver::accept(config, hello, now)) {
         Ok(machine) => {
             net.counters.sessions_granted.one();
             Runner::new(machine, wire, commands, reporter.clone())

@@ -6,7 +6,7 @@
 use std::{sync::LazyLock, time::Duration};
 
 use iroh::endpoint::Connection;
-use tokio::time::{Instant, sleep_until};
+use osier_task::{Instant, sleep_until};
 
 use super::Probation;
 use crate::limit::{CONNECTION_WINDOW_BYTES, HEARTBEAT_EVERY, HEARTBEAT_PEERS_MIN};

@@ -3,9 +3,9 @@
 use std::net::{SocketAddr, UdpSocket};
 
 use iroh::{Endpoint, RelayUrl};
-use tokio::time::{sleep, timeout};
+use osier_task::{sleep, timeout};
 
-use super::addresses;
+use super::{addresses, socket};
 use crate::{
     config::NodeConfig,
     limit::{PORT_POLL_EVERY, SHUTDOWN_TIMEOUT},
@@ -54,13 +54,13 @@ impl OwnAddresses {
 
     /// The bound socket of the configured IP family. Its IP may be unspecified.
     pub(crate) fn socket(&self) -> Option<SocketAddr> {
-        let mut sockets = self.endpoint.bound_sockets().into_iter();
+        let mut sockets = socket::bound(&self.endpoint).into_iter();
         sockets.find(|socket| socket.is_ipv4() == self.listen.is_ipv4())
     }
 
     /// Drops what must be the last clone of the endpoint, and waits until its ports are free.
     pub(crate) async fn release(self) {
-        let sockets = self.endpoint.bound_sockets();
+        let sockets = socket::bound(&self.endpoint);
         drop(self);
         // iroh closes its sockets on another thread, and does not report when that is done.
         let are_free = async {

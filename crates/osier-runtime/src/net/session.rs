@@ -6,11 +6,8 @@ use osier_core::TopicId;
 use osier_session::{CloseCode, FailureReason, Moved};
 pub(crate) use osier_sync::SessionCommand;
 use osier_sync::{Capacity, SessionAction, SessionDriver, SessionEvent, SessionInput};
-use tokio::{
-    runtime::{Handle, RuntimeFlavor},
-    sync::mpsc,
-    time::sleep_until,
-};
+use osier_task::{block_in_place, cooperate, sleep_until};
+use tokio::sync::mpsc;
 
 use super::{
     backlog::wait_for_offloading,
@@ -66,8 +63,9 @@ impl Runner {
     pub(crate) async fn run(mut self) {
         let mut commands_open = true;
         loop {
+            cooperate().await;
             if self.has_work() {
-                blocking(|| self.turn());
+                block_in_place(|| self.turn());
             }
             self.drain();
             if self.session.machine().is_over() && self.events.is_empty() {
@@ -88,15 +86,15 @@ impl Runner {
                     if let (Some(SessionCommand::Durable { .. }), Some(topic)) = (&command, self.download) {
                         wait_for_offloading(&self.net, topic).await;
                     }
-                    blocking(|| self.apply(command));
+                    block_in_place(|| self.apply(command));
                 }
-                () = sleep_until(wake.unwrap_or_else(tokio::time::Instant::now)),
+                () = sleep_until(wake.unwrap_or_else(osier_task::Instant::now)),
                     if wake.is_some() => {
-                    blocking(|| self.handle(SessionInput::Tick));
+                    block_in_place(|| self.handle(SessionInput::Tick));
                 }
                 exchanged = self.wire.exchange(reads, writes) => self.exchanged(exchanged),
                 () = ready(()), if self.session.machine().has_work() => {
-                    blocking(|| self.handle(SessionInput::Work));
+                    block_in_place(|| self.handle(SessionInput::Work));
                 }
             }
             if self.net.to_driver.is_closed() {
@@ -197,13 +195,5 @@ impl Runner {
                 self.events.push_back(event);
             }
         }
-    }
-}
-
-/// Runs disk reads or signature checks without stalling other tasks.
-pub(crate) fn blocking<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
-        _ => work(),
     }
 }

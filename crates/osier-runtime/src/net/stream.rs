@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use bytes::{Buf, Bytes};
 use iroh::endpoint::{RecvStream, SendStream};
 use osier_session::{CloseCode, FrameDecoder, FrameError, Message, encode_frame};
-use tokio::time::timeout;
+use osier_task::timeout;
 
 use crate::{
     limit::{FLUSH_TIMEOUT, READ_PACKETS},

@@ -20,7 +20,7 @@ use iroh::{
 };
 use osier_core::TopicId;
 use osier_sync::Input;
-use tokio::time::{sleep, timeout};
+use osier_task::{sleep, timeout};
 
 use super::SYNC_ALPN;
 use crate::limit::{

@@ -1,12 +1,10 @@
 //! Finishes retractions and clears their text from free pages (`RET-6`). Both can take seconds, so
 //! they run on a thread of their own, one job at a time.
 
-use std::{
-    thread::JoinHandle,
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use osier_store::{ScrubSchedule, Store};
+use osier_task::{Instant, Job};
 
 /// The pause before a bucket that could not be read is asked again.
 const RETRY_AFTER: Duration = Duration::from_mins(1);
@@ -18,7 +16,7 @@ pub(super) struct Eraser {
     started: Instant,
     scrubs: ScrubSchedule,
     retry_at: Option<Duration>,
-    job: Option<JoinHandle<Outcome>>,
+    job: Option<Job<Outcome>>,
 }
 
 #[derive(Debug)]
@@ -51,7 +49,7 @@ impl Eraser {
             return;
         }
         let now = self.started.elapsed();
-        if let Some(Ok(outcome)) = self.job.take().map(JoinHandle::join) {
+        if let Some(outcome) = self.job.take().and_then(Job::join) {
             self.record(&outcome, now);
         }
         let has_retractions = self.store.take_retraction_flag();
@@ -61,8 +59,7 @@ impl Eraser {
             return;
         }
         let store = self.store.clone();
-        let thread = std::thread::Builder::new().name("osier-erase".to_owned());
-        match thread.spawn(move || erase(&store, scrubs)) {
+        match Job::start("osier-erase", move || erase(&store, scrubs)) {
             Ok(job) => self.job = Some(job),
             Err(error) => {
                 tracing::warn!(%error, "cannot start a thread to erase retracted text");

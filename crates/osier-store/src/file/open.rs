@@ -14,7 +14,8 @@ use redb::{
 use crate::{
     error::{Cause, Result, StoreError, catch_corruption},
     file::{
-        disk_space::FREE_BYTES_MIN, format, probe::Probe, publish, remove_if_exists, with_suffix,
+        disk_space::FREE_BYTES_MIN, format, probe::Probe, publish, remove_if_exists,
+        sole::RoomCheck, with_suffix,
     },
     index::projection::Projection,
     maintenance::scrub::TrackedFile,
@@ -33,6 +34,7 @@ pub const CACHE_BYTES_DEFAULT: usize = 64 * 1024 * 1024;
 pub struct StoreOptions {
     cache_bytes: usize,
     pub(crate) leaves_free: u64,
+    pub(crate) room_check: Option<RoomCheck>,
     pub(crate) projections: Vec<Arc<dyn Projection>>,
 }
 
@@ -41,6 +43,7 @@ impl Default for StoreOptions {
         Self {
             cache_bytes: CACHE_BYTES_DEFAULT,
             leaves_free: FREE_BYTES_MIN,
+            room_check: None,
             projections: Vec::new(),
         }
     }
@@ -131,7 +134,7 @@ impl StoreOptions {
         run().map_err(|cause: Cause| StoreError::new("open", &path, cause))
     }
 
-    fn builder(&self) -> Builder {
+    pub(super) fn builder(&self) -> Builder {
         let mut builder = Builder::new();
         builder.set_cache_size(self.cache_bytes);
         builder
@@ -151,7 +154,7 @@ impl StoreOptions {
     }
 
     /// Checks the format and recovers, without reading the history (`STO-207`).
-    fn finish(
+    pub(super) fn finish(
         self,
         (db, write_behind): (Database, Arc<WriteBehind>),
         wal: Location,

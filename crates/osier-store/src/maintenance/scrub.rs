@@ -157,8 +157,8 @@ fn rewrite_around<const N: usize>(
 /// The store's file. During a scrub it records the pages that redb writes.
 #[derive(Debug, Clone)]
 pub(crate) struct TrackedFile {
-    /// The same file, for punching holes.
-    handle: Arc<File>,
+    /// The same file, for punching holes, if it is in a file system.
+    handle: Option<Arc<File>>,
     file: WriteBehindFile,
     written: Arc<Mutex<Option<BTreeSet<u64>>>>,
 }
@@ -167,10 +167,18 @@ impl TrackedFile {
     pub(crate) fn open(path: &Path) -> Result<Self> {
         let file = open_existing(path)?;
         Ok(Self {
-            handle: Arc::new(file.try_clone()?),
+            handle: Some(Arc::new(file.try_clone()?)),
             file: WriteBehindFile(WriteBehind::new(FileBackend::new(file)?)),
             written: Arc::default(),
         })
+    }
+
+    pub(crate) fn over(backend: impl StorageBackend) -> Self {
+        Self {
+            handle: None,
+            file: WriteBehindFile(WriteBehind::new(backend)),
+            written: Arc::default(),
+        }
     }
 
     pub(crate) fn write_behind(&self) -> Arc<WriteBehind> {
@@ -189,7 +197,8 @@ impl TrackedFile {
             {
                 self.read(offset, &mut page)?;
                 // Much free space was never written, and takes no room on the disk.
-                if page != ZEROS && !punch_hole(&self.handle, offset) {
+                let punch = |file: &File| punch_hole(file, offset);
+                if page != ZEROS && !self.handle.as_deref().is_some_and(punch) {
                     self.file.write(offset, ZEROS)?;
                 }
             }

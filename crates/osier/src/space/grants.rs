@@ -13,7 +13,7 @@ use osier_core::{Control, EntryHash, Manifest, NodeId, Role, SpaceTopic, TopicId
 use osier_policy::{Access, Rank, SpaceGrants};
 use osier_runtime::NodeError;
 use osier_status::CommandError;
-use tokio::time::sleep;
+use osier_task::sleep;
 
 use super::Space;
 use crate::{
@@ -238,7 +238,7 @@ impl Space {
         let health = self.node.inner.problems.health("space", Some(id), "grants");
         // Weak, so that the task does not keep the node running.
         let node = Arc::downgrade(&self.node.inner);
-        tokio::spawn(async move {
+        osier_task::spawn(async move {
             loop {
                 match repair(&node, id).await {
                     Ok(()) | Err(Error::Stopped | Error::NoSpace(_)) => return health.succeed(),

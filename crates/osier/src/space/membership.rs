@@ -19,7 +19,8 @@ impl Osier {
     pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
         let _guard = self.inner.spaces.membership.lock().await;
         let known = self.inner.store()?.topic(ticket.topic())?;
-        let role = known.as_ref().and_then(space_role).unwrap_or(Role::Peer);
+        let role = known.as_ref().and_then(space_role);
+        let role = role.unwrap_or(self.inner.defaults.role);
         let options = JoinOptions {
             space_role: Some(role),
             ..JoinOptions::default()

@@ -13,7 +13,8 @@ use osier_policy::{
     WithdrawReason, space_change, space_verdict,
 };
 use osier_status::SyncEvent;
-use tokio::{sync::mpsc, task::JoinSet, time::sleep};
+use osier_task::{JoinSet, sleep};
+use tokio::sync::mpsc;
 
 use super::{
     Space, SpaceCompletion, SpaceMessage, SpaceUpdate,

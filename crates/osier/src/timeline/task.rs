@@ -11,8 +11,9 @@ use osier_runtime::{EventStream, TimelineFeed, wall_clock};
 use osier_session::{Anchor, Lsn, Mark, is_message, stored_entry};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
 use osier_sync::Wanted;
+use osier_task::sleep;
 use parking_lot::Mutex;
-use tokio::{sync::watch, time::sleep};
+use tokio::sync::watch;
 
 use super::{
     Unread,

@@ -3,9 +3,7 @@
 use axum::Json;
 use osier::{BucketUrl, Destination};
 use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, NamedBucket};
-
-use super::{Body, NodeParam, TopicParam};
-use crate::http::error::{ApiError, ApiResult, invalid};
+use osier_http::{ApiError, ApiResult, Body, NodeParam, TopicParam, invalid};
 
 /// Uploads a topic's history to a bucket, and keeps it up to date from then on.
 #[utoipa::path(post, path = "/v1/topics/{t}/archive", tag = "topics",

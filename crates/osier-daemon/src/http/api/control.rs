@@ -9,16 +9,10 @@ use osier_api::{
     GroupDecider, RelayInvite, RelayMembers, RelayMembership, Reloaded, RemovedGroup,
     RevokedInvite, hex,
 };
+use osier_http::{ApiError, ApiResult};
 use osier_relay::{Handle, PublicKey, Reason};
 
-use crate::{
-    Running,
-    config::NOT_A_KEY,
-    http::{
-        error::{ApiError, ApiResult},
-        server::Shared,
-    },
-};
+use crate::{Running, config::NOT_A_KEY, http::server::Shared};
 
 /// Reads the node's settings again. If any is invalid, none changes.
 #[utoipa::path(post, path = "/v1/reload", tag = "node",
@@ -65,7 +59,7 @@ pub(crate) async fn remove(
 #[utoipa::path(post, path = "/v1/relay/invites", tag = "node",
     responses((status = 200, body = RelayInvite)))]
 pub(crate) async fn invite(State(shared): State<Shared>) -> ApiResult<Json<RelayInvite>> {
-    let code = relay_with_members(&shared)?.invite()?;
+    let code = relay_with_members(&shared)?.invite().map_err(refused)?;
     Ok(Json(RelayInvite { code }))
 }
 
@@ -77,7 +71,10 @@ pub(crate) async fn revoke_invite(
     State(shared): State<Shared>,
     Path(code): Path<String>,
 ) -> ApiResult<Json<RevokedInvite>> {
-    let changed = relay_with_members(&shared)?.revoke_invite(&code).await?;
+    let changed = relay_with_members(&shared)?
+        .revoke_invite(&code)
+        .await
+        .map_err(refused)?;
     Ok(Json(RevokedInvite { changed }))
 }
 
@@ -85,7 +82,7 @@ pub(crate) async fn revoke_invite(
 #[utoipa::path(get, path = "/v1/relay/decider", tag = "node",
     responses((status = 200, body = GroupDecider)))]
 pub(crate) async fn decider(State(shared): State<Shared>) -> ApiResult<Json<GroupDecider>> {
-    let node = relay(&shared)?.decider()?;
+    let node = relay(&shared)?.decider().map_err(refused)?;
     Ok(Json(GroupDecider {
         is_this_node: node == Some(shared.osier.id()),
         node: node.map(hex),
@@ -96,7 +93,7 @@ pub(crate) async fn decider(State(shared): State<Shared>) -> ApiResult<Json<Grou
 #[utoipa::path(put, path = "/v1/relay/decider", tag = "node",
     responses((status = 200, body = GroupDecider)))]
 pub(crate) async fn take_over(State(shared): State<Shared>) -> ApiResult<Json<GroupDecider>> {
-    relay(&shared)?.take_over().await?;
+    relay(&shared)?.take_over().await.map_err(refused)?;
     decider(State(shared)).await
 }
 
@@ -108,7 +105,7 @@ pub(crate) async fn remove_group(
     State(shared): State<Shared>,
     Path(id): Path<String>,
 ) -> ApiResult<Json<RemovedGroup>> {
-    let changed = relay(&shared)?.remove_group(&id).await?;
+    let changed = relay(&shared)?.remove_group(&id).await.map_err(refused)?;
     Ok(Json(RemovedGroup { group: id, changed }))
 }
 
@@ -116,7 +113,10 @@ async fn set_member(shared: &Shared, key: &str, member: bool) -> ApiResult<Json<
     let Some(key) = PublicKey::parse(key) else {
         return Err(ApiError::bad(format!("not a public key: {NOT_A_KEY}"), ""));
     };
-    let changed = relay_with_members(shared)?.set_member(key, member).await?;
+    let changed = relay_with_members(shared)?
+        .set_member(key, member)
+        .await
+        .map_err(refused)?;
     Ok(Json(RelayMembership {
         key: hex(key),
         member,
@@ -125,12 +125,11 @@ async fn set_member(shared: &Shared, key: &str, member: bool) -> ApiResult<Json<
 }
 
 /// The relay's refusal, without the prefix that is meant for Nostr clients.
-impl From<Reason> for ApiError {
-    fn from(reason: Reason) -> Self {
-        match reason.text().split_once(": ") {
-            Some((_, sentence)) => Self::bad(sentence, ""),
-            None => Self::bad(reason.text(), ""),
-        }
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn refused(reason: Reason) -> ApiError {
+    match reason.text().split_once(": ") {
+        Some((_, sentence)) => ApiError::bad(sentence, ""),
+        None => ApiError::bad(reason.text(), ""),
     }
 }
 

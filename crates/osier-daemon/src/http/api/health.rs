@@ -8,11 +8,10 @@ use axum::{
     http::{StatusCode, header},
     response::IntoResponse,
 };
-use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
+use osier_api::{Backup, BackupMade, CheckReport, Relay};
+use osier_http::{ApiError, ApiResult, Body};
 
-use super::Body;
 use crate::http::{
-    error::{ApiError, ApiResult},
     metric::{self, Scrape},
     server::{RelayFigures, Shared},
 };
@@ -29,7 +28,7 @@ pub(crate) async fn alive() -> &'static str {
 #[utoipa::path(get, path = "/readyz", tag = "health", security(()),
     responses((status = 200, body = String, content_type = "text/plain")))]
 pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static str> {
-    shared.topics().await?;
+    shared.common.topics().await?;
     // This route needs no token, so it names no topic, path or URL.
     let serious = shared
         .osier
@@ -43,24 +42,6 @@ pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static st
     let error = format!("this keeps failing: {}", Vec::from_iter(parts).join(", "));
     let hint = "`osier status` says why";
     Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, error, hint))
-}
-
-/// The node behind this API.
-#[utoipa::path(get, path = "/v1/node", tag = "node", responses((status = 200, body = Node)))]
-pub(crate) async fn node(State(shared): State<Shared>) -> Json<Node> {
-    Json(Node {
-        node: hex(shared.osier.id()),
-        addresses: shared.osier.addresses(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        pid: std::process::id(),
-        data_dir: shared.osier.home().dir().display().to_string(),
-        problems: shared
-            .osier
-            .problems()
-            .into_iter()
-            .map(Into::into)
-            .collect(),
-    })
 }
 
 /// Verifies the whole store: every signature, every derived table.
@@ -104,11 +85,9 @@ pub(crate) async fn relay(State(shared): State<Shared>) -> Json<Relay> {
     responses((status = 200, body = String, content_type = "application/openmetrics-text")))]
 pub(crate) async fn metrics(State(shared): State<Shared>) -> ApiResult<impl IntoResponse> {
     let scrape = Scrape {
-        topics: &shared.topics().await?,
+        topics: &shared.common.topics().await?,
         problems: &shared.osier.problems(),
-        streams: shared
-            .streams_max
-            .saturating_sub(shared.streams.available_permits()),
+        streams: shared.common.open_streams(),
         node: shared.osier.metrics(),
         relay: shared.relay.as_ref().map(RelayFigures::read),
     };

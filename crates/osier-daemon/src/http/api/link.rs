@@ -2,13 +2,9 @@
 
 use axum::{Json, extract::State, http::StatusCode};
 use osier_api::{Link, Token, UseLink};
+use osier_http::{ApiError, ApiResult, Body};
 
-use super::Body;
-use crate::http::{
-    error::{ApiError, ApiResult},
-    limit,
-    server::Shared,
-};
+use crate::http::{limit, server::Shared};
 
 /// Makes a link that opens the dashboard once.
 #[utoipa::path(post, path = "/v1/links", tag = "dashboard",

@@ -7,16 +7,14 @@ use osier_api::{
     Moderated, ModerationLog, ModerationLogQuery, ModerationRecord, ModerationRequest,
     ModerationRules, Reported, Reports, SharedIn, Unfollowed, hex,
 };
+use osier_http::{ApiError, ApiResult, Body, Params};
 use osier_relay::{
     Decision, Moderator, RelayError,
     moderation::{Action, Category, Subject, Verb},
 };
 
-use super::{Body, Params, nostr::service};
-use crate::http::{
-    error::{ApiError, ApiResult},
-    server::Shared,
-};
+use super::nostr::service;
+use crate::http::server::Shared;
 
 /// Subjects per request, which is one transaction. Over it: refused.
 const SUBJECTS_MAX: usize = 10_000;
@@ -30,7 +28,7 @@ pub(crate) async fn act(
     State(shared): State<Shared>,
     Body(request): Body<ModerationRequest>,
 ) -> ApiResult<Json<Moderated>> {
-    let _writing = shared.writes.read().await;
+    let _writing = shared.common.writes.read().await;
     let nostr = service(&shared)?;
     let actions = parse(&request)?;
     let target = if request.local == Some(true) {

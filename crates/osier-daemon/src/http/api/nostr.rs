@@ -7,15 +7,12 @@ use axum::{
 };
 use bytes::Bytes;
 use osier_api::{ImportLease, Imported, MirrorReport, MirrorRequest, RefusedLine};
+use osier_http::{ApiError, ApiResult, Body, TopicParam, invalid};
 use osier_relay::{EventSource, Target, limit};
 use serde::Deserialize;
 
-use super::{Body, TopicParam};
 use crate::{
-    http::{
-        error::{ApiError, ApiResult, invalid},
-        server::Shared,
-    },
+    http::server::Shared,
     nostr::{InvalidTransfer, NostrService, api_report, transfer_options},
 };
 
@@ -29,7 +26,7 @@ pub(crate) async fn import(
     lines: Bytes,
 ) -> ApiResult<Json<Imported>> {
     let importer = &service(&shared)?.importer;
-    let _writing = shared.writes.read().await;
+    let _writing = shared.common.writes.read().await;
     let target = Target::fill(topic);
     let imported = importer
         .import(&target, &lines, EventSource::Operator)
@@ -119,7 +116,7 @@ pub(crate) async fn mirror(
             Ok(report) => return Ok(Json(api_report(report))),
             Err(error) => error.to_string(),
         },
-        () = shared.shutdown.cancelled() => "the node is shutting down".to_owned(),
+        () = shared.common.shutdown.cancelled() => "the node is shutting down".to_owned(),
     };
     let hint = "what was transferred before is kept; run it again to go on";
     Err(ApiError::new(StatusCode::BAD_GATEWAY, cause, hint))

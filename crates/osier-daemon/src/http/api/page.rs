@@ -5,8 +5,7 @@ use axum::{
     http::{HeaderName, header},
     response::{IntoResponse, Response},
 };
-
-use crate::http::error::{ApiError, ApiResult};
+use osier_http::{ApiError, ApiResult};
 
 const INDEX: &str = include_str!("../../../dashboard/index.html");
 

@@ -1,10 +1,8 @@
 //! `/v1/topics/{t}/ticket.svg`: a ticket as a QR code.
 
 use axum::{http::header, response::IntoResponse};
+use osier_http::{ApiError, ApiResult, TopicParam};
 use qrcode::{EcLevel, QrCode, render::svg};
-
-use super::TopicParam;
-use crate::http::error::{ApiError, ApiResult};
 
 /// A topic's ticket as a QR code. Anyone who scans it can read the topic.
 #[utoipa::path(get, path = "/v1/topics/{t}/ticket.svg", tag = "topics",

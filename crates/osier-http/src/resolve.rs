@@ -2,7 +2,7 @@
 
 use osier::{Osier, Space, Topic, TopicId, TopicLabel, Unresolved};
 
-use crate::http::error::{ApiError, ApiResult};
+use crate::error::{ApiError, ApiResult};
 
 /// Shorter id prefixes are more likely mistyped names.
 const PREFIX_DIGITS_MIN: usize = 4;

@@ -10,7 +10,7 @@ use osier::{
 const REPAIR_BUCKET: &str = "see \"Repair\" in docs/guide/bucket.md";
 
 /// For reports of failures in the background.
-pub(crate) const FOR_BUCKETS: Advice = Advice {
+pub const FOR_BUCKETS: Advice = Advice {
     allow_bucket: "`osier topic join TICKET --bucket URL` lets this node use its files and \
                    credentials for it",
     repair_bucket: REPAIR_BUCKET,

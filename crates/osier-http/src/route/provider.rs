@@ -3,7 +3,7 @@
 use axum::{Json, extract::State};
 use osier_api::{Providers, Sessions, TopicProvider};
 
-use crate::http::{error::ApiResult, server::Shared};
+use crate::{error::ApiResult, shared::Shared};
 
 /// Every provider of every topic: role, rank, outcome, deadline.
 #[utoipa::path(get, path = "/v1/providers", tag = "providers",

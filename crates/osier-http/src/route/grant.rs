@@ -4,10 +4,10 @@ use axum::{Json, extract::State};
 use osier::{NodeId, Rank, Role, Topic};
 use osier_api::{Distrusted, GrantReach, GrantTarget, RevokeQuery, SetTrust, Trusted};
 
-use super::{Body, NodeParam, Params, TopicParam, extract::SpaceParam};
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult, invalid},
-    server::Shared,
+    extract::{Body, NodeParam, Params, SpaceParam, TopicParam},
+    shared::Shared,
 };
 
 /// As the owner, lets a node write and, unless it is only a writer, makes all members trust it.

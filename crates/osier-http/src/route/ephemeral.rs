@@ -12,10 +12,11 @@ use futures_util::{
 use osier::{Kind, PassedOn};
 use osier_api::{Draft, EphemeralMessage, EphemeralSent, Item};
 
-use super::{Body, TopicParam, event};
-use crate::http::{
+use super::event;
+use crate::{
     error::{ApiError, ApiResult},
-    server::Shared,
+    extract::{Body, TopicParam},
+    shared::Shared,
 };
 
 /// Sends an item of at most 3,840 bytes to the members that are connected. It may be lost or duplicated.

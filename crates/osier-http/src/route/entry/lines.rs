@@ -7,9 +7,10 @@ use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use osier::{EntryHash, Topic};
 use osier_api::{Written, hex};
-use tokio::{sync::RwLock, time::timeout};
+use osier_task::timeout;
+use tokio::sync::RwLock;
 
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult},
     limit,
 };

@@ -5,24 +5,25 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use osier::ErrorKind;
 use osier_api::ErrorBody;
 
+const QUOTA_FULL: &str =
+    "the browser's storage quota for this site is used up, so nothing was written";
+const QUOTA_HINT: &str = "free some disk space, or delete other data of this site, and try again";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ApiError {
+pub struct ApiError {
     status: StatusCode,
     error: String,
     hint: String,
     code: Option<&'static str>,
 }
 
-pub(crate) type ApiResult<T> = Result<T, ApiError>;
+pub type ApiResult<T> = Result<T, ApiError>;
 
 impl ApiError {
-    pub(crate) fn new(
-        status: StatusCode,
-        error: impl Into<String>,
-        hint: impl Into<String>,
-    ) -> Self {
+    pub fn new(status: StatusCode, error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self {
             status,
             error: error.into(),
@@ -31,22 +32,29 @@ impl ApiError {
         }
     }
 
-    pub(crate) fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
+    pub fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, error, hint)
     }
 
-    pub(crate) fn not_found(error: impl Into<String>, hint: impl Into<String>) -> Self {
+    pub fn not_found(error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, error, hint)
     }
 }
 
 /// Maps a parse error to status 400.
-pub(crate) fn invalid<E: ToString>(hint: &'static str) -> impl Fn(E) -> ApiError {
+pub fn invalid<E: ToString>(hint: &'static str) -> impl Fn(E) -> ApiError {
     move |error| ApiError::bad(error.to_string(), hint)
 }
 
 impl From<osier::Error> for ApiError {
     fn from(error: osier::Error) -> Self {
+        // The store's own words are about a disk, which a web page's user knows nothing of.
+        if cfg!(target_family = "wasm") && error.kind() == ErrorKind::DiskFull {
+            return Self {
+                code: Some(ErrorBody::QUOTA),
+                ..Self::new(StatusCode::INSUFFICIENT_STORAGE, QUOTA_FULL, QUOTA_HINT)
+            };
+        }
         let status = match error.fault() {
             osier::Fault::Caller => StatusCode::BAD_REQUEST,
             osier::Fault::Unknown => StatusCode::NOT_FOUND,

@@ -7,23 +7,24 @@ use axum::{
     extract::{FromRequest, FromRequestParts, Path, Query, Request},
     http::{StatusCode, request::Parts},
 };
-use osier::{EntryHash, NodeId, Space, Topic};
+use osier::{EntryHash, NodeId, Osier, Space, Topic};
 use serde::de::DeserializeOwned;
 
-use super::resolve;
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult, invalid},
-    server::Shared,
+    resolve,
+    shared::Shared,
 };
 
 /// The topic that `{t}` names.
-pub(crate) struct TopicParam(pub(crate) Topic);
+#[derive(Debug)]
+pub struct TopicParam(pub Topic);
 
-impl FromRequestParts<Shared> for TopicParam {
+impl<S: AsRef<Osier> + Sync> FromRequestParts<S> for TopicParam {
     type Rejection = ApiError;
 
-    async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> ApiResult<Self> {
-        resolve::topic(&shared.osier, &segment(parts, "t").await?).map(Self)
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> ApiResult<Self> {
+        resolve::topic(state.as_ref(), &segment(parts, "t").await?).map(Self)
     }
 }
 
@@ -39,7 +40,8 @@ impl FromRequestParts<Shared> for SpaceParam {
 }
 
 /// The id in `{node}`.
-pub(crate) struct NodeParam(pub(crate) NodeId);
+#[derive(Debug)]
+pub struct NodeParam(pub NodeId);
 
 impl<S: Sync> FromRequestParts<S> for NodeParam {
     type Rejection = ApiError;
@@ -72,7 +74,8 @@ async fn segment(parts: &mut Parts, name: &str) -> ApiResult<String> {
 }
 
 /// Query parameters.
-pub(crate) struct Params<T>(pub(crate) T);
+#[derive(Debug)]
+pub struct Params<T>(pub T);
 
 impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
     type Rejection = ApiError;
@@ -87,7 +90,8 @@ impl<T: DeserializeOwned, S: Sync> FromRequestParts<S> for Params<T> {
 }
 
 /// A JSON body.
-pub(crate) struct Body<T>(pub(crate) T);
+#[derive(Debug)]
+pub struct Body<T>(pub T);
 
 impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Body<T> {
     type Rejection = ApiError;

@@ -5,17 +5,26 @@
 
 use osier::{DropReason, Kind, Position};
 use osier_api::{Entry, Item};
-use tokio::task::block_in_place;
 
-use crate::http::server::Shared;
+use crate::shared::Shared;
+
+/// The indexes of an entry's items that must not be shown, each with its reason if there is one.
+pub type HiddenItems = Vec<(usize, Option<DropReason>)>;
+
+/// What a node's Nostr relay knows about the events in an entry.
+pub trait NostrRemovals: Send + Sync {
+    /// The events that a deletion, a request to vanish or a moderator has removed.
+    fn deleted(&self, entry: &osier::Entry) -> osier::Result<HiddenItems>;
+
+    /// All that the relay would not serve: also replaced, expired and invalid ones.
+    fn unserved(&self, entry: &osier::Entry) -> osier::Result<HiddenItems>;
+}
 
 /// Which Nostr events lose their text. Retracted messages always do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hide {
     Nothing,
-    /// Those that a deletion, a request to vanish or a moderator has removed.
     Deleted,
-    /// All that the relay would not serve: also replaced, expired and invalid ones.
     Unserved,
 }
 
@@ -41,11 +50,7 @@ pub(crate) fn show_without(
     Ok(shown)
 }
 
-fn hidden_items(
-    shared: &Shared,
-    entry: &osier::Entry,
-    hide: Hide,
-) -> osier::Result<Vec<(usize, Option<DropReason>)>> {
+fn hidden_items(shared: &Shared, entry: &osier::Entry, hide: Hide) -> osier::Result<HiddenItems> {
     if shared.osier.store()?.is_retracted(entry)? {
         let all = 0..entry.items().len();
         return Ok(all
@@ -55,11 +60,10 @@ fn hidden_items(
     let Some(nostr) = &shared.nostr else {
         return Ok(Vec::new());
     };
-    let hidden = match hide {
+    match hide {
         _ if entry.header().kind() != Kind::NOSTR => Ok(Vec::new()),
         Hide::Nothing => Ok(Vec::new()),
-        Hide::Deleted => block_in_place(|| nostr.exporter.deleted_items(entry)),
-        Hide::Unserved => block_in_place(|| nostr.exporter.hidden_items(entry)),
-    };
-    hidden.map_err(|error| osier::Error::Read(error.to_string()))
+        Hide::Deleted => nostr.deleted(entry),
+        Hide::Unserved => nostr.unserved(entry),
+    }
 }

@@ -4,11 +4,12 @@ use axum::{Json, extract::State, http::StatusCode};
 use osier::{Message, Place, Topic, Unproven, Window};
 use osier_api::{Entry, MessagePage, MessagesQuery, TimelineMessage, TimelineStatus, Written, hex};
 
-use super::{Params, TopicParam, extract::HashParam, visible};
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult, invalid},
+    extract::{HashParam, Params, TopicParam},
     limit,
-    server::Shared,
+    shared::Shared,
+    visible,
 };
 
 /// One page of messages in timeline order: the newest, or those before or after a message.

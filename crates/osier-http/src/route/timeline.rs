@@ -10,17 +10,18 @@ use axum::{
 use futures_util::stream::unfold;
 use osier::{EntryHash, Kind, Message, Osier, Pager, TimelineUpdate, Topic, TopicPhase, Window};
 use osier_api::{Item, TimelineEvent, TimelineMessage, TimelineQuery, Widen, Widened, hex};
+use osier_task::sleep;
 use parking_lot::Mutex;
-use tokio::time::sleep;
 
 use super::{
-    Body, Params, TopicParam, event,
+    event,
     message::{place, show, status},
 };
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult},
+    extract::{Body, Params, TopicParam},
     limit,
-    server::Shared,
+    shared::Shared,
 };
 
 /// The pagers of the open timelines, by id. The node limits their number.

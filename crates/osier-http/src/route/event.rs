@@ -1,24 +1,22 @@
 //! Server-sent event streams.
 
-use std::time::Duration;
-
 use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
     response::{
         IntoResponse, Response,
-        sse::{self, KeepAlive, Sse},
+        sse::{self, Sse},
     },
 };
 use futures_util::{Stream, StreamExt, stream::unfold};
 use osier::{Position, Topic, Watch};
 use osier_api::{Event, Message, StreamQuery};
 
-use super::{Params, TopicParam, visible};
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult, invalid},
-    limit,
-    server::Shared,
+    extract::{Params, TopicParam},
+    shared::Shared,
+    visible,
 };
 
 /// Streams the current state, then entries and sync events.
@@ -97,8 +95,11 @@ pub(super) fn until_shutdown(
     events: impl Stream<Item = Result<sse::Event, axum::Error>> + Send + 'static,
 ) -> Response {
     let events = events.take_until(shared.shutdown.clone().cancelled_owned());
-    let keep_alive = KeepAlive::new().interval(Duration::from_secs(limit::KEEP_ALIVE_S));
-    Sse::new(events).keep_alive(keep_alive).into_response()
+    let stream = Sse::new(events);
+    // A worker's messages cross no connection that could die unnoticed.
+    #[cfg(not(target_family = "wasm"))]
+    let stream = stream.keep_alive(sse::KeepAlive::new().interval(crate::limit::KEEP_ALIVE_EVERY));
+    stream.into_response()
 }
 
 async fn position(topic: &Topic, last: Option<&str>, from: &StreamQuery) -> ApiResult<Position> {

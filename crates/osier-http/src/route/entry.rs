@@ -12,14 +12,13 @@ use osier::{CausalMark, Order, TimeMark, Topic};
 use osier_api::{Draft, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
-use super::{
-    Body, Params, TopicParam, event,
-    visible::{self, Hide},
-};
-use crate::http::{
+use super::event;
+use crate::{
     error::{ApiError, ApiResult, invalid},
+    extract::{Body, Params, TopicParam},
     limit,
-    server::Shared,
+    shared::Shared,
+    visible::{self, Hide},
 };
 
 fn decode(draft: Draft) -> ApiResult<Bytes> {
@@ -119,7 +118,7 @@ pub(crate) async fn publish(
 ) -> ApiResult<(StatusCode, Json<Written>)> {
     // Spawned so that the lock is held until the write is durable, even if the client
     // disconnects.
-    let writing = tokio::spawn(write(shared, topic, query, request));
+    let writing = osier_task::spawn(write(shared, topic, query, request));
     let written = writing.await.unwrap_or_else(|_| {
         let error = "the write was interrupted";
         let hint = "read the topic's entries to see what was written";

@@ -4,8 +4,11 @@ use axum::Json;
 use osier::{Rank, Role};
 use osier_api::{Distrusted, SetTrust, Trust, Trusted, hex};
 
-use super::{Body, NodeParam, TopicParam, topic::parse_role};
-use crate::http::error::{ApiError, ApiResult};
+use super::topic::parse_role;
+use crate::{
+    error::{ApiError, ApiResult},
+    extract::{Body, NodeParam, TopicParam},
+};
 
 /// A topic's trust list.
 #[utoipa::path(get, path = "/v1/topics/{t}/trust", tag = "trust",

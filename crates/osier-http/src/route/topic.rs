@@ -4,10 +4,10 @@ use axum::{Json, extract::State, http::StatusCode};
 use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
-use super::{Body, Params, TopicParam};
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult, invalid},
-    server::Shared,
+    extract::{Body, Params, TopicParam},
+    shared::Shared,
 };
 
 /// All topics with their present state.

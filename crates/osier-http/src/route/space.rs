@@ -14,15 +14,15 @@ use osier_api::{
 };
 
 use super::{
-    Body, Params, TopicParam, event,
-    extract::SpaceParam,
-    resolve,
+    event,
     topic::{check_deletion, check_name, parse_role, parse_writing, ticket_of},
-    visible,
 };
-use crate::http::{
+use crate::{
     error::{ApiError, ApiResult, invalid},
-    server::Shared,
+    extract::{Body, Params, SpaceParam, TopicParam},
+    resolve,
+    shared::Shared,
+    visible,
 };
 
 /// All spaces with their present state.

@@ -1,0 +1,30 @@
+//! The routes of the local API that need only a node: topics, spaces, entries, timelines and trust.
+//!
+//! The daemon serves them on loopback, beside its own. In a browser, `osier-web` calls them for the
+//! messages that its worker gets. So the SDKs meet the same behaviour in both.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `route` | the routing table and the handlers: **start here** |
+//! | `shared` | the handlers' state |
+//! | `extract`, `resolve` | what a request names and carries |
+//! | `visible` | entries without their retracted or deleted text |
+//! | `error`, [`advice`], `limit` | refusals, and what to do about them |
+
+pub mod advice;
+mod error;
+mod extract;
+mod limit;
+mod resolve;
+mod route;
+mod shared;
+mod visible;
+
+pub use self::{
+    error::{ApiError, ApiResult, invalid},
+    extract::{Body, NodeParam, Params, TopicParam},
+    limit::REQUEST_BYTES_MAX,
+    route::{Routes, routes},
+    shared::Shared,
+    visible::{HiddenItems, NostrRemovals},
+};

@@ -1,0 +1,92 @@
+//! The routing table. Each handler's annotation has its method and its path.
+
+mod entry;
+mod ephemeral;
+mod event;
+mod grant;
+mod message;
+mod node;
+mod provider;
+mod space;
+mod timeline;
+mod topic;
+mod trust;
+
+pub(crate) use self::timeline::Pagers;
+use crate::shared::Shared;
+
+/// The routes with their descriptions, so that `/openapi.json` lists them all.
+#[cfg(not(target_family = "wasm"))]
+pub type Routes = utoipa_axum::router::OpenApiRouter<Shared>;
+
+#[cfg(not(target_family = "wasm"))]
+macro_rules! table {
+    ($([$($module:ident::$handler:ident),+])+) => {
+        Routes::new()$(.routes(utoipa_axum::routes!($($module::$handler),+)))+
+    };
+}
+
+/// The routes without their descriptions, which every visitor would have to download.
+#[cfg(target_family = "wasm")]
+pub type Routes = axum::Router<Shared>;
+
+#[cfg(target_family = "wasm")]
+macro_rules! table {
+    ($([$($module:ident::$handler:ident),+])+) => {{
+        let mut routes = Routes::new();
+        $($(
+            let (path, method) = annotation::<pastey::paste!($module::[<__path_ $handler>])>();
+            routes = routes.route(&path, axum::routing::on(method, $module::$handler));
+        )+)+
+        routes
+    }};
+}
+
+/// Each row has the handlers of one path.
+pub fn routes() -> Routes {
+    table! {
+        [node::show]
+        [topic::list, topic::add]
+        [topic::show, topic::leave]
+        [topic::ticket]
+        [topic::rule]
+        [topic::declare_complete]
+        [entry::page, entry::publish]
+        [event::stream]
+        [message::page]
+        [message::entry]
+        [message::retract]
+        [timeline::stream]
+        [timeline::older]
+        [timeline::newer]
+        [trust::list]
+        [trust::add, trust::show, trust::remove]
+        [grant::grant, grant::revoke]
+        [grant::grant_in_space, grant::revoke_in_space]
+        [ephemeral::send, ephemeral::stream]
+        [space::list, space::add]
+        [space::show, space::leave]
+        [space::ticket]
+        [space::share_grants]
+        [space::create_topic]
+        [space::put, space::remove]
+        [space::stream]
+        [provider::providers]
+        [provider::sessions]
+    }
+}
+
+#[cfg(target_family = "wasm")]
+fn annotation<Handler: utoipa::Path>() -> (String, axum::routing::MethodFilter) {
+    use axum::routing::MethodFilter;
+    use utoipa::openapi::HttpMethod;
+
+    let method = match Handler::methods()[..] {
+        [HttpMethod::Get] => MethodFilter::GET,
+        [HttpMethod::Post] => MethodFilter::POST,
+        [HttpMethod::Put] => MethodFilter::PUT,
+        [HttpMethod::Delete] => MethodFilter::DELETE,
+        _ => unreachable!("each handler has one of these methods"),
+    };
+    (Handler::path(), method)
+}

@@ -1,0 +1,49 @@
+//! The endpoint's UDP sockets, and the ways in which peers find them. `no_socket` takes its place in a
+//! browser.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use iroh::{
+    Endpoint,
+    address_lookup::DnsAddressLookup,
+    endpoint::{BindOpts, Builder, PortmapperConfig},
+};
+
+use crate::config::NodeConfig;
+
+pub(super) fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Builder, String> {
+    let port_mapping = if config.discovery.port_mapping {
+        PortmapperConfig::default()
+    } else {
+        PortmapperConfig::Disabled
+    };
+    builder = builder.portmapper_config(port_mapping);
+    for address in &config.announce {
+        builder = builder.external_addr(*address);
+    }
+    if config.discovery.dns {
+        builder = builder.address_lookup(DnsAddressLookup::n0_dns());
+    }
+    listen(builder, config.listen)
+}
+
+pub(super) fn bound(endpoint: &Endpoint) -> Vec<SocketAddr> {
+    endpoint.bound_sockets()
+}
+
+/// An unspecified address binds both IP families. The second is optional, as the host may lack it.
+fn listen(builder: Builder, at: SocketAddr) -> Result<Builder, String> {
+    let builder = builder.clear_ip_transports().bind_addr(at);
+    let builder = builder.map_err(|error| error.to_string())?;
+    if !at.ip().is_unspecified() {
+        return Ok(builder);
+    }
+    let other: IpAddr = match at {
+        SocketAddr::V4(_) => Ipv6Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv4Addr::UNSPECIFIED.into(),
+    };
+    let is_optional = BindOpts::default().set_is_required(false);
+    let other = SocketAddr::new(other, at.port());
+    let builder = builder.bind_addr_with_opts(other, is_optional);
+    builder.map_err(|error| error.to_string())
+}

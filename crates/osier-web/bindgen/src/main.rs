@@ -1,0 +1,21 @@
+//! `osier-bindgen MODULE DIR` does what `wasm-bindgen --target web` does. That program takes several
+//! times as long to compile.
+
+use std::env;
+
+use anyhow::{Result, bail};
+use wasm_bindgen_cli_support::Bindgen;
+
+fn main() -> Result<()> {
+    let args: Vec<String> = env::args().skip(1).collect();
+    let [module, dir] = &args[..] else {
+        bail!("usage: osier-bindgen MODULE DIR");
+    };
+    Bindgen::new()
+        .input_path(module)
+        .web(true)?
+        .typescript(true)
+        .remove_name_section(true)
+        .remove_producers_section(true)
+        .generate(dir)
+}
