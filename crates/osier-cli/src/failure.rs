@@ -75,6 +75,7 @@ impl From<DaemonError> for Failure {
             DaemonError::EventIndex(_) => Exit::Store,
             DaemonError::RelayKey { .. }
             | DaemonError::Relay(_)
+            | DaemonError::IrohRelay { .. }
             | DaemonError::Members(_)
             | DaemonError::Api(_)
             | DaemonError::Stopped { .. } => Exit::Failure,

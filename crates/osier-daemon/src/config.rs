@@ -1,6 +1,7 @@
 //! The settings. `docs/reference/osier.toml` documents each one and supplies its default.
 
 mod bucket;
+mod discovery;
 mod error;
 mod feature;
 mod layer;
@@ -19,8 +20,10 @@ use osier::Role;
 use osier_relay::nostr_limit as limit;
 use serde::{Deserialize, Deserializer, de::Error};
 
+pub(crate) use self::discovery::http_origin;
 pub use self::{
     bucket::BucketConfig,
+    discovery::{Discovery, Mdns, RelayAccess},
     error::ConfigError,
     feature::features,
     layer::{Flags, Layers, Origin, Setting},
@@ -73,23 +76,6 @@ pub struct Config {
     pub listen_api_is_default: bool,
     #[serde(skip)]
     pub listen_relay_is_default: bool,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Discovery {
-    pub mdns: Mdns,
-    pub relays: Vec<String>,
-    pub dns: bool,
-    pub port_mapping: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Mdns {
-    Auto,
-    On,
-    Off,
 }
 
 #[derive(Debug, Deserialize)]

@@ -11,6 +11,7 @@ use crate::{
     config::{Config, Layers, Mdns},
     error::Result,
     http::server::{ApiServer, Settings},
+    iroh_relay::ServedRelay,
     nostr::{self, destination::FIRST_TOPIC},
 };
 
@@ -20,6 +21,7 @@ pub struct Daemon {
     osier: Osier,
     running: Arc<Running>,
     relay: Option<Server>,
+    iroh: Option<ServedRelay>,
     api: ApiServer,
     tasks: JoinSet<()>,
 }
@@ -29,8 +31,9 @@ impl Daemon {
     pub async fn start(layers: Layers, reporter: Arc<dyn Reporter>) -> Result<Self> {
         let config = Config::for_node(&*reporter, &layers)?;
         let bridge = nostr::prepare(&config);
-        let osier = open(&config, &bridge).await?;
-        let started = Self::serve(&osier, bridge, layers, config, reporter).await;
+        let iroh = ServedRelay::start(&*reporter, &config).await?;
+        let osier = open(&config, &bridge, iroh.as_ref()).await?;
+        let started = Self::serve(&osier, bridge, iroh, layers, config, reporter).await;
         if started.is_err() {
             close(&osier).await;
         }
@@ -40,10 +43,14 @@ impl Daemon {
     async fn serve(
         osier: &Osier,
         bridge: Bridge,
+        mut iroh: Option<ServedRelay>,
         layers: Layers,
         config: Config,
         reporter: Arc<dyn Reporter>,
     ) -> Result<Self> {
+        if let Some(iroh) = &iroh {
+            iroh.admit(osier, &config).await;
+        }
         if osier.topics()?.is_empty() {
             osier.create_topic(FIRST_TOPIC).await?;
         }
@@ -56,8 +63,9 @@ impl Daemon {
         let target = nostr::target(&*reporter, osier, &config)?;
         let mut relay = None;
         if config.listen_relay.is_some() {
-            relay =
-                Some(nostr::serve(&*reporter, &config, attached.clone(), target.clone()).await?);
+            let attached = attached.clone();
+            let served = nostr::serve(&*reporter, &config, attached, target.clone(), iroh.as_mut());
+            relay = Some(served.await?);
         } else if let Err(error) = attached.remove_search_index() {
             tracing::warn!(%error, "the unused search index was not deleted");
         }
@@ -77,6 +85,7 @@ impl Daemon {
             target,
             handle,
         );
+        let running = running.with_iroh_relay(iroh.as_ref().map(|iroh| iroh.relay.clone()));
         let running = Arc::new(running);
         settings.relay = relay.as_ref().map(nostr::figures);
         settings.nostr = Some(Arc::clone(&running.nostr));
@@ -93,6 +102,7 @@ impl Daemon {
             osier: osier.clone(),
             running,
             relay,
+            iroh,
             api,
             tasks,
         })
@@ -100,6 +110,11 @@ impl Daemon {
 
     pub fn osier(&self) -> &Osier {
         &self.osier
+    }
+
+    /// The URL that tickets name for the built-in iroh relay, if this node serves one.
+    pub fn iroh_relay_url(&self) -> Option<&str> {
+        self.iroh.as_ref().map(|iroh| iroh.url.as_str())
     }
 
     /// The handle for reloading the settings.
@@ -152,10 +167,18 @@ impl Daemon {
         self.api.shutdown().await;
         drop(self.running);
         close(&self.osier).await;
+        // After the node, whose goodbyes it forwards.
+        if let Some(iroh) = self.iroh {
+            iroh.relay.shutdown().await;
+        }
     }
 }
 
-async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
+async fn open(
+    config: &Config,
+    bridge: &Bridge,
+    iroh: Option<&ServedRelay>,
+) -> osier::Result<Osier> {
     let mut builder = Osier::builder()
         .data_dir(&config.data_dir)
         .listen(config.listen_p2p)
@@ -169,6 +192,9 @@ async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
         .replay_entries(config.limits.replay_entries.get());
     if config.discovery.mdns != Mdns::Auto {
         builder = builder.mdns(config.discovery.mdns == Mdns::On);
+    }
+    if let Some(iroh) = iroh {
+        builder = builder.own_relay(iroh.url.clone(), iroh.relay.local_url());
     }
     builder.projection(bridge.projection()).open().await
 }

@@ -1,6 +1,6 @@
 //! Why the daemon cannot start, cannot apply its settings, or has stopped.
 
-use std::{io, path::PathBuf};
+use std::{io, net::SocketAddr, path::PathBuf};
 
 use osier::TopicId;
 use osier_relay::RelayError;
@@ -21,6 +21,11 @@ pub enum DaemonError {
     EventIndex(#[source] RelayError),
     #[error("the Nostr relay cannot be served: {0}")]
     Relay(#[source] RelayError),
+    #[error("the iroh relay cannot listen on {listen}: {cause}")]
+    IrohRelay {
+        listen: SocketAddr,
+        cause: io::Error,
+    },
     #[error("cannot read the relay's members: {0}")]
     Members(#[source] RelayError),
     #[error("the local API cannot be served: {0}")]
@@ -48,6 +53,9 @@ impl DaemonError {
             Self::Relay(RelayError::Bind { .. }) => {
                 "choose another port with --listen-relay, or `off` for no relay".to_owned()
             }
+            Self::IrohRelay { .. } => "stop what uses the port, or choose another with \
+                --listen-relay or discovery.relay_listen"
+                .to_owned(),
             Self::NoTopic { key, .. } => format!(
                 "`osier topic ls` lists the topics; set {key} to one, or listen_relay to \"off\""
             ),

@@ -9,6 +9,7 @@
 //! | [`config`] | the settings, and where each value comes from |
 //! | `running` | applies changed settings to a running node |
 //! | [`nostr`] | turns the settings into a relay, its topics and its mirrors |
+//! | [`iroh_relay`] | turns the settings into the built-in iroh relay and its URL |
 //! | `http` | the local API; `../dashboard` has the page that it serves |
 //! | `offline` | the API without a listener or a network |
 //! | `error`, [`advice`], `reporter` | what the operator is told |
@@ -18,6 +19,7 @@ pub mod config;
 mod daemon;
 mod error;
 mod http;
+pub mod iroh_relay;
 pub mod nostr;
 mod offline;
 mod reporter;

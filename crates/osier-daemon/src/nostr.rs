@@ -28,7 +28,7 @@ pub(crate) use self::{
     settings::settings,
     target::{changed_target, target},
 };
-use crate::{DaemonError, Reporter, config::Config, error::Result};
+use crate::{DaemonError, Reporter, config::Config, error::Result, iroh_relay::ServedRelay};
 
 /// Creates the event index, which must exist before the node opens its store.
 pub(crate) fn prepare(config: &Config) -> Bridge {
@@ -47,7 +47,14 @@ pub(crate) async fn serve(
     config: &Config,
     attached: Attached,
     target: Target,
+    iroh: Option<&mut ServedRelay>,
 ) -> Result<Server> {
+    if let Some(iroh) = iroh
+        && let Some(listener) = iroh.shared_port.take()
+    {
+        let served = attached.serve_on(listener, Some(iroh.relay.clone()), target);
+        return served.await.map_err(DaemonError::Relay);
+    }
     let served = match attached.clone().serve(target.clone()).await {
         Err(RelayError::Bind { listen, cause }) if config.listen_relay_is_default => {
             reporter.note(&format!(

@@ -4,7 +4,7 @@ use std::{fmt, mem::take, sync::Arc};
 
 use osier::Osier;
 use osier_api::Reloaded;
-use osier_relay::{Attached, Handle, Target};
+use osier_relay::{Attached, Handle, IrohRelay, Target};
 use parking_lot::Mutex;
 use tokio::task::{JoinSet, block_in_place};
 
@@ -12,6 +12,7 @@ use crate::{
     DaemonError, Reporter,
     config::{Config, Layers},
     error::Result,
+    iroh_relay,
     nostr::{self, NostrService},
 };
 
@@ -20,6 +21,7 @@ pub struct Running {
     reporter: Arc<dyn Reporter>,
     osier: Osier,
     relay: Option<Handle>,
+    iroh: Option<IrohRelay>,
     pub(crate) nostr: Arc<NostrService>,
     applied: Mutex<Applied>,
 }
@@ -55,6 +57,7 @@ impl Running {
             reporter,
             osier: osier.clone(),
             relay,
+            iroh: None,
             nostr: Arc::new(NostrService::new(&attached, osier, &config)),
             applied: Mutex::new(Applied {
                 mirrors: nostr::follow_mirrors(&config, &attached, &target),
@@ -64,6 +67,15 @@ impl Running {
                 target,
             }),
         }
+    }
+
+    pub(crate) fn with_iroh_relay(mut self, iroh: Option<IrohRelay>) -> Self {
+        self.iroh = iroh;
+        self
+    }
+
+    pub(crate) fn iroh_relay(&self) -> Option<&IrohRelay> {
+        self.iroh.as_ref()
     }
 
     /// Reads the settings again, and tells the operator the outcome. If any is invalid, none
@@ -131,6 +143,9 @@ impl Running {
         let settings = nostr::settings(&config);
         if let Some(relay) = &self.relay {
             relay.reconfigure(&settings).map_err(DaemonError::Members)?;
+        }
+        if let Some(iroh) = &self.iroh {
+            iroh.reconfigure(iroh_relay::settings(&config));
         }
         applied.attached.configure(settings);
         self.nostr.configure(&config);

@@ -18,6 +18,7 @@
 //! | `query` | answers from stored events, and whether `EOSE` may say `finish` |
 //! | `live` | delivery of new events to open subscriptions |
 //! | `mirror` | the client for other relays |
+//! | `iroh` | the built-in iroh relay, which has nothing to do with Nostr but can share its port |
 //! | `settings` | the server's settings, and the protocol settings that follow from them |
 //! | `relay`, `clock`, `error` | shared state, time and errors |
 //! | `metric` | counters |
@@ -30,6 +31,7 @@ mod access;
 mod clock;
 mod error;
 mod ingest;
+mod iroh;
 pub mod limit;
 mod live;
 mod metric;
@@ -42,6 +44,7 @@ mod settings;
 mod testing;
 
 pub use error::RelayError;
+pub use iroh::{IrohAccess, IrohFigures, IrohRelay, IrohSettings};
 pub use metric::{Metrics, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,

@@ -301,3 +301,33 @@ pub const MIRROR_IN_FLIGHT_MAX: usize = 200;
 
 /// Time to collect a followed relay's live events into one batch.
 pub const MIRROR_BATCH_DELAY: Duration = Duration::from_millis(50);
+
+/// The largest WebSocket message of an iroh client: iroh's largest packet, with room for its header.
+/// A larger one ends the connection.
+pub const IROH_MESSAGE_BYTES_MAX: usize = iroh_relay::MAX_PACKET_SIZE + 1024;
+
+/// What every iroh client costs in memory while it is idle. It holds one batch of QUIC packets.
+pub const IROH_READ_BUFFER_BYTES: usize = 16 * 1024;
+
+/// A smaller message of an iroh client counts as this much bandwidth, since it takes as much work.
+pub const IROH_MESSAGE_COST_BYTES_MIN: usize = 128;
+
+/// The lowest limit on bandwidth. A sender queues about a megabyte, and iroh reconnects if its ping
+/// waits behind that for five seconds.
+pub const IROH_BYTES_PER_S_MIN: u32 = 512 * 1024;
+
+/// Unused bandwidth is saved for this many seconds, so that a short sync is not slowed at all.
+pub const IROH_BURST_S: i64 = 4;
+
+/// How often bandwidth is handed out. QUIC would take longer pauses for loss.
+pub const IROH_REFILL_EVERY: Duration = Duration::from_millis(10);
+
+/// An iroh client that reads nothing for this long is disconnected. Its QUIC connections have then
+/// timed out too.
+pub const IROH_WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long the start waits for the node to connect to its own iroh relay.
+pub const IROH_OWN_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Parsed node ids. Beyond this, the least recently used is parsed again.
+pub const IROH_KEYS_CACHED_MAX: usize = 4_096;

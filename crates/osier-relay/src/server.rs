@@ -49,6 +49,7 @@ use crate::{
         import::Importer, purge, running_imports::RunningImports, target::Target,
         warn_while_exposed,
     },
+    iroh::IrohRelay,
     limit,
     live::{
         feed::{Feeder, LogRange},
@@ -107,6 +108,8 @@ pub(crate) struct Frontend {
     pub(crate) replays: Replays,
     /// `None` while groups are off.
     pub(crate) groups: Option<Arc<GroupHost>>,
+    /// The iroh relay, if it shares this port.
+    pub(crate) iroh: Option<IrohRelay>,
     completion: Arc<Completion>,
 }
 
@@ -235,10 +238,22 @@ impl Attached {
 
     /// Starts the server. Clients publish to `target` and read from all served topics. Needs a
     /// multi-threaded runtime.
-    pub async fn serve(mut self, target: impl Into<Target>) -> Result<Server, RelayError> {
+    pub async fn serve(self, target: impl Into<Target>) -> Result<Server, RelayError> {
         let listen = self.settings.listen;
         let bind = |cause| RelayError::Bind { listen, cause };
         let listener = TcpListener::bind(listen).await.map_err(bind)?;
+        self.serve_on(listener, None, target.into()).await
+    }
+
+    /// Like [`Attached::serve`], on a port that is bound already and that `iroh` shares.
+    pub async fn serve_on(
+        mut self,
+        listener: TcpListener,
+        iroh: Option<IrohRelay>,
+        target: Target,
+    ) -> Result<Server, RelayError> {
+        let listen = self.settings.listen;
+        let bind = |cause| RelayError::Bind { listen, cause };
         let address = listener.local_addr().map_err(bind)?;
         self.settings.listen = address;
         let settings = self.settings.clone();
@@ -253,7 +268,7 @@ impl Attached {
         let groups = settings.nostr.gate.groups().cloned();
         let watcher =
             TopicWatcher::start(self.osier.clone(), served, feed, inbound, groups).await?;
-        let (retarget, target) = watch::channel(target.into());
+        let (retarget, target) = watch::channel(target);
         let completion = watcher.completion();
         let indexer = self.start_search()?;
         let search = indexer.as_ref().map(Indexer::index);
@@ -301,6 +316,7 @@ impl Attached {
             tasks: TaskTracker::new(),
             replays: Replays::default(),
             groups: GroupHost::new(&relay, watcher.completion()),
+            iroh,
             completion: watcher.completion(),
         });
         match frontend.groups.clone() {

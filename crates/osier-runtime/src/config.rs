@@ -66,10 +66,23 @@ pub struct Discovery {
     pub mdns: Option<bool>,
     /// Static peer addresses: `ip:port`, or a relay's URL.
     pub addresses: Vec<(NodeId, String)>,
-    /// URLs of iroh relays, used when no direct path exists. Empty disables relays both ways.
+    /// URLs of iroh relays, used when no direct path exists. With any, the node also dials
+    /// other nodes through their relays.
     pub relays: Vec<String>,
+    /// Use the relays that the tickets of all topics name.
+    pub ticket_relays: bool,
+    pub own_relay: Option<OwnRelay>,
     /// Publish the node's home relay, if it has one, to n0's public DNS, and look up peers there.
     pub dns: bool,
     /// Ask the router to forward a port (`UPnP`, `NAT-PMP`, `PCP`).
     pub port_mapping: bool,
+}
+
+/// An iroh relay that the node's own program serves.
+#[derive(Debug, Clone)]
+pub struct OwnRelay {
+    /// What other nodes are told.
+    pub public_url: String,
+    /// Where this node connects.
+    pub local_url: String,
 }

@@ -283,10 +283,20 @@ impl Inner {
     /// Advertises our addresses whenever they change.
     async fn advertise_addresses(self: &Arc<Self>) {
         let mut own = self.endpoint.watch_addr();
+        let relays = self.book.relays();
+        let mut added = relays.changes();
         loop {
-            let at = location::encode(&own.get());
+            let now = own.get();
+            // A node joins a swarm sooner than iroh picks its home relay, and says only then where
+            // it is. So until there is a home relay, this names the likely one.
+            let relay = relays.advertised(&now).into_iter().next();
+            let at = location::encode(&now, relay);
             self.update(|state, now| state.overlay.located(at, now));
-            if own.updated().await.is_err() {
+            let is_open = tokio::select! {
+                updated = own.updated() => updated.is_ok(),
+                changed = added.changed() => changed.is_ok(),
+            };
+            if !is_open {
                 return;
             }
         }
@@ -370,7 +380,8 @@ impl Inner {
     ) {
         // The swarm id derives from the topic's secret, so knowing it proves membership.
         let topic = self.state.lock().overlay.topic(&incoming.swarm);
-        if let Some(input) = topic.and_then(|topic| reached(topic, connection)) {
+        if let Some(input) = topic.and_then(|topic| reached(topic, connection, self.book.relays()))
+        {
             // Don't block on a busy driver. Sessions report the address too.
             let _ = self.inputs.try_send(input);
         }

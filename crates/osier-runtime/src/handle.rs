@@ -13,7 +13,7 @@ use osier_core::{Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, Signed, 
 use osier_session::{BucketMarker, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{CommandId, Input, Rank, Reply, Rule, Wanted};
+use osier_sync::{CommandId, Input, Rank, Reply, Rule, TopicSetup, Wanted};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
@@ -97,11 +97,30 @@ impl Node {
         let buckets = node.inner.buckets.clone();
         let loading =
             node.with_store(move |store, me| topic::load_all(store, me, buckets.as_deref()));
-        for setup in loading.await? {
+        let setups = loading.await?;
+        let with_relays = node
+            .with_store(|store, _| topic::with_relays(store))
+            .await?;
+        // All relays come first, because one topic's relay may be the way to another's members.
+        for setup in &setups {
+            let is_asked_for = with_relays.contains(&setup.ticket.topic());
+            node.adopt_relays(setup, is_asked_for).await;
+        }
+        for setup in setups {
             node.apply(Input::Open(Box::new(setup))).await?;
         }
         let _ = start_accepting.send(());
         Ok(node)
+    }
+
+    async fn adopt_relays(&self, setup: &TopicSetup, is_asked_for: bool) {
+        let adopting = self.inner.resources.lock().as_ref().map(|resources| {
+            let ticket = setup.ticket.clone();
+            resources.own.adopt_relays(ticket, is_asked_for)
+        });
+        if let Some(adopting) = adopting {
+            adopting.await;
+        }
     }
 
     pub fn id(&self) -> NodeId {
@@ -138,9 +157,12 @@ impl Node {
     /// Saves a [`crate::topic_record`] and opens the topic, unless it is already open.
     pub async fn open(&self, record: TopicRecord) -> Result<(), NodeError> {
         let buckets = self.inner.buckets.clone();
+        let uses_relays = topic::uses_relays(&record);
         let setup =
             self.with_store(move |store, me| topic::save(store, me, buckets.as_deref(), &record));
-        self.apply(Input::Open(Box::new(setup.await?))).await
+        let setup = setup.await?;
+        self.adopt_relays(&setup, uses_relays).await;
+        self.apply(Input::Open(Box::new(setup))).await
     }
 
     /// Closes a topic until the next start and ends its streams. Its data stays in the store.

@@ -39,7 +39,7 @@ mod topic;
 mod watch;
 
 pub use clock::wall_clock;
-pub use config::{Discovery, NodeConfig};
+pub use config::{Discovery, NodeConfig, OwnRelay};
 pub use entropy::{new_secret, random_bytes};
 pub use ephemeral::EphemeralStream;
 pub use error::NodeError;
@@ -50,7 +50,7 @@ pub use net::{BucketContents, BucketSource, EntryStream};
 pub use problem::{Health, Problem, Problems};
 pub use timeline::TimelineFeed;
 pub use topic::{
-    create_topic, is_space, keep_rule, mark_space, space_role, topic_record, topic_rule,
-    topic_ticket, trust_entry,
+    create_topic, is_space, keep_rule, mark_relays, mark_space, space_role, topic_record,
+    topic_rule, topic_ticket, trust_entry, uses_relays,
 };
 pub use watch::EventStream;

@@ -123,6 +123,15 @@ pub(crate) const OUTBOX_BYTES_MAX: usize = osier_session::limit::OUTBOX_BYTES_MI
 /// Peers in the address book. Evicts the least recently updated.
 pub(crate) const PEERS_REMEMBERED_MAX: usize = 4096;
 
+/// Relays that tickets may add in one run. Each is probed every few minutes. Further ones are not
+/// used, with a warning.
+pub(crate) const RELAYS_OF_TICKETS_MAX: usize = 16;
+
+/// Other nodes' relays that a node with configured relays contacts in one run. Any member can name
+/// one, so without a limit it could send our requests to any number of URLs. Further ones are not
+/// used.
+pub(crate) const RELAYS_OF_PEERS_MAX: usize = 64;
+
 /// Observed addresses per peer. Evicts the oldest.
 pub(crate) const ADDRESSES_SEEN_MAX: usize = 8;
 

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `endpoint`, `transport` | binding iroh's endpoint; dialling and QUIC limits |
 //! | `address`, `local_network`, `own` | the addresses of peers, and those that this node advertises |
+//! | `relays` | which iroh relays this node contacts |
 //! | `accept`, `connection`, `heartbeat` | inbound admission, the connection pool, keep-alives |
 //! | `dial`, `session`, `stream` | starting a session, running it, and framing its messages |
 //! | `bucket` | a read of a bucket, which is reported like a session |
@@ -22,6 +23,7 @@ mod heartbeat;
 #[cfg(feature = "mdns")]
 mod local_network;
 mod own;
+mod relays;
 mod reporter;
 mod session;
 mod stream;
@@ -37,6 +39,7 @@ pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};
 pub(crate) use heartbeat::{heartbeat, shared_tick};
 pub(crate) use own::OwnAddresses;
+pub(crate) use relays::Relays;
 pub(crate) use session::{SessionCommand, blocking};
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 

@@ -1,6 +1,6 @@
 //! Stored topic records, and loading a topic's initial state without scanning its log.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::{
     Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
@@ -25,21 +25,34 @@ const SPACE: [(Role, &str); 3] = [
     (Role::Replay, " space:replay"),
 ];
 
+/// The last suffix, if the node uses the iroh relays that the topic's ticket names.
+const RELAYS: &str = " relays";
+
 /// Builds the record for [`crate::Node::open`]. Ticket and rule are stored as text.
 pub fn topic_record(ticket: &Ticket, role: Role, retention: Retention, rule: Rule) -> TopicRecord {
     TopicRecord {
         ticket: ticket.to_string().into_bytes(),
         role,
         retention,
-        policy: settings(rule, None),
+        policy: settings(rule, None, false),
     }
 }
 
 /// Marks a space's control topic, so that the node follows its manifest. The mark is local: the
 /// owner of a plain topic cannot make members join others.
 pub fn mark_space(record: &mut TopicRecord, role: Role) -> Result<(), NodeError> {
-    record.policy = settings(topic_rule(record)?, Some(role));
+    record.policy = settings(topic_rule(record)?, Some(role), uses_relays(record));
     Ok(())
+}
+
+/// Marks a topic, so that the node uses the iroh relays that its ticket names.
+pub fn mark_relays(record: &mut TopicRecord) -> Result<(), NodeError> {
+    record.policy = settings(topic_rule(record)?, space_role(record), true);
+    Ok(())
+}
+
+pub fn uses_relays(record: &TopicRecord) -> bool {
+    record.policy.ends_with(RELAYS.as_bytes())
 }
 
 pub fn is_space(record: &TopicRecord) -> bool {
@@ -66,16 +79,18 @@ pub fn topic_ticket(record: &TopicRecord) -> Result<Ticket, NodeError> {
     text.parse().map_err(damaged)
 }
 
-fn settings(rule: Rule, space_role: Option<Role>) -> Vec<u8> {
+fn settings(rule: Rule, space_role: Option<Role>, uses_relays: bool) -> Vec<u8> {
     let mark = SPACE.iter().find(|(role, _)| Some(*role) == space_role);
     let suffix = mark.map_or("", |(_, suffix)| suffix);
-    format!("{SETTINGS}{rule}{suffix}").into_bytes()
+    let relays = if uses_relays { RELAYS } else { "" };
+    format!("{SETTINGS}{rule}{suffix}{relays}").into_bytes()
 }
 
 /// Returns the rule, and the node's role in the space if the topic controls one.
 fn read_settings(record: &TopicRecord) -> Option<(Rule, Option<Role>)> {
     let text = std::str::from_utf8(&record.policy).ok()?;
     let text = text.strip_prefix(SETTINGS)?;
+    let text = text.strip_suffix(RELAYS).unwrap_or(text);
     for (role, suffix) in SPACE {
         if let Some(rule) = text.strip_suffix(suffix) {
             return Some((rule.parse().ok()?, Some(role)));
@@ -89,6 +104,13 @@ fn damaged(cause: impl std::fmt::Display) -> NodeError {
         doing: "reading a topic's record",
         cause: cause.to_string(),
     }
+}
+
+/// The topics whose record has [`mark_relays`].
+pub(crate) fn with_relays(store: &Store) -> Result<BTreeSet<TopicId>, NodeError> {
+    let topics = store.topics().map_err(failed("listing topics"))?;
+    let marked = topics.iter().filter(|(_, record)| uses_relays(record));
+    Ok(marked.map(|(topic, _)| *topic).collect())
 }
 
 pub(crate) fn load_all(
@@ -132,7 +154,7 @@ pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeEr
     let Some(mut record) = known else {
         return Ok(());
     };
-    record.policy = settings(rule, space_role(&record));
+    record.policy = settings(rule, space_role(&record), uses_relays(&record));
     store
         .set_topic(topic, &record)
         .map_err(failed("saving a topic's rule"))

@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use osier_bucket::service::{Advice, BucketSettings, Setup};
-use osier_runtime::{Discovery, NodeConfig, Problems, new_secret, random_bytes};
+use osier_runtime::{Discovery, NodeConfig, OwnRelay, Problems, new_secret, random_bytes};
 use osier_session::StoreId;
 use osier_store::{Projection, StoreOptions};
 
@@ -156,6 +156,29 @@ impl Builder {
     #[must_use]
     pub fn relays(mut self, relays: impl IntoIterator<Item = String>) -> Self {
         self.discovery.relays = relays.into_iter().collect();
+        self
+    }
+
+    /// Uses the iroh relays that the tickets of all topics name, also after a restart. Default: off.
+    ///
+    /// The nearest becomes this node's home relay, through which others can dial it, and its own
+    /// tickets name them. A relay that only another member names is not contacted. At most 16
+    /// relays are used this way.
+    #[must_use]
+    pub fn use_ticket_relays(mut self, on: bool) -> Self {
+        self.discovery.ticket_relays = on;
+        self
+    }
+
+    /// Makes a relay that this program serves the node's home relay. Tickets name `public_url`, and
+    /// the node itself connects to `local_url`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn own_relay(mut self, public_url: String, local_url: String) -> Self {
+        self.discovery.own_relay = Some(OwnRelay {
+            public_url,
+            local_url,
+        });
         self
     }
 

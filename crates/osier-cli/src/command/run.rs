@@ -30,7 +30,7 @@ async fn serve(out: Output, daemon: &mut Daemon, until_stdin_closes: bool) -> Re
     let hangups = signal::reload_on_hangup(daemon.running());
     let interruption = signal::interrupted();
     let run = daemon.announce()?;
-    banner::print(out, daemon.osier(), run, daemon.dashboard_link()?)?;
+    banner::print(out, daemon, run)?;
     out.note("running; Ctrl-C stops it");
     daemon.spawn(report::follow_all(out, daemon.osier().clone()));
     let ended = tokio::select! {

@@ -9,6 +9,10 @@ const RENAMED_TARGETS: [(&str, &str); 3] = [
     ("osier_search", "osier_nostr_db::fulltext"),
 ];
 
+/// iroh's relay server warns of every lost client and dropped packet, so any client could flood the
+/// log. A setting that names this target overrides it.
+const QUIET_IROH_RELAY: &str = "iroh_relay::server=error";
+
 /// Parses directives such as `warn,iroh_gossip=error`. Other targets log errors only.
 pub fn filter(setting: &str) -> Option<EnvFilter> {
     // `EnvFilter` reads a misspelt level as a target name, which would silence all logging.
@@ -21,7 +25,7 @@ pub fn filter(setting: &str) -> Option<EnvFilter> {
     if !parts.all(is_valid) {
         return None;
     }
-    let mut directives = format!("error,{setting}");
+    let mut directives = format!("error,{QUIET_IROH_RELAY},{setting}");
     for (old, new) in RENAMED_TARGETS {
         directives = directives.replace(old, new);
     }

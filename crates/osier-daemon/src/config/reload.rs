@@ -20,6 +20,16 @@ const NEEDS_RESTART: &[&str] = &[
     "groups",
 ];
 
+/// Keys of `[discovery]` that a running iroh relay follows.
+const IROH_RELAY: &[&str] = &[
+    "relay_access",
+    "relay_nodes",
+    "relay_connections_max",
+    "relay_connections_per_ip_max",
+    "relay_kib_per_s",
+    "relay_total_kib_per_s",
+];
+
 impl Layers {
     /// Reads the settings again. Those that need a restart keep their running values.
     pub fn reload(&self) -> Result<(Self, Reloaded)> {
@@ -32,10 +42,7 @@ impl Layers {
                 continue;
             }
             let key = old.key.clone();
-            if key
-                .strip_prefix("relay.")
-                .is_none_or(|name| NEEDS_RESTART.contains(&name))
-            {
+            if needs_restart(&key) {
                 new.value.clone_from(&old.value);
                 report.needs_restart.push(key);
             } else {
@@ -45,5 +52,13 @@ impl Layers {
             }
         }
         Ok((layers, report))
+    }
+}
+
+fn needs_restart(key: &str) -> bool {
+    match key.split_once('.') {
+        Some(("relay", name)) => NEEDS_RESTART.contains(&name),
+        Some(("discovery", name)) => !IROH_RELAY.contains(&name),
+        _ => true,
     }
 }

@@ -48,6 +48,10 @@ impl ConnectionLimiter {
         counts.per_ip_max = per_ip_max;
     }
 
+    pub(crate) fn open(&self) -> usize {
+        self.counts.lock().all
+    }
+
     pub(crate) fn acquire(
         self: &Arc<Self>,
         address: ClientAddr,

@@ -1,6 +1,6 @@
 //! Answers one HTTP request with a WebSocket upgrade, the NIP-11 document or a short text.
 
-use std::{convert::Infallible, net::IpAddr, sync::Arc};
+use std::{convert::Infallible, net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -20,14 +20,17 @@ use osier::random_bytes;
 use osier_nostr::{Settings, nip::nip11};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::handshake::server::create_response;
+use tokio_util::task::TaskTracker;
 
 use crate::{
     access::{management, origins, quota::ClientAddr},
+    iroh::IrohRelay,
     limit,
     server::{
         Frontend,
+        accept::Site,
         connection::Connection,
-        connection_limiter::{ConnectionPermit, LimitReached},
+        connection_limiter::{ConnectionLimiter, ConnectionPermit, LimitReached},
         keepalive,
         socket::{self, Deflate, Socket},
     },
@@ -36,16 +39,16 @@ use crate::{
 pub(crate) type HttpResponse = Response<Full<Bytes>>;
 
 /// Serves one TCP connection until it is upgraded.
-pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAddr) {
+pub(crate) async fn serve(site: Arc<impl Site>, stream: TcpStream, from: IpAddr) {
     // Nagle's algorithm would delay small frames.
     if let Err(error) = stream.set_nodelay(true).and(keepalive::enable_tcp(&stream)) {
         tracing::debug!(%error, "cannot set socket options");
     }
     let answer = |request| {
-        let frontend = Arc::clone(&frontend);
-        async move { Ok::<_, Infallible>(answer(&frontend, request, from).await) }
+        let site = Arc::clone(&site);
+        async move { Ok::<_, Infallible>(site.answer(request, from).await) }
     };
-    let patience = frontend.relay.settings().server.handshake_timeout;
+    let patience = site.handshake_timeout();
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(patience)
@@ -59,6 +62,31 @@ pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAd
     }
 }
 
+impl Site for Frontend {
+    fn handshakes(&self) -> &Arc<ConnectionLimiter> {
+        &self.handshakes
+    }
+
+    fn handshake_timeout(&self) -> Duration {
+        self.relay.settings().server.handshake_timeout
+    }
+
+    fn is_proxy(&self, ip: IpAddr) -> bool {
+        self.relay.settings().server.proxies.contains(ip)
+    }
+
+    fn tasks(&self) -> &TaskTracker {
+        &self.tasks
+    }
+
+    async fn answer(self: Arc<Self>, request: Request<Incoming>, from: IpAddr) -> HttpResponse {
+        match &self.iroh {
+            Some(iroh) if IrohRelay::is_request(&request) => iroh.answer(request, from),
+            _ => answer(&self, request, from).await,
+        }
+    }
+}
+
 async fn answer(
     frontend: &Arc<Frontend>,
     request: Request<Incoming>,
@@ -66,7 +94,7 @@ async fn answer(
 ) -> HttpResponse {
     let settings = frontend.relay.settings();
     let ip = settings.server.proxies.client(from, request.headers());
-    let mut answer = if !origins::allows(&settings.server.origins, request.headers()) {
+    let answer = if !origins::allows(&settings.server.origins, request.headers()) {
         let text = "this relay does not serve pages of your site; its operator can add it to relay.origins\n";
         plain(StatusCode::FORBIDDEN, text)
     } else if management::is_request(&request) {
@@ -84,14 +112,18 @@ async fn answer(
     } else {
         return upgrade(frontend, request, ip);
     };
-    // No keep-alive: an idle connection would hold a handshake permit.
+    closing(answer)
+}
+
+/// Turns keep-alive off: an idle connection would hold a handshake permit.
+pub(crate) fn closing(mut answer: HttpResponse) -> HttpResponse {
     let close = HeaderValue::from_static("close");
     answer.headers_mut().insert(CONNECTION, close);
     answer
 }
 
 /// Other upgrade offers, such as curl's `h2c`, are ignored.
-fn asks_for_websocket(headers: &HeaderMap) -> bool {
+pub(crate) fn asks_for_websocket(headers: &HeaderMap) -> bool {
     let all = headers.get_all(UPGRADE).into_iter();
     let mut protocols = all
         .filter_map(|value| value.to_str().ok())
@@ -116,7 +148,7 @@ fn describe(frontend: &Frontend, request: &Request<Incoming>) -> HttpResponse {
 const LANDING_TEXT: &str = "This is a Nostr relay: connect to this URL with a Nostr client.\n\
     For its description, send the header Accept: application/nostr+json.\n";
 
-fn asks_for_document(request: &Request<Incoming>) -> bool {
+pub(crate) fn asks_for_document(request: &Request<Incoming>) -> bool {
     let accepts = request.headers().get_all(ACCEPT).into_iter();
     accepts
         .filter_map(|accept| accept.to_str().ok())

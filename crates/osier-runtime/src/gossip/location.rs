@@ -14,14 +14,11 @@ type Location = (Option<RelayUrl>, BTreeSet<SocketAddr>);
 
 /// Encodes our addresses, preferring public ones. A machine can have a hundred, and messages that
 /// list several nodes must still fit a frame.
-pub(super) fn encode(own: &EndpointAddr) -> PeerData {
+pub(super) fn encode(own: &EndpointAddr, relay: Option<RelayUrl>) -> PeerData {
     let mut addresses: Vec<SocketAddr> = own.ip_addrs().copied().collect();
     addresses.sort_by_key(|address| !is_public(address.ip()));
     addresses.truncate(ADDRESSES_GOSSIPED_MAX);
-    let location: Location = (
-        own.relay_urls().next().cloned(),
-        addresses.into_iter().collect(),
-    );
+    let location: Location = (relay, addresses.into_iter().collect());
     PeerData::new(postcard::to_stdvec(&location).unwrap_or_default())
 }
 
@@ -55,7 +52,7 @@ mod tests {
         let address = TransportAddr::Ip("192.0.2.1:4000".parse().unwrap());
         let all = [relay, address];
         let own = EndpointAddr::from_parts(id(), all.clone());
-        assert_eq!(decode(&encode(&own)), all);
+        assert_eq!(decode(&encode(&own, own.relay_urls().next().cloned())), all);
         assert!(decode(&PeerData::new(vec![0xff; 9])).is_empty());
         assert!(!crate::net::is_local(&own));
     }
@@ -65,7 +62,7 @@ mod tests {
         let private = (0..=200).map(|n| SocketAddr::from(([10, 0, 0, n], 4000)));
         let public = SocketAddr::from(([192, 0, 2, 1], 4000));
         let all = private.chain([public]).map(TransportAddr::Ip);
-        let advertised = decode(&encode(&EndpointAddr::from_parts(id(), all)));
+        let advertised = decode(&encode(&EndpointAddr::from_parts(id(), all), None));
         assert_eq!(advertised.len(), ADDRESSES_GOSSIPED_MAX);
         assert!(advertised.contains(&TransportAddr::Ip(public)));
     }

@@ -8,8 +8,8 @@
 //! the home relay would delay tickets and let them go stale, because iroh picks it after starting
 //! and may change it. Public DNS would add a third party that both sides must enable.
 //!
-//! A dialler tries all addresses at once, and each wrong relay costs a connection for a minute. A
-//! node without configured relays contacts none, whatever a ticket says.
+//! A dialler tries all addresses at once, and each wrong relay costs a connection for a minute. So
+//! `relays` decides which of them are contacted, whatever a ticket says.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -29,7 +29,7 @@ use osier_core::NodeId;
 use osier_session::PeerAddress;
 use parking_lot::Mutex;
 
-use super::node_id;
+use super::{Relays, node_id};
 use crate::limit::{
     ADDRESSES_GOSSIPED_MAX, ADDRESSES_NAMED_MAX, ADDRESSES_SEEN_MAX, PEERS_REMEMBERED_MAX,
 };
@@ -46,6 +46,7 @@ const CLOUD_METADATA: [IpAddr; 2] = [
 #[derive(Debug, Clone, Default)]
 pub(crate) struct AddressBook {
     entries: Arc<Mutex<Entries>>,
+    relays: Relays,
 }
 
 /// Gossiped addresses are untrusted and stored separately, so they cannot evict the others.
@@ -86,6 +87,17 @@ enum AddressSource {
 pub(crate) struct AddressInvalid;
 
 impl AddressBook {
+    pub(crate) fn new(relays: Relays) -> Self {
+        Self {
+            entries: Arc::default(),
+            relays,
+        }
+    }
+
+    pub(crate) fn relays(&self) -> &Relays {
+        &self.relays
+    }
+
     /// Adds an address from a ticket or a setting.
     pub(crate) fn add_text(&self, peer: NodeId, text: &str) -> Result<(), AddressInvalid> {
         let address = parse(text)?;
@@ -140,7 +152,10 @@ impl AddressBook {
 
 impl AddressLookup for AddressBook {
     fn resolve(&self, peer: EndpointId) -> Option<BoxStream<'static, Result<Item, Error>>> {
-        let addresses = self.addresses(node_id(peer));
+        let named = self.addresses(node_id(peer)).into_iter();
+        let addresses: Vec<TransportAddr> = named
+            .filter_map(|address| self.relays.route(address))
+            .collect();
         if addresses.is_empty() {
             return None;
         }
@@ -205,7 +220,7 @@ fn is_dialable(address: &TransportAddr, is_local: bool) -> bool {
     can_be_a_peer(*at) && !is_link_local(ip) && (is_local || !ip.is_loopback())
 }
 
-fn can_be_a_peer(at: SocketAddr) -> bool {
+pub(super) fn can_be_a_peer(at: SocketAddr) -> bool {
     let ip = at.ip().to_canonical();
     let is_broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);
     at.port() != 0

@@ -213,7 +213,9 @@ impl Connections {
             while let Ok(stream) = connection.accept_bi().await {
                 let connection = connection.clone();
                 let probation = probation.clone();
-                let ask = accept_session(Arc::clone(&self.net), connection, probation, stream);
+                let net = Arc::clone(&self.net);
+                let relays = self.book.relays().clone();
+                let ask = accept_session(net, relays, connection, probation, stream);
                 self.net.sessions.spawn(ask);
             }
         };

@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use super::{
-    Connections, Decision, Probation, SessionRequest, binding, node_id,
+    Connections, Decision, Probation, Relays, SessionRequest, binding, node_id,
     reporter::{SessionReporter, Side},
     session::{Runner, SessionCommand, blocking},
     stream::Wire,
@@ -74,7 +74,7 @@ async fn open_stream(
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
-    if let Some(input) = super::reached(open.topic, &connection) {
+    if let Some(input) = super::reached(open.topic, &connection, connections.book().relays()) {
         let _ = connections
             .net()
             .to_driver
@@ -92,6 +92,7 @@ async fn open_stream(
 /// Reads the hello from an inbound stream, and serves the session if the engine grants it.
 pub(super) async fn accept_session(
     net: Arc<NetContext>,
+    relays: Relays,
     connection: Connection,
     probation: Probation,
     (send, recv): (SendStream, RecvStream),
@@ -130,7 +131,7 @@ pub(super) async fn accept_session(
     match decision {
         Ok(Decision::Grant { grant, commands }) => {
             probation.pass(&connection);
-            if let Some(input) = super::reached(grant.topic, &connection) {
+            if let Some(input) = super::reached(grant.topic, &connection, &relays) {
                 let _ = net.to_driver.send(DriverEvent::Input(input)).await;
             }
             let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));

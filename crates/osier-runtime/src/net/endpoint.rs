@@ -1,14 +1,17 @@
 //! Binds iroh's endpoint so that it contacts only what is configured.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::{
+    borrow::Cow,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+};
 
 use iroh::{
-    Endpoint, RelayMode, RelayUrl, SecretKey,
-    address_lookup::{DnsAddressLookup, PkarrPublisher, PkarrResolver},
+    Endpoint, NetReportConfig, RelayMode, SecretKey, TransportAddr,
+    address_lookup::{AddrFilter, DnsAddressLookup, PkarrPublisher, PkarrResolver},
     endpoint::{BindOpts, Builder, PortmapperConfig, presets},
 };
 
-use super::{AddressBook, GOSSIP_ALPN, OwnAddresses, SYNC_ALPN, transport::accepted};
+use super::{AddressBook, GOSSIP_ALPN, OwnAddresses, Relays, SYNC_ALPN, transport::accepted};
 use crate::{config::NodeConfig, error::NodeError};
 
 #[derive(Debug)]
@@ -19,12 +22,12 @@ pub(crate) struct Bound {
 }
 
 pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
-    let book = AddressBook::default();
+    let relays = Relays::new(&config.discovery)?;
+    let book = AddressBook::new(relays.clone());
     for (node, text) in &config.discovery.addresses {
         book.add_text(*node, text)
             .map_err(|_| NodeError::Address { text: text.clone() })?;
     }
-    let relays = relays(&config.discovery.relays)?;
     let fail = |cause: String| NodeError::Bind {
         listen: config.listen,
         cause,
@@ -37,7 +40,7 @@ pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
         .map_err(|error| fail(format!("{error:#}")))?;
     #[cfg(feature = "mdns")]
     if config.uses_mdns() {
-        super::local_network::start(&endpoint, config)?;
+        super::local_network::start(&endpoint, config, relays.clone())?;
     }
     let own = OwnAddresses::new(endpoint.clone(), config, relays);
     Ok(Bound {
@@ -64,16 +67,22 @@ fn listen(builder: Builder, at: SocketAddr) -> Result<Builder, String> {
     builder.map_err(|error| error.to_string())
 }
 
-fn builder(config: &NodeConfig, relays: &[RelayUrl]) -> Builder {
+fn builder(config: &NodeConfig, relays: &Relays) -> Builder {
     let port_mapping = if config.discovery.port_mapping {
         PortmapperConfig::default()
     } else {
         PortmapperConfig::Disabled
     };
+    // That check would send a request to port 80 of a relay's host.
+    let mut probes = NetReportConfig::default();
+    probes.captive_portal_check = false;
     let builder = Endpoint::builder(presets::Minimal)
         .secret_key(SecretKey::from_bytes(&config.secret.to_bytes()))
         .alpns(vec![SYNC_ALPN.to_vec(), GOSSIP_ALPN.to_vec()])
-        .relay_mode(relay_mode(relays))
+        // Also with an empty map, because a ticket may add a relay to the running node.
+        .relay_mode(RelayMode::Custom(relays.map()))
+        .net_report_config(probes)
+        .addr_filter(public_urls(relays.clone()))
         .portmapper_config(port_mapping)
         .transport_config(accepted());
     let announced = config.announce.iter().copied();
@@ -82,7 +91,8 @@ fn builder(config: &NodeConfig, relays: &[RelayUrl]) -> Builder {
 
 fn with_discovery(mut builder: Builder, config: &NodeConfig, book: &AddressBook) -> Builder {
     builder = builder.address_lookup(book.clone());
-    if config.discovery.dns {
+    // DNS names nothing but relays, and only a node with configured ones contacts those of others.
+    if config.discovery.dns && !config.discovery.relays.is_empty() {
         builder = builder
             .address_lookup(PkarrPublisher::n0_dns())
             .address_lookup(PkarrResolver::n0_dns())
@@ -91,21 +101,15 @@ fn with_discovery(mut builder: Builder, config: &NodeConfig, book: &AddressBook)
     builder
 }
 
-fn relay_mode(relays: &[RelayUrl]) -> RelayMode {
-    if relays.is_empty() {
-        return RelayMode::Disabled;
-    }
-    RelayMode::Custom(relays.iter().cloned().collect())
-}
-
-fn relays(texts: &[String]) -> Result<Vec<RelayUrl>, NodeError> {
-    let read = |text: &String| {
-        text.parse().map_err(|error| NodeError::Relay {
-            text: text.clone(),
-            cause: format!("{error}"),
-        })
-    };
-    texts.iter().map(read).collect()
+/// Keeps the local URL of the node's own relay out of what mDNS and DNS publish.
+fn public_urls(relays: Relays) -> AddrFilter {
+    AddrFilter::new(move |addresses| {
+        let public = addresses.iter().map(|address| match address {
+            TransportAddr::Relay(url) => TransportAddr::Relay(relays.public(url)),
+            direct => direct.clone(),
+        });
+        Cow::Owned(public.collect())
+    })
 }
 
 /// The direct addresses that the endpoint advertises.

@@ -8,24 +8,29 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use futures_util::stream::BoxStream;
+use futures_util::{StreamExt, TryStreamExt, stream::BoxStream};
 use iroh::{
     Endpoint, EndpointId,
-    address_lookup::{AddressLookup, EndpointData, Error, Item},
+    address_lookup::{AddressLookup, EndpointData, EndpointInfo, Error, Item},
 };
 use iroh_mdns_address_lookup::MdnsAddressLookup;
 use parking_lot::Mutex;
 
+use super::Relays;
 use crate::{config::NodeConfig, error::NodeError};
 
 /// Keeps our nodes apart from other iroh applications on the local network.
 const SERVICE: &str = "osier";
 
-pub(super) fn start(endpoint: &Endpoint, config: &NodeConfig) -> Result<(), NodeError> {
+pub(super) fn start(
+    endpoint: &Endpoint,
+    config: &NodeConfig,
+    relays: Relays,
+) -> Result<(), NodeError> {
     let announced = config.announce.iter().map(SocketAddr::ip);
     let services = endpoint.address_lookup();
     let services = services.map_err(|error| NodeError::Mdns(format!("{error:#}")))?;
-    services.add(LocalNetwork::new(endpoint.id(), announced));
+    services.add(LocalNetwork::new(endpoint.id(), announced, relays));
     Ok(())
 }
 
@@ -34,6 +39,7 @@ struct LocalNetwork {
     me: EndpointId,
     /// Configured external addresses, which do not show that a network is up.
     announced: BTreeSet<IpAddr>,
+    relays: Relays,
     state: Mutex<MdnsState>,
 }
 
@@ -46,10 +52,11 @@ struct MdnsState {
 
 impl LocalNetwork {
     /// Inactive until the endpoint publishes its addresses.
-    fn new(me: EndpointId, announced: impl IntoIterator<Item = IpAddr>) -> Self {
+    fn new(me: EndpointId, announced: impl IntoIterator<Item = IpAddr>, relays: Relays) -> Self {
         Self {
             me,
             announced: announced.into_iter().collect(),
+            relays,
             state: Mutex::default(),
         }
     }
@@ -90,8 +97,18 @@ impl AddressLookup for LocalNetwork {
 
     fn resolve(&self, peer: EndpointId) -> Option<BoxStream<'static, Result<Item, Error>>> {
         let state = self.state.lock();
-        state.service.as_ref()?.resolve(peer)
+        let found = state.service.as_ref()?.resolve(peer)?;
+        let relays = self.relays.clone();
+        Some(found.map_ok(move |item| routed(&relays, &item)).boxed())
     }
+}
+
+/// Anyone on the local network can answer, and name any relay.
+fn routed(relays: &Relays, item: &Item) -> Item {
+    let named = item.to_endpoint_addr().addrs.into_iter();
+    let addresses = named.filter_map(|address| relays.route(address));
+    let info = EndpointInfo::from_parts(item.endpoint_id(), EndpointData::new(addresses.collect()));
+    Item::new(info, item.provenance(), item.last_updated())
 }
 
 #[cfg(test)]
@@ -113,7 +130,7 @@ mod tests {
     async fn mdns_does_not_start_without_a_network() {
         let me = iroh::SecretKey::from_bytes(&[1; 32]).public();
         let announced = "203.0.113.5".parse().unwrap();
-        let network = LocalNetwork::new(me, [announced]);
+        let network = LocalNetwork::new(me, [announced], Relays::default());
         network.publish(&own(&["127.0.0.1:4919", "[::1]:4919", "203.0.113.5:4919"]));
         assert!(network.state.lock().service.is_none());
         assert!(network.resolve(me).is_none());

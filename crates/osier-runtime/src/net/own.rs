@@ -2,10 +2,11 @@
 
 use std::net::{SocketAddr, UdpSocket};
 
-use iroh::{Endpoint, RelayUrl};
+use iroh::Endpoint;
+use osier_core::Ticket;
 use tokio::time::{sleep, timeout};
 
-use super::addresses;
+use super::{Relays, addresses};
 use crate::{
     config::NodeConfig,
     limit::{PORT_POLL_EVERY, SHUTDOWN_TIMEOUT},
@@ -15,12 +16,12 @@ use crate::{
 pub(crate) struct OwnAddresses {
     endpoint: Endpoint,
     announced: Vec<SocketAddr>,
-    relays: Vec<RelayUrl>,
+    relays: Relays,
     listen: SocketAddr,
 }
 
 impl OwnAddresses {
-    pub(super) fn new(endpoint: Endpoint, config: &NodeConfig, relays: Vec<RelayUrl>) -> Self {
+    pub(super) fn new(endpoint: Endpoint, config: &NodeConfig, relays: Relays) -> Self {
         Self {
             endpoint,
             announced: config.announce.clone(),
@@ -37,10 +38,8 @@ impl OwnAddresses {
     pub(crate) fn texts(&self) -> Vec<String> {
         let now = self.endpoint.addr();
         let announced = self.announced.iter().map(ToString::to_string);
-        let relays = now
-            .relay_urls()
-            .chain(&self.relays)
-            .map(ToString::to_string);
+        let relays = self.relays.advertised(&now);
+        let relays = relays.iter().map(ToString::to_string);
         let direct = addresses(&self.endpoint);
         let direct = direct.iter().map(ToString::to_string);
         let mut texts = Vec::new();
@@ -50,6 +49,17 @@ impl OwnAddresses {
             }
         }
         texts
+    }
+
+    /// See [`Relays::adopt`]. The future does not borrow `self`, which is behind a lock.
+    pub(crate) fn adopt_relays(
+        &self,
+        ticket: Ticket,
+        is_asked_for: bool,
+    ) -> impl Future<Output = ()> + use<> {
+        let relays = self.relays.clone();
+        let endpoint = self.endpoint.clone();
+        async move { relays.adopt(&endpoint, &ticket, is_asked_for).await }
     }
 
     /// The bound socket of the configured IP family. Its IP may be unspecified.

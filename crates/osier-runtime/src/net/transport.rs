@@ -22,7 +22,7 @@ use osier_core::TopicId;
 use osier_sync::Input;
 use tokio::time::{sleep, timeout};
 
-use super::SYNC_ALPN;
+use super::{Relays, SYNC_ALPN};
 use crate::limit::{
     CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_TIMEOUT, GOSSIP_STREAMS_PER_CONNECTION_MAX,
     KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
@@ -114,12 +114,12 @@ pub(crate) async fn connect(
 }
 
 /// Builds the event that reports a topic member's working address.
-pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<Input> {
+pub(crate) fn reached(topic: TopicId, connection: &Connection, relays: &Relays) -> Option<Input> {
     let paths = connection.paths();
     let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
     let address = match in_use.or_else(|| paths.iter().next())?.remote_addr() {
         TransportAddr::Ip(address) => address.to_string(),
-        TransportAddr::Relay(url) => url.to_string(),
+        TransportAddr::Relay(url) => relays.public(url).to_string(),
         _ => return None,
     };
     let peer = super::node_id(connection.remote_id());

@@ -2,7 +2,8 @@
 
 use std::{fmt, net::SocketAddr};
 
-use osier::{Osier, RunFile};
+use osier::RunFile;
+use osier_daemon::Daemon;
 use serde::Serialize;
 
 use crate::{
@@ -11,7 +12,8 @@ use crate::{
     text::{one_line, or_dash},
 };
 
-pub(super) fn print(out: Output, osier: &Osier, run: RunFile, dashboard: String) -> Result {
+pub(super) fn print(out: Output, daemon: &Daemon, run: RunFile) -> Result {
+    let osier = daemon.osier();
     let spaces = osier.spaces()?;
     let mut topics = Vec::new();
     for topic in osier.topics()? {
@@ -32,8 +34,9 @@ pub(super) fn print(out: Output, osier: &Osier, run: RunFile, dashboard: String)
         addresses: run.addresses,
         p2p: run.p2p,
         api: run.api.map(|api| format!("http://{api}")),
-        dashboard,
+        dashboard: daemon.dashboard_link()?,
         relay: run.relay.map(|relay| format!("ws://{relay}")),
+        iroh_relay: daemon.iroh_relay_url().map(str::to_owned),
         data_dir: osier.home().dir().display().to_string(),
         topics,
     };
@@ -49,6 +52,7 @@ struct Banner {
     api: Option<String>,
     dashboard: String,
     relay: Option<String>,
+    iroh_relay: Option<String>,
     data_dir: String,
     topics: Vec<Topic>,
 }
@@ -74,6 +78,9 @@ impl fmt::Display for Banner {
             "page    {page} (opens once; `osier dashboard` prints another)"
         )?;
         writeln!(f, "relay   {}", or_dash(self.relay.as_ref()))?;
+        if let Some(url) = &self.iroh_relay {
+            writeln!(f, "iroh    {url}")?;
+        }
         write!(f, "data    {data}")?;
         for Topic {
             kind,
@@ -102,6 +109,7 @@ mod tests {
             api: Some("http://127.0.0.1:7780".into()),
             dashboard: "http://127.0.0.1:7780/#c0de".into(),
             relay: Some("ws://127.0.0.1:7777".into()),
+            iroh_relay: Some("https://relay.example/".into()),
             data_dir: "d".into(),
             topics: vec![Topic {
                 kind: "topic",
@@ -116,6 +124,7 @@ mod tests {
         API     http://127.0.0.1:7780 (token in d/api.token)
         page    http://127.0.0.1:7780/#c0de (opens once; `osier dashboard` prints another)
         relay   ws://127.0.0.1:7777
+        iroh    https://relay.example/
         data    d
         topic   lobby (bb)
         ticket  osier1x

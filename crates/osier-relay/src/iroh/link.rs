@@ -1,0 +1,178 @@
+//! One client's WebSocket, in the form that iroh-relay reads and writes.
+//!
+//! Bandwidth is limited by pausing the reads. TCP then slows the sender, and no packet is dropped.
+
+use std::{
+    num::NonZeroU32,
+    pin::Pin,
+    sync::{Arc, atomic::Ordering},
+    task::{Context, Poll, ready},
+};
+
+use bytes::Bytes;
+use futures_util::{Sink, SinkExt, Stream, StreamExt};
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use iroh_relay::{ExportKeyingMaterial, protos::streams::StreamError, server::streams::Bucket};
+use osier::NodeId;
+use tokio::{
+    sync::watch,
+    time::{Sleep, sleep_until},
+};
+use tokio_tungstenite::{
+    WebSocketStream,
+    tungstenite::{
+        Message,
+        protocol::{Role, WebSocketConfig},
+    },
+};
+
+use super::{IrohSettings, Shared};
+use crate::{limit, server::connection_limiter::ConnectionPermit};
+
+pub(super) struct Link {
+    shared: Arc<Shared>,
+    socket: WebSocketStream<TokioIo<Upgraded>>,
+    /// `None` during the handshake, and for the serving node.
+    restriction: Option<Restriction>,
+    pause: Option<Pin<Box<Sleep>>>,
+    _permit: Option<ConnectionPermit>,
+}
+
+struct Restriction {
+    node: NodeId,
+    settings: watch::Receiver<IrohSettings>,
+    bandwidth: Option<Bucket>,
+}
+
+impl Link {
+    pub(super) async fn new(
+        shared: Arc<Shared>,
+        upgraded: Upgraded,
+        permit: Option<ConnectionPermit>,
+    ) -> Self {
+        let config = WebSocketConfig::default()
+            .read_buffer_size(limit::IROH_READ_BUFFER_BYTES)
+            // Room for one message and a pong, if the client sends pings and never reads.
+            .write_buffer_size(0)
+            .max_write_buffer_size(2 * limit::IROH_MESSAGE_BYTES_MAX)
+            .max_message_size(Some(limit::IROH_MESSAGE_BYTES_MAX))
+            .max_frame_size(Some(limit::IROH_MESSAGE_BYTES_MAX));
+        let stream = TokioIo::new(upgraded);
+        Self {
+            shared,
+            socket: WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await,
+            restriction: None,
+            pause: None,
+            _permit: permit,
+        }
+    }
+
+    /// Applies the settings to this connection from now on.
+    pub(super) fn restrict(&mut self, node: NodeId) {
+        let mut settings = self.shared.settings.subscribe();
+        settings.mark_changed();
+        self.restriction = Some(Restriction {
+            node,
+            settings,
+            bandwidth: None,
+        });
+    }
+
+    /// Follows changes of the settings.
+    fn is_still_admitted(&mut self) -> bool {
+        let Some(restriction) = &mut self.restriction else {
+            return true;
+        };
+        if !restriction.settings.has_changed().unwrap_or(false) {
+            return true;
+        }
+        let settings = restriction.settings.borrow_and_update();
+        restriction.bandwidth = bucket(settings.bytes_per_s);
+        settings.access.admits(restriction.node)
+    }
+
+    /// Pauses the reads if these bytes exceed the connection's bandwidth or the relay's.
+    fn charge(&mut self, bytes: usize) {
+        let Some(restriction) = &mut self.restriction else {
+            return;
+        };
+        let bytes = bytes.max(limit::IROH_MESSAGE_COST_BYTES_MIN);
+        let wait_for = |bucket: &mut Option<Bucket>| bucket.as_mut()?.consume(bytes).err();
+        let own = wait_for(&mut restriction.bandwidth);
+        let total = wait_for(&mut self.shared.bandwidth.lock());
+        if let Some(until) = own.max(total) {
+            self.shared.throttled.fetch_add(1, Ordering::Relaxed);
+            self.pause = Some(Box::pin(sleep_until(until)));
+        }
+    }
+}
+
+/// A full token bucket for this rate, or `None` for no limit.
+pub(super) fn bucket(bytes_per_s: Option<NonZeroU32>) -> Option<Bucket> {
+    let rate = i64::from(bytes_per_s?.get().max(limit::IROH_BYTES_PER_S_MIN));
+    let bucket = Bucket::new(rate * limit::IROH_BURST_S, rate, limit::IROH_REFILL_EVERY);
+    Some(bucket.expect("the lowest rate adds some bytes at each refill"))
+}
+
+impl Stream for Link {
+    type Item = Result<Bytes, StreamError>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        // iroh-relay polls this before it forwards anything to the client, too.
+        if !self.is_still_admitted() {
+            return Poll::Ready(None);
+        }
+        loop {
+            if let Some(pause) = &mut self.pause {
+                ready!(pause.as_mut().poll(cx));
+                self.pause = None;
+            }
+            let message = match ready!(self.socket.poll_next_unpin(cx)) {
+                Some(Ok(Message::Close(_))) | None => return Poll::Ready(None),
+                Some(Ok(message)) => message,
+                Some(Err(error)) => return Poll::Ready(Some(Err(StreamError::from_std(error)))),
+            };
+            self.charge(message.len());
+            if let Message::Binary(bytes) = message {
+                return Poll::Ready(Some(Ok(bytes)));
+            }
+        }
+    }
+}
+
+impl Sink<Bytes> for Link {
+    type Error = StreamError;
+
+    fn poll_ready(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<(), StreamError>> {
+        let ready = self.socket.poll_ready_unpin(cx);
+        ready.map_err(StreamError::from_std)
+    }
+
+    fn start_send(mut self: Pin<&mut Self>, bytes: Bytes) -> Result<(), StreamError> {
+        let sent = self.socket.start_send_unpin(Message::Binary(bytes));
+        sent.map_err(StreamError::from_std)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<(), StreamError>> {
+        let flushed = self.socket.poll_flush_unpin(cx);
+        flushed.map_err(StreamError::from_std)
+    }
+
+    fn poll_close(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<(), StreamError>> {
+        let closed = self.socket.poll_close_unpin(cx);
+        closed.map_err(StreamError::from_std)
+    }
+}
+
+/// There is no TLS on this side of the proxy.
+impl ExportKeyingMaterial for Link {
+    fn export_keying_material<T: AsMut<[u8]>>(
+        &self,
+        _: T,
+        _: &[u8],
+        _: Option<&[u8]>,
+    ) -> Option<T> {
+        None
+    }
+}
