@@ -436,7 +436,7 @@ impl Ledger {
         // there. Its later checkpoints would pass for the original's.
         let is_known_copy = heard.checkpoint.run != original.checkpoint.run
             && heard.checkpoint.run_start == original.checkpoint.version.position
-            && self.records.contains_key(&heard.as_of_a_copy().key());
+            && self.records.contains_key(&heard.key_as_a_copy());
         if is_known_copy || heard.checkpoint.diverges_from(&original.checkpoint) {
             Cow::Owned(heard.as_of_a_copy())
         } else {
@@ -463,7 +463,8 @@ impl Ledger {
     fn inherit(&mut self, covers: &[Cover]) -> bool {
         let mut has_changed = false;
         for cover in covers {
-            let Some(record) = self.records.get_mut(&(cover.node, cover.store)) else {
+            let key = self.store_meant_by(cover);
+            let Some(record) = self.records.get_mut(&key) else {
                 continue;
             };
             let Some(change) = record.inherit(cover) else {
@@ -476,6 +477,30 @@ impl Ledger {
             has_changed = true;
         }
         has_changed
+    }
+
+    /// The store that a cover speaks of (`CMP-218`). Of two copies of a store, the one that a node
+    /// hears of first keeps the id. The cover's signer may have heard of them in the other order.
+    fn store_meant_by(&self, cover: &Cover) -> StoreKey {
+        let named = (cover.node, cover.store);
+        let mut records = self.records.range(stores_of(cover.node));
+        let Some(original) = self.records.get(&named) else {
+            // The id may be that of a copy, which names a run.
+            let found = records.find(|(_, record)| record.newest().key_as_a_copy() == named);
+            return found.map_or(named, |(key, _)| *key);
+        };
+        // Only an id that was signed is ambiguous. Two copies can reach the same version, and then
+        // the id decides.
+        let is_copy = original.newest().key_as_a_copy() == named;
+        let mut known = original.checkpoints();
+        if is_copy || known.any(|heard| heard.checkpoint.version == cover.version) {
+            return named;
+        }
+        let mut copies = records.filter(|(_, record)| record.is_copy_listed_by(cover));
+        match (copies.next(), copies.next()) {
+            (Some((key, _)), None) => *key,
+            _ => named,
+        }
     }
 
     /// After an upgrade a store has a name. One that is not partial is the same store as before.

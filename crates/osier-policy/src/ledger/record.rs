@@ -63,13 +63,19 @@ impl Heard {
     }
 
     /// The same checkpoint, filed under a store id of its own. A copy of a store has the original's
-    /// id until it finds out. Every node derives the same id, whose first half is the original's.
+    /// id until it finds out.
     pub(super) fn as_of_a_copy(&self) -> Self {
+        let (_, store) = self.key_as_a_copy();
+        let mut heard = self.clone();
+        heard.checkpoint.store = store;
+        heard
+    }
+
+    /// Every node derives the same id for a copy. Its first half is the original's.
+    pub(super) fn key_as_a_copy(&self) -> StoreKey {
         let mut id = *self.checkpoint.store.as_bytes();
         id[8..].copy_from_slice(&self.checkpoint.run.to_be_bytes());
-        let mut heard = self.clone();
-        heard.checkpoint.store = StoreId::from_bytes(id);
-        heard
+        (self.node, StoreId::from_bytes(id))
     }
 
     pub(super) fn time(&self) -> Timestamp {
@@ -400,6 +406,17 @@ impl Record {
         let mut covers = self.newest.checkpoint.covers.iter();
         let (node, store) = other.newest.key();
         covers.any(|cover| cover.node == node && have_one_origin(cover.store, store))
+    }
+
+    /// Whether this is a copy of the store that `cover` names, and `cover` describes exactly its
+    /// newest checkpoint. A later version would prove nothing, since it may be the original's.
+    pub(super) fn is_copy_listed_by(&self, cover: &Cover) -> bool {
+        let Checkpoint { store, time, .. } = self.newest.checkpoint;
+        // A cover of a lost store has no time.
+        let is_same_time = cover.sequel == Sequel::Lost || cover.time == time;
+        have_one_origin(cover.store, store)
+            && cover.version == self.newest.version()
+            && is_same_time
     }
 
     /// Newest first.

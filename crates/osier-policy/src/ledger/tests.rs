@@ -425,3 +425,58 @@ fn announcements_of_a_copy_count_too() {
     ledger.cover_state(set(6), state(6));
     assert_eq!(ledger.account(id(A), false), Account::Settled);
 }
+
+/// What a store signed before it was rolled back to 7 entries, and what it signed afterwards.
+fn before_and_after_a_rollback() -> [Heard; 2] {
+    let before = signed_with(A, 12, 100, |checkpoint| checkpoint.run_start = 0);
+    let after = signed_with(A, 9, 200, |checkpoint| {
+        checkpoint.run = 2;
+        checkpoint.run_start = 7;
+    });
+    [before, after]
+}
+
+/// `CMP-218`.
+#[test]
+fn covers_of_two_copies_apply_in_whichever_order_the_copies_were_heard() {
+    for is_lost in [false, true] {
+        let [before, after] = before_and_after_a_rollback();
+        let mut archive = Ledger::new(store(B));
+        archive.meet(&before);
+        archive.leave(id(A));
+        archive.cover(&after);
+        if is_lost {
+            archive.declare_lost(at(300));
+        } else {
+            archive.cover(&before);
+        }
+        for order in [[&before, &after], [&after, &before]] {
+            let mut ledger = ledger();
+            for heard in order {
+                ledger.learn(heard);
+            }
+            ledger.cover(&signed_with(B, 20, 400, |checkpoint| {
+                checkpoint.covers = archive.covers();
+            }));
+            assert_eq!(account(&ledger, A), Account::Settled);
+        }
+    }
+}
+
+/// `CMP-218`.
+#[test]
+fn a_cover_of_one_copy_does_not_cover_the_other() {
+    let [before, after] = before_and_after_a_rollback();
+    for order in [[&before, &after], [&after, &before]] {
+        let mut ledger = ledger();
+        for heard in order {
+            ledger.learn(heard);
+        }
+        ledger.cover(&signed_with(B, 20, 400, |checkpoint| {
+            checkpoint.covers = vec![cover_of(&before, Sequel::Left)];
+        }));
+        let uncovered = ledger.tips_to_check(u64::MAX);
+        let versions: Vec<Version> = uncovered.iter().map(|tips| tips.version).collect();
+        assert_eq!(versions, [after.checkpoint.version]);
+    }
+}

@@ -323,3 +323,12 @@ fn complete_until_does_not_run_ahead_of_watchers() {
     let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
     assert_eq!(outcome.violation, None);
 }
+
+/// `CMP-218`: in this seed a member hears of a rolled-back archive's second run before its first.
+/// The archive's declaration must reach the first run all the same.
+#[test]
+fn a_declaration_reaches_a_member_that_heard_of_the_rollback_first() {
+    let seed = 204_613_297_533_833;
+    let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
+    assert_eq!(outcome.violation, None);
+}
