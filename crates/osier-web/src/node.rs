@@ -115,6 +115,7 @@ async fn start(file: OpfsFile, settings: Settings) -> osier::Result<Osier> {
     let builder = Osier::builder()
         .default_role(Role::Replay)
         .replay_entries(LIGHT_ENTRIES)
+        .use_ticket_relays(true)
         .relays(settings.relays);
     let osier = Box::pin(builder.open_sole(file, STORE_NAME)).await?;
     for space in osier.spaces()? {

@@ -9,7 +9,7 @@ use osier_task::{block_in_place, timeout};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    Connections, Decision, Probation, SessionRequest, binding, node_id,
+    Connections, Decision, Probation, Relays, SessionRequest, binding, node_id,
     reporter::{SessionReporter, Side},
     session::{Runner, SessionCommand},
     stream::Wire,
@@ -72,7 +72,7 @@ async fn open_stream(
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
-    if let Some(input) = super::reached(open.topic, &connection) {
+    if let Some(input) = super::reached(open.topic, &connection, connections.book().relays()) {
         let _ = connections
             .net()
             .to_driver
@@ -90,6 +90,7 @@ async fn open_stream(
 /// Reads the hello from an inbound stream, and serves the session if the engine grants it.
 pub(super) async fn accept_session(
     net: Arc<NetContext>,
+    relays: Relays,
     connection: Connection,
     probation: Probation,
     (send, recv): (SendStream, RecvStream),
@@ -128,7 +129,7 @@ pub(super) async fn accept_session(
     match decision {
         Ok(Decision::Grant { grant, commands }) => {
             probation.pass(&connection);
-            if let Some(input) = super::reached(grant.topic, &connection) {
+            if let Some(input) = super::reached(grant.topic, &connection, &relays) {
                 let _ = net.to_driver.send(DriverEvent::Input(input)).await;
             }
             let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));

@@ -21,7 +21,7 @@ pub(super) fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Bui
     for address in &config.announce {
         builder = builder.external_addr(*address);
     }
-    if config.discovery.dns {
+    if config.discovery.uses_dns() {
         builder = builder.address_lookup(DnsAddressLookup::n0_dns());
     }
     listen(builder, config.listen)
