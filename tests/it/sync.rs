@@ -2,6 +2,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod complete;
+pub(crate) mod iroh_relay;
 pub(crate) mod kill;
 pub(crate) mod local_network;
 pub(crate) mod members;

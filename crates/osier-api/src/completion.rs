@@ -84,6 +84,7 @@ pub struct TopicContext {
     /// trusted archive itself only waits for them.
     pub may_give_up: bool,
     pub detail: CompletionDetail,
+    pub relays: osier::internal::RelayUse,
 }
 
 impl TopicContext {
@@ -102,6 +103,7 @@ impl TopicContext {
             owner: topic.owner(),
             may_give_up,
             detail,
+            relays: topic.relay_use(),
         }
     }
 

@@ -112,6 +112,9 @@ pub struct AddSpace {
     /// Required to change an archive's role to `replay`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delete_history: Option<bool>,
+    /// With a ticket: use the iroh relays that it names, from now until this node leaves.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub use_relay: Option<bool>,
 }
 
 /// Creates a topic in a space.

@@ -336,6 +336,9 @@ pub struct AddTopic {
     pub role: Option<String>,
     /// With a ticket: required to turn an archive into a replay node.
     pub delete_history: Option<bool>,
+    /// With a ticket: use the iroh relays that it names, from now until this node leaves.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub use_relay: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]

@@ -21,7 +21,7 @@ pub struct Daemon {
     osier: Osier,
     running: Arc<Running>,
     relay: Option<Server>,
-    iroh: Option<ServedRelay>,
+    iroh: Option<Arc<ServedRelay>>,
     api: ApiServer,
     tasks: JoinSet<()>,
 }
@@ -31,8 +31,8 @@ impl Daemon {
     pub async fn start(layers: Layers, reporter: Arc<dyn Reporter>) -> Result<Self> {
         let config = Config::for_node(&*reporter, &layers)?;
         let bridge = nostr::prepare(&config);
-        let iroh = ServedRelay::start(&*reporter, &config).await?;
-        let osier = open(&config, &bridge, iroh.as_ref()).await?;
+        let iroh = ServedRelay::start(&*reporter, &config).await?.map(Arc::new);
+        let osier = open(&config, &bridge, iroh.as_deref()).await?;
         let started = Self::serve(&osier, bridge, iroh, layers, config, reporter).await;
         if started.is_err() {
             close(&osier).await;
@@ -43,7 +43,7 @@ impl Daemon {
     async fn serve(
         osier: &Osier,
         bridge: Bridge,
-        mut iroh: Option<ServedRelay>,
+        iroh: Option<Arc<ServedRelay>>,
         layers: Layers,
         config: Config,
         reporter: Arc<dyn Reporter>,
@@ -64,7 +64,13 @@ impl Daemon {
         let mut relay = None;
         if config.listen_relay.is_some() {
             let attached = attached.clone();
-            let served = nostr::serve(&*reporter, &config, attached, target.clone(), iroh.as_mut());
+            let served = nostr::serve(
+                &*reporter,
+                &config,
+                attached,
+                target.clone(),
+                iroh.as_deref(),
+            );
             relay = Some(served.await?);
         } else if let Err(error) = attached.remove_search_index() {
             tracing::warn!(%error, "the unused search index was not deleted");
@@ -85,7 +91,7 @@ impl Daemon {
             target,
             handle,
         );
-        let running = running.with_iroh_relay(iroh.as_ref().map(|iroh| iroh.relay.clone()));
+        let running = running.with_iroh_relay(iroh.clone());
         let running = Arc::new(running);
         settings.relay = relay.as_ref().map(nostr::figures);
         settings.nostr = Some(Arc::clone(&running.nostr));

@@ -9,7 +9,9 @@ use std::{
 };
 
 use osier::Osier;
+use osier_api::{IrohRelayNumbers, Refused};
 use osier_relay::{IrohAccess, IrohRelay, IrohSettings};
+use parking_lot::Mutex;
 use tokio::net::TcpListener;
 
 use crate::{
@@ -27,9 +29,9 @@ pub(crate) struct ServedRelay {
     pub(crate) relay: IrohRelay,
     /// What tickets name.
     pub(crate) url: String,
-    pub(crate) address: SocketAddr,
+    address: SocketAddr,
     /// The port, until the Nostr relay that shares it takes it over.
-    pub(crate) shared_port: Option<TcpListener>,
+    shared_port: Mutex<Option<TcpListener>>,
 }
 
 impl ServedRelay {
@@ -53,8 +55,28 @@ impl ServedRelay {
             relay,
             url: public_url(config, address, interface_addresses),
             address,
-            shared_port,
+            shared_port: Mutex::new(shared_port),
         }))
+    }
+
+    pub(crate) fn take_shared_port(&self) -> Option<TcpListener> {
+        self.shared_port.lock().take()
+    }
+
+    pub(crate) fn numbers(&self) -> IrohRelayNumbers {
+        let figures = self.relay.figures();
+        let refused = figures.refused.into_iter().map(|(reason, total)| Refused {
+            what: "connection".to_owned(),
+            reason: reason.to_owned(),
+            total,
+        });
+        IrohRelayNumbers {
+            url: self.url.clone(),
+            connections: figures.connections,
+            forwarded_bytes_total: figures.bytes_forwarded,
+            throttled_total: figures.throttled,
+            refused: refused.collect(),
+        }
     }
 
     /// Waits until the open node is reachable through the relay, so that its first ticket works.
@@ -91,6 +113,11 @@ pub(crate) fn settings(config: &Config) -> IrohSettings {
 pub fn listen_address(config: &Config) -> SocketAddr {
     let configured = config.discovery.relay_listen.or(config.listen_relay);
     configured.unwrap_or(DEFAULT_ADDRESS)
+}
+
+/// The URL that tickets will name, if the relay gets the port that it asks for.
+pub fn expected_url(config: &Config) -> String {
+    public_url(config, listen_address(config), interface_addresses)
 }
 
 fn shares_port(config: &Config) -> bool {

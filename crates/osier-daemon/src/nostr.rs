@@ -47,10 +47,10 @@ pub(crate) async fn serve(
     config: &Config,
     attached: Attached,
     target: Target,
-    iroh: Option<&mut ServedRelay>,
+    iroh: Option<&ServedRelay>,
 ) -> Result<Server> {
     if let Some(iroh) = iroh
-        && let Some(listener) = iroh.shared_port.take()
+        && let Some(listener) = iroh.take_shared_port()
     {
         let served = attached.serve_on(listener, Some(iroh.relay.clone()), target);
         return served.await.map_err(DaemonError::Relay);

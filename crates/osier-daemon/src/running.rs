@@ -4,7 +4,7 @@ use std::{fmt, mem::take, sync::Arc};
 
 use osier::Osier;
 use osier_api::Reloaded;
-use osier_relay::{Attached, Handle, IrohRelay, Target};
+use osier_relay::{Attached, Handle, Target};
 use parking_lot::Mutex;
 use tokio::task::{JoinSet, block_in_place};
 
@@ -12,7 +12,7 @@ use crate::{
     DaemonError, Reporter,
     config::{Config, Layers},
     error::Result,
-    iroh_relay,
+    iroh_relay::{self, ServedRelay},
     nostr::{self, NostrService},
 };
 
@@ -21,7 +21,7 @@ pub struct Running {
     reporter: Arc<dyn Reporter>,
     osier: Osier,
     relay: Option<Handle>,
-    iroh: Option<IrohRelay>,
+    iroh: Option<Arc<ServedRelay>>,
     pub(crate) nostr: Arc<NostrService>,
     applied: Mutex<Applied>,
 }
@@ -69,13 +69,13 @@ impl Running {
         }
     }
 
-    pub(crate) fn with_iroh_relay(mut self, iroh: Option<IrohRelay>) -> Self {
+    pub(crate) fn with_iroh_relay(mut self, iroh: Option<Arc<ServedRelay>>) -> Self {
         self.iroh = iroh;
         self
     }
 
-    pub(crate) fn iroh_relay(&self) -> Option<&IrohRelay> {
-        self.iroh.as_ref()
+    pub(crate) fn iroh_relay(&self) -> Option<&ServedRelay> {
+        self.iroh.as_deref()
     }
 
     /// Reads the settings again, and tells the operator the outcome. If any is invalid, none
@@ -145,7 +145,7 @@ impl Running {
             relay.reconfigure(&settings).map_err(DaemonError::Members)?;
         }
         if let Some(iroh) = &self.iroh {
-            iroh.reconfigure(iroh_relay::settings(&config));
+            iroh.relay.reconfigure(iroh_relay::settings(&config));
         }
         applied.attached.configure(settings);
         self.nostr.configure(&config);

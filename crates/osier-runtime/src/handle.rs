@@ -23,7 +23,7 @@ use crate::{
     ephemeral::EphemeralStream,
     error::NodeError,
     metric::{NodeMetrics, SharedCounters},
-    net::{BucketSource, OwnAddresses},
+    net::{BucketSource, OwnAddresses, RelayUse},
     shutdown::StopReason,
     start,
     timeline::TimelineFeed,
@@ -132,6 +132,15 @@ impl Node {
         let resources = self.inner.resources.lock();
         let texts = resources.as_ref().map(|resources| resources.own.texts());
         texts.unwrap_or_default()
+    }
+
+    /// Empty after shutdown.
+    pub fn relay_use(&self) -> RelayUse {
+        let resources = self.inner.resources.lock();
+        let relays = resources
+            .as_ref()
+            .map(|resources| resources.own.relay_use());
+        relays.unwrap_or_default()
     }
 
     /// The bound address, whose IP may be unspecified. `None` after shutdown.

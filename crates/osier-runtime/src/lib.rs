@@ -46,7 +46,7 @@ pub use error::NodeError;
 pub use handle::{BucketSnapshot, Node};
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
-pub use net::{BucketContents, BucketSource, EntryStream};
+pub use net::{BucketContents, BucketSource, EntryStream, RelayUse};
 pub use problem::{Health, Problem, Problems};
 pub use timeline::TimelineFeed;
 pub use topic::{

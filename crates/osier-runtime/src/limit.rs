@@ -132,6 +132,9 @@ pub(crate) const RELAYS_OF_TICKETS_MAX: usize = 16;
 /// used.
 pub(crate) const RELAYS_OF_PEERS_MAX: usize = 64;
 
+/// The length of the text that says why a relay fails. The rest is cut off.
+pub(crate) const RELAY_FAILURE_CHARS_MAX: usize = 400;
+
 /// Observed addresses per peer. Evicts the oldest.
 pub(crate) const ADDRESSES_SEEN_MAX: usize = 8;
 

@@ -39,6 +39,7 @@ pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};
 pub(crate) use heartbeat::{heartbeat, shared_tick};
 pub(crate) use own::OwnAddresses;
+pub use relays::RelayUse;
 pub(crate) use relays::Relays;
 pub(crate) use session::{SessionCommand, blocking};
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};

@@ -11,8 +11,8 @@ use crate::clock::wall_clock;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Problem {
-    /// What is affected, as one word: `upload`, `bucket`, `clock` or `space`. A program may add
-    /// others.
+    /// What is affected, as one word: `upload`, `bucket`, `clock`, `space` or `iroh_relay`. A
+    /// program may add others.
     pub part: &'static str,
     /// The topic, if only one is affected.
     pub topic: Option<TopicId>,

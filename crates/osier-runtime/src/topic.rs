@@ -320,6 +320,18 @@ mod tests {
     }
 
     #[test]
+    fn the_mark_for_relays_outlasts_a_change_of_role() {
+        let rule = Rule::FirstTrusted;
+        let mut record = topic_record(&ticket(), Role::Archive, Retention::All, rule);
+        assert!(!uses_relays(&record));
+        mark_relays(&mut record).unwrap();
+        mark_space(&mut record, Role::Replay).unwrap();
+        assert_eq!(record.policy, b"1 first-trusted space:replay relays");
+        assert_eq!(space_role(&record), Some(Role::Replay));
+        assert_eq!(topic_rule(&record).unwrap(), rule);
+    }
+
+    #[test]
     fn an_unknown_record_format_is_refused() {
         let mut record = topic_record(&ticket(), Role::Peer, Retention::All, Rule::default());
         record.policy = b"2 whatever".to_vec();

@@ -5,7 +5,7 @@
 
 pub use osier_bucket::service::Advice;
 pub use osier_core as core;
-pub use osier_runtime::{Health, random_bytes};
+pub use osier_runtime::{Health, RelayUse, random_bytes};
 pub use osier_session as session;
 pub use osier_store as store;
 pub use osier_sync::limit::{AWAKE_CHECK_EVERY, SLEEP_MIN};

@@ -118,6 +118,7 @@ mod page;
 mod port;
 mod position;
 mod record;
+mod relay;
 mod resolve;
 mod retract;
 mod space;

@@ -10,8 +10,8 @@ use futures_util::future::BoxFuture;
 use osier_bucket::service::{Buckets, Setup};
 use osier_core::{NodeId, Role, Ticket, TopicId, TopicSecret, Writing};
 use osier_runtime::{
-    Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, mark_space,
-    random_bytes, space_role, topic_rule,
+    Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, mark_relays,
+    mark_space, random_bytes, space_role, topic_rule, uses_relays,
 };
 use osier_store::{Store, TopicRecord};
 use parking_lot::Mutex;
@@ -67,6 +67,8 @@ pub(crate) struct JoinOptions {
     pub(crate) space_role: Option<Role>,
     /// The topic is being created, so no history exists elsewhere.
     pub(crate) is_new: bool,
+    /// Use the iroh relays that the ticket names. A known topic that does so goes on doing so.
+    pub(crate) uses_relays: bool,
 }
 
 impl JoinOptions {
@@ -74,6 +76,7 @@ impl JoinOptions {
         role: Some(Role::Archive),
         space_role: None,
         is_new: true,
+        uses_relays: false,
     };
 }
 
@@ -303,6 +306,9 @@ impl Osier {
         if let Some(role) = options.space_role.or(known.and_then(space_role)) {
             mark_space(&mut record, role)?;
         }
+        if options.uses_relays || known.is_some_and(uses_relays) {
+            mark_relays(&mut record)?;
+        }
         Ok(record)
     }
 
@@ -443,6 +449,7 @@ impl Osier {
     /// What keeps failing in the background, such as uploads to a bucket. Each is retried, and
     /// leaves the list when it works again.
     pub fn problems(&self) -> Vec<Problem> {
+        self.check_home_relay();
         self.inner.problems.list()
     }
 

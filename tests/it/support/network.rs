@@ -15,6 +15,18 @@ const HOLD: &str = "ip link set lo up && nft add table inet cuts && echo up && e
 /// Drops packets silently, like a broken cable.
 const CHAIN: &str = "add chain inet cuts output { type filter hook output priority 0; }";
 
+/// A home router.
+const NAT: &str = "table ip router {
+    chain postrouting {
+        type nat hook postrouting priority srcnat
+        oifname wan masquerade fully-random
+    }
+    chain forward {
+        type filter hook forward priority 0
+        iifname wan ct state != established drop
+    }
+}";
+
 /// A network of its own, gone when dropped.
 pub(crate) struct Network {
     holder: Child,
@@ -86,6 +98,67 @@ impl Network {
         Program::present().at_host(self.enter(), Ipv4Addr::new(192, 0, 2, 1))
     }
 
+    /// Adds a router and a home behind it, with this network as their internet. The router hides
+    /// the home's address, picks a random port for each connection, and lets only answers in.
+    pub(crate) fn home_behind_nat(&self, number: u8) -> (Self, Self) {
+        let router = Self::new();
+        let home = Self::new();
+        self.connect(
+            &router,
+            &format!("home{number}"),
+            &format!("198.18.{number}"),
+        );
+        router.connect(&home, "lan", &format!("192.168.{number}"));
+        router.nft(NAT);
+        (router, home)
+    }
+
+    /// Lays a cable to another network, which gets address 2 of the subnet and routes through us.
+    fn connect(&self, other: &Self, name: &str, subnet: &str) {
+        let pid = other.holder.id();
+        self.ip(&format!(
+            "link add {name} type veth peer name wan netns {pid}"
+        ));
+        self.ip(&format!("address add {subnet}.1/24 dev {name}"));
+        self.ip(&format!("link set {name} up"));
+        self.run(&["/bin/sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"]);
+        other.ip(&format!("address add {subnet}.2/24 dev wan"));
+        other.ip("link set wan up");
+        other.ip(&format!("route add default via {subnet}.1"));
+    }
+
+    /// Makes a TCP port of this network reachable from the homes at an address that this network
+    /// itself cannot reach, as a proxy would, and drops all UDP that comes from them.
+    pub(crate) fn publish_tcp_only(&self, address: &str, port: u16) {
+        self.nft(&format!(
+            "table ip server {{
+                counter between_homes {{ }}
+                chain prerouting {{
+                    type nat hook prerouting priority dstnat
+                    ip daddr {address} tcp dport {port} redirect
+                }}
+                chain input {{
+                    type filter hook input priority 0
+                    iifname != lo meta l4proto udp drop
+                }}
+                chain forward {{
+                    type filter hook forward priority 0
+                    counter name between_homes
+                }}
+            }}"
+        ));
+    }
+
+    /// How many packets have gone from one home's router to another's since
+    /// [`Self::publish_tcp_only`].
+    pub(crate) fn packets_between_homes(&self) -> u64 {
+        let listed = self.run(&["nft", "list counter ip server between_homes"]);
+        let mut words = listed.split_whitespace();
+        words.find(|word| *word == "packets");
+        let count = words.next().and_then(|count| count.parse().ok());
+        count.expect("nft lists the counter")
+    }
+
     pub(crate) fn ip(&self, words: &str) {
         self.run(&["/bin/sh", "-c", &format!("ip {words}")]);
     }
@@ -94,7 +167,7 @@ impl Network {
         self.run(&["nft", words]);
     }
 
-    fn run(&self, command: &[&str]) {
+    fn run(&self, command: &[&str]) -> String {
         let enter = self.enter();
         let done = Command::new(&enter[0])
             .args(&enter[1..])
@@ -103,6 +176,7 @@ impl Network {
             .expect("nsenter starts");
         let said = String::from_utf8_lossy(&done.stderr);
         assert!(done.status.success(), "{command:?}: {said}");
+        String::from_utf8_lossy(&done.stdout).into_owned()
     }
 
     /// The command prefix that runs a program in this namespace, without forking.

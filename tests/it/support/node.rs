@@ -146,11 +146,16 @@ impl Node {
     ) -> Self {
         let data = folder.path();
         let before = fs::read(data.join("run.json")).unwrap_or_default();
+        // A flag overrides the environment, so a test's own value must become the flag.
+        let relay = settings
+            .iter()
+            .find(|(key, _)| *key == "OSIER_LISTEN_RELAY");
+        let relay = relay.map_or("127.0.0.1:0", |(_, value)| value);
         let child = osier
             .arg("run")
             .args(["--listen-p2p", &format!("{}:0", program.address)])
             .args(["--listen-api", "127.0.0.1:0"])
-            .args(["--listen-relay", "127.0.0.1:0"])
+            .args(["--listen-relay", relay])
             .env("OSIER_LOG", LOG)
             .envs(settings.iter().copied())
             .stdout(Stdio::null())

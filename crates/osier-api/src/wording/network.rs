@@ -2,27 +2,51 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-/// Says nothing if there is a public address, or only loopback.
-pub(super) fn obstacle(addresses: &[String]) -> Option<String> {
+use osier::internal::RelayUse;
+
+/// A node that has reached a provider before is told only what is certain to matter: mostly, the
+/// provider is just away.
+pub(super) fn obstacle(addresses: &[String], own: &RelayUse, is_newcomer: bool) -> Option<String> {
     let direct = addresses.iter().filter_map(|address| address.parse().ok());
     let direct: Vec<IpAddr> = direct.map(|address: SocketAddr| address.ip()).collect();
-    if direct
+    let has_public = direct
         .iter()
-        .any(|ip| !ip.is_loopback() && !is_private(*ip))
-    {
+        .any(|ip| !ip.is_loopback() && !is_private(*ip));
+    let mut relays = addresses
+        .iter()
+        .filter(|address| address.starts_with("http"));
+    let Some(first) = relays.clone().next() else {
+        let private = direct.into_iter().find(|ip| is_private(*ip))?;
+        return (is_newcomer && !has_public).then(|| {
+            format!(
+                "It has only private addresses, such as {private}. From another network it needs \
+                 a forwarded port in `announce_p2p`, or an iroh relay, which any node on a server \
+                 can be with `discovery.serve_relay`."
+            )
+        });
+    };
+    if let Some(used) = relays.find(|relay| own.takes_more || own.urls.contains(relay)) {
+        return relay_failure(used, own);
+    }
+    let when = match (has_public, is_newcomer) {
+        (false, _) => "From another network",
+        (true, true) => "If a firewall blocks its UDP port,",
+        (true, false) => return None,
+    };
+    Some(format!(
+        "{when} it is reachable only through the iroh relay {first}, which this node does not use. \
+         To use it, join again with `--use-relay` and a ticket that names it."
+    ))
+}
+
+fn relay_failure(used: &str, own: &RelayUse) -> Option<String> {
+    if own.is_connected {
         return None;
     }
-    if let Some(relay) = addresses.iter().find(|address| address.starts_with("http")) {
-        return Some(format!(
-            "From another network it is reachable only through the iroh relay {relay}, which this \
-             node uses only if `discovery.relays` is set."
-        ));
-    }
-    let private = direct.into_iter().find(|ip| is_private(*ip))?;
-    Some(format!(
-        "It has only private addresses, such as {private}. From another network it needs a \
-         forwarded port in `announce_p2p`, or `discovery.relays` at both ends."
-    ))
+    Some(match &own.failure {
+        Some(failure) => format!("This node has no relay: {failure}."),
+        None => format!("This node is not connected to the iroh relay {used}."),
+    })
 }
 
 fn is_private(ip: IpAddr) -> bool {
@@ -40,17 +64,41 @@ fn is_private(ip: IpAddr) -> bool {
 mod tests {
     use super::*;
 
-    fn words(addresses: &[&str]) -> String {
+    const RELAY: &str = "https://relay.example/";
+
+    fn words(addresses: &[&str], own: &RelayUse, is_newcomer: bool) -> String {
         let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-        obstacle(&addresses).unwrap_or_default()
+        obstacle(&addresses, own, is_newcomer).unwrap_or_default()
     }
 
     #[test]
-    fn private_addresses_and_relays_lead_to_their_settings() {
-        assert!(words(&["192.168.1.2:7801", "[fd00::2]:7801"]).contains("announce_p2p"));
-        let relayed = words(&["10.0.0.2:7801", "https://relay.example/"]);
-        assert!(relayed.contains("relay.example") && relayed.contains("discovery.relays"));
-        assert_eq!(words(&["192.168.1.2:7801", "203.0.113.1:7801"]), "");
-        assert_eq!(words(&["127.0.0.1:7801"]), "");
+    fn private_addresses_lead_a_newcomer_to_the_settings() {
+        let own = RelayUse::default();
+        let private = ["192.168.1.2:7801", "[fd00::2]:7801"];
+        assert!(words(&private, &own, true).contains("announce_p2p"));
+        assert_eq!(words(&private, &own, false), "");
+        assert_eq!(words(&[private[0], "203.0.113.1:7801"], &own, true), "");
+        assert_eq!(words(&["127.0.0.1:7801"], &own, true), "");
+    }
+
+    #[test]
+    fn an_unused_relay_leads_to_the_flag() {
+        let own = RelayUse::default();
+        let only_way = words(&["10.0.0.2:7801", RELAY], &own, false);
+        assert!(only_way.contains(RELAY) && only_way.contains("`--use-relay`"));
+        let public = ["203.0.113.1:7801", RELAY];
+        assert!(words(&public, &own, true).starts_with("If a firewall"));
+        assert_eq!(words(&public, &own, false), "");
+    }
+
+    #[test]
+    fn a_used_relay_is_mentioned_only_while_it_fails() {
+        let mut own = RelayUse::default();
+        own.urls.push(RELAY.to_owned());
+        assert!(words(&[RELAY], &own, true).contains("not connected"));
+        own.failure = Some("it refuses".to_owned());
+        assert!(words(&[RELAY], &own, true).contains("it refuses"));
+        own.is_connected = true;
+        assert_eq!(words(&[RELAY], &own, true), "");
     }
 }

@@ -75,16 +75,14 @@ fn advice(context: &TopicContext, state: &TopicState) -> impl Iterator<Item = St
         .chain(network_advice(context, state))
 }
 
-/// The likely obstacle for a newcomer that has never reached a provider.
+/// The likely obstacle for a node that reaches no provider.
 fn network_advice(context: &TopicContext, state: &TopicState) -> Option<String> {
-    let has_met_one = context.detail.complete_until.is_some();
-    if state.phase != TopicPhase::Failed
-        || has_met_one
-        || trusted(state).any(|provider| provider.connected)
-    {
+    if state.phase != TopicPhase::Failed || trusted(state).any(|provider| provider.connected) {
         return None;
     }
-    trusted(state).find_map(|provider| network::obstacle(&provider.addresses))
+    let is_newcomer = context.detail.complete_until.is_none();
+    trusted(state)
+        .find_map(|provider| network::obstacle(&provider.addresses, &context.relays, is_newcomer))
 }
 
 /// A status's badge, brief and sentences.

@@ -12,6 +12,7 @@ pub(crate) fn context() -> osier_api::TopicContext {
         owner: node(1),
         may_give_up: false,
         detail: osier::CompletionDetail::default(),
+        relays: osier::internal::RelayUse::default(),
     }
 }
 

@@ -28,6 +28,9 @@ pub(crate) enum TopicCommand {
         /// Confirm that `--role replay` may delete the older entries of an archive
         #[arg(long)]
         delete_history: bool,
+        /// Use the iroh relay that the ticket names, to reach nodes behind NAT; this is remembered
+        #[arg(long)]
+        use_relay: bool,
     },
     /// List the topics of this node
     Ls,

@@ -26,6 +26,7 @@ pub(crate) fn run(context: &Context) -> Result {
     ];
     findings.extend(network::node(context));
     findings.push(network::reachability(&context.config));
+    findings.extend(network::iroh_relay(context));
     let text = render(context, &findings);
     context.out.print(&json!({ "findings": findings }), text)?;
     let failed = findings

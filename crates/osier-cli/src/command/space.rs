@@ -27,12 +27,14 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             ticket,
             role,
             delete_history,
+            use_relay,
         } => {
             let request = AddSpace {
                 name: None,
                 ticket: Some(ticket.concat()),
                 role,
                 delete_history: delete_history.then_some(true),
+                use_relay: use_relay.then_some(true),
             };
             join(context, &request)
         }
@@ -117,6 +119,11 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     let space: Space = node.post("/v1/spaces", request)?;
     let text = format!("joined space {} as {}", title(&space), space.role);
     out.print(&space, text)?;
+    if request.use_relay == Some(true)
+        && let Some(Ok(ticket)) = request.ticket.as_deref().map(str::parse)
+    {
+        topic::warn_of_missing_relay(out, &ticket);
+    }
     if !node.is_running() {
         out.note(format!("it syncs once {} runs", context.run_command()));
     }

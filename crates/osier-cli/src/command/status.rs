@@ -1,6 +1,7 @@
 //! `osier status`: topics, their providers, and how complete their history is.
 
-use osier_api::{Coverage, Phase, Problem, Provider, Spaces, Topic};
+use indicatif::HumanBytes;
+use osier_api::{Coverage, IrohRelayNumbers, Phase, Problem, Provider, Relay, Spaces, Topic};
 use serde_json::json;
 
 use super::Context;
@@ -20,12 +21,16 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     }
     let info = node.info()?;
     let topics = node.topics()?.topics;
-    let heading = if node.is_running() {
+    let Relay { iroh_relay, .. } = node.get("/v1/relay")?;
+    let mut heading = if node.is_running() {
         let addresses = or_dash(text::list(&info.addresses));
         format!("node {}, running at {addresses}", info.node)
     } else {
         format!("node {}, not running", info.node)
     };
+    if let Some(relay) = &iroh_relay {
+        heading = format!("{heading}\n{}", iroh_relay_line(relay));
+    }
     let mut paragraphs = vec![heading, topic_table(out, &node, &topics)?];
     paragraphs.extend(topics.iter().filter_map(|topic| obstacles(out, topic)));
     for topic in &topics {
@@ -42,11 +47,22 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         "node": info.node,
         "running": node.is_running(),
         "addresses": info.addresses,
+        "iroh_relay": iroh_relay,
         "version": info.version,
         "data_dir": info.data_dir,
         "topics": topics,
     });
     out.print(&json, paragraphs.join("\n\n"))
+}
+
+fn iroh_relay_line(relay: &IrohRelayNumbers) -> String {
+    let refused: u64 = relay.refused.iter().map(|refused| refused.total).sum();
+    format!(
+        "iroh relay {}: {} connected, {refused} refused, {} forwarded",
+        relay.url,
+        relay.connections,
+        HumanBytes(relay.forwarded_bytes_total)
+    )
 }
 
 /// A background problem, unless the lines about its topic have it already.

@@ -22,12 +22,13 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             role,
             bucket,
             delete_history,
+            use_relay,
         } => {
             let mut ticket = ticket.concat().parse().map_err(osier::Error::from)?;
             if let Some(url) = bucket {
                 ticket = context.home().allow_bucket(&ticket, &url)?;
             }
-            join(context, &ticket, role, delete_history)
+            join(context, &ticket, role, delete_history, use_relay)
         }
         TopicCommand::Ls => {
             let node = context.connect()?;
@@ -89,7 +90,13 @@ fn new(context: &Context, name: &str, writing: Writing) -> Result {
     warn_of_duplicate_name(out, &node, name)
 }
 
-fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history: bool) -> Result {
+fn join(
+    context: &Context,
+    ticket: &Ticket,
+    role: Option<String>,
+    delete_history: bool,
+    use_relay: bool,
+) -> Result {
     let node = context.connect_or_create()?;
     let out = context.out;
     let id = ticket.topic();
@@ -103,6 +110,7 @@ fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history
         ticket: Some(ticket.to_string()),
         role: role.or(is_new.then(|| context.config.role.to_string())),
         delete_history: Some(delete_history),
+        use_relay: use_relay.then_some(true),
         ..AddTopic::default()
     };
     let topic: Topic = node.post("/v1/topics", &request)?;
@@ -113,7 +121,19 @@ fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history
     if !node.is_running() {
         out.note(format!("it syncs once {} runs", context.run_command()));
     }
+    if use_relay {
+        warn_of_missing_relay(out, ticket);
+    }
     warn_of_duplicate_name(out, &node, &topic.name)
+}
+
+pub(super) fn warn_of_missing_relay(out: Output, ticket: &Ticket) {
+    let mut addresses = ticket.bootstrap();
+    if !addresses.any(|(_, address)| address.starts_with("http")) {
+        out.note(
+            "this ticket names no iroh relay; ask for one from a running node that has a relay",
+        );
+    }
 }
 
 /// Owners choose names, so a node can end up with several topics of the same name.

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicU64;
 
 use osier::{NodeMetrics, Problem};
-use osier_api::{RelayNumbers, Topic};
+use osier_api::{IrohRelayNumbers, RelayNumbers, Topic};
 use prometheus_client::{
     encoding::text,
     metrics::{counter::Counter, family::Family, gauge::Gauge, info::Info},
@@ -28,6 +28,7 @@ pub(crate) struct Scrape<'a> {
     pub(crate) streams: usize,
     pub(crate) node: Option<NodeMetrics>,
     pub(crate) relay: Option<RelayNumbers>,
+    pub(crate) iroh_relay: Option<IrohRelayNumbers>,
 }
 
 impl Metrics {
@@ -52,6 +53,9 @@ impl Metrics {
         }
         if let Some(relay) = &scrape.relay {
             register_relay(&mut registry, relay);
+        }
+        if let Some(relay) = &scrape.iroh_relay {
+            register_iroh_relay(&mut registry, relay);
         }
         let mut page = String::new();
         // Writing to a String cannot fail.
@@ -155,6 +159,21 @@ fn register_relay(registry: &mut Registry, relay: &RelayNumbers) {
     }
 }
 
+fn register_iroh_relay(registry: &mut Registry, relay: &IrohRelayNumbers) {
+    let registry = registry.sub_registry_with_prefix("iroh_relay");
+    register(registry, "connections", "Other nodes", relay.connections);
+    let bytes = relay.forwarded_bytes_total;
+    register_counter(registry, "forwarded_bytes", "Bytes forwarded", bytes);
+    let waits = relay.throttled_total;
+    register_counter(registry, "throttled", "Waits for bandwidth", waits);
+    let family = Family::<Labels, Counter>::default();
+    for refused in &relay.refused {
+        let labels = vec![("reason", refused.reason.clone())];
+        family.get_or_create(&labels).inc_by(refused.total);
+    }
+    registry.register("refused", "Refused connections", family);
+}
+
 #[cfg(test)]
 mod tests {
     use osier_api::Refused;
@@ -187,6 +206,7 @@ mod tests {
                 ..NodeMetrics::default()
             }),
             relay: Some(relay),
+            iroh_relay: None,
         });
         for line in [
             "osier_api_requests_total{status=\"200\"} 2",

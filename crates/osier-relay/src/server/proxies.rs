@@ -39,6 +39,10 @@ impl Proxies {
         self
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.networks.is_empty()
+    }
+
     pub(crate) fn contains(&self, ip: IpAddr) -> bool {
         self.networks.iter().any(|network| network.contains(ip))
     }

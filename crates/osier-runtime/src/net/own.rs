@@ -6,7 +6,7 @@ use iroh::Endpoint;
 use osier_core::Ticket;
 use tokio::time::{sleep, timeout};
 
-use super::{Relays, addresses};
+use super::{RelayUse, Relays, addresses};
 use crate::{
     config::NodeConfig,
     limit::{PORT_POLL_EVERY, SHUTDOWN_TIMEOUT},
@@ -18,6 +18,7 @@ pub(crate) struct OwnAddresses {
     announced: Vec<SocketAddr>,
     relays: Relays,
     listen: SocketAddr,
+    is_isolated: bool,
 }
 
 impl OwnAddresses {
@@ -27,6 +28,7 @@ impl OwnAddresses {
             announced: config.announce.clone(),
             relays,
             listen: config.listen,
+            is_isolated: config.is_isolated,
         }
     }
 
@@ -59,7 +61,16 @@ impl OwnAddresses {
     ) -> impl Future<Output = ()> + use<> {
         let relays = self.relays.clone();
         let endpoint = self.endpoint.clone();
-        async move { relays.adopt(&endpoint, &ticket, is_asked_for).await }
+        let is_isolated = self.is_isolated;
+        async move {
+            if !is_isolated {
+                relays.adopt(&endpoint, &ticket, is_asked_for).await;
+            }
+        }
+    }
+
+    pub(crate) fn relay_use(&self) -> RelayUse {
+        self.relays.report(&self.endpoint)
     }
 
     /// The bound socket of the configured IP family. Its IP may be unspecified.

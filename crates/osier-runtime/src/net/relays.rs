@@ -16,7 +16,10 @@ use std::{
     sync::Arc,
 };
 
-use iroh::{Endpoint, EndpointAddr, RelayConfig, RelayMap, RelayUrl, TransportAddr};
+use iroh::{
+    Endpoint, EndpointAddr, RelayConfig, RelayMap, RelayUrl, TransportAddr, Watcher,
+    endpoint::RelayStatus,
+};
 use osier_core::Ticket;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -25,12 +28,26 @@ use super::address::can_be_a_peer;
 use crate::{
     config::Discovery,
     error::NodeError,
-    limit::{RELAYS_OF_PEERS_MAX, RELAYS_OF_TICKETS_MAX},
+    limit::{RELAY_FAILURE_CHARS_MAX, RELAYS_OF_PEERS_MAX, RELAYS_OF_TICKETS_MAX},
 };
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Relays {
     inner: Arc<Inner>,
+}
+
+/// Which iroh relays a node uses, and whether it is connected to one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RelayUse {
+    /// The relays that the node uses so far.
+    pub urls: Vec<String>,
+    /// Whether it would also use a further relay that a peer names.
+    pub takes_more: bool,
+    /// Whether it is connected to its home relay.
+    pub is_connected: bool,
+    /// Why its last attempt to connect there failed, as a clause that names the relay.
+    pub failure: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -41,6 +58,8 @@ struct Inner {
     /// Only grows, because iroh stays connected to a home relay that is taken out of its map.
     of_tickets: watch::Sender<Vec<RelayUrl>>,
     of_peers: Mutex<BTreeSet<RelayUrl>>,
+    /// iroh forgets a failure while it retries, which would make a status flicker.
+    failure: Mutex<Option<String>>,
 }
 
 #[derive(Debug)]
@@ -117,7 +136,7 @@ impl Relays {
     }
 
     /// Whether the node would dial a peer through this relay.
-    pub(crate) fn uses(&self, url: &RelayUrl) -> bool {
+    fn uses(&self, url: &RelayUrl) -> bool {
         if self.is_chosen(url) {
             return true;
         }
@@ -168,6 +187,46 @@ impl Relays {
             }
         }
         urls
+    }
+
+    pub(crate) fn report(&self, endpoint: &Endpoint) -> RelayUse {
+        let inner = &self.inner;
+        let home = endpoint.home_relay_status().get().into_iter().next();
+        let is_connected = home.as_ref().is_some_and(RelayStatus::is_connected);
+        let mut failure = inner.failure.lock();
+        if is_connected {
+            *failure = None;
+        } else if let Some(text) = home.and_then(|home| self.describe_failure(&home)) {
+            *failure = Some(text);
+        }
+        let own = inner.own.iter().map(|own| &own.public);
+        let mut urls: Vec<RelayUrl> = own.chain(&inner.configured).cloned().collect();
+        urls.extend(inner.of_tickets.borrow().iter().cloned());
+        let of_peers = inner.of_peers.lock();
+        RelayUse {
+            urls: urls
+                .iter()
+                .chain(&*of_peers)
+                .map(ToString::to_string)
+                .collect(),
+            takes_more: !inner.configured.is_empty() && of_peers.len() < RELAYS_OF_PEERS_MAX,
+            is_connected,
+            failure: failure.clone(),
+        }
+    }
+
+    fn describe_failure(&self, home: &RelayStatus) -> Option<String> {
+        let url = self.public(home.url());
+        let text = match home.auth_denied_reason() {
+            Some(reason) => format!("the iroh relay {url} refuses this node: {reason}"),
+            None => format!(
+                "cannot connect to the iroh relay {url}: {:#}",
+                home.last_error()?
+            ),
+        };
+        // The relay chooses part of this text.
+        let printable = text.chars().filter(|letter| !letter.is_control());
+        Some(printable.take(RELAY_FAILURE_CHARS_MAX).collect())
     }
 
     /// Changes when a ticket adds a relay.

@@ -1,6 +1,9 @@
 //! Two nodes that reach each other only through an iroh relay.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::{
+    net::{Ipv4Addr, SocketAddr},
+    time::Duration,
+};
 
 use iroh_relay::server::{RelayConfig, Server, ServerConfig};
 use osier_core::{Role, Ticket};
@@ -44,6 +47,44 @@ async fn a_ticket_that_names_only_relays_is_enough() {
     let name = |ticket: Ticket, url: &String| ticket.with_address(archive.id(), url);
     let through_relays = [&elsewhere, &here].into_iter().fold(ticket(), name);
     open(&joiner, &through_relays, Role::Peer).await;
+    let mut events = joiner.events(topic()).await.unwrap();
+    wait_held(&joiner, &mut events, *written.last().unwrap()).await;
+    within("goodbyes", async {
+        tokio::join!(archive.shutdown(), joiner.shutdown())
+    })
+    .await;
+}
+
+/// What a browser does: it starts with no relay, and waits at the one that a stored ticket names.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_uses_ticket_relays_can_be_dialled_there_after_a_restart() {
+    let (_relay, url) = relay().await;
+    let config = |n: u8| {
+        let discovery = Discovery {
+            ticket_relays: true,
+            ..Discovery::default()
+        };
+        NodeConfig::new(secret(n.into())).discovery(discovery)
+    };
+    let kept = store(1);
+    let first_run = Node::start(config(1), kept.clone()).await.unwrap();
+    assert!(!first_run.addresses().contains(&url));
+    let of_another = ticket().with_address(secret(9).node_id(), &url);
+    open(&first_run, &of_another, Role::Archive).await;
+    assert_eq!(first_run.addresses()[0], url);
+    let written = publish(&first_run, 10, "entry").await;
+    within("a goodbye", first_run.shutdown()).await;
+
+    let archive = Node::start(config(1), kept).await.unwrap();
+    within("a home relay", async {
+        while !archive.relay_use().is_connected {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+    let joiner = Node::start(config(2), store(2)).await.unwrap();
+    let through_relay = ticket().with_address(archive.id(), &url);
+    open(&joiner, &through_relay, Role::Peer).await;
     let mut events = joiner.events(topic()).await.unwrap();
     wait_held(&joiner, &mut events, *written.last().unwrap()).await;
     within("goodbyes", async {

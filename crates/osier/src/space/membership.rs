@@ -17,14 +17,7 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written.
     pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
-        let _guard = self.inner.spaces.membership.lock().await;
-        let known = self.inner.store()?.topic(ticket.topic())?;
-        let role = known.as_ref().and_then(space_role).unwrap_or(Role::Peer);
-        let options = JoinOptions {
-            space_role: Some(role),
-            ..JoinOptions::default()
-        };
-        Ok(Space::new(self, self.join_with(ticket, options).await?))
+        self.join_space_with(ticket, JoinOptions::default()).await
     }
 
     /// Joins a space in a role, or changes a known space's role and addresses.
@@ -36,25 +29,40 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written. A second call goes on where the first has failed.
     pub async fn join_space_as(&self, ticket: &Ticket, role: Role) -> Result<Space> {
-        let _guard = self.inner.spaces.membership.lock().await;
-        match self.space(ticket.topic()) {
-            // The space's own role changes last, because it tells which topics are still to change.
-            Ok(known) => {
-                for topic in known.topics_in_its_role()? {
-                    if topic.role() != role {
-                        self.join_as(&topic.ticket, role).await?;
-                    }
-                }
-            }
-            Err(Error::NoSpace(_)) => {}
-            Err(error) => return Err(error),
-        }
         let options = JoinOptions {
             role: Some(role),
-            space_role: Some(role),
-            is_new: false,
+            ..JoinOptions::default()
         };
+        self.join_space_with(ticket, options).await
+    }
+
+    pub(crate) async fn join_space_with(
+        &self,
+        ticket: &Ticket,
+        mut options: JoinOptions,
+    ) -> Result<Space> {
+        let _guard = self.inner.spaces.membership.lock().await;
+        if let Some(role) = options.role {
+            // The space's own role changes last, because it tells which topics are still to change.
+            self.change_listed_roles(ticket.topic(), role).await?;
+        }
+        let known = self.inner.store()?.topic(ticket.topic())?;
+        let role = options.role.or(known.as_ref().and_then(space_role));
+        options.space_role = Some(role.unwrap_or(Role::Peer));
         Ok(Space::new(self, self.join_with(ticket, options).await?))
+    }
+
+    async fn change_listed_roles(&self, space: TopicId, role: Role) -> Result<()> {
+        let known = match self.space(space) {
+            Err(Error::NoSpace(_)) => return Ok(()),
+            known => known?,
+        };
+        for topic in known.topics_in_its_role()? {
+            if topic.role() != role {
+                self.join_as(&topic.ticket, role).await?;
+            }
+        }
+        Ok(())
     }
 }
 

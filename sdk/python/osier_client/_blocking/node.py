@@ -80,9 +80,14 @@ class Osier:
         label = self._transport.run(calls.add("topics", name=name, writing=writing))
         return TopicHandle(self._transport, label)
 
-    def join_topic(self, ticket: str, *, role: Role | None = None) -> TopicHandle:
-        """Returns at once, and the history follows. A new topic's default role is "peer"."""
-        label = self._transport.run(calls.add("topics", ticket=ticket, role=role))
+    def join_topic(
+        self, ticket: str, *, role: Role | None = None, use_relay: bool = False
+    ) -> TopicHandle:
+        """Returns at once, and the history follows. A new topic's default role is "peer".
+
+        With `use_relay`, the node uses the iroh relays that the ticket names, also after a restart.
+        """
+        label = self._transport.run(calls.join("topics", ticket, role, use_relay))
         return TopicHandle(self._transport, label)
 
     def topic(self, topic: str) -> TopicHandle:
@@ -102,6 +107,7 @@ class Osier:
         ticket: str,
         *,
         role: Role | None = None,
+        use_relay: bool = False,
         timeout: float = space_calls.LIST_TIMEOUT_S,
     ) -> SpaceHandle:
         """Joins a space and its topics, and returns once the list of topics is here.
@@ -109,7 +115,7 @@ class Osier:
         If the list cannot be fetched, or not within about `timeout` seconds, the error has the code
         "no_list" and the node's reason. The node stays in the space, and keeps trying.
         """
-        label = self._transport.run(space_calls.join(ticket, role, timeout))
+        label = self._transport.run(space_calls.join(ticket, role, use_relay, timeout))
         return SpaceHandle(self._transport, label)
 
     def space(self, space: str) -> SpaceHandle:

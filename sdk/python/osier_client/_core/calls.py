@@ -43,6 +43,11 @@ def add(collection: Collection, **fields: object) -> Steps[Label]:
     return label(described)
 
 
+def join(collection: Collection, ticket: str, role: str | None, use_relay: bool) -> Steps[Label]:
+    # Left out unless set, because a node of an earlier release refuses a field that it lacks.
+    return add(collection, ticket=ticket, role=role, use_relay=use_relay or None)
+
+
 def ticket(collection: Collection, id: str) -> Steps[str]:
     response = yield Request("GET", path(collection, id, "ticket"))
     return str(response["ticket"])

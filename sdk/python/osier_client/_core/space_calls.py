@@ -30,10 +30,10 @@ def status(space: str) -> Steps[Space]:
     return described
 
 
-def join(ticket: str, role: Role | None, timeout_s: float) -> Steps[Label]:
+def join(ticket: str, role: Role | None, use_relay: bool, timeout_s: float) -> Steps[Label]:
     before = yield from spaces()
     have_list = {space["id"] for space in before if space["version"] is not None}
-    space = yield from calls.add("spaces", ticket=ticket, role=role)
+    space = yield from calls.join("spaces", ticket, role, use_relay)
     # An app joins at every start, and must not wait for an owner who is away.
     if space.id in have_list:
         return space

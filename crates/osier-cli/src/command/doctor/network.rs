@@ -3,7 +3,11 @@
 use std::net::{TcpListener, UdpSocket};
 
 use netdev::Interface;
-use osier_daemon::config::{Config, Mdns};
+use osier_api::Relay;
+use osier_daemon::{
+    config::{Config, Mdns},
+    iroh_relay,
+};
 
 use super::{Check, CheckResult, CheckStatus, Context};
 use crate::{exit::Exit, text::one_line};
@@ -94,6 +98,7 @@ pub(super) fn reachability(config: &Config) -> CheckResult {
         Mdns::Off => "mDNS is off",
     };
     let outside = match config.discovery.relays.len() {
+        _ if config.discovery.serve_relay => "reached through its own iroh relay".to_owned(),
         0 if config.announce_p2p.is_empty() => {
             "no relay: other networks need a route to this machine".to_owned()
         }
@@ -102,8 +107,39 @@ pub(super) fn reachability(config: &Config) -> CheckResult {
     };
     let dns = match (config.discovery.dns, config.discovery.relays.is_empty()) {
         (true, false) => "; the relay is published in DNS",
-        (true, true) => "; DNS discovery has no effect without a relay",
+        (true, true) => "; DNS discovery has no effect without discovery.relays",
         (false, _) => "",
     };
     check.ok(format!("{lan}; {outside}{dns}"))
+}
+
+/// Whether others can use the URL that tickets name for the built-in iroh relay.
+pub(super) fn iroh_relay(context: &Context) -> Option<CheckResult> {
+    let check = Check("iroh relay");
+    let config = &context.config;
+    // A running node may have other settings than this command.
+    let running = context.connect_running();
+    let url = match running.and_then(|node| node.get::<Relay>("/v1/relay")) {
+        Ok(relays) => relays.iroh_relay?.url,
+        Err(_) if config.discovery.serve_relay => iroh_relay::expected_url(config),
+        Err(_) => return None,
+    };
+    let is_behind_proxy =
+        config.discovery.serve_relay && iroh_relay::listen_address(config).ip().is_loopback();
+    let is_local = ["http://127.", "http://[::1]", "http://localhost"]
+        .iter()
+        .any(|start| url.starts_with(start));
+    let (seen, hint) = if is_local {
+        let hint = "set discovery.relay_url to the URL of a proxy, or listen on 0.0.0.0";
+        ("tickets name a loopback address: this machine only", hint)
+    } else if !url.starts_with("https") {
+        let hint = "put a TLS proxy in front, and set discovery.relay_url to its URL";
+        ("it has no TLS: pages served over HTTPS cannot use it", hint)
+    } else if is_behind_proxy && config.relay.proxies.is_empty() {
+        let hint = "list the proxy in relay.proxies";
+        ("its limit per address cannot see past the proxy", hint)
+    } else {
+        return Some(check.ok(format!("tickets name {url}")));
+    };
+    Some(check.report(CheckStatus::Warn, seen, hint))
 }

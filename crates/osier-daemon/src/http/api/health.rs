@@ -8,7 +8,7 @@ use axum::{
     http::{StatusCode, header},
     response::IntoResponse,
 };
-use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
+use osier_api::{Backup, BackupMade, CheckReport, IrohRelayNumbers, Node, Relay, hex};
 
 use super::Body;
 use crate::http::{
@@ -92,11 +92,16 @@ pub(crate) async fn backup(
     Ok(Json(BackupMade { path, bytes }))
 }
 
-/// The Nostr relay's counters; null if it is off.
+/// The counters of the Nostr relay and the iroh relay; null for one that is off.
 #[utoipa::path(get, path = "/v1/relay", tag = "node", responses((status = 200, body = Relay)))]
 pub(crate) async fn relay(State(shared): State<Shared>) -> Json<Relay> {
     let relay = shared.relay.as_ref().map(RelayFigures::read);
-    Json(Relay { relay })
+    let iroh_relay = iroh_relay_numbers(&shared);
+    Json(Relay { relay, iroh_relay })
+}
+
+fn iroh_relay_numbers(shared: &Shared) -> Option<IrohRelayNumbers> {
+    Some(shared.running.as_ref()?.iroh_relay()?.numbers())
 }
 
 /// Prometheus metrics.
@@ -111,6 +116,7 @@ pub(crate) async fn metrics(State(shared): State<Shared>) -> ApiResult<impl Into
             .saturating_sub(shared.streams.available_permits()),
         node: shared.osier.metrics(),
         relay: shared.relay.as_ref().map(RelayFigures::read),
+        iroh_relay: iroh_relay_numbers(&shared),
     };
     let page = shared.metrics.render(&scrape);
     Ok(([(header::CONTENT_TYPE, metric::TEXT)], page))

@@ -54,7 +54,15 @@ pub(crate) async fn add(
         }
         (None, Some(ticket)) => {
             let may_delete = add.delete_history == Some(true);
-            join(&shared, &ticket, add.role.as_deref(), may_delete).await?
+            let uses_relay = add.use_relay == Some(true);
+            join(
+                &shared,
+                &ticket,
+                add.role.as_deref(),
+                may_delete,
+                uses_relay,
+            )
+            .await?
         }
         _ => {
             let hint = "send {\"name\": ...} for a new space or {\"ticket\": ...} to join one";
@@ -75,6 +83,7 @@ async fn join(
     ticket: &str,
     role: Option<&str>,
     may_delete: bool,
+    uses_relay: bool,
 ) -> ApiResult<Space> {
     let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
     if ticket.kind() == Some(TicketKind::Topic) {
@@ -82,11 +91,8 @@ async fn join(
         let hint = "join it with `osier topic join` (POST /v1/topics)";
         return Err(ApiError::bad(error, hint));
     }
-    let Some(role) = role else {
-        return Ok(shared.osier.join_space(&ticket).await?);
-    };
-    let role = parse_role(role)?;
-    if role == Role::Replay
+    let role = role.map(parse_role).transpose()?;
+    if role == Some(Role::Replay)
         && !may_delete
         && let Ok(known) = shared.osier.space(ticket.topic())
     {
@@ -96,7 +102,12 @@ async fn join(
             check_deletion(&topic.info().await?, "joining the space as replay")?;
         }
     }
-    Ok(shared.osier.join_space_as(&ticket, role).await?)
+    let joined = match role {
+        _ if uses_relay => shared.osier.join_space_using_relay(&ticket, role).await,
+        Some(role) => shared.osier.join_space_as(&ticket, role).await,
+        None => shared.osier.join_space(&ticket).await,
+    };
+    Ok(joined?)
 }
 
 /// One space with its present state.

@@ -33,7 +33,15 @@ pub(crate) async fn add(
         }
         (None, Some(ticket)) => {
             let may_delete = add.delete_history == Some(true);
-            join(&shared, &ticket, add.role.as_deref(), may_delete).await?
+            let uses_relay = add.use_relay == Some(true);
+            join(
+                &shared,
+                &ticket,
+                add.role.as_deref(),
+                may_delete,
+                uses_relay,
+            )
+            .await?
         }
         _ => {
             let hint = "send {\"name\": ...} for a new topic or {\"ticket\": ...} to join one";
@@ -80,6 +88,7 @@ async fn join(
     ticket: &str,
     role: Option<&str>,
     may_delete: bool,
+    uses_relay: bool,
 ) -> ApiResult<Topic> {
     let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
     // A member of the space may rejoin its control topic, to change its role there.
@@ -88,11 +97,8 @@ async fn join(
         let hint = "join it with `osier space join` (POST /v1/spaces)";
         return Err(ApiError::bad(error, hint));
     }
-    let Some(role) = role else {
-        return Ok(shared.osier.join(&ticket).await?);
-    };
-    let role = parse_role(role)?;
-    if role == Role::Replay
+    let role = role.map(parse_role).transpose()?;
+    if role == Some(Role::Replay)
         && !may_delete
         && let Ok(known) = shared.osier.topic(ticket.topic())
     {
@@ -101,7 +107,12 @@ async fn join(
             check_deletion(&info, "joining it as replay")?;
         }
     }
-    Ok(shared.osier.join_as(&ticket, role).await?)
+    let joined = match role {
+        _ if uses_relay => shared.osier.join_using_relay(&ticket, role).await,
+        Some(role) => shared.osier.join_as(&ticket, role).await,
+        None => shared.osier.join(&ticket).await,
+    };
+    Ok(joined?)
 }
 
 /// Deleting history that others rely on needs explicit consent.
