@@ -1,6 +1,7 @@
 //! Remedies for the library's errors that name commands and pages of the manual.
 //!
 //! The library's own hints name neither, because an application's users have no `osier` command.
+//! Nor has a browser, which therefore gets those.
 
 use osier::{
     BucketError, CommandError, Error, NodeError, OffloadFault, StoreError, StoreFault,
@@ -19,6 +20,9 @@ pub const FOR_BUCKETS: Advice = Advice {
 
 /// What to do about an error. May be empty.
 pub fn for_error(error: &Error) -> String {
+    if cfg!(target_family = "wasm") {
+        return error.hint().to_owned();
+    }
     let advice = match error {
         Error::Node(NodeError::Command(CommandError::MayNotWrite(refusal))) => {
             let topic = refusal.topic.short();

@@ -618,4 +618,6 @@ impl std::fmt::Debug for Inner {
 }
 
 #[cfg(test)]
+mod sole_tests;
+#[cfg(test)]
 mod tests;

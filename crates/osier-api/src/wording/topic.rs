@@ -69,9 +69,14 @@ pub(crate) fn after_failure(context: &TopicContext, state: &TopicState) -> Optio
 
 fn advice(context: &TopicContext, state: &TopicState) -> impl Iterator<Item = String> {
     let warnings = context.completion().warnings().map(|(_, text)| text);
+    let mut commands = Vec::new();
+    // The visitor of a web page has no `osier` command.
+    if !cfg!(target_family = "wasm") {
+        commands.extend(completion::next_step(context));
+        commands.extend(trust_advice(context.topic, state));
+    }
     warnings
-        .chain(completion::next_step(context))
-        .chain(trust_advice(context.topic, state))
+        .chain(commands)
         .chain(network_advice(context, state))
 }
 

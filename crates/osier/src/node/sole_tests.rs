@@ -1,0 +1,167 @@
+//! A node whose only file is its store, as in a browser (`STO-226`).
+
+use std::{io, time::Duration};
+
+use osier_store::SoleFile;
+use redb::StorageBackend;
+
+use super::*;
+use crate::ErrorKind;
+
+/// A file in memory, under a quota.
+#[derive(Debug, Clone, Default)]
+struct File {
+    bytes: Arc<Mutex<Vec<u8>>>,
+    quota: Arc<Mutex<Option<u64>>>,
+}
+
+impl File {
+    /// What a closed tab leaves behind.
+    fn copy(&self) -> Self {
+        let copy = Self::default();
+        copy.bytes.lock().clone_from(&self.bytes.lock());
+        copy
+    }
+
+    fn contains(&self, text: &str) -> bool {
+        let bytes = self.bytes.lock();
+        bytes.windows(text.len()).any(|at| at == text.as_bytes())
+    }
+
+    fn admit(&self, length: u64) -> io::Result<()> {
+        if self.quota.lock().is_some_and(|quota| length > quota) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(())
+    }
+}
+
+fn index(offset: u64) -> usize {
+    usize::try_from(offset).unwrap()
+}
+
+impl StorageBackend for File {
+    fn len(&self) -> io::Result<u64> {
+        Ok(self.bytes.lock().len() as u64)
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        out.copy_from_slice(&self.bytes.lock()[index(offset)..][..out.len()]);
+        Ok(())
+    }
+
+    fn set_len(&self, length: u64) -> io::Result<()> {
+        self.admit(length)?;
+        self.bytes.lock().resize(index(length), 0);
+        Ok(())
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.bytes.lock()[index(offset)..][..data.len()].copy_from_slice(data);
+        Ok(())
+    }
+}
+
+impl SoleFile for File {
+    fn reserve(&self, bytes: u64) -> io::Result<()> {
+        self.admit(self.len()? + bytes)
+    }
+}
+
+async fn open(file: &File) -> Osier {
+    let opening = Osier::builder().open_sole(file.clone(), "the file");
+    opening.await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_key_and_the_entries_survive_together() {
+    let file = File::default();
+    let node = open(&file).await;
+    let topic = node.create_topic("notes").await.unwrap();
+    let hash = topic.publish("kept").await.unwrap();
+
+    let reloaded = open(&file.copy()).await;
+    assert_eq!(reloaded.id(), node.id());
+    let again = reloaded.topic(topic.id()).unwrap();
+    assert!(again.entry(hash).await.unwrap().is_some());
+
+    let evicted = open(&File::default()).await;
+    assert_ne!(evicted.id(), node.id());
+    for node in [node, reloaded, evicted] {
+        node.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unfinished_creation_starts_again_and_other_bytes_are_refused() {
+    let file = File::default();
+    file.set_len(1 << 20).unwrap();
+    open(&file).await.shutdown().await;
+
+    let foreign = File::default();
+    foreign.bytes.lock().resize(1 << 20, 7);
+    let refused = Osier::builder().open_sole(foreign.clone(), "the file");
+    assert_eq!(refused.await.unwrap_err().kind(), ErrorKind::Damaged);
+    assert!(foreign.bytes.lock().iter().all(|byte| *byte == 7));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_quota_refuses_writes_until_there_is_room() {
+    let file = File::default();
+    let node = open(&file).await;
+    let topic = node.create_topic("notes").await.unwrap();
+    let before = topic.publish("before").await.unwrap();
+
+    *file.quota.lock() = Some(file.len().unwrap());
+    let refused = topic.publish("refused").await.unwrap_err();
+    assert_eq!(refused.kind(), ErrorKind::DiskFull);
+    assert!(topic.entry(before).await.unwrap().is_some());
+
+    *file.quota.lock() = None;
+    topic.publish("after").await.unwrap();
+    assert_eq!(topic.info().await.unwrap().own_seq, 2);
+    assert_eq!(node.check().await.unwrap().faults, Vec::<String>::new());
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_left_does_not_start_its_chain_again() {
+    let owner = open(&File::default()).await;
+    let ticket = owner.create_topic("lobby").await.unwrap().ticket().unwrap();
+    owner.shutdown().await;
+    let file = File::default();
+    let node = open(&file).await;
+    let topic = node.join(&ticket).await.unwrap();
+    topic.publish("first").await.unwrap();
+    node.leave(topic.id()).await.unwrap();
+    node.shutdown().await;
+
+    let node = open(&file).await;
+    let topic = node.join(&ticket).await.unwrap();
+    assert!(topic.completion().await.unwrap().recovering);
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retracted_text_leaves_the_file() {
+    let file = File::default();
+    let node = open(&file).await;
+    let topic = node.create_topic("notes").await.unwrap();
+    let text = "words that their author regrets";
+    let hash = topic.publish(text).await.unwrap();
+    assert!(file.contains(text));
+    topic.retract(hash).await.unwrap();
+    // A tab is closed without a shutdown, so the text must go while the node runs.
+    let erased = async {
+        while file.contains(text) {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let erased = tokio::time::timeout(Duration::from_mins(2), erased).await;
+    erased.expect("the text is still in the file");
+    node.shutdown().await;
+}
