@@ -33,7 +33,7 @@ impl Daemon {
         let bridge = nostr::prepare(&config);
         let iroh = ServedRelay::start(&*reporter, &config).await?.map(Arc::new);
         let osier = open(&config, &bridge, iroh.as_deref()).await?;
-        let started = Self::serve(&osier, bridge, iroh, layers, config, reporter).await;
+        let started = Box::pin(Self::serve(&osier, bridge, iroh, layers, config, reporter)).await;
         if started.is_err() {
             close(&osier).await;
         }

@@ -302,9 +302,9 @@ pub const MIRROR_IN_FLIGHT_MAX: usize = 200;
 /// Time to collect a followed relay's live events into one batch.
 pub const MIRROR_BATCH_DELAY: Duration = Duration::from_millis(50);
 
-/// The largest WebSocket message of an iroh client: iroh's largest packet, with room for its header.
-/// A larger one ends the connection.
-pub const IROH_MESSAGE_BYTES_MAX: usize = iroh_relay::MAX_PACKET_SIZE + 1024;
+/// The largest WebSocket message of an iroh client: the largest that iroh-relay can pass on. A
+/// larger one ends the sender's connection.
+pub const IROH_MESSAGE_BYTES_MAX: usize = iroh_relay::MAX_PACKET_SIZE;
 
 /// What every iroh client costs in memory while it is idle. It holds one batch of QUIC packets.
 pub const IROH_READ_BUFFER_BYTES: usize = 16 * 1024;

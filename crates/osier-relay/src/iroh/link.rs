@@ -13,7 +13,11 @@ use bytes::Bytes;
 use futures_util::{Sink, SinkExt, Stream, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
-use iroh_relay::{ExportKeyingMaterial, protos::streams::StreamError, server::streams::Bucket};
+use iroh_relay::{
+    ExportKeyingMaterial,
+    protos::{common::FrameType, streams::StreamError},
+    server::streams::Bucket,
+};
 use osier::NodeId;
 use tokio::{
     sync::watch,
@@ -115,6 +119,24 @@ pub(super) fn bucket(bytes_per_s: Option<NonZeroU32>) -> Option<Bucket> {
     Some(bucket.expect("the lowest rate adds some bytes at each refill"))
 }
 
+/// iroh-relay accepts an empty packet, then fails to pass it on, and closes the connection of the
+/// *recipient*. Without this check, any client could disconnect any other, and the serving node.
+fn is_harmless(frame: &[u8]) -> bool {
+    // The frame's type, the recipient's id and the ECN bits. A batch adds its segment size.
+    const HEADER_BYTES: usize = 1 + 32 + 1;
+    let Some(kind) = frame.first().map(|byte| u32::from(*byte)) else {
+        return false;
+    };
+    if kind == FrameType::ClientToRelayDatagram as u32 {
+        frame.len() > HEADER_BYTES
+    } else if kind == FrameType::ClientToRelayDatagramBatch as u32 {
+        frame.len() > HEADER_BYTES + 2
+    } else {
+        // The type is a QUIC varint. A longer form, which no client writes, could hide those two.
+        kind < 0x40
+    }
+}
+
 impl Stream for Link {
     type Item = Result<Bytes, StreamError>;
 
@@ -134,8 +156,12 @@ impl Stream for Link {
                 Some(Err(error)) => return Poll::Ready(Some(Err(StreamError::from_std(error)))),
             };
             self.charge(message.len());
-            if let Message::Binary(bytes) = message {
-                return Poll::Ready(Some(Ok(bytes)));
+            match message {
+                Message::Binary(bytes) if is_harmless(&bytes) => {
+                    return Poll::Ready(Some(Ok(bytes)));
+                }
+                Message::Binary(_) => return Poll::Ready(None),
+                _ => {}
             }
         }
     }
@@ -174,5 +200,25 @@ impl ExportKeyingMaterial for Link {
         _: Option<&[u8]>,
     ) -> Option<T> {
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn frame(kind: &[u8], rest_bytes: usize) -> Vec<u8> {
+        [kind, &vec![1; rest_bytes]].concat()
+    }
+
+    #[test]
+    fn an_empty_packet_is_refused_in_every_encoding() {
+        for (kind, header_bytes) in [(4, 33), (5, 35)] {
+            assert!(is_harmless(&frame(&[kind], header_bytes + 1)));
+            assert!(!is_harmless(&frame(&[kind], header_bytes)));
+            assert!(!is_harmless(&frame(&[0x40, kind], header_bytes)));
+        }
+        assert!(is_harmless(&frame(&[FrameType::Ping as u8], 8)));
+        assert!(!is_harmless(&[]));
     }
 }
