@@ -24,6 +24,8 @@ pub enum Access {
 pub struct AccessList {
     /// The latest record for each node; `None` is a revocation.
     standings: BTreeMap<NodeId, (Position, Option<Standing>)>,
+    /// The last entry that each node's latest revocation allows.
+    cuts: BTreeMap<NodeId, (Position, Option<Seq>)>,
     /// The latest record for each writer; `None` is a withdrawal.
     buckets: BTreeMap<NodeId, (Position, Option<String>)>,
     manifest: Option<(Position, Manifest)>,
@@ -54,7 +56,10 @@ impl AccessList {
                     Some(Standing { rank, role }),
                 )
             }
-            Control::Revoke { node, .. } => keep_latest(&mut self.standings, node, position, None),
+            Control::Revoke { node, last } => {
+                keep_latest(&mut self.cuts, node, position, last.map(|(seq, _)| seq));
+                keep_latest(&mut self.standings, node, position, None)
+            }
             Control::Bucket { writer, url } => {
                 keep_latest(&mut self.buckets, writer, position, url)
             }
@@ -93,6 +98,12 @@ impl AccessList {
     pub fn grant(&self, node: NodeId) -> Option<bool> {
         let (_, standing) = self.standings.get(&node)?;
         Some(standing.is_some())
+    }
+
+    /// The last entry of a revoked node that stays in the history, if any does.
+    pub fn revoked_after(&self, node: NodeId) -> Option<Seq> {
+        let (_, last) = self.cuts.get(&node)?;
+        *last
     }
 
     /// The URL of each writer's bucket. The owner's records override the ticket.

@@ -16,20 +16,26 @@ mod tests;
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
 };
 
 use osier_core::{
-    Checkpoint, Cover, Currency, EntryHash, NodeId, SetSum, Signed, StateHash, StoreId, Timestamp,
-    Version, decode_canonical, encode_canonical, limit::CHECKPOINT_COVERS_MAX,
+    Checkpoint, Cover, Currency, EntryHash, NodeId, Seq, SetSum, Signed, StateHash, StoreId,
+    Timestamp, Version, decode_canonical, encode_canonical, limit::CHECKPOINT_COVERS_MAX,
 };
 use serde::{Deserialize, Serialize};
 
 pub use self::record::Heard;
 use self::record::Record;
-use crate::limit::{LEDGER_STORES_MAX, SEQUENCES_PER_RUN};
+use crate::{
+    archived::Archived,
+    limit::{LEDGER_STORES_MAX, SEQUENCES_PER_RUN},
+};
 
 /// The version of the stored form.
 const FORMAT: u8 = 1;
+/// The same, followed by the archived entries. Used only if there are any.
+const FORMAT_WITH_ARCHIVED: u8 = 2;
 
 /// Whether this node has all that another may hold (`POL-204`). Worse ones sort later.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -72,6 +78,9 @@ pub struct Ledger {
     recovery: Option<Recovery>,
     /// When a person last declared the history complete.
     declared: Option<Timestamp>,
+    /// Stored after the other fields, if at all.
+    #[serde(skip)]
+    archived: Archived,
     #[serde(skip)]
     change: Change,
 }
@@ -117,21 +126,37 @@ impl Ledger {
             text_asked: BTreeMap::new(),
             recovery: None,
             declared: None,
+            archived: Archived::default(),
             change: Change::None,
         }
     }
 
     /// Reads what [`Self::encode`] wrote in an earlier run, unless a later release wrote it.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (format, mut ledger): (u8, Self) =
-            decode_canonical("ledger", bytes, bytes.len()).ok()?;
+        let (format, rest) = bytes.split_first()?;
+        let mut ledger: Self = match *format {
+            FORMAT => decode_canonical("ledger", rest, rest.len()).ok()?,
+            FORMAT_WITH_ARCHIVED => {
+                let (ledger, archived): (Self, Archived) =
+                    decode_canonical("ledger", rest, rest.len()).ok()?;
+                if !archived.is_well_formed() {
+                    return None;
+                }
+                Self { archived, ..ledger }
+            }
+            _ => return None,
+        };
         // The earlier run went on signing after it had stored this number.
         ledger.sequence = ledger.sequence.saturating_add(SEQUENCES_PER_RUN);
-        (format == FORMAT).then_some(ledger)
+        Some(ledger)
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        encode_canonical(&(FORMAT, self))
+        if self.archived.is_empty() {
+            encode_canonical(&(FORMAT, self))
+        } else {
+            encode_canonical(&(FORMAT_WITH_ARCHIVED, self, &self.archived))
+        }
     }
 
     /// The most urgent change since the last call.
@@ -198,6 +223,37 @@ impl Ledger {
 
     fn note(&mut self, change: Change) {
         self.change = self.change.max(change);
+    }
+}
+
+/// This node's own entries (`CMP-219`).
+impl Ledger {
+    pub const fn archived(&self) -> &Archived {
+        &self.archived
+    }
+
+    /// Records that a trusted archive has stored these entries. Returns whether that is news.
+    pub fn mark_archived(&mut self, range: RangeInclusive<Seq>) -> bool {
+        let is_news = self.archived.insert(range);
+        if is_news {
+            self.note(Change::Progress);
+        }
+        is_news
+    }
+
+    /// Makes these positions pending again, because other entries may take them.
+    pub fn forget_archived(&mut self, range: RangeInclusive<Seq>) {
+        if self.archived.remove(range) {
+            self.note(Change::Standing);
+        }
+    }
+
+    /// The same for everything after `last`.
+    pub fn forget_archived_after(&mut self, last: Option<Seq>) {
+        let from = last.map_or(Some(Seq::FIRST), Seq::next);
+        if let (Some(from), Some(end)) = (from, Seq::new(u64::MAX)) {
+            self.forget_archived(from..=end);
+        }
     }
 }
 
@@ -640,6 +696,6 @@ impl Ledger {
     }
 }
 
-fn stores_of(node: NodeId) -> std::ops::RangeInclusive<StoreKey> {
+fn stores_of(node: NodeId) -> RangeInclusive<StoreKey> {
     (node, StoreId::UNNAMED)..=(node, StoreId::from_bytes([u8::MAX; 16]))
 }

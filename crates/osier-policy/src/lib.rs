@@ -8,6 +8,7 @@
 //! | --- | --- |
 //! | `facts`, `outcome` | the input |
 //! | `ledger` | the archives' checkpoints, and how much of each is held |
+//! | `archived` | which of this node's own entries an archive has |
 //! | `trust`, `access_list`, `space_grants` | which providers count |
 //! | `rule`, `self_check`, `candidate`, `fallback` | the completion rules |
 //! | `verdict`, `reason`, `space` | the result, for a topic or a group of topics |
@@ -17,6 +18,7 @@
 //! `deny(missing_docs)` marks the parts that the crate `osier` exposes.
 
 mod access_list;
+mod archived;
 mod backoff;
 mod candidate;
 mod deadline;
@@ -38,6 +40,7 @@ mod trust;
 mod verdict;
 
 pub use access_list::{Access, AccessList};
+pub use archived::Archived;
 pub use backoff::{Backoff, start_jitter};
 pub use candidate::{confirming_archive, still_pending};
 pub use deadline::{

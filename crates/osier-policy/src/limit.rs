@@ -47,3 +47,7 @@ const _: () = assert!(TRUST_GRANTS_MAX <= ACCESS_LIST_MAX);
 const _: () = assert!(BACKOFF_FIRST.as_nanos() > 0);
 const _: () = assert!(BACKOFF_FIRST.as_nanos() <= BACKOFF_MAX.as_nanos());
 const _: () = assert!(BACKOFF_MAX.as_nanos() <= RETRY_AFTER_MAX.as_nanos());
+
+/// Separate ranges of this node's chain that are known to be archived. One session usually joins
+/// them all. Beyond it an old range is forgotten, and its entries are pending again until then.
+pub const ARCHIVED_RANGES_MAX: usize = 64;

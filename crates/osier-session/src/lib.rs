@@ -105,5 +105,7 @@ pub use session::Session;
 pub use slice::{SliceSession, Span};
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT};
-pub use view::{LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item};
+pub use view::{
+    LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,
+};
 pub use watermark::Watermark;

@@ -223,3 +223,7 @@ const _: () = assert!(
     MARKER_HEADS_MAX * 128 + MARKER_HEADS_MAX * 32 + TOKEN_BYTES_MAX + 1024
         < osier_core::limit::ENVELOPE_PAYLOAD_BYTES_MAX
 );
+
+/// The latest own entries that a replay node looks up one by one, to see which a provider with holes
+/// has (`CMP-219`). Earlier ones stay pending until a provider without holes is drained.
+pub const OWN_ENTRIES_CONFIRMED_MAX: usize = 4_096;

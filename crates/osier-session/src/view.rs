@@ -176,6 +176,26 @@ pub fn range_item(key: &OrderKey) -> Item {
     Item::new(time, *key.hash.as_bytes())
 }
 
+/// The tips of one author's chain. There are several after a fork, or at a gap.
+pub fn tips_of(view: &dyn View, author: NodeId) -> Result<Vec<Head>, ViewError> {
+    let mut heads = view.heads(id_below(author), 1)?;
+    heads.retain(|head| head.author == author);
+    Ok(heads)
+}
+
+/// The greatest id below this one; none for the smallest.
+fn id_below(node: NodeId) -> Option<NodeId> {
+    let mut bytes = *node.as_bytes();
+    for byte in bytes.iter_mut().rev() {
+        let (less, borrow) = byte.overflowing_sub(1);
+        *byte = less;
+        if !borrow {
+            return Some(NodeId::from_bytes(bytes));
+        }
+    }
+    None
+}
+
 /// Provides snapshots.
 pub trait Source: Send + Sync {
     /// A snapshot as of the last durable batch. An unknown topic is empty.

@@ -252,6 +252,11 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     if let Some(what) = world.unproven_timeline() {
         world.fail(what);
     }
+    let left_pending = |world: &World| cores.iter().find_map(|core| world.left_pending(core));
+    world.run_while(CONVERGED_WITHIN, |world| left_pending(world).is_some());
+    if let Some(what) = left_pending(world) {
+        world.fail(what);
+    }
     if let Some(what) = world.relay_mismatch(core) {
         world.fail(what);
     }

@@ -7,7 +7,7 @@
 //! | `dispatch`, `disk`, `bucket` | runs the engines, and executes their commits and reads |
 //! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
 //! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
-//! | `announce`, `claim`, `relay`, `timeline` | feeds the checks |
+//! | `announce`, `claim`, `pending`, `relay`, `timeline` | feeds the checks |
 //! | `probe`, `meter` | shows scenarios what has happened |
 //! | `flaw` | deliberate bugs that the checks must find |
 
@@ -29,6 +29,7 @@ mod link;
 mod meter;
 mod mishap;
 mod operator;
+mod pending;
 mod probe;
 mod receive;
 mod relay;
@@ -168,6 +169,7 @@ pub struct World {
     dropped_text: BTreeSet<(NodeIndex, EntryHash)>,
     announcements: announce::Announcements,
     readers: BTreeMap<TimelineId, timeline::Reader>,
+    pending_reports: pending::PendingReports,
     /// Present if the nodes are relays.
     pub(crate) nostr: Option<NostrWorkload>,
     pub(crate) indexing: Indexing,
@@ -201,6 +203,7 @@ impl World {
             dropped_text: BTreeSet::new(),
             announcements: announce::Announcements::default(),
             readers: BTreeMap::new(),
+            pending_reports: pending::PendingReports::default(),
             disks: Vec::new(),
             parked: BTreeMap::new(),
             buckets: BTreeMap::new(),

@@ -19,6 +19,9 @@ pub struct CompletionDetail {
     pub is_recovering: bool,
     /// Whether another process was running with this node's key a short while ago.
     pub has_duplicate: bool,
+    /// How many of this node's own entries no trusted archive is known to have stored. Always 0 on
+    /// a trusted archive.
+    pub pending_entries: u64,
     /// What a person can do to make the history complete. `None` if it is, or if waiting will do.
     pub next_step: Option<NextStep>,
 }

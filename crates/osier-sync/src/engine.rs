@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use osier_core::{
     Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, Signed, Timestamp, TopicId,
 };
+use osier_policy::Archived;
 use osier_session::{FailureReason, RefuseReason};
 use osier_status::{CommandError, CompletionDetail, TopicState};
 use rand_chacha::ChaCha20Rng;
@@ -113,6 +114,11 @@ impl Engine {
     /// The evidence behind [`Self::state`].
     pub fn detail(&self, topic: TopicId, now: Now) -> Option<CompletionDetail> {
         Some(self.topics.get(&topic)?.detail(self.me, now))
+    }
+
+    /// This node's own entries that are not pending (`CMP-219`).
+    pub fn archived(&self, topic: TopicId) -> Option<Archived> {
+        Some(self.topics.get(&topic)?.archived(self.me))
     }
 
     /// What to state in a bucket, whose snapshot must be taken afterwards.

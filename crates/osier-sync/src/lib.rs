@@ -12,6 +12,7 @@
 //! | `topic` | everything about one topic; `Topic::handle` is its only entry |
 //! | `topic::local`, `own_chain` | the node's own writes |
 //! | `topic::ingest`, `topic::replicated` | entries on their way to disk, and which are elsewhere |
+//! | `topic::pending` | which of the node's own entries no archive has yet |
 //! | `topic::live` | which entries are new, and how large ones are fetched without a resync |
 //! | `topic::access` | whom this node trusts, who may write |
 //! | `topic::gossip`, `sequence`, `trickle`, `unauthentic` | hints out and in |
@@ -57,7 +58,7 @@ pub use input::{
 };
 pub use inspection::{Inspected, Inspection};
 // The driver and the application's library name these without depending on the policy.
-pub use osier_policy::AccessList;
+pub use osier_policy::{AccessList, Archived};
 pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};

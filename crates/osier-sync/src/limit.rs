@@ -273,3 +273,15 @@ const _: () = assert!(EPHEMERAL_SENT.count < EPHEMERAL_RECEIVED.count);
 const _: () = assert!(EPHEMERAL_SENT.burst < EPHEMERAL_RECEIVED.burst);
 const _: () = assert!(SUPERSEDED_RETRY_MS <= SUPERSEDED_RETRY_MAX_MS);
 const _: () = assert!(SUPERSEDED_RETRY_MAX_MS < NO_PROVIDER_AFTER.as_millis());
+
+/// How long an own entry may stay pending, while a timeline is open, before a session asks about it
+/// (`CMP-220`). An archive's checkpoint usually comes within a second, and saves the session.
+/// Doubles with each session that leaves the entry pending.
+pub const PENDING_ASKED_AFTER: Duration = Duration::from_millis(1_500);
+
+/// The same without a timeline, and the end of that doubling.
+pub const PENDING_ASKED_EVERY: Duration = PERIODIC_MIN;
+
+/// The latest own entries that are looked for among an archive's tips. Earlier ones need a session,
+/// or an equal watermark.
+pub const OWN_ENTRIES_RECOGNISED_MAX: usize = 32;

@@ -30,6 +30,8 @@ pub(crate) enum TopicTimer {
     HeldWrites,
     /// A request for an excerpt is due, or has timed out.
     Timelines,
+    /// It is time to ask an archive about this node's pending entries.
+    Pending,
     /// This provider's backoff is over.
     Retry(NodeId),
     /// The deadline of the session with this provider.

@@ -6,6 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::{Away, Duration, Entry, Instant, NodeId, Timestamp, Verified};
+use osier_policy::Archived;
 use osier_session::{Anchor, Mark, MarkRange};
 use osier_status::DegradedReason;
 
@@ -48,6 +49,8 @@ pub struct TimelineState {
     pub excerpts: Vec<Messages>,
     /// How far the archives' clocks are ahead of this node's, in whole minutes.
     pub clock_lag: Duration,
+    /// This node's own messages that are not pending.
+    pub archived: Archived,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,6 +11,7 @@ mod ingest;
 mod live;
 mod local;
 pub(crate) mod peers;
+mod pending;
 mod replicated;
 pub(crate) mod sessions;
 mod timeline;
@@ -42,6 +43,7 @@ use self::{
     ingest::Batch,
     live::Live,
     peers::{compare::Comparisons, peer::Peer},
+    pending::Pending,
     sessions::{inbound::InboundSession, split::Split},
     timeline::Timelines,
 };
@@ -113,6 +115,7 @@ pub(crate) struct Topic {
     batches: BTreeMap<BatchId, Batch>,
     held: StoreState,
     pub(crate) own: OwnChain,
+    pending: Pending,
     completion: Completion,
     live: Live,
     completeness: CompletenessRecord,
@@ -205,6 +208,7 @@ impl Topic {
             trust,
             access: setup.access,
             own,
+            pending: Pending::default(),
             keys,
             role: setup.role,
             keep: setup.keep,
@@ -250,6 +254,7 @@ impl Topic {
         } else if is_upgraded {
             topic.migrate_archives(&setup.notes.peers);
         }
+        topic.load_pending(setup.own_tip, me);
         topic.load_peers(setup.notes.peers, me, now.at);
         topic
     }
@@ -274,6 +279,7 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
             // What these wait for runs after every event, so they only have to cause one.
             TopicEvent::Timer(TopicTimer::Inspect | TopicTimer::Timelines) => {}
+            TopicEvent::Timer(TopicTimer::Pending) => self.pending_due(),
             TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
             TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
@@ -282,10 +288,12 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Bucket(writer)) => self.bucket_due(writer, cx),
         }
         self.inspect(cx);
-        if std::mem::take(&mut self.facts_changed) && !self.stopping {
+        let has_news = std::mem::take(&mut self.facts_changed);
+        if has_news && !self.stopping {
             self.evaluate_completion(cx);
             self.release_writes(cx);
         }
+        self.ask_about_pending(has_news, cx);
         self.evaluate_timelines(cx);
         self.store_ledger(cx);
     }

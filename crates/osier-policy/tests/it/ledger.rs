@@ -6,7 +6,7 @@
 use std::fs;
 
 use osier_core::{
-    Checkpoint, NodeId, Signed, Timestamp, decode_canonical, encode_canonical, testing::secret,
+    Checkpoint, NodeId, Seq, Signed, Timestamp, decode_canonical, encode_canonical, testing::secret,
 };
 use osier_policy::{Ledger, TextSource};
 use serde_json::{Value, json};
@@ -81,6 +81,7 @@ fn judge(vector: &mut Value) {
         "passed on": ledger.to_pass_on().count(),
         "text asked of node and bucket": sources.map(|source| ledger.text_asked(archive(), source)),
         "recovery": recovery,
+        "pending of ten own entries": ledger.archived().pending(Seq::new(10)),
     });
 }
 
@@ -173,6 +174,14 @@ fn recovering() -> Fields {
         .field("declared at", [vec![1], varint(800)].concat())
 }
 
+fn with_archived() -> Fields {
+    empty()
+        .with("format", [2])
+        .field("two archived ranges", [2])
+        .field("range: first, last", [1, 5])
+        .field("next range: first, last", [8, 8])
+}
+
 fn ledgers() -> Vec<(&'static str, Fields)> {
     let open = with_archive().with("left: run, time", [0]);
     let ahead = open.clone().with("covered: version, time", [0]);
@@ -185,7 +194,12 @@ fn ledgers() -> Vec<(&'static str, Fields)> {
         ("an archive that is ahead", ahead),
         ("an archive that was declared lost", lost),
         ("recovering", recovering()),
-        ("a later format", empty().with("format", [2])),
+        ("own entries that an archive has", with_archived()),
+        (
+            "archived ranges that overlap",
+            with_archived().with("range: first, last", [1, 9]),
+        ),
+        ("a later format", empty().with("format", [3])),
         (
             "a long number",
             empty().with("own sequence", [0xac, 0x82, 0]),

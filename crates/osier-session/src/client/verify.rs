@@ -15,10 +15,12 @@
 //! | --- | --- |
 //! | `binding` | step 1: signature, session and internal consistency |
 //! | `evidence` | the result, and the witnesses of steps 2 to 4 |
+//! | `own_entries` | which of this node's own entries the provider has |
 //! | `withheld` | entries that arrived but were refused by the write access rules |
 
 mod binding;
 mod evidence;
+mod own_entries;
 mod withheld;
 
 use std::collections::BTreeSet;
@@ -237,7 +239,7 @@ impl Granted {
                 Count::Short => return self.repair_or_cut(config),
             },
         };
-        self.check_heads_and_holes(counted, config)
+        self.check_heads_and_holes(counted, config, view)
     }
 
     /// Checks the number of entries, the last entry and the set sum (`CMP-8`).
@@ -333,6 +335,7 @@ impl Granted {
         &mut self,
         counted: Counted,
         config: &ClientConfig,
+        compared: &dyn View,
     ) -> Result<Verification, Fault> {
         let view = config.source.view(config.topic)?;
         // Withheld entries were counted on arrival, so the sums match although they are not stored.
@@ -363,7 +366,8 @@ impl Granted {
                 return Ok(Verification::Cut(CutReason::Set));
             }
             let proofs = (counted, Covered::new(), Closed::new(dangling));
-            let evidence = Evidence::new(proofs, self, &parked.marker, local.state);
+            let own = own_entries::held_by_provider(self, covers, config.me, compared)?;
+            let evidence = Evidence::new(proofs, self, &parked.marker, local.state, own);
             return Ok(Verification::Drained(Box::new(evidence)));
         }
         if may_ask && missing.len() <= WANT_HASHES_MAX {

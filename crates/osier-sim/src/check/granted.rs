@@ -65,6 +65,12 @@ impl Checks {
         self.owners.insert(topic, owner);
     }
 
+    /// An entry's position, if it is by `author`.
+    pub(crate) fn seq_in_chain(&self, hash: &EntryHash, author: NodeId) -> Option<Seq> {
+        let info = self.known.get(hash)?;
+        (info.author == author).then_some(info.seq)
+    }
+
     pub(crate) fn note_commits(&mut self, node: NodeIndex, commits: &[Commit], kept: bool) {
         for commit in commits {
             for entry in &commit.entries {

@@ -32,6 +32,8 @@ const REMEMBERED_AFTER: Time = 5 * SEC;
 pub(crate) struct Truth {
     /// When each entry became durable on each node's present disk.
     taken: BTreeMap<(NodeIndex, TopicId), BTreeMap<EntryHash, Moment>>,
+    /// The nodes that have stored each entry, on any of their disks.
+    holders: BTreeSet<(EntryHash, NodeIndex)>,
     /// When an entry that had arrived without its text gained it.
     filled: BTreeMap<(NodeIndex, EntryHash), Time>,
     /// By receiver: the archive, an entry that it announced, and when that first arrived.
@@ -88,6 +90,12 @@ impl Truth {
         let wall = wall.max(self.clocks.get(&node).copied().unwrap_or_default());
         let taken = self.taken.entry((node, topic)).or_default();
         taken.entry(hash).or_insert(Moment { time, wall });
+        self.holders.insert((hash, node));
+    }
+
+    pub(crate) fn holders(&self, hash: &EntryHash) -> impl Iterator<Item = NodeIndex> + use<'_> {
+        let holders = self.holders.range((*hash, 0)..=(*hash, NodeIndex::MAX));
+        holders.map(|(_, node)| *node)
     }
 
     pub(crate) fn filled(&mut self, node: NodeIndex, hash: EntryHash, time: Time) {

@@ -30,6 +30,7 @@ impl World {
         trace!(self, index, "<- {}", Brief(&input));
         let now = self.nodes[index].clock.read(self.now);
         self.nodes[index].running().driver.handle(input, now);
+        self.check_pending(index);
         self.poll_driver(index);
     }
 

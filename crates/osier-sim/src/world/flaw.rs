@@ -2,14 +2,14 @@
 //!
 //! The engine has no switches. A flaw changes what goes into it or comes out of it instead.
 
-use osier_core::{Checkpoint, Completeness, KeyCache, SetSum, Signed, StateHash, Tips};
+use osier_core::{Checkpoint, Completeness, KeyCache, Seq, SetSum, Signed, StateHash, Tips};
 use osier_policy::Ledger;
 use osier_sync::{Input, Output, SessionEvent};
 
 use super::World;
 use crate::event::NodeIndex;
 
-/// The values of the knob `canary`. All but the first two remove one part of `POL-5`.
+/// The values of the knob `canary`. All but the first two and the last remove one part of `POL-5`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter)]
 pub enum Flaw {
     /// Batches are acknowledged before they are durable.
@@ -32,6 +32,8 @@ pub enum Flaw {
     NeverSleeps,
     /// Nobody is asked for missing text.
     IgnoresText,
+    /// A start takes it for granted that an archive has this node's own entries (`CMP-219`).
+    AssumesArchived,
 }
 
 impl World {
@@ -56,6 +58,13 @@ impl World {
                     ledger.declare_lost(self.wall(index));
                     ledger.encode()
                 });
+            }
+            Input::Open(setup) if self.has_flaw(Flaw::AssumesArchived) => {
+                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
+                if let (Some(mut ledger), Some((last, _))) = (stored, setup.own_tip) {
+                    ledger.mark_archived(Seq::FIRST..=last);
+                    setup.notes.ledger = Some(ledger.encode());
+                }
             }
             Input::Session {
                 event: SessionEvent::Checkpoints(checkpoints),

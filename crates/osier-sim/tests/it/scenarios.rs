@@ -14,6 +14,7 @@ mod live;
 mod marker;
 mod minority;
 mod parked;
+mod pending;
 mod provider;
 mod regression;
 mod relay;

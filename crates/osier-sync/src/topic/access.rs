@@ -89,8 +89,15 @@ impl Topic {
         let mut changed = false;
         for record in records {
             let is_revocation = matches!(record.control, Control::Revoke { .. });
+            let is_about_me = record
+                .control
+                .leave()
+                .is_some_and(|(node, _)| node == cx.me);
             if self.access.note(record.seq, record.hash, record.control) {
                 changed = true;
+                if is_about_me {
+                    self.on_own_access_changed(cx);
+                }
                 if is_revocation {
                     self.timelines.revoked_at = Some(cx.now);
                 }

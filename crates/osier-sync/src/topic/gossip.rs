@@ -165,6 +165,7 @@ impl Topic {
     fn on_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
         let mine = self.held.summary;
         let theirs = heard.summary;
+        self.confirm_by_summary(signer, &theirs, cx.me);
         if theirs.set.count() >= mine.set.count() {
             self.note_summary(signer, &theirs, cx.now);
         }

@@ -308,6 +308,8 @@ impl Topic {
                 });
             }
         }
+        let is_written_here = matches!(pending.origin, Origin::Own);
+        self.note_own_entries(&pending.links, &report.appended, is_written_here, cx);
         if has_removed || !report.appended.is_empty() {
             self.on_history_changed(cx);
         }

@@ -151,13 +151,18 @@ impl Topic {
         let peer = self.peer_mut(node, cx.now);
         peer.comparison.deferred.get_or_insert(cx.now);
         if may_ask {
-            let verifies = peer.proof().is_some();
-            self.open_session(node, verifies, cx);
-            if let Some(session) = &mut self.peer_mut(node, cx.now).session {
-                session.is_quiet = true;
-            }
+            self.open_quiet_session(node, cx);
         }
         true
+    }
+
+    /// Opens a session that expects a difference, and so leaves the topic synced.
+    pub(super) fn open_quiet_session(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        let verifies = self.peer_mut(node, cx.now).proof().is_some();
+        self.open_session(node, verifies, cx);
+        if let Some(session) = &mut self.peer_mut(node, cx.now).session {
+            session.is_quiet = true;
+        }
     }
 
     /// Whether a claim has waited too long for its quiet fetch.

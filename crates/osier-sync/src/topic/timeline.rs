@@ -129,6 +129,7 @@ impl Topic {
             verdict,
             excerpts: inquiries.filter_map(Inquiry::messages).collect(),
             clock_lag,
+            archived: self.archived(cx.me),
         }
     }
 
@@ -148,6 +149,12 @@ impl Topic {
         });
         let lag_ms = lags_ms.min().unwrap_or(0);
         Duration::from_millis(lag_ms - lag_ms % MINUTE_MS)
+    }
+}
+
+impl Timelines {
+    pub(super) fn is_any_open(&self) -> bool {
+        !self.open.is_empty()
     }
 }
 

@@ -1,6 +1,8 @@
 //! Proof that a provider was drained (`CMP-8`). Only marker verification can construct it.
 
-use osier_core::{Completeness, Coverage, SessionId, SetSum, StateHash};
+use std::ops::RangeInclusive;
+
+use osier_core::{Completeness, Coverage, Seq, SessionId, SetSum, StateHash};
 
 use super::super::Granted;
 use crate::{
@@ -58,6 +60,7 @@ pub struct Evidence {
     version: u16,
     completeness: Completeness,
     text_asked: Lsn,
+    own_entries_held: Vec<RangeInclusive<Seq>>,
 }
 
 impl Evidence {
@@ -66,6 +69,7 @@ impl Evidence {
         granted: &Granted,
         marker: &HistorySyncComplete,
         own_state: StateHash,
+        own_entries_held: Vec<RangeInclusive<Seq>>,
     ) -> Self {
         Self {
             session: marker.session,
@@ -85,6 +89,7 @@ impl Evidence {
             version: granted.ack.version,
             completeness: marker.completeness.clone(),
             text_asked: granted.text.asked_upto(),
+            own_entries_held,
         }
     }
 
@@ -144,6 +149,12 @@ impl Evidence {
     /// Entries that the provider's snapshot lacked, and that are being sent to it.
     pub fn surplus(&self) -> u64 {
         self.surplus
+    }
+
+    /// Positions in this node's chain whose entries the provider's snapshot held (`CMP-219`). Empty
+    /// if the coverage is complete and there is no surplus: it held them all then.
+    pub fn own_entries_held(&self) -> &[RangeInclusive<Seq>] {
+        &self.own_entries_held
     }
 
     /// The number of holes that both sides have. They do not block completion.

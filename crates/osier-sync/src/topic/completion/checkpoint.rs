@@ -197,6 +197,7 @@ impl Topic {
             self.on_own_checkpoint(&heard, cx);
         } else {
             self.ledger.learn(&heard);
+            self.confirm_by_tips(&heard);
             self.notice_new_currency(&heard);
             self.ask_for_text_again(signer, cx);
         }
@@ -223,6 +224,7 @@ impl Topic {
         if !self.is_archive(heard.node) {
             return;
         }
+        self.confirm_by_tips(heard);
         if is_void {
             // It came back with another store before its link could time out.
             self.fall_behind(BehindCause::NewProvider, cx);

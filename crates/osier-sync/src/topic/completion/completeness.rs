@@ -171,6 +171,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         self.note_summary(node, &theirs, cx.now);
+        self.confirm_by_summary(node, &theirs, cx.me);
         let has_more = theirs.set.count() > self.held.summary.set.count();
         let peer = self.peer_mut(node, cx.now);
         peer.comparison.stale = None;

@@ -218,7 +218,9 @@ impl Topic {
     pub(crate) fn ledger_due(&mut self, cx: &mut Context<'_>) {
         self.ledger_file.due = None;
         // If everything is covered, forgetting it only makes `since` earlier after a crash.
-        let may_wait = !self.is_whole() || !self.ledger.has_uncovered();
+        let is_covered = !self.is_whole() || !self.ledger.has_uncovered();
+        // A browser's reload is a crash, and must not make its messages pending again.
+        let may_wait = is_covered && !self.pending.is_unsaved;
         let next = self
             .ledger_file
             .saved
@@ -246,6 +248,7 @@ impl Topic {
 
     fn save_ledger(&mut self, cx: &mut Context<'_>) {
         cx.cancel(TopicTimer::SaveLedger);
+        self.pending.is_unsaved = false;
         self.ledger_file = LedgerFile {
             saved: Some(cx.now),
             is_stale: false,

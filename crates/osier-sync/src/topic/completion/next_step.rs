@@ -27,6 +27,7 @@ impl Topic {
         detail.withheld_items = self.held.missing_text.items;
         detail.is_recovering = self.is_recovering();
         detail.has_duplicate = self.has_duplicate(now.at);
+        detail.pending_entries = self.pending_entries(me);
         detail.next_step = self.next_step(me);
         detail
     }

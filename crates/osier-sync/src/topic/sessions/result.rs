@@ -189,6 +189,7 @@ impl Topic {
         if session.granted().is_some_and(|granted| granted.keeps_all) && evidence.surplus() == 0 {
             self.own.mark_replicated(session.own);
         }
+        self.confirm_by_session(node, session, &evidence, cx);
         // In other modes batches carry tokens. A session that stored nothing is not worth a write.
         if matches!(evidence.mode(), Mode::Heads | Mode::Ranges) && evidence.received() > 0 {
             let token = evidence.resume().clone();

@@ -1,0 +1,110 @@
+//! The property of "pending" (`CMP-219`), checked against what the disks have held.
+//!
+//! An own entry that a node does not report as pending has been durable on an archive that it
+//! trusted. Once the faults stop, no entry that the node still holds stays pending.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{NodeId, TopicId};
+use osier_sync::Archived;
+
+use super::World;
+use crate::{check::liveness::Core, event::NodeIndex};
+
+#[derive(Debug, Default)]
+pub(super) struct PendingReports {
+    /// What each node reported last.
+    last: BTreeMap<(NodeIndex, TopicId), Archived>,
+    /// The archives that each key has trusted at the time of some report.
+    trusted: BTreeMap<(NodeId, TopicId), BTreeSet<NodeId>>,
+}
+
+impl World {
+    /// How many of a node's own entries are pending. `None` while it is down.
+    pub fn pending(&self, index: NodeIndex, topic: usize) -> Option<u64> {
+        Some(self.detail(index, topic)?.pending_entries)
+    }
+
+    fn archived(&self, index: NodeIndex, topic: TopicId) -> Option<Archived> {
+        self.nodes[index].up.as_ref()?.driver.engine.archived(topic)
+    }
+
+    /// Checks what a node reports, if that has changed.
+    pub(super) fn check_pending(&mut self, index: NodeIndex) {
+        // A trusted archive can sign anything.
+        if self.checks.has_liars() {
+            return;
+        }
+        for number in 0..self.topics.len() {
+            let topic = self.topic(number);
+            let Some(archived) = self.archived(index, topic) else {
+                continue;
+            };
+            if self.pending_reports.last.get(&(index, topic)) == Some(&archived) {
+                continue;
+            }
+            if let Some(what) = self.refutes_archived(index, number, &archived) {
+                self.fail(what);
+            }
+            self.pending_reports.last.insert((index, topic), archived);
+        }
+    }
+
+    fn refutes_archived(
+        &mut self,
+        index: NodeIndex,
+        number: usize,
+        archived: &Archived,
+    ) -> Option<String> {
+        // The node is an archive itself, and reports only what is on its own disk.
+        if *archived == Archived::everything() {
+            return None;
+        }
+        let topic = self.topic(number);
+        let me = self.node_id(index);
+        let upto = self.topic_state(index, topic)?.upto;
+        let archives = self.archives_trusted_by(index, number).into_iter();
+        let archives: Vec<NodeId> = archives.map(|archive| self.node_id(archive)).collect();
+        let trusted = self.pending_reports.trusted.entry((me, topic)).or_default();
+        trusted.extend(archives);
+        let trusted = &self.pending_reports.trusted[&(me, topic)];
+        for hash in self.checks.held_upto(index, topic, upto) {
+            let Some(seq) = self.checks.seq_in_chain(&hash, me) else {
+                continue;
+            };
+            let mut holders = self.checks.truth.holders(&hash);
+            if archived.contains(seq) && !holders.any(|node| trusted.contains(&self.node_id(node)))
+            {
+                return Some(format!(
+                    "n{index}: {hash:?} is not pending, and no trusted archive has stored it"
+                ));
+            }
+        }
+        None
+    }
+
+    /// Says which node has a pending entry, although it trusts an archive that keeps everything.
+    pub(crate) fn left_pending(&self, core: &Core) -> Option<String> {
+        let topic = self.topic(core.topic);
+        let is_whole = |node: NodeIndex| {
+            let state = self.topic_state(node, topic);
+            state.is_some_and(|state| state.coverage.is_complete())
+        };
+        for index in core.nodes.iter().copied() {
+            let pending = self.pending(index, core.topic).unwrap_or(0);
+            let archives = self.archives_trusted_by(index, core.topic);
+            if pending == 0 || !archives.into_iter().any(is_whole) {
+                continue;
+            }
+            // Nothing may be left to prove the entries that a replay node has pruned.
+            let archived = self.archived(index, topic)?;
+            let me = self.node_id(index);
+            let held = self.checks.held(index, topic).into_iter();
+            let mut own = held.filter_map(|(_, hash)| self.checks.seq_in_chain(&hash, me));
+            if is_whole(index) || own.any(|seq| !archived.contains(seq)) {
+                return Some(format!("n{index} has {pending} pending entries for good"));
+            }
+        }
+        None
+    }
+}

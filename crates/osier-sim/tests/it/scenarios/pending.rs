@@ -1,0 +1,163 @@
+//! Whether an archive has a node's own writes (`CMP-219`, `CMP-220`).
+
+use osier_core::{Role, testing::Chain};
+use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
+use osier_status::SyncEvent;
+
+use super::support::{
+    entries, joined_through, no_violation, reaches, sessions_begun, start_all, tuned, world,
+};
+
+/// Each kind of member. The replay node prunes in these scenarios.
+fn members() -> [NodeSpec; 2] {
+    [NodeSpec::peer(), NodeSpec::replay(8)]
+}
+
+/// An archive with some history, and a member that has synced it.
+fn archive_and(member: NodeSpec) -> World {
+    let mut world = world(vec![NodeSpec::archive(), member]);
+    world.start(0);
+    for _ in 0..30 {
+        world.publish(0, 0, 1);
+        world.run_for(3 * MS);
+    }
+    world.start(1);
+    world.run_for(20 * SEC);
+    world
+}
+
+#[track_caller]
+fn clears(world: &mut World, node: usize, within: u64) {
+    world.run_for(50 * MS);
+    world.run_while(within, |world| world.pending(node, 0) != Some(0));
+    no_violation(world);
+    assert_eq!(world.pending(node, 0), Some(0));
+}
+
+#[test]
+fn offline_writes_are_pending_until_the_archive_is_back() {
+    for member in members() {
+        let mut world = archive_and(member);
+        world.open_timeline(1, 0, None, 5);
+        world.publish(1, 0, 2);
+        clears(&mut world, 1, 2 * SEC);
+        world.stop(0);
+        world.publish(1, 0, 3);
+        world.run_for(3 * SEC);
+        assert_eq!(world.pending(1, 0), Some(3));
+
+        world.crash(1);
+        world.start(1);
+        world.open_timeline(1, 0, None, 5);
+        world.run_for(10 * SEC);
+        assert_eq!(world.pending(1, 0), Some(3), "the first two are remembered");
+
+        world.start(0);
+        reaches(&mut world, 0, 35, 60 * SEC);
+        clears(&mut world, 1, 2 * SEC);
+        assert_eq!(world.pending(0, 0), Some(0));
+    }
+}
+
+#[test]
+fn a_member_that_is_no_archive_confirms_nothing() {
+    let writer = NodeSpec::peer().trusting(2, 10, Role::Peer);
+    let specs = vec![NodeSpec::archive(), writer, NodeSpec::peer()];
+    let mut world = joined_through(&[0, 2], specs);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.stop(0);
+    world.open_timeline(1, 0, None, 5);
+    world.publish(1, 0, 2);
+    world.run_for(200 * SEC);
+    no_violation(&world);
+    assert_eq!(entries(&world, 2), 2);
+    assert_eq!(world.pending(1, 0), Some(2));
+}
+
+#[test]
+fn single_messages_are_confirmed_without_a_session() {
+    for member in members() {
+        let mut world = archive_and(member);
+        world.open_timeline(1, 0, None, 5);
+        world.run_for(SEC);
+        let start = world.now();
+        for _ in 0..4 {
+            world.publish(1, 0, 1);
+            clears(&mut world, 1, 1_400 * MS);
+            world.run_for(3 * SEC);
+        }
+        assert_eq!(sessions_begun(&world, 1, start), 0);
+    }
+}
+
+#[test]
+fn a_burst_costs_few_sessions_and_leaves_the_topic_synced() {
+    let mut world = archive_and(NodeSpec::replay(8));
+    world.open_timeline(1, 0, None, 5);
+    world.run_for(SEC);
+    let start = world.now();
+    for _ in 0..60 {
+        world.publish(1, 0, 1);
+        world.run_for(100 * MS);
+    }
+    clears(&mut world, 1, 2 * SEC);
+    assert!(sessions_begun(&world, 1, start) <= 5);
+    let mut events = world.events(1, 0).into_iter();
+    assert!(!events.any(|(at, event)| at > start && matches!(event, SyncEvent::Behind { .. })));
+}
+
+#[test]
+fn without_a_timeline_a_burst_is_confirmed_late() {
+    let mut world = archive_and(NodeSpec::replay(8));
+    let start = world.now();
+    world.publish(1, 0, 3);
+    world.run_for(5 * SEC);
+    assert_eq!(sessions_begun(&world, 1, start), 0);
+    assert_eq!(world.pending(1, 0), Some(2), "a tip proves only itself");
+    clears(&mut world, 1, 60 * SEC);
+}
+
+#[test]
+fn a_write_that_gossip_loses_is_sent_and_confirmed_by_sessions() {
+    for member in members() {
+        let mut world = archive_and(member);
+        world.open_timeline(1, 0, None, 5);
+        world.drop_gossip(0, true);
+        world.drop_gossip(1, true);
+        world.publish(1, 0, 1);
+        world.run_for(SEC);
+        assert_eq!(world.pending(1, 0), Some(1));
+        clears(&mut world, 1, 5 * SEC);
+    }
+}
+
+/// An author can name an entry that never existed. The archive then has a hole for good.
+#[test]
+fn a_replay_node_is_confirmed_by_an_archive_with_a_hole() {
+    let mut world = archive_and(NodeSpec::replay(8));
+    let mut chain = Chain::in_topic(77, world.topic(0));
+    chain.next(b"never sent");
+    world.deliver(0, [chain.next(b"sent")]);
+    world.run_for(20 * SEC);
+    assert_eq!(world.state(0, 0).unwrap().holes, 1);
+    world.open_timeline(1, 0, None, 5);
+    world.publish(1, 0, 3);
+    clears(&mut world, 1, 2 * SEC);
+}
+
+#[test]
+fn the_check_finds_a_node_that_assumes_too_much() {
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer()];
+    let mut world = tuned(specs, |knobs| knobs.canary = Flaw::AssumesArchived as u64);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.stop(0);
+    world.publish(1, 0, 1);
+    world.run_for(SEC);
+    world.stop(1);
+    world.start(1);
+    world.run_for(SEC);
+    let what = &world.violation().expect("the check fails").what;
+    assert!(what.contains("no trusted archive has stored it"), "{what}");
+}
