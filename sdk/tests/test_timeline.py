@@ -158,3 +158,20 @@ def test_a_wrong_window_is_refused_at_once(start: Start) -> None:
         topic.timeline(around="nonsense")
     with pytest.raises(ValueError, match="not both"):
         topic.timeline(newest=1, around="0" * 64)
+
+
+def test_a_message_is_pending_until_an_archive_has_it(start: Start) -> None:
+    owner = start("owner")
+    topic = start("member").join_topic(owner.create_topic("general").ticket())
+    view = topic.timeline()
+    until_shown(view, [])
+    snapshots = iter(view)
+    topic.publish("first")
+    next(now for now in snapshots if [message.pending for message in now.messages] == [False])
+    assert topic.status()["pending"] == 0
+
+    owner.close()
+    topic.publish("second")
+    both = next(snapshot for snapshot in snapshots if len(snapshot.messages) == 2)
+    assert [message.pending for message in both.messages] == [False, True]
+    assert topic.status()["pending"] == 1

@@ -25,6 +25,10 @@ pub struct Status {
     pub progress: Option<Progress>,
     /// At least this many entries are missing; null when unknown.
     pub missing: Option<u64>,
+    /// How many of this node's own entries no trusted archive is known to have stored.
+    #[serde(default)]
+    #[schema(required)]
+    pub pending: u64,
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]

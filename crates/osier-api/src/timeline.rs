@@ -24,6 +24,10 @@ pub struct TimelineMessage {
     pub removed: Option<String>,
     /// Whether it is dated more than two minutes ahead of the clock.
     pub future: bool,
+    /// Whether this node wrote it, and no trusted archive is known to have stored it.
+    #[serde(default)]
+    #[schema(required)]
+    pub pending: bool,
 }
 
 impl TimelineMessage {
@@ -47,6 +51,7 @@ impl TimelineMessage {
             items: shown.items,
             mark: message.mark.to_string(),
             future: message.is_future,
+            pending: message.is_pending,
         }
     }
 }

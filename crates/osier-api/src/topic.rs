@@ -71,13 +71,21 @@ impl Topic {
     /// Takes a snapshot of a topic of the node `me`.
     pub async fn read(topic: &osier::Topic, me: NodeId) -> osier::Result<Self> {
         let (info, detail) = topic.info_with_completion().await?;
-        let context = TopicContext::new(topic, me, detail.unwrap_or_default());
+        let is_offline = detail.is_none();
+        let mut detail = detail.unwrap_or_default();
+        if is_offline {
+            detail.pending_entries = topic.pending_entries().await?;
+        }
+        let context = TopicContext::new(topic, me, detail);
         Ok(Self::new(&info, &context))
     }
 
     pub fn new(info: &TopicInfo, context: &TopicContext) -> Self {
         let state = info.state.as_ref();
-        let status = state.map_or_else(Status::offline, |state| Status::new(context, state));
+        let status = match state {
+            Some(state) => Status::new(context, state),
+            None => Status::offline(context),
+        };
         Self {
             id: hex(info.id),
             name: info.name.clone(),

@@ -115,6 +115,7 @@ mod left;
 mod node;
 mod owner;
 mod page;
+mod pending;
 mod port;
 mod position;
 mod record;

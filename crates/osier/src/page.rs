@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr, sync::Arc};
 
 use osier_bucket::service::Buckets;
 use osier_core::{Entry, EntryHash, NodeId, Seq, SignedEntry, TopicId, Verified, WireEntry};
-use osier_session::{LogRow, Offloaded, RowPage, Source, View};
+use osier_session::{LogRow, Offloaded, RowPage, Source, View, tips_of};
 use osier_store::Store;
 
 use crate::{
@@ -274,22 +274,8 @@ fn rank_after(view: &dyn View, after: TimeMark, total: u64) -> Result<u64> {
 
 /// An author's last entry. `heads` takes an exclusive bound, hence `below`.
 pub(crate) fn last_of(view: &dyn View, author: NodeId) -> Result<Option<(Seq, EntryHash)>> {
-    let heads = view.heads(below(author), 1).map_err(Error::read)?;
-    let own = heads.iter().filter(|head| head.author == author);
-    Ok(own.map(|head| (head.seq, head.hash)).max())
-}
-
-/// The greatest id below this one; none for the smallest.
-fn below(node: NodeId) -> Option<NodeId> {
-    let mut bytes = *node.as_bytes();
-    for byte in bytes.iter_mut().rev() {
-        let (less, borrow) = byte.overflowing_sub(1);
-        *byte = less;
-        if !borrow {
-            return Some(NodeId::from_bytes(bytes));
-        }
-    }
-    None
+    let tips = tips_of(view, author).map_err(Error::read)?;
+    Ok(tips.iter().map(|tip| (tip.seq, tip.hash)).max())
 }
 
 /// Our own store's rows were verified before they were stored.

@@ -482,7 +482,7 @@ impl Topic {
         Ok(rows)
     }
 
-    fn read_trust(&self) -> Result<TrustList> {
+    pub(crate) fn read_trust(&self) -> Result<TrustList> {
         let own = self
             .inner
             .store()?

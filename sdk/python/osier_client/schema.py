@@ -512,6 +512,7 @@ class Status(TypedDict):
     duplicate_key: bool
     missing: NotRequired[int | None]
     next_step: NextStep | None
+    pending: int
     progress: NotRequired[Progress | None]
     recovering: bool
     text: str

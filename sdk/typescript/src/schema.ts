@@ -779,6 +779,11 @@ export interface components {
              */
             missing?: number | null;
             next_step: components["schemas"]["NextStep"] | null;
+            /**
+             * Format: int64
+             * @description How many of this node's own entries no trusted archive is known to have stored.
+             */
+            pending: number;
             progress?: components["schemas"]["Progress"] | null;
             /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
             recovering: boolean;

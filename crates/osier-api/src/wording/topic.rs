@@ -47,11 +47,13 @@ impl Status {
             text: sentences.join(" "),
             progress,
             missing: (complete || missing > 0).then_some(missing),
+            pending: context.detail.pending_entries,
         }
     }
 
-    pub(crate) fn offline() -> Self {
+    pub(crate) fn offline(context: &TopicContext) -> Self {
         Self {
+            pending: context.detail.pending_entries,
             badge: BadgeKind::Offline.badge("offline"),
             brief: "not syncing".to_owned(),
             text: "The node is offline. It syncs once `osier run` starts it.".to_owned(),

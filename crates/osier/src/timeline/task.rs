@@ -7,10 +7,11 @@ use std::{
 };
 
 use futures_util::FutureExt;
+use osier_core::NodeId;
 use osier_runtime::{EventStream, TimelineFeed, wall_clock};
 use osier_session::{Anchor, Lsn, Mark, is_message, stored_entry};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
-use osier_sync::Wanted;
+use osier_sync::{Archived, Wanted};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 
@@ -38,6 +39,9 @@ pub(super) struct Task {
     node: Weak<Inner>,
     /// `None` while offline.
     engine: Option<(TimelineFeed, EventStream)>,
+    me: NodeId,
+    /// This node's own messages that are not pending.
+    archived: Archived,
     requests: watch::Receiver<Request>,
     /// The last request that the composer has seen.
     request: Request,
@@ -71,10 +75,16 @@ impl Task {
             let feed = node.timeline(topic.id(), wanted).await?;
             engine = Some((feed, node.events(topic.id()).await?));
         }
+        let archived = match engine {
+            Some(_) => Archived::default(),
+            None => topic.stored_archived().await?,
+        };
         let composer = Composer::new(topic.id(), topic.owner(), wanted);
         Ok(Self {
             node: Arc::downgrade(&topic.inner),
             engine,
+            me: topic.inner.id(),
+            archived,
             requests,
             request,
             wanted,
@@ -162,6 +172,9 @@ impl Task {
         {
             self.note(&event);
         }
+        if let Some(state) = &state {
+            self.archived.clone_from(&state.archived);
+        }
         let store = node.store()?;
         drop(node);
         let news = std::mem::take(&mut self.news);
@@ -170,7 +183,11 @@ impl Task {
             let mut composer = composer.lock();
             composer.compose(&store, state.as_ref(), &news, wall_clock())
         };
-        let composition = blocking(compose).await?;
+        let mut composition = blocking(compose).await?;
+        for message in composition.messages.iter_mut().chain(&mut composition.live) {
+            let seq = message.entry.header().seq();
+            message.is_pending = message.author() == self.me && !self.archived.contains(seq);
+        }
         Ok(TimelineUpdate {
             messages: composition.messages.into(),
             live: composition.live,

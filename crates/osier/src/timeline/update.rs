@@ -35,6 +35,8 @@ pub struct Message {
     pub removed: Option<Removal>,
     /// Whether it is dated more than two minutes ahead of the clock.
     pub is_future: bool,
+    /// Whether this node wrote it, and no trusted archive is known to have stored it.
+    pub is_pending: bool,
 }
 
 /// Why a message has no content.
@@ -113,6 +115,7 @@ impl Message {
             mark: Mark::of(&entry),
             removed: (!has_content).then_some(removal),
             is_future: false,
+            is_pending: false,
             entry,
         }
     }

@@ -209,3 +209,44 @@ async fn a_granted_archive_proves_a_timeline_while_the_owner_is_off() {
     server.shutdown().await;
     member.shutdown().await;
 }
+
+fn pending(update: &TimelineUpdate) -> Vec<&str> {
+    let pending = update.messages.iter().filter(|message| message.is_pending);
+    pending.filter_map(|message| message.text()).collect()
+}
+
+/// `CMP-219`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_is_pending_until_the_archive_has_it() {
+    let (owner, _owners_folder) = node().await;
+    let (member, folder) = node().await;
+    let owners = owner.create_topic("chat").await.unwrap();
+    write(&owners, 1..=100).await;
+    assert_eq!(owners.pending_entries().await.unwrap(), 0);
+    let topic = join_lightly(&member, &owners).await;
+    let mut timeline = topic.timeline(Window::newest(10)).await.unwrap();
+    let shows = |update: &TimelineUpdate, text| {
+        let mut messages = update.messages.iter();
+        messages.any(|message| message.text() == Some(text))
+    };
+    write(&topic, 101..=103).await;
+    until(&mut timeline, |update| {
+        shows(update, "103") && pending(update).is_empty()
+    })
+    .await;
+    assert_eq!(owners.info().await.unwrap().entries, 103);
+
+    owner.shutdown().await;
+    write(&topic, 104..=105).await;
+    let update = until(&mut timeline, |update| shows(update, "105")).await;
+    assert_eq!(pending(&update), ["104", "105"]);
+    assert_eq!(topic.pending_entries().await.unwrap(), 2);
+
+    member.shutdown().await;
+    let offline = Osier::builder().data_dir(folder.path()).offline();
+    let member = offline.open().await.unwrap();
+    let topic = member.topic(topic.id()).unwrap();
+    assert_eq!(topic.pending_entries().await.unwrap(), 2);
+    let timeline = topic.timeline(Window::newest(10)).await.unwrap();
+    assert_eq!(pending(&timeline.loaded().await.unwrap()), ["104", "105"]);
+}

@@ -44,10 +44,14 @@ class TopicMessage:
 
 @dataclass(frozen=True, kw_only=True)
 class TimelineMessage(TopicMessage):
-    """Marks sort in timeline order. A `future` message is dated ahead of this node's clock."""
+    """Marks sort in timeline order. A `future` message is dated ahead of this node's clock.
+
+    A `pending` message is this node's own, and no trusted archive is known to have stored it.
+    """
 
     mark: str
     future: bool
+    pending: bool = False
 
 
 @dataclass(frozen=True)
@@ -66,7 +70,12 @@ def texts(entry: Entry) -> list[str]:
 
 def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
     return TimelineMessage(
-        **_entry_fields(data), removed=data["removed"], mark=data["mark"], future=data["future"]
+        **_entry_fields(data),
+        removed=data["removed"],
+        mark=data["mark"],
+        future=data["future"],
+        # Earlier releases of the node do not send it.
+        pending=data.get("pending", False),
     )
 
 

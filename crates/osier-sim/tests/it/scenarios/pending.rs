@@ -92,7 +92,7 @@ fn single_messages_are_confirmed_without_a_session() {
 }
 
 #[test]
-fn a_burst_costs_few_sessions_and_leaves_the_topic_synced() {
+fn a_long_burst_costs_few_sessions() {
     let mut world = archive_and(NodeSpec::replay(8));
     world.open_timeline(1, 0, None, 5);
     world.run_for(SEC);
@@ -103,6 +103,18 @@ fn a_burst_costs_few_sessions_and_leaves_the_topic_synced() {
     }
     clears(&mut world, 1, 2 * SEC);
     assert!(sessions_begun(&world, 1, start) <= 5);
+}
+
+#[test]
+fn a_short_burst_costs_one_session_and_leaves_the_topic_synced() {
+    let mut world = archive_and(NodeSpec::replay(8));
+    world.open_timeline(1, 0, None, 5);
+    world.run_for(SEC);
+    let start = world.now();
+    world.publish(1, 0, 3);
+    clears(&mut world, 1, 2 * SEC);
+    world.run_for(10 * SEC);
+    assert_eq!(sessions_begun(&world, 1, start), 1);
     let mut events = world.events(1, 0).into_iter();
     assert!(!events.any(|(at, event)| at > start && matches!(event, SyncEvent::Behind { .. })));
 }
