@@ -1,12 +1,14 @@
-// Builds the npm packages: npm run dist -- BINARY OUT_DIR
+// Builds the npm packages: npm run dist -- BINARY OUT_DIR [MODULE_DIR]
 //
-// One package is the SDK, and the other holds BINARY, which must be built for this platform.
+// One package is the SDK with the WebAssembly module, which by default comes from `wasm/`. The other
+// holds BINARY, which must be built for this platform.
 // Installing both files in one command needs no registry and runs no script.
 
 import { execFileSync } from "node:child_process";
 import {
   chmodSync,
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -23,6 +25,8 @@ const SDK = fileURLToPath(new URL("../..", import.meta.url));
 
 const LICENCES = ["LICENSE-APACHE", "LICENSE-MIT"];
 
+const MODULE_FILES = ["osier_web.js", "osier_web_bg.wasm"];
+
 interface Manifest {
   version: string;
   license: string;
@@ -30,14 +34,18 @@ interface Manifest {
 }
 
 function main(): void {
-  const [binary, out, excess] = process.argv.slice(2).map(fromCaller);
-  if (!binary || !out || excess) throw new Error("usage: npm run dist -- BINARY OUT_DIR");
+  const [binary, out, moduleDir = join(SDK, "wasm"), excess] = process.argv
+    .slice(2)
+    .map(fromCaller);
+  if (!binary || !out || excess)
+    throw new Error("usage: npm run dist -- BINARY OUT_DIR [MODULE_DIR]");
   const manifest: Manifest = JSON.parse(readFileSync(join(SDK, "package.json"), "utf8"));
   checkVersion(binary, manifest.version);
   mkdirSync(out, { recursive: true });
   const stage = mkdtempSync(join(tmpdir(), "osier-npm-"));
   try {
     stageSdk(join(stage, "sdk"), manifest);
+    stageModule(join(stage, "sdk/wasm"), moduleDir);
     stageProgram(join(stage, "program"), manifest, binary);
     const pack = ["pack", "--loglevel=warn", "--pack-destination", out, "./sdk", "./program"];
     execFileSync("npm", pack, { cwd: stage, stdio: "inherit" });
@@ -69,6 +77,14 @@ function stageSdk(dir: string, manifest: Manifest): void {
     peerDependencies: { [PLATFORM_PACKAGE]: manifest.version },
     peerDependenciesMeta: { [PLATFORM_PACKAGE]: { optional: true } },
   });
+}
+
+function stageModule(dir: string, moduleDir: string): void {
+  for (const name of MODULE_FILES) {
+    const file = join(moduleDir, name);
+    if (!existsSync(file)) throw new Error(`${file} is missing; build it with \`cargo xtask web\``);
+    cpSync(file, join(dir, name), { dereference: true });
+  }
 }
 
 function stageProgram(dir: string, { version, license }: Manifest, binary: string): void {

@@ -28,6 +28,8 @@ export interface RawTimelineMessage {
   mark: string;
   removed: Removal | null;
   future: boolean;
+  /** Absent if the node is of an earlier release. */
+  pending?: boolean;
 }
 
 export interface TimelineStatus {

@@ -6,7 +6,10 @@ import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } fr
 import { spacePath, type Transport, topicPath } from "./transport.js";
 
 export interface JoinOptions {
-  /** What this node keeps. By default it keeps its role, and is a `peer` in what is new to it. */
+  /**
+   * What this node keeps. By default it keeps its role. In what is new to it, it is a `peer`, or in
+   * a browser a light node (`replay`).
+   */
   role?: Role;
 }
 

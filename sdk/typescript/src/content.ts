@@ -33,6 +33,8 @@ export interface TimelineMessage extends TopicMessage {
   mark: string;
   /** Whether it is dated ahead of this node's clock. Such messages sort last. */
   future: boolean;
+  /** Whether this node wrote it, and no trusted archive is known to hold it yet. */
+  pending: boolean;
 }
 
 /** An entry's text items, without binary items. Control and moderation records have none. */
@@ -52,7 +54,7 @@ export function topicMessage({ hash, author, seq, time_ms, kind, items }: Entry)
 }
 
 export function timelineMessage(raw: RawTimelineMessage): TimelineMessage {
-  return { ...raw, ...decode(raw.items) };
+  return { ...raw, pending: raw.pending ?? false, ...decode(raw.items) };
 }
 
 export function encode(content: Content): Item {

@@ -13,6 +13,18 @@ export class OsierError extends Error {
   }
 }
 
+/** The error that a reply with this HTTP status and body stands for. */
+export function refusal(status: number, body: string): OsierError {
+  let fields: { error?: string; hint?: string; code?: string } = {};
+  try {
+    fields = JSON.parse(body) ?? {};
+  } catch {
+    // The status alone has to do.
+  }
+  const { error, hint, code } = fields;
+  return new OsierError(error ?? `unexpected HTTP ${status}`, hint, status, code);
+}
+
 export function hasCode(error: unknown, code: string): boolean {
   return error instanceof OsierError && error.code === code;
 }

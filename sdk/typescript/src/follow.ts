@@ -68,6 +68,7 @@ export async function* reconnecting<T extends { type: string }>(
 
 /** The node is away, has restarted with another token, or is busy. */
 export function isTemporary(error: unknown): error is OsierError {
+  if (hasCode(error, "evicted")) return false;
   return error instanceof OsierError && [undefined, 401, 503].includes(error.status);
 }
 

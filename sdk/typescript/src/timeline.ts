@@ -133,8 +133,9 @@ export class Timeline {
     while (!signal.aborted) {
       const error = await this.#read(signal);
       if (signal.aborted) return;
-      // Asking again does not help if the request is wrong, or the topic was left.
-      const isFinal = hasCode(error, "closed") || hasStatus(error, 400) || hasStatus(error, 404);
+      // Asking again does not help if the node is gone, the request is wrong, or the topic was left.
+      const isGone = hasCode(error, "closed") || hasCode(error, "evicted");
+      const isFinal = isGone || hasStatus(error, 400) || hasStatus(error, 404);
       this.#lose(error, !isFinal);
       if (isFinal) return;
       await sleep(RETRY_MS, signal);

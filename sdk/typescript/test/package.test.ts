@@ -40,7 +40,16 @@ test("the packages install without a registry, and run a chat", LIMIT, async (t)
   const standIn = `#!/bin/sh\nOSIER_LISTEN_P2P=${LOOPBACK} exec '${binary}' "$@"\n`;
   writeFileSync(program, standIn, { mode: 0o755 });
   const pack = fileURLToPath(new URL("../scripts/pack.js", import.meta.url));
-  await run(process.execPath, [pack, program, out]);
+  // `tests/web` packs the real module. Node.js never loads it.
+  const moduleDir = emptyDir();
+  const packing = [pack, program, out, moduleDir];
+  await assert.rejects(
+    run(process.execPath, packing),
+    /is missing; build it with `cargo xtask web`/,
+  );
+  for (const name of ["osier_web.js", "osier_web_bg.wasm"])
+    writeFileSync(join(moduleDir, name), "");
+  await run(process.execPath, packing);
 
   // npm passes its settings to scripts, and they would point at this package.
   const variables = Object.entries(process.env).filter(([name]) => !/^npm_|^OSIER_BIN$/.test(name));

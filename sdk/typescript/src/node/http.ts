@@ -1,16 +1,14 @@
 import { readFile } from "node:fs/promises";
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
-import { OsierError } from "../error.js";
+import { json, text } from "node:stream/consumers";
+import { OsierError, refusal } from "../error.js";
 import { parseEvents } from "../sse.js";
 import type { Method, Transport } from "../transport.js";
 import type { NodeProcess } from "./process.js";
 
 /** A connection that is silent for this long has failed. An idle stream sends a line every 15 s. */
 const TIMEOUT_MS = 60_000;
-
-type Refusal = { error?: string; hint?: string; code?: string };
 
 /** Reaches the node whose address and token are in a data directory. */
 export class HttpTransport implements Transport {
@@ -80,7 +78,6 @@ export class HttpTransport implements Transport {
     });
     const status = response.statusCode ?? 500;
     if (status < 300) return response;
-    const { error, hint, code } = (await json(response).catch(() => ({}))) as Refusal;
-    throw new OsierError(error ?? `unexpected HTTP ${status}`, hint, status, code);
+    throw refusal(status, await text(response).catch(() => ""));
   }
 }

@@ -3,11 +3,13 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { Client } from "../client.js";
 import { OsierError } from "../error.js";
+import type { OpenOptions, StartOptions } from "../options.js";
 import { HttpTransport } from "./http.js";
-import { NodeProcess, type StartOptions } from "./process.js";
+import { NodeProcess } from "./process.js";
 
 /** The node that runs on a data directory. */
 export class Osier extends Client {
+  /** In a browser, this is a directory of the origin private file system. */
   readonly dataDir: string;
   readonly #transport: HttpTransport;
   #id: string | undefined;
@@ -20,7 +22,7 @@ export class Osier extends Client {
     this.#transport = transport;
   }
 
-  /** Starts a node for this program alone. It stops with `close`, or when the program ends. */
+  /** In Node.js, starts a node for this program alone. It stops with `close`, or with the program. */
   static async start(options: StartOptions): Promise<Osier> {
     // The default directory is not used, because it belongs to the user's own `osier run`.
     if (!options?.dataDir) {
@@ -33,6 +35,12 @@ export class Osier extends Client {
     osier.#transport.process = process;
     osier.#id = process.nodeId;
     return osier;
+  }
+
+  /** In a browser, opens the node that all tabs of this origin share. Node.js has `start`. */
+  static async open(_options: OpenOptions = {}): Promise<Osier> {
+    const hint = "in Node.js, call Osier.start({ dataDir })";
+    throw new OsierError("Osier.open works only in a browser", hint, undefined, "unsupported");
   }
 
   /** Connects to a node that is already running. `close` leaves that node running. */

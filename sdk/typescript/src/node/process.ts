@@ -3,23 +3,9 @@ import type { Socket } from "node:net";
 import { devNull } from "node:os";
 import { createInterface } from "node:readline";
 import { hasCode, OsierError } from "../error.js";
+import type { Settings, StartOptions } from "../options.js";
 import { sleep } from "../sleep.js";
 import { cannotRun, findBinary } from "./binary.js";
-
-/** Settings by their dotted names in `osier.toml`, such as `"limits.replay_entries"`. */
-export type Settings = Record<string, string | number | boolean | string[]>;
-
-export interface StartOptions {
-  /** Where the node keeps its key and its history. It is created if it is missing. */
-  dataDir: string;
-  /** The UDP address for other nodes. `"127.0.0.1:0"` restricts the node to this machine. */
-  listenP2p?: string;
-  settings?: Settings;
-  /** The path of the program `osier`, if it is not the one that came with this package. */
-  binary?: string;
-  /** Receives each line of the node's log. */
-  onLog?: (line: string) => void;
-}
 
 /** A start waits this long for a directory in use: the last run's node may still be stopping. */
 const IN_USE_WAIT_MS = 5000;

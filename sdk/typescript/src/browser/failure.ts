@@ -1,0 +1,69 @@
+// What can go wrong in a browser, with a code and advice for each.
+
+import { OsierError } from "../error.js";
+
+/** An error in a form that can be posted to another tab. */
+export interface Failure {
+  code: Code;
+  what: string;
+}
+
+const ADVICE = {
+  unsupported: "serve the page over HTTPS or from localhost, and use a current browser",
+  no_storage: "allow this site to store data, or leave private browsing",
+  no_module:
+    "check that the package's files are served from the page's origin, " +
+    "and that its Content-Security-Policy allows workers and 'wasm-unsafe-eval'",
+  invalid: "check the options of Osier.open",
+  in_use: "close or reload the other tabs of this site",
+  quota: "free some disk space, or leave a topic",
+  corrupt: "clear this site's data to start again with a new key",
+  evicted: "call Osier.open again, which makes a new key, and join again",
+  crashed: "it is started again",
+  stopped: "it goes on in a tab that is open and not frozen",
+  unresponsive: "if that lasts, close the other tabs of this site",
+  unknown_outcome: "look whether it is there before you repeat it",
+  closed: undefined,
+};
+
+export type Code = keyof typeof ADVICE;
+
+export const EVICTED: Failure = {
+  code: "evicted",
+  what: "the browser has deleted this site's data, with the node's key and history",
+};
+
+export const HANDED_OVER: Failure = { code: "stopped", what: "the node has stopped with its tab" };
+
+export function toError({ code, what }: Failure): OsierError {
+  return new OsierError(what, ADVICE[code], undefined, code);
+}
+
+export function describe(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause);
+}
+
+/** For an error of the browser's file system or lock manager. */
+export function storageFailure(cause: unknown): Failure {
+  const name = cause instanceof Error ? cause.name : "";
+  if (name === "QuotaExceededError") {
+    return { code: "quota", what: "the browser has no room for the node's store" };
+  }
+  if (name === "NoModificationAllowedError") {
+    return { code: "in_use", what: "another tab keeps the node's store open" };
+  }
+  return { code: "no_storage", what: `the browser gives no storage (${describe(cause)})` };
+}
+
+/** For an error with which the module has failed to open, or has stopped. */
+export function nodeFailure(cause: unknown): Failure {
+  const code = (cause as { code?: unknown } | null)?.code;
+  if (code === "quota" || code === "corrupt" || code === "invalid") {
+    return { code, what: describe(cause) };
+  }
+  return crash(describe(cause));
+}
+
+export function crash(why: string): Failure {
+  return { code: "crashed", what: `the node has crashed (${why})` };
+}

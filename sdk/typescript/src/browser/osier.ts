@@ -1,0 +1,82 @@
+import { Client } from "../client.js";
+import { OsierError } from "../error.js";
+import type { OpenOptions } from "../options.js";
+import { type Failure, toError } from "./failure.js";
+import { storeName } from "./protocol.js";
+import { Tab } from "./tab.js";
+import { WorkerTransport } from "./transport.js";
+
+/** A name becomes part of a directory's name. */
+const NAME = /^[\w.-]{1,64}$/;
+
+/** The node that the tabs of an origin share. Apps see the types of `node/osier.ts` instead. */
+export class Osier extends Client {
+  readonly dataDir: string;
+  readonly id: string;
+  readonly #tab: Tab;
+
+  private constructor(dataDir: string, tab: Tab) {
+    if (!(tab instanceof Tab)) throw onlyInNode("new Osier");
+    super(new WorkerTransport(tab));
+    this.dataDir = dataDir;
+    this.id = tab.node;
+    this.#tab = tab;
+  }
+
+  static async open({ name = "default", relays, log, onState }: OpenOptions = {}): Promise<Osier> {
+    const failure = checkBrowser() ?? checkName(name);
+    if (failure) throw toError(failure);
+    const store = storeName(name);
+    const tab = new Tab(store, JSON.stringify({ relays, log }), onState);
+    try {
+      await tab.connected();
+    } catch (error) {
+      await tab.close();
+      throw error;
+    }
+    return new Osier(store, tab);
+  }
+
+  static async start(): Promise<Osier> {
+    throw onlyInNode("Osier.start");
+  }
+
+  static async connect(): Promise<Osier> {
+    throw onlyInNode("Osier.connect");
+  }
+
+  /** If this tab runs the node, this waits until it has stopped. Another tab then takes over. */
+  override close(): Promise<void> {
+    return this.#tab.close();
+  }
+}
+
+function checkBrowser(): Failure | undefined {
+  if (globalThis.isSecureContext === false) {
+    return { code: "unsupported", what: "the page is not in a secure context" };
+  }
+  const needs = {
+    WebAssembly: globalThis.WebAssembly,
+    workers: globalThis.Worker,
+    BroadcastChannel: globalThis.BroadcastChannel,
+    "Web Locks": globalThis.navigator?.locks,
+  };
+  for (const [feature, value] of Object.entries(needs)) {
+    if (!value) return { code: "unsupported", what: `this browser has no ${feature}` };
+  }
+  if (!navigator.storage?.getDirectory) {
+    return { code: "no_storage", what: "this browser has no origin private file system (OPFS)" };
+  }
+  return undefined;
+}
+
+function checkName(name: string): Failure | undefined {
+  if (NAME.test(name)) return undefined;
+  const rule = "1 to 64 letters, digits, dots, dashes or underscores";
+  return { code: "invalid", what: `the name ${JSON.stringify(name)} does not consist of ${rule}` };
+}
+
+function onlyInNode(call: string): OsierError {
+  const hint = "in a browser, call Osier.open()";
+  return new OsierError(`${call} works only in Node.js`, hint, undefined, "unsupported");
+}

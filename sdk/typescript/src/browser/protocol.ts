@@ -1,0 +1,71 @@
+// How the tabs of an origin share one node.
+//
+// Every tab starts a worker, and the workers queue for one Web Lock. The worker that holds it is the
+// *leader*: it opens the store and runs the node. Tabs find it on a common BroadcastChannel, the
+// *lobby*. Each tab, the leader's own too, then makes a *connection* to it.
+//
+// A worker and a connection each have a random id, which names the channel on which it listens and a
+// lock that it holds. The browser releases that lock however its holder ends, which tells the other
+// side at once.
+
+import type { Method } from "../transport.js";
+import type { Failure } from "./failure.js";
+
+/** Tabs that were loaded before and after an app's update meet in the lobby. */
+export const PROTOCOL_VERSION = 1;
+
+/** The name of a store's directory, of its lobby and of its leader's lock. */
+export function storeName(name: string): string {
+  return `osier-${name}`;
+}
+
+export function randomId(): string {
+  return `osier:${crypto.randomUUID()}`;
+}
+
+export type LobbyMessage =
+  | { type: "who" }
+  | Running
+  | Failed
+  /** The worker has been silent for so long that its tab should replace it. */
+  | { type: "stuck"; worker: string };
+
+export type Running = { type: "running"; version: number; worker: string; node: string };
+
+/** `wasRunning` is false if the node did not even start. */
+export type Failed = { type: "failed"; worker: string; failure: Failure; wasRunning: boolean };
+
+/** From a tab to its own worker. */
+export type Order = Start | { type: "stop" };
+
+export type Start = {
+  type: "start";
+  worker: string;
+  store: string;
+  settings: string;
+  module: WebAssembly.Module;
+};
+
+/** From a worker to its own tab. After `ended`, the tab terminates the worker. */
+export type Report =
+  { type: "phase"; phase: "standby" | "opening" | "running" } | { type: "ended"; failure: Failure };
+
+export type Question =
+  | { type: "request"; method: Method; path: string; body: string | undefined }
+  | { type: "open"; stream: number; path: string }
+  | { type: "pull"; stream: number }
+  | { type: "cancel"; stream: number }
+  | { type: "ping" };
+
+/** From a connection to the leader. */
+export type Call = Question & { connection: string; call: number };
+
+export type Answer =
+  | { type: "reply"; status: number; text: string }
+  | { type: "chunk"; text: string }
+  | { type: "done" }
+  /** The node is stopping, and has not looked at the call. It is safe to repeat. */
+  | { type: "declined" };
+
+/** From the leader to a connection. Nothing follows `ended`. */
+export type Delivery = (Answer & { call: number }) | { type: "ended"; failure: Failure };

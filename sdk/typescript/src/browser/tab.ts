@@ -1,0 +1,216 @@
+import type { NodeState } from "../options.js";
+import { Connection } from "./connection.js";
+import { EVICTED, type Failure, toError } from "./failure.js";
+import { type Failed, type LobbyMessage, PROTOCOL_VERSION, type Running } from "./protocol.js";
+import { Supervisor } from "./supervisor.js";
+
+// Waits are counted in ticks, and not by the clock. A tab that has slept or was busy itself then
+// does not blame the leader.
+const TICK_MS = 1000;
+
+/** A leader that is silent for this long has also lost its peers, so nothing is proven any more. */
+const UNRESPONSIVE_TICKS = 10;
+
+/** After this much more silence, its tab is asked to replace it. */
+const STUCK_TICKS = 20;
+
+/** A call waits this long for a leader, and then fails with the reason why there is none. */
+const WAIT_TICKS = 15;
+
+const CLOSED: Failure = { code: "closed", what: "this Osier object is closed" };
+const FROZEN: Failure = { code: "stopped", what: "this tab is frozen" };
+const SILENT: Failure = {
+  code: "unresponsive",
+  what: "the tab that runs the node does not respond",
+};
+const OTHER_VERSION: Failure = {
+  code: "in_use",
+  what: "another tab runs the node with another version of Osier",
+};
+
+interface Waiter {
+  ticks: number;
+  resolve: (connection: Connection) => void;
+  reject: (error: Error) => void;
+}
+
+/** This tab's part in a shared node: its worker, and its connection to the present leader. */
+export class Tab {
+  /** The node's id. It is empty until the first connection, and never changes after that. */
+  node = "";
+  readonly #store: string;
+  readonly #supervisor: Supervisor;
+  readonly #onState: ((state: NodeState) => void) | undefined;
+  readonly #listening = new AbortController();
+  readonly #waiters = new Set<Waiter>();
+  /** Undefined while the tab is frozen, and after its end. */
+  #lobby: BroadcastChannel | undefined;
+  #ticker: ReturnType<typeof setInterval> | undefined;
+  #connection: Connection | undefined;
+  /** Why there is no connection. */
+  #failure: Failure | undefined;
+  /** The leader that has fallen silent, and for how long. */
+  #silent: { worker: string; ticks: number } | undefined;
+  /** Why there will never be a connection again. */
+  #final: Failure | undefined;
+  #stopped: Promise<void> = Promise.resolve();
+
+  constructor(store: string, settings: string, onState?: (state: NodeState) => void) {
+    this.#store = store;
+    this.#onState = onState;
+    this.#supervisor = new Supervisor(store, settings, (failed, wasLeading) => {
+      if (wasLeading) this.#post(failed);
+      this.#onFailed(failed);
+    });
+    const options = { signal: this.#listening.signal };
+    globalThis.document?.addEventListener("freeze", () => this.#freeze(), options);
+    globalThis.document?.addEventListener("resume", () => this.#join(), options);
+    globalThis.addEventListener("pagehide", () => this.#freeze(), options);
+    globalThis.addEventListener("pageshow", () => this.#join(), options);
+    this.#join();
+    this.#show({ running: false, error: null, text: "Starting the node." });
+  }
+
+  /** The connection to the leader, once there is one. */
+  connected(): Promise<Connection> {
+    if (this.#final) return Promise.reject(toError(this.#final));
+    if (this.#connection) return Promise.resolve(this.#connection);
+    return new Promise((resolve, reject) => this.#waiters.add({ ticks: 0, resolve, reject }));
+  }
+
+  /** Ends all calls at once. Resolves when this tab's worker has ended. */
+  close(): Promise<void> {
+    this.#end(CLOSED);
+    return this.#stopped;
+  }
+
+  #join(): void {
+    if (this.#lobby) return;
+    this.#supervisor.start();
+    this.#lobby = new BroadcastChannel(this.#store);
+    this.#lobby.onmessage = ({ data }: MessageEvent<LobbyMessage>): void => {
+      if (data.type === "running") this.#onRunning(data);
+      if (data.type === "failed") this.#onFailed(data);
+      if (data.type === "stuck") this.#supervisor.replaceStuck(data.worker);
+    };
+    this.#ticker = setInterval(() => this.#tick(), TICK_MS);
+    this.#post({ type: "who" });
+  }
+
+  /** No task runs after this event, so the worker cannot be asked to stop. */
+  #freeze(): void {
+    this.#supervisor.terminate();
+    this.#leave(FROZEN);
+  }
+
+  #end(failure: Failure): void {
+    if (this.#final) return;
+    this.#final = failure;
+    this.#listening.abort();
+    this.#stopped = this.#supervisor.stop();
+    this.#leave(failure);
+    this.#rejectWaiters(failure);
+  }
+
+  #leave(failure: Failure): void {
+    clearInterval(this.#ticker);
+    this.#lobby?.close();
+    this.#lobby = undefined;
+    this.#connection?.end(failure);
+    this.#setFailure(failure);
+  }
+
+  #onRunning({ version, worker, node }: Running): void {
+    if (this.#connection?.worker === worker) return;
+    if (version !== PROTOCOL_VERSION) {
+      this.#onFailed({ type: "failed", worker, failure: OTHER_VERSION, wasRunning: false });
+      return;
+    }
+    if (this.node && this.node !== node) {
+      // The app must not go on under another identity without knowing it.
+      this.#end(EVICTED);
+      return;
+    }
+    // A new leader can be quicker than the news of the old one's end. That follows at once, and
+    // this tab then asks again.
+    if (this.#connection) return;
+    const connection = new Connection(worker, (failure) => this.#onLost(worker, failure));
+    this.node = node;
+    this.#connection = connection;
+    this.#failure = undefined;
+    this.#silent = undefined;
+    for (const waiter of this.#waiters) waiter.resolve(connection);
+    this.#waiters.clear();
+    this.#show({ running: true, error: null, text: "The node is running." });
+  }
+
+  #onFailed({ worker, failure, wasRunning }: Failed): void {
+    if (this.#connection) {
+      if (this.#connection.worker === worker) this.#connection.end(failure);
+      return;
+    }
+    // A node that has run is likely to start again, so calls wait for it.
+    if (!wasRunning) this.#rejectWaiters(failure);
+    this.#setFailure(failure);
+  }
+
+  #onLost(worker: string, failure: Failure): void {
+    this.#connection = undefined;
+    if (failure === SILENT) this.#silent = { worker, ticks: 0 };
+    if (failure.code === "evicted") this.#end(failure);
+    this.#post({ type: "who" });
+    this.#setFailure(failure);
+  }
+
+  #tick(): void {
+    if (this.#connection) {
+      if (this.#connection.unanswered < UNRESPONSIVE_TICKS) this.#connection.ping();
+      else this.#connection.end(SILENT);
+      return;
+    }
+    this.#post({ type: "who" });
+    this.#countSilence();
+    // The first start takes as long as this tab's own download and the store's recovery need.
+    const { phase } = this.#supervisor;
+    if (!this.node && (phase === "loading" || phase === "opening")) return;
+    for (const waiter of this.#waiters) {
+      waiter.ticks += 1;
+      if (waiter.ticks < WAIT_TICKS) continue;
+      this.#waiters.delete(waiter);
+      // If nobody has taken over by now, a plain stop is not the reason any more.
+      if (!this.#failure || this.#failure.code === "stopped") this.#setFailure(SILENT);
+      waiter.reject(toError(this.#failure ?? SILENT));
+    }
+  }
+
+  #countSilence(): void {
+    if (!this.#silent) return;
+    this.#silent.ticks += 1;
+    if (this.#silent.ticks < STUCK_TICKS) return;
+    const { worker } = this.#silent;
+    this.#silent = undefined;
+    this.#post({ type: "stuck", worker });
+    this.#supervisor.replaceStuck(worker);
+  }
+
+  #rejectWaiters(failure: Failure): void {
+    for (const waiter of this.#waiters) waiter.reject(toError(failure));
+    this.#waiters.clear();
+  }
+
+  #setFailure(failure: Failure): void {
+    if (this.#failure?.what === failure.what) return;
+    this.#failure = failure;
+    const error = toError(failure);
+    this.#show({ running: false, error, text: `The node is not running: ${error.message}.` });
+  }
+
+  /** The app's code runs later, so that it can neither interrupt nor fail a change of state. */
+  #show(state: NodeState): void {
+    queueMicrotask(() => this.#onState?.(state));
+  }
+
+  #post(message: LobbyMessage): void {
+    this.#lobby?.postMessage(message);
+  }
+}

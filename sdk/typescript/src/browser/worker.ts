@@ -1,0 +1,89 @@
+// The worker's entry point: waits until it is the leader, and then runs the node.
+
+import init, { WebNode } from "../../wasm/osier_web.js";
+import { sleep } from "../sleep.js";
+import {
+  crash,
+  describe,
+  EVICTED,
+  type Failure,
+  HANDED_OVER,
+  nodeFailure,
+  storageFailure,
+} from "./failure.js";
+import { StoreFile } from "./file.js";
+import { hold } from "./locks.js";
+import type { Order, Report, Start } from "./protocol.js";
+import { Server } from "./server.js";
+
+/** The pause between two looks at whether the site's data was cleared. Each write looks too. */
+const EVICTION_CHECK_MS = 2000;
+
+let server: Server | undefined;
+
+self.onmessage = ({ data: order }: MessageEvent<Order>): void => {
+  if (order.type === "start") {
+    run(order).then(end, (cause) => end(crash(describe(cause))));
+  } else if (server) {
+    server.stop(HANDED_OVER);
+  } else {
+    end(HANDED_OVER);
+  }
+};
+
+// After a panic or a trap the module's memory is in no known state, so nothing is shut down.
+Object.assign(globalThis, { osierPanicked: (message: string) => end(crash(message)) });
+self.onunhandledrejection = ({ reason }: PromiseRejectionEvent): void => {
+  if (reason instanceof WebAssembly.RuntimeError) end(crash(reason.message));
+};
+
+/** Resolves with the reason why the node has stopped, or did not start. */
+async function run({ worker, store, settings, module }: Start): Promise<Failure> {
+  let file: StoreFile;
+  try {
+    await hold(worker);
+    report({ type: "phase", phase: "standby" });
+    await hold(store);
+    report({ type: "phase", phase: "opening" });
+    file = await StoreFile.open(store);
+  } catch (cause) {
+    return storageFailure(cause);
+  }
+  try {
+    await init({ module_or_path: module });
+  } catch (cause) {
+    return { code: "no_module", what: `cannot start the node's module (${describe(cause)})` };
+  }
+  let node: WebNode;
+  try {
+    node = await WebNode.open(file.access, settings);
+  } catch (cause) {
+    return nodeFailure(cause);
+  }
+  server = await Server.start(node, file, store, worker);
+  report({ type: "phase", phase: "running" });
+  void watchNode(node, file, server);
+  void watchFile(file, server);
+  const failure = await server.stopped;
+  if (failure === HANDED_OVER) await node.shutdown();
+  file.access.close();
+  return failure;
+}
+
+async function watchNode(node: WebNode, file: StoreFile, server: Server): Promise<void> {
+  const cause = await node.stopped();
+  server.stop((await file.isDeleted()) ? EVICTED : nodeFailure(cause));
+}
+
+async function watchFile(file: StoreFile, server: Server): Promise<void> {
+  while (!(await file.isDeleted())) await sleep(EVICTION_CHECK_MS);
+  server.stop(EVICTED);
+}
+
+function end(failure: Failure): void {
+  report({ type: "ended", failure });
+}
+
+function report(message: Report): void {
+  self.postMessage(message);
+}

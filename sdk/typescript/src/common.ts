@@ -1,0 +1,34 @@
+// What both entry points export, beside their own class `Osier`.
+
+export type {
+  Entry,
+  GrantRole,
+  Item,
+  Message,
+  Removal,
+  Role,
+  Space,
+  SpaceMessage,
+  SpaceStatus,
+  Status,
+  TimelineStatus,
+  Topic,
+  Writing,
+} from "./api.js";
+export type { JoinOptions, JoinSpaceOptions } from "./client.js";
+export type { Content, Payload, TimelineMessage, TopicMessage } from "./content.js";
+export { texts } from "./content.js";
+export { OsierError } from "./error.js";
+export type { Disconnected, FollowOptions, StreamOptions } from "./follow.js";
+export type { GrantOptions, LeaveOptions, RevokeOptions } from "./membership.js";
+export type { NodeState, OpenOptions, Settings, StartOptions } from "./options.js";
+export type { SpaceHandle } from "./space.js";
+export type { Timeline, TimelineOptions, TimelineView } from "./timeline.js";
+export type {
+  CreateTopicOptions,
+  EphemeralMessage,
+  Page,
+  PageOptions,
+  PublishOptions,
+  TopicHandle,
+} from "./topic.js";
