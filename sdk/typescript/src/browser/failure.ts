@@ -18,7 +18,7 @@ const ADVICE = {
   in_use: "close or reload the other tabs of this site",
   quota: "free some disk space, or leave a topic",
   corrupt: "clear this site's data to start again with a new key",
-  evicted: "call Osier.open again, which makes a new key, and join again",
+  evicted: "reload the page, which makes a new key, and join again",
   crashed: "it is started again",
   stopped: "it goes on in a tab that is open and not frozen",
   unresponsive: "if that lasts, close the other tabs of this site",

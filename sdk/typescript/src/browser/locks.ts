@@ -12,6 +12,10 @@ export function hold(name: string, signal?: AbortSignal): Promise<void> {
   });
 }
 
+export async function isHeld(name: string): Promise<boolean> {
+  return await navigator.locks.request(name, { ifAvailable: true }, (lock) => lock === null);
+}
+
 /** Calls `listener` once nobody holds the lock, unless `signal` has aborted by then. */
 export function onReleased(name: string, signal: AbortSignal, listener: () => void): void {
   const notify = (): void => {

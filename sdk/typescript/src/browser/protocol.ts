@@ -41,6 +41,8 @@ export type Order = Start | { type: "stop" };
 export type Start = {
   type: "start";
   worker: string;
+  /** A lock that the tab holds. */
+  tab: string;
   store: string;
   settings: string;
   module: WebAssembly.Module;

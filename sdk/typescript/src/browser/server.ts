@@ -50,7 +50,7 @@ export class Server {
     const running: LobbyMessage = { type: "running", version: PROTOCOL_VERSION, worker, node: id };
     this.#lobby = new BroadcastChannel(store);
     this.#lobby.onmessage = ({ data }: MessageEvent<LobbyMessage>): void => {
-      if (data.type === "who") this.#lobby.postMessage(running);
+      if (data.type === "who") void this.#announce(running);
     };
     this.#lobby.postMessage(running);
   }
@@ -68,6 +68,12 @@ export class Server {
   /** Declines further calls. Only the first reason counts. */
   stop(failure: Failure): void {
     this.#stopping.abort(failure);
+  }
+
+  /** A tab that was loaded after the site's data was cleared must not get the old node. */
+  async #announce(running: LobbyMessage): Promise<void> {
+    if (await this.#file.isDeleted()) this.stop(EVICTED);
+    if (!this.#stopping.signal.aborted) this.#lobby.postMessage(running);
   }
 
   async #finish(failure: Failure): Promise<Failure> {

@@ -1,7 +1,7 @@
 import { sleep } from "../sleep.js";
 import { compileModule, startWorker } from "./assets.js";
-import { crash, describe, type Failure } from "./failure.js";
-import { onReleased } from "./locks.js";
+import { crash, describe, type Failure, storageFailure } from "./failure.js";
+import { hold, onReleased } from "./locks.js";
 import { type Failed, type Order, type Report, randomId } from "./protocol.js";
 
 /** The pause before a new worker doubles with each failure, from the first value to the second. */
@@ -106,9 +106,16 @@ export class Supervisor {
       const unloaded: Failure = { code: "no_module", what: "cannot load the node's worker" };
       this.#fail(child, child.phase === "loading" ? unloaded : crash(event.message));
     };
-    const module = await compiled;
-    const settings = this.#settings;
-    const order: Order = { type: "start", worker: child.id, store: this.#store, settings, module };
+    const tab = randomId();
+    await hold(tab, child.ended.signal).catch((cause) => this.#fail(child, storageFailure(cause)));
+    const order: Order = {
+      type: "start",
+      worker: child.id,
+      tab,
+      store: this.#store,
+      settings: this.#settings,
+      module: await compiled,
+    };
     worker.postMessage(order);
   }
 

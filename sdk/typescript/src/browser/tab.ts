@@ -59,6 +59,8 @@ export class Tab {
     this.#store = store;
     this.#onState = onState;
     this.#supervisor = new Supervisor(store, settings, (failed, wasLeading) => {
+      // The others find that out by themselves. A tab that was loaded since is not affected.
+      if (failed.failure.code === "evicted") return this.#end(failed.failure);
       if (wasLeading) this.#post(failed);
       this.#onFailed(failed);
     });

@@ -12,7 +12,7 @@ import {
   storageFailure,
 } from "./failure.js";
 import { StoreFile } from "./file.js";
-import { hold } from "./locks.js";
+import { hold, isHeld } from "./locks.js";
 import type { Order, Report, Start } from "./protocol.js";
 import { Server } from "./server.js";
 
@@ -38,9 +38,12 @@ self.onunhandledrejection = ({ reason }: PromiseRejectionEvent): void => {
 };
 
 /** Resolves with the reason why the node has stopped, or did not start. */
-async function run({ worker, store, settings, module }: Start): Promise<Failure> {
+async function run({ worker, tab, store, settings, module }: Start): Promise<Failure> {
   let file: StoreFile;
   try {
+    // After a site's data is cleared, Chromium gives new workers new locks, but open pages keep the
+    // old ones. Such a page cannot watch any worker until it is reloaded.
+    if (!(await isHeld(tab))) return EVICTED;
     await hold(worker);
     report({ type: "phase", phase: "standby" });
     await hold(store);

@@ -1,0 +1,133 @@
+// Opens the node, joins the space whose ticket is in the link, and switches between its channels.
+
+import { Osier, OsierError } from "osier-client";
+import { find, showAuthor, showProblem, showStatus } from "./dom.js";
+import { showHistory } from "./history.js";
+import { showTyping } from "./typing.js";
+
+/** @import { NodeState, SpaceHandle, TopicHandle } from "osier-client" */
+
+const composer = find("#composer", HTMLFormElement);
+const input = find("#text", HTMLTextAreaElement);
+
+/** @type {Map<string, HTMLButtonElement>} */
+const buttons = new Map();
+
+/** @type {{ topic: TopicHandle, leave: AbortController } | undefined} */
+let current;
+
+addEventListener("hashchange", () => location.reload());
+main().catch((error) => showStatus("failed", error.message));
+
+async function main() {
+  const ticket = location.hash.slice(1);
+  if (!ticket) throw new Error("This page needs a link with a ticket. The server has printed one.");
+  const node = await Osier.open({ onState });
+  showAuthor(find("#me", HTMLElement), node.id);
+  find("#me", HTMLElement).hidden = false;
+
+  const space = await join(node, ticket);
+  find("#space", HTMLElement).textContent = space.name;
+  listChannels(space, node.id);
+  for await (const event of space.follow()) {
+    if (event.type === "state") listChannels(space, node.id);
+    if (event.type === "entry" && event.phase === "live" && event.topic !== current?.topic.id) {
+      buttons.get(event.topic)?.classList.add("unread");
+    }
+  }
+}
+
+/** @param {NodeState} state */
+function onState({ running, text }) {
+  // Once a channel is open, its timeline says what is known.
+  if (!current) showStatus("loading", running ? "Asking an archive for the channels." : text);
+}
+
+/**
+ * A space that the node has already opens at once, also offline. Joining waits for an archive.
+ * @param {Osier} node
+ * @param {string} ticket
+ */
+async function join(node, ticket) {
+  const key = `${node.id} ${ticket}`;
+  const id = localStorage.getItem(key);
+  if (id) return node.space(id);
+  for (;;) {
+    try {
+      const space = await node.joinSpace(ticket);
+      localStorage.setItem(key, space.id);
+      return space;
+    } catch (error) {
+      if (!(error instanceof OsierError) || error.code !== "no_list") throw error;
+      showStatus("unproven", "No archive of this space can be reached. Trying again.");
+    }
+  }
+}
+
+/**
+ * @param {SpaceHandle} space
+ * @param {string} me
+ */
+function listChannels(space, me) {
+  const topics = space.topics();
+  const isSame = topics.length === buttons.size && topics.every(({ id }) => buttons.has(id));
+  if (topics.length === 0) showStatus("unproven", "This space has no channels yet.");
+  if (isSame) return;
+  buttons.clear();
+  for (const topic of topics) {
+    const button = document.createElement("button");
+    button.textContent = topic.name;
+    button.onclick = () => openChannel(topic, me);
+    buttons.set(topic.id, button);
+  }
+  find("#channels", HTMLElement).replaceChildren(...buttons.values());
+  const shown = topics.find(({ id }) => id === sessionStorage.getItem("channel")) ?? topics[0];
+  if (shown) openChannel(shown, me);
+}
+
+/**
+ * @param {TopicHandle} topic
+ * @param {string} me
+ */
+function openChannel(topic, me) {
+  for (const [id, button] of buttons) button.ariaCurrent = String(id === topic.id);
+  buttons.get(topic.id)?.classList.remove("unread");
+  if (current?.topic.id === topic.id) return;
+  current?.leave.abort();
+  current = { topic, leave: new AbortController() };
+  sessionStorage.setItem("channel", topic.id);
+  find("#channel", HTMLElement).textContent = `# ${topic.name}`;
+  input.placeholder = `Message #${topic.name}`;
+  input.disabled = false;
+  // On a phone, this would open the keyboard over the messages.
+  if (matchMedia("(hover: hover)").matches) input.focus();
+
+  const timeline = topic.timeline({ newest: 50 });
+  const { signal } = current.leave;
+  signal.addEventListener("abort", () => timeline.close());
+  showHistory(topic, timeline, me, signal);
+  showTyping(topic, timeline, me, signal).catch(showProblem);
+}
+
+input.addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  composer.requestSubmit();
+});
+
+composer.addEventListener("submit", async (event) => {
+  event.preventDefault();
+  const text = input.value.trim();
+  if (!text || !current) return;
+  input.value = "";
+  showProblem("");
+  find("#messages", HTMLElement).scrollIntoView(false);
+  try {
+    // This resolves once the message is on this browser's disk, with or without a network.
+    await current.topic.publish(text);
+  } catch (error) {
+    // The text returns to the box, and its author decides whether to send it again.
+    input.value = `${text}\n${input.value}`.trim();
+    showProblem(error);
+  }
+});

@@ -1,0 +1,47 @@
+// The parts of the page that several files use. Content only ever goes into `textContent`.
+
+/**
+ * @template {Element} T
+ * @param {string} selector
+ * @param {new () => T} type
+ * @param {ParentNode} root
+ * @returns {T}
+ */
+export function find(selector, type, root = document) {
+  const element = root.querySelector(selector);
+  if (!(element instanceof type)) throw new Error(`the page has no ${selector}`);
+  return element;
+}
+
+/**
+ * @param {"loading" | "proven" | "unproven" | "failed"} state
+ * @param {string} text
+ */
+export function showStatus(state, text) {
+  const line = find("#status", HTMLElement);
+  line.dataset.state = state;
+  // A screen reader reads the line again whenever it is set.
+  if (line.textContent !== text) line.textContent = text;
+}
+
+/** @param {unknown} problem */
+export function showProblem(problem) {
+  const text = problem instanceof Error ? problem.message : String(problem);
+  find("#problem", HTMLElement).textContent = text;
+}
+
+/**
+ * A member is known by its node's id, which also gives it a colour.
+ * @param {HTMLElement} element
+ * @param {string} id
+ */
+export function showAuthor(element, id) {
+  element.style.setProperty("--hue", String(Number.parseInt(id.slice(0, 4), 16) % 360));
+  find(".avatar", HTMLElement, element).textContent = id.slice(0, 2);
+  find("b", HTMLElement, element).textContent = shortId(id);
+}
+
+/** @param {string} id */
+export function shortId(id) {
+  return id.slice(0, 8);
+}

@@ -1,0 +1,169 @@
+// Shows a channel's timeline, and extends it when the reader scrolls back.
+
+import { find, showAuthor, showProblem, showStatus } from "./dom.js";
+
+/** @import { Timeline, TimelineMessage, TimelineStatus, TopicHandle } from "osier-client" */
+
+const scroller = find("#history", HTMLElement);
+const list = find("#messages", HTMLOListElement);
+const template = find("#message", HTMLTemplateElement);
+
+/** The next page is fetched when the reader is this close to the window's edge. */
+const PREFETCH_PX = 400;
+
+/** A reader this close to the last message follows new ones. */
+const END_PX = 4;
+
+/** An author's messages share one heading while they follow each other within this time. */
+const GROUP_MS = 5 * 60_000;
+
+const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
+const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
+
+// The last message stays in view when a keyboard or a growing text box takes room from the list.
+let height = scroller.clientHeight;
+new ResizeObserver(() => {
+  if (pxToEnd() < height - scroller.clientHeight + END_PX)
+    scroller.scrollTop = scroller.scrollHeight;
+  height = scroller.clientHeight;
+}).observe(scroller);
+
+/**
+ * @param {TopicHandle} topic
+ * @param {Timeline} timeline
+ * @param {string} me
+ * @param {AbortSignal} signal
+ */
+export function showHistory(topic, timeline, me, signal) {
+  /** @type {WeakMap<TimelineMessage, HTMLElement>} */
+  const rows = new WeakMap();
+  let isPaging = false;
+  list.replaceChildren();
+  scroller.addEventListener("scroll", page, { signal });
+
+  timeline.subscribe(({ messages, status }) => {
+    keepingPlace(() => {
+      showKnowledge(status, topic.name);
+      showRows(messages.map((message, index) => rowOf(message, messages[index - 1])));
+    });
+    void page();
+  });
+
+  /**
+   * A message that changes is a new object, and so gets a new row.
+   * @param {TimelineMessage} message
+   * @param {TimelineMessage | undefined} before
+   */
+  function rowOf(message, before) {
+    const row = rows.get(message) ?? createRow(topic, message, me);
+    rows.set(message, row);
+    const isNewDay = !before || dayOf(before) !== dayOf(message);
+    const isClose =
+      before?.author === message.author && message.time_ms - before.time_ms < GROUP_MS;
+    row.classList.toggle("new-day", isNewDay);
+    row.classList.toggle("continued", isClose && !isNewDay);
+    return row;
+  }
+
+  async function page() {
+    const { proven, has_older, has_newer } = timeline.status;
+    const wantsOlder = has_older && scroller.scrollTop < PREFETCH_PX;
+    // Messages that are dated in the future also set `has_newer`, and no page would ever end that.
+    const wantsNewer = has_newer && pxToEnd() < PREFETCH_PX && !timeline.messages.at(-1)?.future;
+    // While the window is not proven, the node is busy with it or cannot reach an archive.
+    if (isPaging || !proven || !(wantsOlder || wantsNewer)) return;
+    isPaging = true;
+    const count = timeline.messages.length;
+    try {
+      await (wantsOlder ? timeline.older(50) : timeline.newer(50));
+    } catch (error) {
+      // If the node was lost, the status line says so.
+      if (!signal.aborted && timeline.status.proven) showProblem(error);
+    }
+    isPaging = false;
+    // One page may not fill a tall window.
+    if (timeline.messages.length > count) void page();
+  }
+}
+
+/**
+ * @param {TimelineStatus} status
+ * @param {string} channel
+ */
+function showKnowledge({ proven, loading, has_older, text }, channel) {
+  if (proven) showStatus("proven", text);
+  else showStatus(loading ? "loading" : "unproven", text);
+  // Only a proven window shows where the channel begins.
+  let start = "There may be earlier messages.";
+  if (loading) start = "Loading messages…";
+  else if (proven)
+    start = has_older ? "Earlier messages…" : `This is the beginning of #${channel}.`;
+  find("#start", HTMLElement).textContent = start;
+}
+
+/**
+ * @param {TopicHandle} topic
+ * @param {TimelineMessage} message
+ * @param {string} me
+ */
+function createRow(topic, { hash, author, time_ms, text, removed, pending }, me) {
+  const row = find("li", HTMLLIElement, document.importNode(template.content, true));
+  row.id = hash;
+  row.classList.toggle("own", author === me);
+  row.classList.toggle("removed", text === null);
+  showAuthor(row, author);
+  // An author can state any time, also one that no calendar has.
+  const date = new Date(time_ms);
+  const isDate = !Number.isNaN(date.getTime());
+  find(".day", HTMLElement, row).textContent = isDate ? DAY.format(date) : "Unknown date";
+  find("time", HTMLElement, row).textContent = isDate ? TIME.format(date) : "";
+  const absent = removed ? `This message was ${removed}.` : "This message is not text.";
+  find(".text", HTMLElement, row).textContent = text ?? absent;
+  find(".pending", HTMLElement, row).hidden = !pending;
+  const retract = find("button", HTMLButtonElement, row);
+  retract.hidden = author !== me || removed !== null;
+  retract.onclick = () => topic.retract(hash).catch(showProblem);
+  return row;
+}
+
+/**
+ * Leaves the rows that stay untouched, so that focus and selection stay too.
+ * @param {HTMLElement[]} rows
+ */
+function showRows(rows) {
+  /** @type {Set<Element>} */
+  const wanted = new Set(rows);
+  for (const row of [...list.children]) {
+    if (!wanted.has(row)) row.remove();
+  }
+  let next = list.firstElementChild;
+  for (const row of rows) {
+    if (row === next) next = row.nextElementSibling;
+    else list.insertBefore(row, next);
+  }
+}
+
+/**
+ * A reader at the end follows new messages. Any other keeps the same message at the same height.
+ * @param {() => void} change
+ */
+function keepingPlace(change) {
+  const wasAtEnd = pxToEnd() < END_PX;
+  const { top } = scroller.getBoundingClientRect();
+  // A row's lower edge stays put when the row loses its heading to an older message.
+  const anchor = [...list.children].find((row) => row.getBoundingClientRect().bottom > top);
+  const before = anchor?.getBoundingClientRect().bottom ?? 0;
+  change();
+  const after = anchor && document.getElementById(anchor.id)?.getBoundingClientRect().bottom;
+  if (wasAtEnd) scroller.scrollTop = scroller.scrollHeight;
+  else if (after !== undefined && after !== before) scroller.scrollTop += after - before;
+}
+
+function pxToEnd() {
+  return scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
+}
+
+/** @param {TimelineMessage} message */
+function dayOf({ time_ms }) {
+  return new Date(time_ms).toDateString();
+}

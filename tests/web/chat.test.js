@@ -1,0 +1,115 @@
+// The chat example, started by its own command.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import axe from "axe-core";
+import { binary } from "./support/archive.js";
+import { visitor } from "./support/browser.js";
+import { openChat, say, texts, untilLast, untilStatus } from "./support/chat.js";
+import { emptyDir } from "./support/files.js";
+import { LIMIT, until } from "./support/wait.js";
+
+/**
+ * @param {import("node:test").TestContext} t
+ * @returns {Promise<string>} The link that the command prints.
+ */
+async function serve(t) {
+  const script = fileURLToPath(new URL("../../sdk/chat/serve.js", import.meta.url));
+  const child = spawn(
+    process.execPath,
+    [script, "--port=0", `--data=${join(emptyDir(), "data")}`],
+    {
+      env: { ...process.env, OSIER_BIN: binary },
+      stdio: ["ignore", "pipe", "inherit"],
+    },
+  );
+  const ended = once(child, "exit");
+  t.after(async () => {
+    child.kill();
+    await ended;
+  });
+  for await (const line of createInterface(child.stdout)) {
+    if (line.startsWith("http://127.0.0.1:")) return line;
+  }
+  return assert.fail("the command has printed no link");
+}
+
+test("the chat", LIMIT, async (t) => {
+  const link = await serve(t);
+  const one = await openChat(await visitor(t), link);
+  const narrow = { colorScheme: "dark", viewport: { width: 360, height: 640 } };
+  const two = await openChat(await visitor(t, narrow), link);
+
+  await t.test("two browsers talk through one node", async () => {
+    assert.equal(await one.textContent("#start"), "This is the beginning of #general.");
+    await say(one, "from browser one");
+    await untilLast(two, "from browser one");
+    await say(two, "from browser two");
+    await untilLast(one, "from browser two");
+    const authors = [await one.textContent("#me b"), await two.textContent("#me b")];
+    assert.notEqual(authors[0], authors[1]);
+    assert.deepEqual(await one.locator("#messages b").allTextContents(), authors);
+  });
+
+  await t.test("typing shows in the other browser", async () => {
+    const expected = `${await two.textContent("#me b")} is typing…`;
+    await until(expected, async () => {
+      await two.press("#text", "x");
+      return (await one.textContent("#typing")) === expected;
+    });
+    await until("it goes away", async () => (await one.textContent("#typing")) === "");
+  });
+
+  await t.test("markup stays text", async () => {
+    const markup = '<img src="x" onerror="document.title = 1"><script>alert(1)</script> &amp;';
+    await say(one, markup);
+    await untilLast(two, markup);
+    assert.equal(await two.locator("#messages .text *").count(), 0);
+  });
+
+  await t.test("only the author can retract, also with the keyboard", async () => {
+    await say(one, "a mistake");
+    await untilLast(two, "a mistake");
+    assert.equal(await two.locator("#messages li").last().getByRole("button").count(), 0);
+    await one.keyboard.press("Shift+Tab");
+    await one.keyboard.press("Enter");
+    await untilLast(one, "This message was retracted.");
+    await untilLast(two, "This message was retracted.");
+  });
+
+  await t.test("both layouts are accessible, and fit their windows", async () => {
+    for (const page of [one, two]) {
+      await page.evaluate(axe.source);
+      const { violations } = await page.evaluate(() => window.axe.run());
+      assert.deepEqual(
+        violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`),
+        [],
+      );
+      assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+    }
+  });
+
+  await t.test("each channel has its own messages, and an unread mark", async () => {
+    await one.getByRole("button", { name: "ideas" }).click();
+    await untilStatus(one, "proven");
+    assert.deepEqual(await texts(one), []);
+    await say(one, "an idea");
+    await two.locator("nav .unread", { hasText: "ideas" }).click();
+    await untilLast(two, "an idea");
+    assert.equal(await two.locator("nav .unread").count(), 0);
+  });
+
+  await t.test("a link without a valid ticket says so", async () => {
+    for (const fragment of ["", "#nonsense"]) {
+      const page = await one.context().newPage();
+      await page.goto(`${new URL(link).origin}/${fragment}`);
+      await untilStatus(page, "failed");
+      assert.match(await page.textContent("#status"), /ticket/);
+    }
+  });
+});

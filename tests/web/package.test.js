@@ -1,0 +1,114 @@
+// The packed npm package, installed in an app.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { build, createServer, preview } from "vite";
+import { serveSite } from "../../sdk/chat/site.js";
+import { Archive, binary } from "./support/archive.js";
+import { visitor } from "./support/browser.js";
+import { emptyDir } from "./support/files.js";
+import { downloadBytes } from "./support/site.js";
+import { LIMIT } from "./support/wait.js";
+
+const run = promisify(execFile);
+
+/** It is valid as JavaScript, and as strict TypeScript. */
+const APP = `
+import { Osier } from "osier-client";
+
+async function main() {
+  const node = await Osier.open({ onState: ({ text }) => console.log(text) });
+  const space = await node.joinSpace(location.hash.slice(1));
+  const { messages, status } = await space.topic("general").timeline().loaded();
+  return \`\${status.proven} \${messages.map(({ text, pending }) => pending || text)}\`;
+}
+
+main().catch(String).then((text) => document.body.append(new Option(text)));
+`;
+
+const PAGE = '<!doctype html><body><script type="module" src="/app.js"></script>';
+
+const IMPORT_MAP = JSON.stringify({
+  imports: { "osier-client": "/node_modules/osier-client/dist/browser.js" },
+});
+
+/** @returns {Promise<string>} The app's directory. */
+async function install() {
+  const [out, app] = [emptyDir(), emptyDir()];
+  // A stand-in that runs the program: compressing a development build would take minutes.
+  const program = join(emptyDir(), "osier");
+  writeFileSync(program, `#!/bin/sh\nexec '${binary}' "$@"\n`, { mode: 0o755 });
+  await run(process.execPath, [
+    fromHere("../../sdk/typescript/build/scripts/pack.js"),
+    program,
+    out,
+  ]);
+  const packed = readdirSync(out).find((name) => /^osier-client-\d/.test(name));
+  const installed = join(app, "node_modules/osier-client");
+  mkdirSync(installed, { recursive: true });
+  await run("tar", ["-xzf", join(out, packed), "-C", installed, "--strip-components=1"]);
+  writeFileSync(join(app, "package.json"), '{ "type": "module" }');
+  writeFileSync(join(app, "index.html"), PAGE);
+  writeFileSync(join(app, "app.js"), APP);
+  return app;
+}
+
+/** @param {string} path */
+function fromHere(path) {
+  return fileURLToPath(new URL(path, import.meta.url));
+}
+
+test("the download is at most 2.5 MB with gzip", () => {
+  const bytes = downloadBytes();
+  assert(bytes > 500_000, `${bytes} bytes cannot include the module`);
+  assert(bytes <= 2_500_000, `the download has ${bytes} bytes`);
+});
+
+test("the package", LIMIT, async (t) => {
+  const root = await install();
+  const archive = await Archive.of(t);
+  const browser = await visitor(t);
+  const loopback = { host: "127.0.0.1", port: 0 };
+  const config = { root, configFile: false, logLevel: "warn", server: loopback, preview: loopback };
+
+  /** @param {import("node:http").Server} server */
+  async function works(server) {
+    const page = await browser.newPage();
+    await page.goto(`http://127.0.0.1:${server.address().port}/#${archive.ticket}`);
+    assert.equal(await page.textContent("option"), "true 1,2,3");
+    await page.close();
+  }
+
+  await t.test("has types for a browser, without those of Node.js", async () => {
+    const tsc = fromHere("node_modules/typescript/bin/tsc");
+    const flags = "--noEmit --checkJs --strict --module preserve --lib es2022,dom --target es2022";
+    await run(process.execPath, [tsc, ...flags.split(" "), "app.js"], { cwd: root });
+  });
+
+  await t.test("works in Vite's development server", async (t) => {
+    const server = await (await createServer(config)).listen();
+    t.after(() => server.close());
+    await works(server.httpServer);
+    assert(readdirSync(join(root, "node_modules/.vite/deps")).includes("osier-client.js"));
+  });
+
+  await t.test("works in Vite's production build", async (t) => {
+    await build(config);
+    const server = await preview(config);
+    t.after(() => server.close());
+    await works(server.httpServer);
+  });
+
+  await t.test("works as a plain module script", async (t) => {
+    const importMap = `<script type="importmap">${IMPORT_MAP}</script>`;
+    writeFileSync(join(root, "index.html"), PAGE.replace("<body>", `${importMap}<body>`));
+    const { server } = await serveSite({ "/": pathToFileURL(`${root}/`) }, 0);
+    t.after(() => server.close());
+    await works(server);
+  });
+});

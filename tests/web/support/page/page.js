@@ -1,0 +1,70 @@
+// Gives the tests a node, a channel and its timeline as `app`, and records what happens to them.
+
+import { Osier, OsierError } from "../osier/dist/browser.js";
+
+const app = {
+  Osier,
+  /** The error code of each state, or "running" or "starting". */
+  states: [],
+  /** Whether the timeline was proven, at each of its changes and lifecycle events. */
+  history: [],
+
+  /** @param {object} options */
+  async open(options = {}) {
+    const onState = ({ running, error }) => {
+      app.states.push(running ? "running" : (error?.code ?? "starting"));
+    };
+    app.node = await Osier.open({ onState, ...options });
+    return app.node.id;
+  },
+
+  /** @param {string} ticket */
+  async join(ticket) {
+    app.channel = (await app.node.joinSpace(ticket)).topic("general");
+    app.timeline = app.channel.timeline({ newest: 1000 });
+    app.timeline.subscribe(({ status }) => app.history.push(status.proven));
+  },
+
+  /**
+   * Says how a call has ended, in a form that reaches the test.
+   * @param {Promise<unknown>} call
+   * @returns {Promise<{ code: string, message?: string }>}
+   */
+  async outcome(call) {
+    try {
+      await call;
+      return { code: "ok" };
+    } catch (error) {
+      if (!(error instanceof OsierError)) throw error;
+      return { code: error.code, message: error.message };
+    }
+  },
+
+  /** Publishes "w0", "w1" and so on without a pause, and keeps the outcome of each. */
+  startWriting() {
+    app.written = [];
+    app.isWriting = true;
+    app.writing = (async () => {
+      while (app.isWriting) {
+        const { code } = await app.outcome(app.channel.publish(`w${app.written.length}`));
+        app.written.push(code);
+      }
+    })();
+  },
+
+  async stopWriting() {
+    app.isWriting = false;
+    await app.writing;
+    return app.written;
+  },
+};
+
+// These come before the SDK's own listeners.
+document.addEventListener("resume", () =>
+  app.history.push(`resume ${app.timeline?.status.proven}`),
+);
+addEventListener("pageshow", ({ persisted }) => {
+  if (persisted) app.history.push(`pageshow ${app.timeline?.status.proven}`);
+});
+
+globalThis.app = app;

@@ -1,0 +1,215 @@
+// Several tabs share one node, whatever happens to the one that runs it.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Archive } from "./support/archive.js";
+import { freezable, visitor } from "./support/browser.js";
+import {
+  blankTab,
+  joinedTab,
+  publish,
+  shown,
+  site,
+  untilProven,
+  untilShown,
+  untilState,
+} from "./support/site.js";
+import { LIMIT, until } from "./support/wait.js";
+
+/** @import { Page } from "playwright-core" */
+
+/** @param {import("node:test").TestContext} t */
+async function twoTabs(t, launch = visitor) {
+  const archive = await Archive.of(t);
+  const browser = await launch(t);
+  const leader = await joinedTab(browser, archive.ticket);
+  const other = await joinedTab(browser, archive.ticket);
+  return { archive, browser, leader, other };
+}
+
+/**
+ * Writes from `tab` without a pause, before, during and after `disturb`. The archive must end up with
+ * each acknowledged message once, and each message of unknown outcome at most once.
+ * @param {Page} tab
+ * @param {Archive} archive
+ * @param {() => Promise<unknown>} disturb
+ * @returns {Promise<string[]>} The outcome of each write.
+ */
+async function writeThrough(tab, archive, disturb) {
+  const acknowledged = () => tab.evaluate(() => app.written.filter((code) => code === "ok").length);
+  await tab.evaluate(() => app.startWriting());
+  await until("some writes are acknowledged", async () => (await acknowledged()) >= 5);
+  await disturb();
+  await until("the node runs again", () => {
+    return tab.evaluate(() => app.states.filter((state) => state === "running").length > 1);
+  });
+  const before = await acknowledged();
+  await until("writes go on", async () => (await acknowledged()) >= before + 5);
+  const outcomes = await tab.evaluate(() => app.stopWriting());
+
+  assert.equal((await publish(tab, "last")).code, "ok");
+  await until("the archive has it all", async () => {
+    const { authors, holes } = await archive.general.info();
+    return authors === 2 && holes === 0 && (await archive.texts()).includes("last");
+  });
+  const { messages } = await archive.general.messages({ limit: 10_000 });
+  outcomes.forEach((code, index) => {
+    const copies = messages.filter(({ text }) => text === `w${index}`).length;
+    const allowed = { ok: [1], unknown_outcome: [0, 1] }[code];
+    assert(
+      allowed?.includes(copies),
+      `write ${index} ended with ${code}, and has ${copies} copies`,
+    );
+  });
+  assert.deepEqual((await archive.general.info()).forks, []);
+  await untilShown(tab, "last");
+  await untilProven(tab);
+  return outcomes;
+}
+
+test("tabs share one node, and another name is another node", LIMIT, async (t) => {
+  const { browser, leader, other } = await twoTabs(t);
+  const id = await leader.evaluate(() => app.node.id);
+  assert.match(id, /^[0-9a-f]{64}$/);
+  assert.equal(await other.evaluate(() => app.node.id), id);
+  await publish(leader, "from tab one");
+  await publish(other, "from tab two");
+  await untilShown(leader, "from tab two");
+  await untilShown(other, "from tab two");
+  assert.deepEqual(await shown(other), ["1", "2", "3", "from tab one", "from tab two"]);
+
+  const apart = await blankTab(browser);
+  assert.notEqual(await apart.evaluate(() => app.open({ name: "second" })), id);
+  assert.deepEqual(await apart.evaluate(() => app.node.spaces()), []);
+});
+
+test("a tab that goes away frees its streams", LIMIT, async (t) => {
+  const { leader, other } = await twoTabs(t);
+  const follow = () => app.outcome(app.channel.follow({ after: "now" }).next());
+  let opened = 0;
+  while ((await other.evaluate(follow)).code === "ok") {
+    opened += 1;
+    assert(opened < 1000, "the node has no limit on streams");
+  }
+  assert.notEqual((await leader.evaluate(follow)).code, "ok");
+  await other.close();
+  await until("a stream opens", async () => (await leader.evaluate(follow)).code === "ok");
+});
+
+test("a closed leader hands over, and streams resume without a gap", LIMIT, async (t) => {
+  const { archive, leader, other } = await twoTabs(t);
+  await other.evaluate(() => {
+    app.followed = [];
+    (async () => {
+      for await (const { type, entry } of app.channel.follow()) {
+        if (type === "disconnected") app.followed.push(type);
+        if (type === "entry" && entry.kind === 0) app.followed.push(entry.items[0].text);
+      }
+    })();
+  });
+  // The tab that takes over must need nothing from the web server.
+  await other.context().route(`${site.origin}/**`, (route) => route.abort());
+  const outcomes = await writeThrough(other, archive, () => leader.close());
+
+  await until("the stream has it all", () => other.evaluate(() => app.followed.includes("last")));
+  const followed = await other.evaluate(() => app.followed);
+  assert(followed.includes("disconnected"));
+  const texts = followed.filter((text) => text !== "disconnected");
+  assert.equal(new Set(texts).size, texts.length);
+  assert(outcomes.every((code, index) => code !== "ok" || texts.includes(`w${index}`)));
+});
+
+test("a leader that calls close finishes the other tabs' writes", LIMIT, async (t) => {
+  const { archive, leader, other } = await twoTabs(t);
+  await writeThrough(other, archive, () => leader.evaluate(() => app.node.close()));
+  assert.equal((await publish(leader, "too late")).code, "closed");
+});
+
+test("a frozen leader counts as stopped, and rejoins", LIMIT, async (t) => {
+  const { archive, browser, leader, other } = await twoTabs(t, freezable);
+  const session = await browser.newCDPSession(leader);
+  const become = (state) => session.send("Page.setWebLifecycleState", { state });
+  await writeThrough(other, archive, () => become("frozen"));
+  await become("active");
+  await untilShown(leader, "last");
+  await untilProven(leader);
+  assert((await leader.evaluate(() => app.history)).includes("resume false"));
+  assert.equal((await publish(leader, "thawed")).code, "ok");
+});
+
+test("a leader in the back-forward cache counts as stopped, and rejoins", LIMIT, async (t) => {
+  const { archive, leader, other } = await twoTabs(t);
+  const session = await leader.context().newCDPSession(leader);
+  await writeThrough(other, archive, () => leader.goto(`${site.origin}/icon.svg`));
+  // Playwright loses track of a page that returns from the cache.
+  const evaluate = async (expression) => {
+    const reply = await session.send("Runtime.evaluate", { expression, returnByValue: true });
+    return reply.result.value;
+  };
+  await evaluate("history.back()");
+  await until("the page is back, and up to date", () => {
+    return evaluate(
+      "app.timeline.status.proven && app.timeline.messages.at(-1).text === 'last'",
+    ).catch(() => false);
+  });
+  assert((await evaluate("app.history")).includes("pageshow false"));
+});
+
+test("a killed worker is replaced, and a panic is reported", LIMIT, async (t) => {
+  const archive = await Archive.of(t);
+  const tab = await joinedTab(await visitor(t), archive.ticket);
+  await writeThrough(tab, archive, () => tab.workers()[0].evaluate(() => void setTimeout(close)));
+  await untilState(tab, "crashed");
+
+  await tab.evaluate(() => app.states.splice(0));
+  await tab
+    .workers()
+    .at(-1)
+    .evaluate(() => void setTimeout(() => osierPanicked("on purpose")));
+  await untilState(tab, "running");
+  assert.deepEqual(await tab.evaluate(() => app.states), ["crashed", "running"]);
+});
+
+test("a leader that hangs is named as the reason, and then replaced", LIMIT, async (t) => {
+  const archive = await Archive.of(t);
+  const browser = await visitor(t);
+  const leader = await joinedTab(browser, archive.ticket);
+  const other = await blankTab(browser);
+  // This tab's seconds pass twenty times as fast once the leader hangs.
+  await other.evaluate(() => {
+    const every = setInterval;
+    globalThis.setInterval = (tick, ms) => {
+      every(() => app.isFast && tick(), ms / 20);
+      return every(tick, ms);
+    };
+  });
+  await other.evaluate(() => app.open());
+  await other.evaluate((ticket) => app.join(ticket), archive.ticket);
+  await untilProven(other);
+
+  await leader.workers()[0].evaluate(() => {
+    setTimeout(() => {
+      for (const end = Date.now() + 120_000; Date.now() < end; );
+    });
+  });
+  const seen = await other.evaluate(async () => {
+    const write = app.outcome(app.channel.publish("unanswered"));
+    app.isFast = true;
+    const { code, message } = await write;
+    const read = await app.outcome(app.channel.status());
+    return { code, message, read: read.code, status: app.timeline.status };
+  });
+  assert.equal(seen.code, "unknown_outcome");
+  assert.match(seen.message, /does not respond/);
+  assert.equal(seen.read, "unresponsive");
+  assert.equal(seen.status.proven, false);
+  assert.match(seen.status.text, /does not respond/);
+
+  await untilState(leader, "crashed");
+  await other.evaluate(() => {
+    app.isFast = false;
+  });
+  await untilProven(other);
+  assert.equal((await publish(other, "answered")).code, "ok");
+  await untilShown(leader, "answered");
+});
