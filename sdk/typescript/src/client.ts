@@ -11,6 +11,8 @@ export interface JoinOptions {
    * a browser a light node (`replay`).
    */
   role?: Role;
+  /** Uses the iroh relays that the ticket names, also after a restart. A browser always does. */
+  useRelay?: boolean;
 }
 
 export interface JoinSpaceOptions extends JoinOptions {
@@ -33,8 +35,9 @@ export class Client {
   }
 
   /** Joins a topic, and resolves without waiting for its history. Joining again does no harm. */
-  async joinTopic(ticket: string, { role }: JoinOptions = {}): Promise<TopicHandle> {
-    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", { ticket, role });
+  async joinTopic(ticket: string, options: JoinOptions = {}): Promise<TopicHandle> {
+    const body = joining(ticket, options);
+    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", body);
     return new TopicHandle(this.#transport, topic);
   }
 
@@ -59,9 +62,11 @@ export class Client {
    * Joins a space and all its topics, and resolves once their list is here. If the list cannot be
    * synced, one from an earlier run is used. Without one, the error has the code `"no_list"`.
    */
-  async joinSpace(ticket: string, { role, signal }: JoinSpaceOptions = {}): Promise<SpaceHandle> {
-    const joined = await this.#transport.request<Space>("POST", "/v1/spaces", { ticket, role });
-    return SpaceHandle.open(this.#transport, await awaitList(this.#transport, joined, signal));
+  async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
+    const body = joining(ticket, options);
+    const joined = await this.#transport.request<Space>("POST", "/v1/spaces", body);
+    const listed = await awaitList(this.#transport, joined, options.signal);
+    return SpaceHandle.open(this.#transport, listed);
   }
 
   /** A space that the node already has, with the list that it has. It waits for no other node. */
@@ -102,6 +107,11 @@ export class Client {
   async close(): Promise<void> {
     this.#transport.close();
   }
+}
+
+function joining(ticket: string, { role, useRelay }: JoinOptions): object {
+  // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
+  return { ticket, role, use_relay: useRelay || undefined };
 }
 
 /** Any other object stays an entry, so that a mistaken one fails instead of being left out. */

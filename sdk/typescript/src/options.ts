@@ -23,7 +23,7 @@ export interface OpenOptions {
   /** The URLs of iroh relays to use, beside those that tickets name. */
   relays?: string[];
   /** What the node writes to the browser's console. */
-  log?: "off" | "error" | "warn" | "info" | "debug";
+  log?: "off" | "error" | "warn" | "info";
   /** Called at once, and whenever the state changes. */
   onState?: (state: NodeState) => void;
 }
