@@ -86,3 +86,10 @@ pub struct OwnRelay {
     /// Where this node connects.
     pub local_url: String,
 }
+
+impl Discovery {
+    /// DNS names nothing but relays, and only a node with configured ones contacts those of others.
+    pub(crate) fn uses_dns(&self) -> bool {
+        self.dns && !self.relays.is_empty()
+    }
+}

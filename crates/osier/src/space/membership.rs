@@ -48,7 +48,7 @@ impl Osier {
         }
         let known = self.inner.store()?.topic(ticket.topic())?;
         let role = options.role.or(known.as_ref().and_then(space_role));
-        options.space_role = Some(role.unwrap_or(Role::Peer));
+        options.space_role = Some(role.unwrap_or(self.inner.defaults.role));
         Ok(Space::new(self, self.join_with(ticket, options).await?))
     }
 
