@@ -31,12 +31,10 @@ use futures_util::{
 use iroh::{Endpoint, EndpointId, Watcher, endpoint::Connection};
 use osier_core::{NodeId, TopicId};
 use osier_sync::Input;
+use osier_task::{Instant, TaskTracker, timeout};
 use parking_lot::Mutex;
-use tokio::{
-    sync::{Notify, mpsc},
-    time::{Instant, timeout},
-};
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio::sync::{Notify, mpsc};
+use tokio_util::sync::CancellationToken;
 
 use self::{
     links::{GossipLink, Links, Sent},
@@ -242,7 +240,7 @@ impl Inner {
 
     fn dropped(&self, state: &mut SwarmsState) {
         self.counters.gossip_dropped.one();
-        if let Some(dropped) = state.dropped.hit(std::time::Instant::now()) {
+        if let Some(dropped) = state.dropped.hit(Instant::now()) {
             tracing::warn!(
                 dropped,
                 "a neighbour is too slow for gossip; it will resync"
@@ -283,10 +281,20 @@ impl Inner {
     /// Advertises our addresses whenever they change.
     async fn advertise_addresses(self: &Arc<Self>) {
         let mut own = self.endpoint.watch_addr();
+        let relays = self.book.relays();
+        let mut added = relays.changes();
         loop {
-            let at = location::encode(&own.get());
+            let now = own.get();
+            // A node joins a swarm sooner than iroh picks its home relay, and says only then where
+            // it is. So until there is a home relay, this names the likely one.
+            let relay = relays.advertised(&now).into_iter().next();
+            let at = location::encode(&now, relay);
             self.update(|state, now| state.overlay.located(at, now));
-            if own.updated().await.is_err() {
+            let is_open = tokio::select! {
+                updated = own.updated() => updated.is_ok(),
+                changed = added.changed() => changed.is_ok(),
+            };
+            if !is_open {
                 return;
             }
         }
@@ -332,7 +340,7 @@ impl Inner {
             reason = wire::write(&connection, frames) => reason,
             () = self.read(&connection, probation) => "closed",
             () = self.unused(&connection) => "unused",
-            () = heartbeat(&connection, probation, || self.connections.len()) => "closed",
+            () = heartbeat(&connection, probation, || self.connections.running()) => "closed",
             () = probation.failed() => "no topic in common",
             () = self.closed.cancelled() => "closing",
         };
@@ -370,7 +378,8 @@ impl Inner {
     ) {
         // The swarm id derives from the topic's secret, so knowing it proves membership.
         let topic = self.state.lock().overlay.topic(&incoming.swarm);
-        if let Some(input) = topic.and_then(|topic| reached(topic, connection)) {
+        if let Some(input) = topic.and_then(|topic| reached(topic, connection, self.book.relays()))
+        {
             // Don't block on a busy driver. Sessions report the address too.
             let _ = self.inputs.try_send(input);
         }

@@ -119,6 +119,7 @@ mod pending;
 mod port;
 mod position;
 mod record;
+mod relay;
 mod resolve;
 mod retract;
 mod space;

@@ -6,8 +6,13 @@ import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } fr
 import { spacePath, type Transport, topicPath } from "./transport.js";
 
 export interface JoinOptions {
-  /** What this node keeps. By default it keeps its role, and is a `peer` in what is new to it. */
+  /**
+   * What this node keeps. By default it keeps its role. In what is new to it, it is a `peer`, or in
+   * a browser a light node (`replay`).
+   */
   role?: Role;
+  /** Uses the iroh relays that the ticket names, also after a restart. A browser always does. */
+  useRelay?: boolean;
 }
 
 export interface JoinSpaceOptions extends JoinOptions {
@@ -30,8 +35,9 @@ export class Client {
   }
 
   /** Joins a topic, and resolves without waiting for its history. Joining again does no harm. */
-  async joinTopic(ticket: string, { role }: JoinOptions = {}): Promise<TopicHandle> {
-    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", { ticket, role });
+  async joinTopic(ticket: string, options: JoinOptions = {}): Promise<TopicHandle> {
+    const body = joining(ticket, options);
+    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", body);
     return new TopicHandle(this.#transport, topic);
   }
 
@@ -56,9 +62,11 @@ export class Client {
    * Joins a space and all its topics, and resolves once their list is here. If the list cannot be
    * synced, one from an earlier run is used. Without one, the error has the code `"no_list"`.
    */
-  async joinSpace(ticket: string, { role, signal }: JoinSpaceOptions = {}): Promise<SpaceHandle> {
-    const joined = await this.#transport.request<Space>("POST", "/v1/spaces", { ticket, role });
-    return SpaceHandle.open(this.#transport, await awaitList(this.#transport, joined, signal));
+  async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
+    const body = joining(ticket, options);
+    const joined = await this.#transport.request<Space>("POST", "/v1/spaces", body);
+    const listed = await awaitList(this.#transport, joined, options.signal);
+    return SpaceHandle.open(this.#transport, listed);
   }
 
   /** A space that the node already has, with the list that it has. It waits for no other node. */
@@ -99,6 +107,11 @@ export class Client {
   async close(): Promise<void> {
     this.#transport.close();
   }
+}
+
+function joining(ticket: string, { role, useRelay }: JoinOptions): object {
+  // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
+  return { ticket, role, use_relay: useRelay || undefined };
 }
 
 /** Any other object stays an entry, so that a mistaken one fails instead of being left out. */

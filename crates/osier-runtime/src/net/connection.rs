@@ -10,8 +10,9 @@ use iroh::{
 use osier_core::NodeId;
 use osier_session::CloseCode;
 use osier_sync::Input;
+use osier_task::sleep;
 use parking_lot::Mutex;
-use tokio::{sync::watch, time::sleep};
+use tokio::sync::watch;
 
 use super::{
     AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::accept_session, endpoint_id,
@@ -213,7 +214,9 @@ impl Connections {
             while let Ok(stream) = connection.accept_bi().await {
                 let connection = connection.clone();
                 let probation = probation.clone();
-                let ask = accept_session(Arc::clone(&self.net), connection, probation, stream);
+                let net = Arc::clone(&self.net);
+                let relays = self.book.relays().clone();
+                let ask = accept_session(net, relays, connection, probation, stream);
                 self.net.sessions.spawn(ask);
             }
         };

@@ -5,15 +5,13 @@ use std::sync::Arc;
 use iroh::endpoint::{Connection, RecvStream, SendStream};
 use osier_session::{CloseCode, Hello, Message};
 use osier_sync::{AdmitSession, OpenSession, SessionDriver};
-use tokio::{
-    sync::{mpsc, oneshot},
-    time::timeout,
-};
+use osier_task::{block_in_place, timeout};
+use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    Connections, Decision, Probation, SessionRequest, binding, node_id,
+    Connections, Decision, Probation, Relays, SessionRequest, binding, node_id,
     reporter::{SessionReporter, Side},
-    session::{Runner, SessionCommand, blocking},
+    session::{Runner, SessionCommand},
     stream::Wire,
 };
 use crate::{
@@ -54,7 +52,7 @@ async fn run_client(
     let source = Arc::clone(&net.source);
     let now = net.clock.at();
     let topic = open.topic;
-    match blocking(|| open.start(net.me.node_id(), binding, source, now)) {
+    match block_in_place(|| open.start(net.me.node_id(), binding, source, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
             Runner::new(machine, wire, commands, reporter)
@@ -74,7 +72,7 @@ async fn open_stream(
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
-    if let Some(input) = super::reached(open.topic, &connection) {
+    if let Some(input) = super::reached(open.topic, &connection, connections.book().relays()) {
         let _ = connections
             .net()
             .to_driver
@@ -92,6 +90,7 @@ async fn open_stream(
 /// Reads the hello from an inbound stream, and serves the session if the engine grants it.
 pub(super) async fn accept_session(
     net: Arc<NetContext>,
+    relays: Relays,
     connection: Connection,
     probation: Probation,
     (send, recv): (SendStream, RecvStream),
@@ -130,7 +129,7 @@ pub(super) async fn accept_session(
     match decision {
         Ok(Decision::Grant { grant, commands }) => {
             probation.pass(&connection);
-            if let Some(input) = super::reached(grant.topic, &connection) {
+            if let Some(input) = super::reached(grant.topic, &connection, &relays) {
                 let _ = net.to_driver.send(DriverEvent::Input(input)).await;
             }
             let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));
@@ -168,7 +167,7 @@ async fn serve(
     let source = Arc::clone(&net.source);
     let config = grant.into_config(net.me.clone(), net.seal.clone(), client, binding, source);
     let now = net.clock.at();
-    match blocking(|| SessionDriver::accept(config, hello, now)) {
+    match block_in_place(|| SessionDriver::accept(config, hello, now)) {
         Ok(machine) => {
             net.counters.sessions_granted.one();
             Runner::new(machine, wire, commands, reporter.clone())

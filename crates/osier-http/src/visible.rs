@@ -1,0 +1,69 @@
+//! Entries as they may be shown (`RET-8`).
+//!
+//! The log can be behind a removal: a deleted Nostr event stays there until the next purge, and an
+//! entry may have been read before its retraction arrived.
+
+use osier::{DropReason, Kind, Position};
+use osier_api::{Entry, Item};
+
+use crate::shared::Shared;
+
+/// The indexes of an entry's items that must not be shown, each with its reason if there is one.
+pub type HiddenItems = Vec<(usize, Option<DropReason>)>;
+
+/// What a node's Nostr relay knows about the events in an entry.
+pub trait NostrRemovals: Send + Sync {
+    /// The events that a deletion, a request to vanish or a moderator has removed.
+    fn deleted(&self, entry: &osier::Entry) -> osier::Result<HiddenItems>;
+
+    /// All that the relay would not serve: also replaced, expired and invalid ones.
+    fn unserved(&self, entry: &osier::Entry) -> osier::Result<HiddenItems>;
+}
+
+/// Which Nostr events lose their text. Retracted messages always do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Hide {
+    Nothing,
+    Deleted,
+    Unserved,
+}
+
+/// An entry without its retracted or deleted text. It need not be in the store.
+pub(crate) fn show(
+    shared: &Shared,
+    entry: &osier::Entry,
+    at: Option<Position>,
+) -> osier::Result<Entry> {
+    show_without(shared, entry, at, Hide::Deleted)
+}
+
+pub(crate) fn show_without(
+    shared: &Shared,
+    entry: &osier::Entry,
+    at: Option<Position>,
+    hide: Hide,
+) -> osier::Result<Entry> {
+    let mut shown = Entry::new(entry, at);
+    for (index, reason) in hidden_items(shared, entry, hide)? {
+        shown.items[index] = Item::dropped(&entry.items()[index], reason);
+    }
+    Ok(shown)
+}
+
+fn hidden_items(shared: &Shared, entry: &osier::Entry, hide: Hide) -> osier::Result<HiddenItems> {
+    if shared.osier.store()?.is_retracted(entry)? {
+        let all = 0..entry.items().len();
+        return Ok(all
+            .map(|index| (index, Some(DropReason::Deleted)))
+            .collect());
+    }
+    let Some(nostr) = &shared.nostr else {
+        return Ok(Vec::new());
+    };
+    match hide {
+        _ if entry.header().kind() != Kind::NOSTR => Ok(Vec::new()),
+        Hide::Nothing => Ok(Vec::new()),
+        Hide::Deleted => nostr.deleted(entry),
+        Hide::Unserved => nostr.unserved(entry),
+    }
+}
