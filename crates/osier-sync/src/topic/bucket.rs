@@ -237,6 +237,12 @@ impl Topic {
         }
     }
 
+    /// Whether a head of this node's own bucket is older than one that it has read. The node takes
+    /// its entries, but it confirms nothing (`CMP-211`).
+    fn is_own_bucket_rolled_back(&self, writer: NodeId, time: Timestamp, me: NodeId) -> bool {
+        writer == me && self.bucket_times.get(&me).is_some_and(|seen| time < *seen)
+    }
+
     fn read_opened(
         &mut self,
         writer: NodeId,
@@ -244,7 +250,8 @@ impl Topic {
         expected: u64,
         cx: &mut Context<'_>,
     ) {
-        if self.bucket_times.insert(writer, time) != Some(time) {
+        let is_rolled_back = self.is_own_bucket_rolled_back(writer, time, cx.me);
+        if !is_rolled_back && self.bucket_times.insert(writer, time) != Some(time) {
             self.save_peer(writer, cx);
             self.facts_changed |= self.bucket_mut(writer).fault.take().is_some();
         }

@@ -332,3 +332,12 @@ fn a_declaration_reaches_a_member_that_heard_of_the_rollback_first() {
     let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
     assert_eq!(outcome.violation, None);
 }
+
+/// `CMP-211`: in this seed a restored archive reads its own bucket, restarts, and finds the bucket
+/// rolled back. The older upload must not confirm the history.
+#[test]
+fn an_own_bucket_that_was_rolled_back_confirms_nothing() {
+    let seed = 771_234_500_000_874;
+    let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
+    assert_eq!(outcome.violation, None);
+}

@@ -85,6 +85,8 @@ impl Topic {
             "it has fallen behind since".to_owned()
         } else if self.is_unreadable {
             "this node cannot read all of its entries".to_owned()
+        } else if self.is_own_bucket_rolled_back(writer, marker.time, me) {
+            "it was rolled back: this node has read a later upload".to_owned()
         } else if writer == me && !self.unmet().is_empty() {
             "members may hold more".to_owned()
         } else {
