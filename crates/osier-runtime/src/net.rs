@@ -26,6 +26,8 @@ mod own;
 mod relays;
 mod reporter;
 mod session;
+#[cfg_attr(target_family = "wasm", path = "net/no_socket.rs")]
+mod socket;
 mod stream;
 mod transport;
 
@@ -41,7 +43,7 @@ pub(crate) use heartbeat::{heartbeat, shared_tick};
 pub(crate) use own::OwnAddresses;
 pub use relays::RelayUse;
 pub(crate) use relays::Relays;
-pub(crate) use session::{SessionCommand, blocking};
+pub(crate) use session::SessionCommand;
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 
 /// `SES-1`.
