@@ -83,17 +83,38 @@ test("tabs share one node, and another name is another node", LIMIT, async (t) =
   assert.deepEqual(await apart.evaluate(() => app.node.spaces()), []);
 });
 
-test("a tab that goes away frees its streams", LIMIT, async (t) => {
+test("a stream waits for its reader, and is freed when its tab goes away", LIMIT, async (t) => {
   const { leader, other } = await twoTabs(t);
-  const follow = () => app.outcome(app.channel.follow({ after: "now" }).next());
-  let opened = 0;
-  while ((await other.evaluate(follow)).code === "ok") {
-    opened += 1;
-    assert(opened < 1000, "the node has no limit on streams");
-  }
-  assert.notEqual((await leader.evaluate(follow)).code, "ok");
+  const [worker] = leader.workers();
+  await worker.evaluate(async () => {
+    const { Reply } = await import("/osier/wasm/osier_web.js");
+    const { next, free } = Reply.prototype;
+    Object.assign(globalThis, { open: new Set(), bytesRead: 0 });
+    Reply.prototype.next = async function () {
+      open.add(this);
+      const chunk = await next.call(this);
+      if (new TextDecoder().decode(chunk).includes('"cursor"')) bytesRead += chunk.length;
+      return chunk;
+    };
+    Reply.prototype.free = function () {
+      open.delete(this);
+      free.call(this);
+    };
+  });
+  await other.evaluate(async () => {
+    app.timeline.close();
+    app.stream = app.channel.follow({ after: "now" });
+    await app.stream.next();
+  });
+  await leader.evaluate(async () => {
+    app.timeline.close();
+    for (let count = 0; count < 20; count += 1) await app.channel.publish("x".repeat(50_000));
+  });
+  const bytesRead = await worker.evaluate(() => globalThis.bytesRead);
+  assert(bytesRead > 0 && bytesRead < 200_000, `${bytesRead} bytes of the stream were read`);
+  await until("only that stream is open", () => worker.evaluate(() => open.size === 1));
   await other.close();
-  await until("a stream opens", async () => (await leader.evaluate(follow)).code === "ok");
+  await until("the stream is freed", () => worker.evaluate(() => open.size === 0));
 });
 
 test("a closed leader hands over, and streams resume without a gap", LIMIT, async (t) => {

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, test } from "node:test";
 import { texts } from "osier-client";
-import { LIMIT, next, numbers, shown, start, until } from "./support.js";
+import { LIMIT, next, numbers, runFile, shown, start, until } from "./support.js";
 
 describe("spaces", LIMIT, () => {
   test("a newcomer completes twenty topics through an archive that was granted once", async (t) => {
@@ -22,6 +24,19 @@ describe("spaces", LIMIT, () => {
     assert.equal(joined.topics().length, 20);
     assert.deepEqual(shown(await joined.topic("20").timeline().loaded()), ["in 20"]);
     await next(joined.follow(), (event) => event.type === "state" && event.complete);
+  });
+
+  test("a join with useRelay connects to the ticket's relay", async (t) => {
+    const settings = { "discovery.serve_relay": true, "discovery.relay_listen": "127.0.0.1:0" };
+    const [owner, member] = await Promise.all([start(t, { settings }), start(t)]);
+    const space = await owner.createSpace("guild");
+    await member.joinSpace(await space.ticket(), { useRelay: true });
+    const token = readFileSync(join(owner.dataDir, "api.token"), "utf8").trim();
+    const headers = { authorization: `Bearer ${token}` };
+    await until("the relay has the member", async () => {
+      const reply = await fetch(`http://${runFile(owner.dataDir).api}/metrics`, { headers });
+      return (await reply.text()).includes("osier_iroh_relay_connections 1\n");
+    });
   });
 
   test("one stream follows later topics too", async (t) => {
