@@ -110,8 +110,8 @@ test("a stream waits for its reader, and is freed when its tab goes away", LIMIT
     app.timeline.close();
     for (let count = 0; count < 20; count += 1) await app.channel.publish("x".repeat(50_000));
   });
-  const bytesRead = await worker.evaluate(() => globalThis.bytesRead);
-  assert(bytesRead > 0 && bytesRead < 200_000, `${bytesRead} bytes of the stream were read`);
+  const bytes = await worker.evaluate(() => globalThis.bytesRead);
+  assert(bytes > 0 && bytes < 200_000, `${bytes} bytes of the stream were read`);
   await until("only that stream is open", () => worker.evaluate(() => open.size === 1));
   await other.close();
   await until("the stream is freed", () => worker.evaluate(() => open.size === 0));

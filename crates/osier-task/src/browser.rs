@@ -1,5 +1,11 @@
 //! The event loop of one worker. There are no threads, so blocking work runs in place.
 
+#![expect(
+    clippy::unnecessary_wraps,
+    clippy::unused_self,
+    reason = "the signatures are those of the native implementation"
+)]
+
 #[path = "browser/slice.rs"]
 mod slice;
 

@@ -559,6 +559,7 @@ impl Osier {
     /// ```
     pub async fn shutdown(&self) {
         if let Some(node) = self.inner.running() {
+            #[cfg(not(target_family = "wasm"))]
             self.inner.buckets.stop().await;
             node.shutdown().await;
         }
@@ -580,11 +581,14 @@ impl Inner {
 
     /// Boxed, because the future that starts iroh is large, and its type too deep for callers.
     pub(crate) fn start_once(&self, store: Store) -> BoxFuture<'_, Result<&Node, NodeError>> {
-        let start = async || match self.storage {
-            Storage::Directory => {
-                Node::start_with_buckets(self.config.clone(), store, self.buckets.reader()).await
+        let start = async || {
+            let config = self.config.clone();
+            // A browser uses no buckets, and need not download their code.
+            #[cfg(not(target_family = "wasm"))]
+            if matches!(self.storage, Storage::Directory) {
+                return Node::start_with_buckets(config, store, self.buckets.reader()).await;
             }
-            Storage::SoleFile => Node::start(self.config.clone(), store).await,
+            Node::start(config, store).await
         };
         Box::pin(osier_task::sendable(self.node.get_or_try_init(start)))
     }

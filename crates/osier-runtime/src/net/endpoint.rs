@@ -4,7 +4,7 @@ use std::{borrow::Cow, net::SocketAddr};
 
 use iroh::{
     Endpoint, NetReportConfig, RelayMode, SecretKey, TransportAddr,
-    address_lookup::{AddrFilter, PkarrPublisher, PkarrResolver},
+    address_lookup::AddrFilter,
     endpoint::{Builder, presets},
 };
 
@@ -31,7 +31,7 @@ pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
         listen: config.listen,
         cause,
     };
-    let builder = with_discovery(builder(config, &relays), config, &book);
+    let builder = builder(config, &relays).address_lookup(book.clone());
     let builder = socket::configure(builder, config).map_err(fail)?;
     let endpoint = builder
         .bind()
@@ -61,16 +61,6 @@ fn builder(config: &NodeConfig, relays: &Relays) -> Builder {
         .net_report_config(probes)
         .addr_filter(public_urls(relays.clone()))
         .transport_config(accepted())
-}
-
-fn with_discovery(mut builder: Builder, config: &NodeConfig, book: &AddressBook) -> Builder {
-    builder = builder.address_lookup(book.clone());
-    if config.discovery.uses_dns() {
-        builder = builder
-            .address_lookup(PkarrPublisher::n0_dns())
-            .address_lookup(PkarrResolver::n0_dns());
-    }
-    builder
 }
 
 /// Keeps the local URL of the node's own relay out of what mDNS and DNS publish.

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use iroh::{
     Endpoint,
-    address_lookup::DnsAddressLookup,
+    address_lookup::{DnsAddressLookup, PkarrPublisher, PkarrResolver},
     endpoint::{BindOpts, Builder, PortmapperConfig},
 };
 
@@ -22,7 +22,10 @@ pub(super) fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Bui
         builder = builder.external_addr(*address);
     }
     if config.discovery.uses_dns() {
-        builder = builder.address_lookup(DnsAddressLookup::n0_dns());
+        builder = builder
+            .address_lookup(PkarrPublisher::n0_dns())
+            .address_lookup(PkarrResolver::n0_dns())
+            .address_lookup(DnsAddressLookup::n0_dns());
     }
     listen(builder, config.listen)
 }
