@@ -89,6 +89,7 @@ pub struct OwnRelay {
 
 impl Discovery {
     /// DNS names nothing but relays, and only a node with configured ones contacts those of others.
+    #[cfg(not(target_family = "wasm"))]
     pub(crate) fn uses_dns(&self) -> bool {
         self.dns && !self.relays.is_empty()
     }
