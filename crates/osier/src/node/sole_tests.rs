@@ -142,7 +142,7 @@ async fn a_node_that_has_left_does_not_start_its_chain_again() {
 
     let node = open(&file).await;
     let topic = node.join(&ticket).await.unwrap();
-    assert!(topic.completion().await.unwrap().recovering);
+    assert!(topic.completion().await.unwrap().is_recovering);
     node.shutdown().await;
 }
 
