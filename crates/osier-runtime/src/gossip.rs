@@ -25,10 +25,13 @@ use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 use bytes::Bytes;
 use futures_util::{
     FutureExt,
-    future::join3,
+    future::join4,
     stream::{FuturesUnordered, StreamExt},
 };
-use iroh::{Endpoint, EndpointId, Watcher, endpoint::Connection};
+use iroh::{
+    Endpoint, EndpointId, Watcher,
+    endpoint::{Connection, RelayStatus},
+};
 use osier_core::{NodeId, TopicId};
 use osier_sync::Input;
 use osier_task::{Instant, TaskTracker, timeout};
@@ -123,7 +126,12 @@ impl Swarms {
             .spawn(closing.run_until_cancelled_owned(async move {
                 let inputs = this.forward_inputs();
                 let timers = this.run_timers();
-                let all = join3(inputs, timers, this.advertise_addresses());
+                let all = join4(
+                    inputs,
+                    timers,
+                    this.advertise_addresses(),
+                    this.follow_relay(),
+                );
                 if AssertUnwindSafe(all).catch_unwind().await.is_err() {
                     this.failed.cancel();
                 }
@@ -296,6 +304,19 @@ impl Inner {
             };
             if !is_open {
                 return;
+            }
+        }
+    }
+
+    /// Rejoins when the home relay is back. Otherwise our backoff would add to iroh's.
+    async fn follow_relay(self: &Arc<Self>) {
+        let mut status = self.endpoint.home_relay_status();
+        let mut was_lost = false;
+        while let Ok(relays) = status.updated().await {
+            if !relays.iter().any(RelayStatus::is_connected) {
+                was_lost |= relays.iter().any(|relay| relay.last_error().is_some());
+            } else if std::mem::take(&mut was_lost) {
+                self.update(|state, now| state.overlay.end_backoff(now));
             }
         }
     }

@@ -235,6 +235,10 @@ pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// iroh logs an error if it is not waited for.
 pub(crate) const ENDPOINT_CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 
+/// How often a node looks whether its sockets still work. Each look wakes an idle node.
+#[cfg(not(target_family = "wasm"))]
+pub(crate) const SOCKET_CHECKED_EVERY: Duration = Duration::from_secs(5);
+
 /// How often a shutdown looks whether its ports are free. Closing one takes microseconds.
 pub(crate) const PORT_POLL_EVERY: Duration = Duration::from_millis(1);
 

@@ -93,6 +93,10 @@ impl Membership {
         self.rejoins.clear();
         self.address_bytes = 0;
         self.has_lost = true;
+        self.end_backoff(now);
+    }
+
+    pub(super) fn end_backoff(&mut self, now: Instant) {
         self.wait = REJOIN_WAIT_MIN;
         self.retry = now;
     }
@@ -184,6 +188,10 @@ mod tests {
         }
         assert_eq!(seen.len(), 20);
         assert_eq!(at, [0, 1, 3, 7, 15, 31]);
+        let relay_is_back = start + Duration::from_secs(32);
+        membership.end_backoff(relay_is_back);
+        assert!(!membership.due(relay_is_back).is_empty());
+        assert_eq!(membership.next(), Some(relay_is_back + REJOIN_WAIT_MIN));
         membership.neighbor_up(peer(1));
         assert_eq!(membership.next(), None);
         membership.neighbor_down(peer(1), start);

@@ -191,6 +191,17 @@ impl Overlay {
         self.handle(InEvent::UpdatePeerData(at), now);
     }
 
+    /// A way to peers has opened, so swarms without neighbours try again at once.
+    pub(super) fn end_backoff(&mut self, now: Instant) {
+        let swarms: Vec<SwarmId> = self.swarms.keys().copied().collect();
+        for swarm in swarms {
+            if let Some(membership) = self.swarms.get_mut(&swarm) {
+                membership.end_backoff(now);
+            }
+            self.set_timer(swarm);
+        }
+    }
+
     /// When [`Overlay::tick`] is due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.timers.first().copied()

@@ -46,7 +46,7 @@ pub(crate) enum Decision {
     Refuse(Refuse),
 }
 
-/// Accepts connections until the endpoint closes.
+/// Accepts connections until the endpoint closes or loses its sockets.
 #[derive(Debug)]
 pub(crate) struct Acceptor {
     connections: Arc<Connections>,
@@ -64,6 +64,14 @@ impl Acceptor {
     }
 
     pub(crate) async fn run(self) {
+        let endpoint = self.connections.endpoint().clone();
+        tokio::select! {
+            () = self.accept_all() => {}
+            () = super::socket::lost(&endpoint) => {}
+        }
+    }
+
+    async fn accept_all(self) {
         let this = Arc::new(self);
         while let Some(incoming) = this.connections.endpoint().accept().await {
             let origin = Origin::of(&incoming);

@@ -14,3 +14,7 @@ pub(super) fn configure(builder: Builder, _: &NodeConfig) -> Result<Builder, Str
 pub(super) fn bound(_: &Endpoint) -> Vec<SocketAddr> {
     Vec::new()
 }
+
+pub(super) async fn lost(_: &Endpoint) {
+    std::future::pending::<()>().await;
+}

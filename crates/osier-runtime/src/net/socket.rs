@@ -1,7 +1,10 @@
 //! The endpoint's UDP sockets, and the ways in which peers find them. `no_socket` takes its place in a
 //! browser.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::{
+    io::ErrorKind,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+};
 
 use iroh::{
     Endpoint,
@@ -9,7 +12,7 @@ use iroh::{
     endpoint::{BindOpts, Builder, PortmapperConfig},
 };
 
-use crate::config::NodeConfig;
+use crate::{config::NodeConfig, limit::SOCKET_CHECKED_EVERY};
 
 pub(super) fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Builder, String> {
     let port_mapping = if config.discovery.port_mapping {
@@ -32,6 +35,29 @@ pub(super) fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Bui
 
 pub(super) fn bound(endpoint: &Endpoint) -> Vec<SocketAddr> {
     endpoint.bound_sockets()
+}
+
+/// Resolves once all of the endpoint's sockets have failed. iroh would not end the endpoint for that,
+/// because its transport for relays still works, even without a relay.
+pub(super) async fn lost(endpoint: &Endpoint) {
+    // iroh closes and binds its sockets when the network changes, so one look is not enough.
+    let mut was_lost = false;
+    loop {
+        osier_task::sleep(SOCKET_CHECKED_EVERY).await;
+        let is_lost = bound(endpoint).into_iter().all(has_failed);
+        if is_lost && was_lost {
+            return;
+        }
+        was_lost = is_lost;
+    }
+}
+
+/// A socket that works keeps its port in use.
+fn has_failed(socket: SocketAddr) -> bool {
+    match UdpSocket::bind(socket) {
+        Ok(_) => true,
+        Err(error) => error.kind() == ErrorKind::AddrNotAvailable,
+    }
 }
 
 /// An unspecified address binds both IP families. The second is optional, as the host may lack it.
