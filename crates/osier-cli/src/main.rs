@@ -36,6 +36,8 @@ use std::{
 
 use clap::{CommandFactory, FromArgMatches};
 use osier_daemon::config::{Config, Flags, Layers};
+use tracing::{Level, Metadata};
+use tracing_subscriber::{filter::filter_fn, layer::SubscriberExt, util::SubscriberInitExt};
 
 use crate::{
     args::{Cli, Command, RunArgs, Task},
@@ -158,6 +160,16 @@ fn log_to_stderr(out: Output, command: &Command, setting: &str, verbose: u8) {
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
+        // Reporting a failed write would panic, as when the program that read the log has ended.
+        .log_internal_errors(false)
         .with_ansi(out.shows_progress() && !output::no_colour())
+        .finish()
+        .with(filter_fn(|metadata| !is_false_alarm(metadata)))
         .init();
+}
+
+/// During a normal shutdown, iroh may log an error because its transport for relays has closed.
+/// That module has no other error, and a directive would silence its submodules too.
+fn is_false_alarm(metadata: &Metadata<'_>) -> bool {
+    metadata.target() == "iroh::socket::transports::relay" && *metadata.level() == Level::ERROR
 }

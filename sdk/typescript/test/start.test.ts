@@ -61,7 +61,9 @@ describe("a private node", LIMIT, () => {
 
   test("it stops when its parent is killed", async (t) => {
     const dataDir = join(emptyDir(), "data");
-    const { app } = await script(t, dataDir, 'for await (const _ of node.follow("lobby"));');
+    // The node then also logs, although nobody reads that any more.
+    const following = 'for await (const _ of node.follow("lobby"));';
+    const { app } = await script(t, dataDir, following, { OSIER_LOG: "debug" });
     assert(isRunning(dataDir));
     app.kill("SIGKILL");
     await until("the node has stopped", () => !isRunning(dataDir));
