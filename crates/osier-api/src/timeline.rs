@@ -1,5 +1,6 @@
 //! Timelines: a window on a topic's messages, and what is proven about it.
 
+use osier::internal::RelayUse;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -83,7 +84,7 @@ pub struct TimelineStatus {
 
 impl TimelineStatus {
     /// `topic` explains why the topic is not complete.
-    pub fn new(status: &osier::TimelineStatus, topic: Option<&Status>) -> Self {
+    pub fn new(status: &osier::TimelineStatus, topic: Option<&Status>, relays: &RelayUse) -> Self {
         Self {
             proven: status.is_proven(),
             loading: status.is_loading(),
@@ -93,7 +94,7 @@ impl TimelineStatus {
             complete: status.is_topic_complete,
             incomplete_reason: (!status.is_topic_complete).then(|| wording::incomplete(topic)),
             away: status.away.iter().map(Away::new).collect(),
-            text: wording::text(status),
+            text: wording::text(status, relays),
         }
     }
 }

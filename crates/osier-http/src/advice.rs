@@ -18,6 +18,15 @@ pub const FOR_BUCKETS: Advice = Advice {
     for_error: for_bucket,
 };
 
+/// Chooses a hint. A page has the SDK's calls, but no `osier` command.
+pub(crate) const fn by_platform(native: &'static str, browser: &'static str) -> &'static str {
+    if cfg!(target_family = "wasm") {
+        browser
+    } else {
+        native
+    }
+}
+
 /// What to do about an error. May be empty.
 pub fn for_error(error: &Error) -> String {
     if cfg!(target_family = "wasm") {

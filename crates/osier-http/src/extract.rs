@@ -11,6 +11,7 @@ use osier::{EntryHash, NodeId, Osier, Space, Topic};
 use serde::de::DeserializeOwned;
 
 use crate::{
+    advice::by_platform,
     error::{ApiError, ApiResult, invalid},
     resolve,
     shared::Shared,
@@ -47,7 +48,10 @@ impl<S: Sync> FromRequestParts<S> for NodeParam {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
-        let hint = "a node id is 64 hex digits; `osier status` at that node prints it";
+        let hint = by_platform(
+            "a node id is 64 hex digits; `osier status` at that node prints it",
+            "a node id is 64 hex digits",
+        );
         let node = segment(parts, "node").await?;
         node.parse().map(Self).map_err(invalid(hint))
     }
@@ -60,7 +64,10 @@ impl<S: Sync> FromRequestParts<S> for HashParam {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> ApiResult<Self> {
-        let hint = "an entry's hash is 64 hex digits; `osier log --json` prints it";
+        let hint = by_platform(
+            "an entry's hash is 64 hex digits; `osier log --json` prints it",
+            "an entry's hash is 64 hex digits",
+        );
         let hash = segment(parts, "hash").await?;
         hash.parse().map(Self).map_err(invalid(hint))
     }

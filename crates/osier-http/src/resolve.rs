@@ -2,7 +2,10 @@
 
 use osier::{Osier, Space, Topic, TopicId, TopicLabel, Unresolved};
 
-use crate::error::{ApiError, ApiResult};
+use crate::{
+    advice::by_platform,
+    error::{ApiError, ApiResult},
+};
 
 /// Shorter id prefixes are more likely mistyped names.
 const PREFIX_DIGITS_MIN: usize = 4;
@@ -47,12 +50,13 @@ fn unknown(topics: &[TopicLabel], named: &str) -> ApiError {
     let near = scored
         .max_by(|a, b| a.0.total_cmp(&b.0))
         .filter(|(score, _)| *score > 0.7);
+    let list = by_platform("`osier topic ls`", "`topics()`");
+    let create = by_platform("`osier topic new NAME`", "`createTopic`");
+    let join = by_platform("`osier topic join TICKET`", "`joinTopic`");
     let hint = match near {
-        Some((_, name)) => format!("did you mean {name:?}? `osier topic ls` lists the topics"),
-        None if topics.is_empty() => "make one with `osier topic new NAME`, or join one with \
-                                      `osier topic join TICKET`"
-            .to_owned(),
-        None => "`osier topic ls` lists the topics".to_owned(),
+        Some((_, name)) => format!("did you mean {name:?}? {list} lists the topics"),
+        None if topics.is_empty() => format!("make one with {create}, or join one with {join}"),
+        None => format!("{list} lists the topics"),
     };
     ApiError::not_found(format!("this node has no topic {named:?}"), hint)
 }

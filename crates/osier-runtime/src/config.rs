@@ -14,6 +14,8 @@ pub struct NodeConfig {
     pub discovery: Discovery,
     /// Whether it dials nobody.
     pub is_isolated: bool,
+    /// Whether its store may be deleted without notice, as a browser's may.
+    pub is_evictable: bool,
 }
 
 impl NodeConfig {
@@ -25,6 +27,7 @@ impl NodeConfig {
             announce: Vec::new(),
             discovery: Discovery::default(),
             is_isolated: false,
+            is_evictable: false,
         }
     }
 
@@ -49,6 +52,12 @@ impl NodeConfig {
     #[must_use]
     pub fn isolated(mut self, is_isolated: bool) -> Self {
         self.is_isolated = is_isolated;
+        self
+    }
+
+    #[must_use]
+    pub fn evictable(mut self, is_evictable: bool) -> Self {
+        self.is_evictable = is_evictable;
         self
     }
 

@@ -90,6 +90,7 @@ pub(crate) async fn start(
     let engine_config = EngineConfig {
         secret: config.secret,
         seed,
+        is_evictable: config.is_evictable,
     };
     let watchers = Watchers::new(Arc::clone(&counters));
     let queues = DriverQueues {

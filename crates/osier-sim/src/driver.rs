@@ -45,6 +45,7 @@ impl Driver {
         let config = EngineConfig {
             secret: secret.clone(),
             seed,
+            is_evictable: false,
         };
         Self {
             engine: Engine::new(config, now),

@@ -30,13 +30,15 @@ pub struct Now {
     pub wall: Timestamp,
 }
 
-/// The identity and random seed of an [`Engine`].
+/// What an [`Engine`] knows of its node.
 #[derive(Debug)]
 pub struct EngineConfig {
     /// Signs local entries and gossip.
     pub secret: NodeSecret,
     /// Must be securely random outside the simulator: session and request ids derive from it.
     pub seed: [u8; 32],
+    /// Whether the store may be deleted without notice, as a browser's may.
+    pub is_evictable: bool,
 }
 
 /// The sans-I/O state machine that makes all of a node's sync decisions.
@@ -46,6 +48,7 @@ pub struct EngineConfig {
 pub struct Engine {
     me: NodeId,
     secret: NodeSecret,
+    is_evictable: bool,
     random: ChaCha20Rng,
     keys: KeyCache,
     topics: BTreeMap<TopicId, Box<Topic>>,
@@ -63,6 +66,7 @@ impl Engine {
         Self {
             me: config.secret.node_id(),
             secret: config.secret,
+            is_evictable: config.is_evictable,
             random: ChaCha20Rng::from_seed(config.seed),
             keys: KeyCache::new(),
             topics: BTreeMap::new(),
@@ -239,7 +243,7 @@ impl Engine {
         if self.topics.contains_key(&id) {
             return;
         }
-        let topic = Topic::new(setup, self.me, now, &mut self.random);
+        let topic = Topic::new(setup, self.me, self.is_evictable, now, &mut self.random);
         self.topics.insert(id, Box::new(topic));
         self.dispatch(id, TopicEvent::Start, now);
     }

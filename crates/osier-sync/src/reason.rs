@@ -83,7 +83,9 @@ pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
 pub(crate) fn lacking(completeness: &Completeness) -> Option<String> {
     Some(match completeness {
         Completeness::Complete { .. } => return None,
-        Completeness::Partial => "it is still syncing itself".to_owned(),
+        Completeness::Partial => {
+            "it is not complete itself, and its own status says why".to_owned()
+        }
         Completeness::Outdated { unseen, .. } if unseen.is_empty() => {
             "it is checking whether it has lost entries".to_owned()
         }

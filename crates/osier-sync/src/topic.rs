@@ -158,7 +158,13 @@ pub(crate) struct Topic {
 }
 
 impl Topic {
-    pub(crate) fn new(setup: TopicSetup, me: NodeId, now: Now, random: &mut ChaCha20Rng) -> Self {
+    pub(crate) fn new(
+        setup: TopicSetup,
+        me: NodeId,
+        is_evictable: bool,
+        now: Now,
+        random: &mut ChaCha20Rng,
+    ) -> Self {
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
         let trust = TrustList::read(owner, setup.trust, &setup.access);
@@ -208,7 +214,7 @@ impl Topic {
             trust,
             access: setup.access,
             own,
-            pending: Pending::default(),
+            pending: Pending::new(is_evictable),
             keys,
             role: setup.role,
             keep: setup.keep,

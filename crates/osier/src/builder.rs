@@ -349,7 +349,8 @@ impl Builder {
             .listen(self.listen)
             .announce(self.announce.clone())
             .discovery(self.discovery.clone())
-            .isolated(self.is_isolated);
+            .isolated(self.is_isolated)
+            .evictable(storage == Storage::SoleFile);
         Osier::new(storage, config, store, buckets, self.defaults)
     }
 

@@ -7,7 +7,7 @@ use crate::{error::Result, page, topic::Topic};
 
 impl Topic {
     /// How many of this node's own entries are *pending*: no trusted archive is known to have stored
-    /// them. It is always 0 on a trusted archive. A timeline says it of each message, in
+    /// them. It is always 0 on a trusted archive, except in a browser. A timeline says it of each message, in
     /// [`Message::is_pending`](crate::Message::is_pending).
     ///
     /// With an archive in reach, the number falls within about two seconds of a write while a

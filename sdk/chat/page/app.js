@@ -56,10 +56,12 @@ async function join(node, ticket) {
     try {
       const space = await node.joinSpace(ticket);
       localStorage.setItem(key, space.id);
+      showProblem("");
       return space;
     } catch (error) {
       if (!(error instanceof OsierError) || error.code !== "no_list") throw error;
       showStatus("unproven", "No archive of this space can be reached. Trying again.");
+      showProblem(error);
     }
   }
 }

@@ -52,11 +52,8 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
 
     fs::rename(&bucket, &away).unwrap();
     let mut client = Client::connect(&replay);
-    assert!(
-        client
-            .refused("REQ", "old", &[json!({"until": 9})])
-            .contains("object storage")
-    );
+    let reason = client.refused("REQ", "old", &[json!({"until": 9})]);
+    assert!(reason.contains("object storage"), "{reason}");
     assert_eq!(client.req("new", &[json!({"since": 29})]).ids.len(), 2);
     assert!(fails(&replay.data(), &["log", TOPIC]).1.contains("bucket"));
 

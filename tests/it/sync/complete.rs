@@ -70,7 +70,9 @@ fn an_archive_that_never_synced_cannot_confirm_completeness() {
     let name = &archive.id()[..8];
     fails_because(
         &client,
-        &format!("{name} sent all it holds (it is still syncing itself)"),
+        &format!(
+            "{name} sent all it holds (it is not complete itself, and its own status says why)"
+        ),
     );
 
     let _owner = Node::start_in(folder);

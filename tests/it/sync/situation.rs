@@ -329,7 +329,7 @@ fn a_short_silence_in_a_download_is_no_failure() {
     owner.publish_lines(TOPIC, &long_lines());
     let ticket = owner.ticket(TOPIC);
     // On a busy machine, the owner may get enough time between two pauses to send everything.
-    let is_tested = (0..5).any(|_| downloads_with_pauses(&owner, &ticket));
+    let is_tested = (0..15).any(|_| downloads_with_pauses(&owner, &ticket));
     assert!(is_tested, "every download ended before the last pause");
 }
 

@@ -7,6 +7,9 @@ use osier::internal::RelayUse;
 /// A node that has reached a provider before is told only what is certain to matter: mostly, the
 /// provider is just away.
 pub(super) fn obstacle(addresses: &[String], own: &RelayUse, is_newcomer: bool) -> Option<String> {
+    if cfg!(target_family = "wasm") {
+        return without_relay(own).or_else(|| beyond_a_browser(addresses, own));
+    }
     let direct = addresses.iter().filter_map(|address| address.parse().ok());
     let direct: Vec<IpAddr> = direct.map(|address: SocketAddr| address.ip()).collect();
     let has_public = direct
@@ -39,14 +42,32 @@ pub(super) fn obstacle(addresses: &[String], own: &RelayUse, is_newcomer: bool) 
     ))
 }
 
+/// Why this node has no relay, if it needs one or has tried one.
+pub(super) fn without_relay(own: &RelayUse) -> Option<String> {
+    if cfg!(target_family = "wasm") && own.urls.is_empty() {
+        let text = "A browser needs an iroh relay, and the ticket names none. It needs a new \
+                    ticket from a node with `discovery.serve_relay`.";
+        return Some(text.to_owned());
+    }
+    let failure = own.failure.as_ref().filter(|_| !own.is_connected)?;
+    Some(format!("This node has no relay: {failure}."))
+}
+
+/// A browser cannot dial a provider's direct addresses.
+fn beyond_a_browser(addresses: &[String], own: &RelayUse) -> Option<String> {
+    if addresses.iter().any(|address| own.urls.contains(address)) {
+        return None;
+    }
+    let text = "A browser reaches an archive only at an iroh relay that its ticket names.";
+    Some(text.to_owned())
+}
+
 fn relay_failure(used: &str, own: &RelayUse) -> Option<String> {
     if own.is_connected {
         return None;
     }
-    Some(match &own.failure {
-        Some(failure) => format!("This node has no relay: {failure}."),
-        None => format!("This node is not connected to the iroh relay {used}."),
-    })
+    let not_yet = || format!("This node is not connected to the iroh relay {used}.");
+    Some(without_relay(own).unwrap_or_else(not_yet))
 }
 
 fn is_private(ip: IpAddr) -> bool {

@@ -1,18 +1,20 @@
 //! Describes a timeline's status.
 
-use osier::{NodeId, TimelineStatus, Unproven};
+use osier::{NodeId, TimelineStatus, Unproven, internal::RelayUse};
 
-use super::{completion, join};
+use super::{completion, join, network};
 use crate::Status;
 
-pub(crate) fn text(status: &TimelineStatus) -> String {
+pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
     let first = match &status.unproven {
         Some(unproven) => reason(unproven),
         None if status.is_topic_complete => "The whole history is here.".to_owned(),
         None => "No message is missing among these.".to_owned(),
     };
     let away = status.away.iter().map(completion::absence);
-    join([first].into_iter().chain(away), " ")
+    let has_failed = matches!(status.unproven, Some(Unproven::Failed(_)));
+    let obstacle = network::without_relay(relays).filter(|_| has_failed);
+    join([first].into_iter().chain(obstacle).chain(away), " ")
 }
 
 pub(crate) fn reason(unproven: &Unproven) -> String {

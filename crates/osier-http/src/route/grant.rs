@@ -5,6 +5,7 @@ use osier::{NodeId, Rank, Role, Topic};
 use osier_api::{Distrusted, GrantReach, GrantTarget, RevokeQuery, SetTrust, Trusted};
 
 use crate::{
+    advice::by_platform,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, NodeParam, Params, SpaceParam, TopicParam},
     shared::Shared,
@@ -110,9 +111,10 @@ async fn revoke_in(
         None => topic.revoke(node).await?,
         Some("none") => topic.revoke_after(node, None).await?,
         Some(hash) => {
-            let hash = hash
-                .parse()
-                .map_err(invalid("`osier log TOPIC --json` shows hashes"))?;
+            let hash = hash.parse().map_err(invalid(by_platform(
+                "`osier log TOPIC --json` shows hashes",
+                "an entry's hash is 64 hex digits",
+            )))?;
             topic.revoke_after(node, Some(hash)).await?
         }
     };

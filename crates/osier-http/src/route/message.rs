@@ -106,9 +106,10 @@ pub(super) async fn status(
     topic: &Topic,
     status: &osier::TimelineStatus,
 ) -> osier::Result<TimelineStatus> {
+    let relays = topic.relay_use();
     if status.is_topic_complete {
-        return Ok(TimelineStatus::new(status, None));
+        return Ok(TimelineStatus::new(status, None, &relays));
     }
     let topic = osier_api::Topic::read(topic, shared.osier.id()).await?;
-    Ok(TimelineStatus::new(status, Some(&topic.status)))
+    Ok(TimelineStatus::new(status, Some(&topic.status), &relays))
 }

@@ -18,6 +18,7 @@ use super::{
     topic::{check_deletion, check_name, parse_role, parse_writing, ticket_of},
 };
 use crate::{
+    advice::by_platform,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, SpaceParam, TopicParam},
     resolve,
@@ -88,7 +89,10 @@ async fn join(
     let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
     if ticket.kind() == Some(TicketKind::Topic) {
         let error = format!("this ticket is for the topic {:?}", ticket.name());
-        let hint = "join it with `osier topic join` (POST /v1/topics)";
+        let hint = by_platform(
+            "join it with `osier topic join` (POST /v1/topics)",
+            "join it with `joinTopic`",
+        );
         return Err(ApiError::bad(error, hint));
     }
     let role = role.map(parse_role).transpose()?;

@@ -5,6 +5,7 @@ use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use crate::{
+    advice::by_platform,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, TopicParam},
     shared::Shared,
@@ -94,7 +95,10 @@ async fn join(
     // A member of the space may rejoin its control topic, to change its role there.
     if ticket.kind() == Some(TicketKind::Space) && shared.osier.space(ticket.topic()).is_err() {
         let error = format!("this ticket is for the space {:?}", ticket.name());
-        let hint = "join it with `osier space join` (POST /v1/spaces)";
+        let hint = by_platform(
+            "join it with `osier space join` (POST /v1/spaces)",
+            "join it with `joinSpace`",
+        );
         return Err(ApiError::bad(error, hint));
     }
     let role = role.map(parse_role).transpose()?;
@@ -123,7 +127,10 @@ pub(super) fn check_deletion(info: &TopicInfo, doing: &str) -> ApiResult<()> {
     }
     let name = &info.name;
     let error = format!("this node archives {name:?}, and {doing} would delete history");
-    let hint = "say so with --delete-history (delete_history=true), after `osier backup`";
+    let hint = by_platform(
+        "say so with --delete-history (delete_history=true), after `osier backup`",
+        "say so with the option `deleteHistory`",
+    );
     Err(ApiError::bad(error, hint))
 }
 

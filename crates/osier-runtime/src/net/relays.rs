@@ -217,12 +217,14 @@ impl Relays {
 
     fn describe_failure(&self, home: &RelayStatus) -> Option<String> {
         let url = self.public(home.url());
-        let text = match home.auth_denied_reason() {
-            Some(reason) => format!("the iroh relay {url} refuses this node: {reason}"),
-            None => format!(
-                "cannot connect to the iroh relay {url}: {:#}",
-                home.last_error()?
-            ),
+        let text = match (home.auth_denied_reason(), home.last_error()) {
+            (Some(reason), _) => format!("the iroh relay {url} refuses this node: {reason}"),
+            // A browser hides why a WebSocket has failed.
+            (None, Some(_)) if cfg!(target_family = "wasm") => {
+                format!("the iroh relay {url} is off, full or out of reach")
+            }
+            (None, Some(error)) => format!("cannot connect to the iroh relay {url}: {error:#}"),
+            (None, None) => return None,
         };
         // The relay chooses part of this text.
         let printable = text.chars().filter(|letter| !letter.is_control());

@@ -18,6 +18,8 @@ use crate::{context::Context, limit, schedule::TopicTimer, tips::ChainLink};
 
 #[derive(Debug, Default)]
 pub(super) struct Pending {
+    /// A store that may be evicted archives nothing, even if this node is trusted as an archive.
+    is_evictable: bool,
     /// The latest entries that were written here, to recognise them among an archive's tips.
     recent: VecDeque<(Seq, EntryHash)>,
     /// When the own chain last changed other than by a write. Earlier sessions compared another.
@@ -29,6 +31,15 @@ pub(super) struct Pending {
     timer: Option<Instant>,
     /// Whether the stored ledger lacks news that an application has been shown.
     pub(super) is_unsaved: bool,
+}
+
+impl Pending {
+    pub(super) fn new(is_evictable: bool) -> Self {
+        Self {
+            is_evictable,
+            ..Self::default()
+        }
+    }
 }
 
 /// The wait for evidence of the chain up to `upto`. Later writes do not prolong it.
@@ -55,7 +66,7 @@ impl Topic {
 
     fn archives_own_entries(&self, me: NodeId) -> bool {
         let keeps_all = self.role != Role::Replay || self.acts_as_archive(me);
-        keeps_all && self.is_archive(me) && self.is_whole()
+        keeps_all && !self.pending.is_evictable && self.is_archive(me) && self.is_whole()
     }
 
     /// The last own entry that no revocation has removed.

@@ -121,7 +121,7 @@ fn a_partial_archive_confirms_history_only_once_it_is_complete() {
     assert!((3..12).contains(&asked), "asked {asked} times in 30 s");
     assert_eq!(harness.phase(), TopicPhase::Failed);
     let detail = harness.detail(2);
-    assert!(detail.contains("still syncing itself"), "{detail}");
+    assert!(detail.contains("not complete itself"), "{detail}");
     harness.advance_with_only(2, &complete(), 60_000);
     assert_eq!(
         harness.synced().map(|synced| synced.provider),

@@ -103,6 +103,7 @@ impl Harness {
         let config = EngineConfig {
             secret: secret(me),
             seed: [u8::try_from(me).expect("few nodes") + 1; 32],
+            is_evictable: false,
         };
         let clock = Now {
             at: now,

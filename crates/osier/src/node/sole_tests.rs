@@ -6,7 +6,7 @@ use osier_store::SoleFile;
 use redb::StorageBackend;
 
 use super::*;
-use crate::ErrorKind;
+use crate::{ErrorKind, Rank};
 
 /// A file in memory, under a quota.
 #[derive(Debug, Clone, Default)]
@@ -144,6 +144,35 @@ async fn a_node_that_has_left_does_not_start_its_chain_again() {
     let topic = node.join(&ticket).await.unwrap();
     assert!(topic.completion().await.unwrap().is_recovering);
     node.shutdown().await;
+}
+
+/// CMP-219.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_owners_entries_are_pending_until_another_archive_has_them() {
+    let owner = open(&File::default()).await;
+    let topic = owner.create_topic("notes").await.unwrap();
+    topic.publish("only here").await.unwrap();
+    assert!(topic.pending_entries().await.unwrap() > 0);
+
+    let directory = tempfile::tempdir().unwrap();
+    let archive = Osier::builder().data_dir(directory.path());
+    let archive = archive.listen(([127, 0, 0, 1], 0).into());
+    let archive = archive.open().await.unwrap();
+    topic
+        .grant(archive.id(), Rank::new(10), Role::Archive)
+        .await
+        .unwrap();
+    let ticket = topic.ticket().unwrap();
+    archive.join_as(&ticket, Role::Archive).await.unwrap();
+    let archived = async {
+        while topic.pending_entries().await.unwrap() > 0 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let archived = tokio::time::timeout(Duration::from_mins(2), archived).await;
+    archived.expect("the entries are still pending");
+    archive.shutdown().await;
+    owner.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -81,7 +81,10 @@ fn an_archive_that_never_synced_confirms_no_history() {
     let mut world = owner_with(1_000);
     world.stop(OWNER);
     world.start(HOME);
-    assert_eq!(client_fails(&mut world), "it is still syncing itself");
+    assert_eq!(
+        client_fails(&mut world),
+        "it is not complete itself, and its own status says why"
+    );
 
     // The client never meets the owner: it has to notice that the archive has caught up.
     world.partition(&[OWNER], &[CLIENT]);
