@@ -11,10 +11,11 @@ pub use tokio::{
     time::{Instant, error::Elapsed, sleep, sleep_until, timeout},
 };
 
-/// Runs disk reads or signature checks without stalling other tasks.
+/// Runs disk reads or signature checks without stalling other tasks. A thread outside the runtime may
+/// call it too.
 pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
     }
 }
