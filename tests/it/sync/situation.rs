@@ -326,15 +326,18 @@ fn a_newcomer_learns_from_an_untrusted_member_how_far_history_is_proven() {
 #[test]
 fn a_short_silence_in_a_download_is_no_failure() {
     let owner = Node::start();
-    owner.publish_lines(TOPIC, &long_lines());
     let ticket = owner.ticket(TOPIC);
-    // On a busy machine, the owner may get enough time between two pauses to send everything.
-    let is_tested = (0..15).any(|_| downloads_with_pauses(&owner, &ticket));
+    // On a fast or a busy machine, the owner may send everything between the pauses. The next try
+    // then has a longer history.
+    let is_tested = (1..=8).any(|tries| {
+        owner.publish_lines(TOPIC, &long_lines());
+        downloads_with_pauses(&owner, &ticket, tries * MANY)
+    });
     assert!(is_tested, "every download ended before the last pause");
 }
 
 /// Has a new node download from `owner`, and says whether that lasted through all pauses.
-fn downloads_with_pauses(owner: &Node, ticket: &str) -> bool {
+fn downloads_with_pauses(owner: &Node, ticket: &str, entries: usize) -> bool {
     owner.suspend();
     let joiner = joined(ticket, "peer");
     // The first three pauses outlast the five seconds in which any session is given time.
@@ -344,7 +347,7 @@ fn downloads_with_pauses(owner: &Node, ticket: &str) -> bool {
         while Instant::now() < end {
             let state = joiner.state(TOPIC);
             assert_ne!(state["phase"], "failed", "{state}");
-            if state["entries"] == MANY {
+            if state["entries"] == entries {
                 owner.resume();
                 return false;
             }
