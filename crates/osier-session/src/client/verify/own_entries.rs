@@ -15,7 +15,7 @@ use crate::{
     window,
 };
 
-/// `view` is the client's snapshot, and `covers` describes the provider's.
+/// `view` is a snapshot of the client's store, and `covers` describes the provider's.
 pub(super) fn held_by_provider(
     granted: &Granted,
     covers: &Vouched,
@@ -42,7 +42,9 @@ pub(super) fn held_by_provider(
     {
         return Ok(vec![Seq::FIRST..=tip.seq]);
     }
-    let Some(floor) = floor.filter(|_| is_subset) else {
+    // A long download replaces the snapshot. What was written since has not been compared.
+    let is_compared = view.summary() == granted.ours;
+    let Some(floor) = floor.filter(|_| is_subset && is_compared) else {
         return Ok(Vec::new());
     };
     let mut unproven = kept_below(view, &floor, &ours)?;

@@ -59,6 +59,24 @@ fn offline_writes_are_pending_until_the_archive_is_back() {
     }
 }
 
+/// The download compares an empty store, so it says nothing of what is written meanwhile.
+#[test]
+fn a_first_download_confirms_no_later_write() {
+    for delay in 0..10 {
+        let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(8)]);
+        world.start(0);
+        world.publish(0, 0, 50);
+        world.run_for(SEC);
+        world.drop_gossip(0, true);
+        world.drop_gossip(1, true);
+        world.start(1);
+        world.run_while(10 * SEC, |world| sessions_begun(world, 1, 0) == 0);
+        world.run_for(delay * MS);
+        world.publish(1, 0, 3);
+        clears(&mut world, 1, 120 * SEC);
+    }
+}
+
 #[test]
 fn a_member_that_is_no_archive_confirms_nothing() {
     let writer = NodeSpec::peer().trusting(2, 10, Role::Peer);
