@@ -32,7 +32,8 @@ pub struct Checkpoint {
     pub currency: Currency,
     /// The last time at which the signer was complete, if it ever was.
     pub complete_until: Option<Timestamp>,
-    /// The checkpoints of other stores whose entries the signer holds.
+    /// The checkpoints of other stores whose entries the signer holds, and then the earlier runs of
+    /// this store (`CMP-221`).
     pub covers: Vec<Cover>,
 }
 

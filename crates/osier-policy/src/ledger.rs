@@ -7,8 +7,10 @@
 //! so that an announcement outlives the connection that brought it. If an archive announces 1,000
 //! entries and then dies, this node must not report "complete" with 100, even after a restart.
 //!
-//! [`Ledger`] handles what concerns several stores. `record` holds the state of a single one.
+//! [`Ledger`] handles what concerns several stores. `record` holds the state of a single one, and
+//! `lineage` tells the copies of a store apart.
 
+mod lineage;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -25,8 +27,8 @@ use osier_core::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use self::record::Heard;
-use self::record::Record;
+use self::{lineage::Lineage, record::Record};
+pub use self::{lineage::RunStart, record::Heard};
 use crate::{
     archived::Archived,
     limit::{LEDGER_STORES_MAX, SEQUENCES_PER_RUN},
@@ -34,8 +36,8 @@ use crate::{
 
 /// The version of the stored form.
 const FORMAT: u8 = 1;
-/// The same, followed by the archived entries. Used only if there are any.
-const FORMAT_WITH_ARCHIVED: u8 = 2;
+/// The same, followed by the archived entries and the lineage. Used only if either has something.
+const FORMAT_EXTENDED: u8 = 2;
 
 /// Whether this node has all that another may hold (`POL-204`). Worse ones sort later.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,9 +80,11 @@ pub struct Ledger {
     recovery: Option<Recovery>,
     /// When a person last declared the history complete.
     declared: Option<Timestamp>,
-    /// Stored after the other fields, if at all.
+    /// This and the lineage are stored after the other fields, if at all.
     #[serde(skip)]
     archived: Archived,
+    #[serde(skip)]
+    lineage: Lineage,
     #[serde(skip)]
     change: Change,
 }
@@ -127,6 +131,7 @@ impl Ledger {
             recovery: None,
             declared: None,
             archived: Archived::default(),
+            lineage: Lineage::default(),
             change: Change::None,
         }
     }
@@ -136,13 +141,17 @@ impl Ledger {
         let (format, rest) = bytes.split_first()?;
         let mut ledger: Self = match *format {
             FORMAT => decode_canonical("ledger", rest, rest.len()).ok()?,
-            FORMAT_WITH_ARCHIVED => {
-                let (ledger, archived): (Self, Archived) =
+            FORMAT_EXTENDED => {
+                let (ledger, archived, lineage): (Self, Archived, Lineage) =
                     decode_canonical("ledger", rest, rest.len()).ok()?;
-                if !archived.is_well_formed() {
+                if !archived.is_well_formed() || !lineage.is_well_formed() {
                     return None;
                 }
-                Self { archived, ..ledger }
+                Self {
+                    archived,
+                    lineage,
+                    ..ledger
+                }
             }
             _ => return None,
         };
@@ -152,10 +161,10 @@ impl Ledger {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        if self.archived.is_empty() {
+        if self.archived.is_empty() && self.lineage.is_empty() {
             encode_canonical(&(FORMAT, self))
         } else {
-            encode_canonical(&(FORMAT_WITH_ARCHIVED, self, &self.archived))
+            encode_canonical(&(FORMAT_EXTENDED, self, &self.archived, &self.lineage))
         }
     }
 
@@ -223,6 +232,32 @@ impl Ledger {
 
     fn note(&mut self, change: Change) {
         self.change = self.change.max(change);
+    }
+}
+
+/// This store's runs (`CMP-221`).
+impl Ledger {
+    pub fn has_lineage(&self) -> bool {
+        !self.lineage.is_empty()
+    }
+
+    /// Notes a run that is about to write. The ledger must be stored together with its first entries.
+    pub fn begin_writing(&mut self, start: RunStart) {
+        self.lineage.push(start);
+    }
+
+    /// The list for this node's next checkpoint: the other stores, then its own earlier runs.
+    pub fn covers_and_runs(&self, me: NodeId, current: RunStart) -> Vec<Cover> {
+        let mut covers = self.covers();
+        covers.extend(self.lineage.covers((me, self.store), current.position));
+        covers.truncate(CHECKPOINT_COVERS_MAX);
+        covers
+    }
+
+    /// Whether a checkpoint of this store describes another log than the one that `current` found.
+    pub fn is_of_another_copy(&self, heard: &Heard, current: RunStart) -> bool {
+        let ours = self.lineage.spans(current, current.position);
+        lineage::disagree(&ours, &lineage::spans_of(heard))
     }
 }
 
@@ -386,7 +421,8 @@ impl Ledger {
             self.note(change);
         }
         // It may have been superseded meanwhile, and then `inherit_all` would not see it.
-        self.inherit(&heard.checkpoint.covers);
+        let covers: Vec<Cover> = heard.other_stores().copied().collect();
+        self.inherit(&covers);
         self.inherit_all();
     }
 
@@ -493,7 +529,7 @@ impl Ledger {
         let is_known_copy = heard.checkpoint.run != original.checkpoint.run
             && heard.checkpoint.run_start == original.checkpoint.version.position
             && self.records.contains_key(&heard.key_as_a_copy());
-        if is_known_copy || heard.checkpoint.diverges_from(&original.checkpoint) {
+        if is_known_copy || heard.diverges_from(original) {
             Cow::Owned(heard.as_of_a_copy())
         } else {
             Cow::Borrowed(heard)
@@ -505,7 +541,7 @@ impl Ledger {
         loop {
             // Coverage is transitive: covering A can cover B, whose checkpoint covers C in turn.
             let covered = self.records.values().filter_map(Record::newest_covered);
-            let covers = covered.flat_map(|heard| &heard.checkpoint.covers);
+            let covers = covered.flat_map(Heard::other_stores);
             let covers: Vec<Cover> = covers.copied().collect();
             if !self.inherit(&covers) {
                 break;
@@ -653,7 +689,7 @@ impl Ledger {
         open.map(Record::covered_time).fold(now, Timestamp::min)
     }
 
-    /// The list for this node's next checkpoint, most recently heard stores first.
+    /// What this node holds of other stores, most recently heard first.
     pub fn covers(&self) -> Vec<Cover> {
         let mut covers: Vec<Cover> = self.by_age().into_iter().flat_map(Record::covers).collect();
         covers.truncate(CHECKPOINT_COVERS_MAX);

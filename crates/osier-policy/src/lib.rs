@@ -49,7 +49,9 @@ pub use deadline::{
 };
 pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
 pub use fallback::{BucketFacts, Fallback, fallback};
-pub use ledger::{Account, Change, Heard, Ledger, Recovery, StoreKey, TextSource, TipsToCheck};
+pub use ledger::{
+    Account, Change, Heard, Ledger, Recovery, RunStart, StoreKey, TextSource, TipsToCheck,
+};
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
 pub use plan::{next_to_ask, wake_at};
 pub use reason::{Failure, Reason};

@@ -18,6 +18,10 @@ pub const BUCKETS_MAX: usize = 16;
 /// that was heard from longest ago is evicted.
 pub const LEDGER_STORES_MAX: usize = 64;
 
+/// Runs that a store remembers having written in. Each adds about 55 bytes to every checkpoint. A
+/// rolled-back archive goes unnoticed only if it writes in more runs before anybody tells it.
+pub const LINEAGE_RUNS_MAX: usize = 8;
+
 /// Sequence numbers that a start skips. A run stores its own long before it has used so many.
 pub const SEQUENCES_PER_RUN: u64 = 1 << 24;
 

@@ -6,7 +6,10 @@ use osier_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Account, Change, StoreKey};
+use super::{
+    Account, Change, StoreKey,
+    lineage::{disagree, spans_of},
+};
 use crate::limit::SIGNED_BEFORE_LEAVING_MS;
 
 /// A verified checkpoint, and when it arrived.
@@ -71,11 +74,33 @@ impl Heard {
         heard
     }
 
-    /// Every node derives the same id for a copy. Its first half is the original's.
     pub(super) fn key_as_a_copy(&self) -> StoreKey {
-        let mut id = *self.checkpoint.store.as_bytes();
-        id[8..].copy_from_slice(&self.checkpoint.run.to_be_bytes());
-        (self.node, StoreId::from_bytes(id))
+        (
+            self.node,
+            copy_id(self.checkpoint.store, self.checkpoint.run),
+        )
+    }
+
+    /// Whether two checkpoints of one store come from different copies of it (`CMP-208`).
+    pub(super) fn diverges_from(&self, other: &Self) -> bool {
+        self.checkpoint.diverges_from(&other.checkpoint)
+            || disagree(&spans_of(self), &spans_of(other))
+    }
+
+    /// What the checkpoint says of other stores.
+    pub(super) fn other_stores(&self) -> impl Iterator<Item = &Cover> {
+        let covers = self.checkpoint.covers.iter();
+        covers.filter(|cover| !self.is_about_own_store(cover))
+    }
+
+    /// What it says of the earlier runs of its own store, newest first (`CMP-221`).
+    pub(super) fn earlier_runs(&self) -> impl Iterator<Item = &Cover> {
+        let covers = self.checkpoint.covers.iter();
+        covers.filter(|cover| self.is_about_own_store(cover))
+    }
+
+    fn is_about_own_store(&self, cover: &Cover) -> bool {
+        cover.node == self.node && have_one_origin(cover.store, self.checkpoint.store)
     }
 
     pub(super) fn time(&self) -> Timestamp {
@@ -403,7 +428,7 @@ impl Record {
 
     /// Whether this store's newest checkpoint knows of `other`.
     pub(super) fn lists(&self, other: &Self) -> bool {
-        let mut covers = self.newest.checkpoint.covers.iter();
+        let mut covers = self.newest.other_stores();
         let (node, store) = other.newest.key();
         covers.any(|cover| cover.node == node && have_one_origin(cover.store, store))
     }
@@ -480,6 +505,20 @@ impl Record {
         self.covered
             .is_some_and(|covered| covered.version >= version)
     }
+}
+
+/// The id for one run of a store. Every node derives the same. Its first half is the store's.
+pub(super) fn copy_id(store: StoreId, run: u64) -> StoreId {
+    let mut id = *store.as_bytes();
+    id[8..].copy_from_slice(&run.to_be_bytes());
+    StoreId::from_bytes(id)
+}
+
+/// The run in an id that [`copy_id`] has made.
+pub(super) fn run_of_copy(store: StoreId) -> u64 {
+    let mut run = [0; 8];
+    run.copy_from_slice(&store.as_bytes()[8..]);
+    u64::from_be_bytes(run)
 }
 
 /// Whether two ids are equal, or one is of a copy of the other ([`Heard::as_of_a_copy`]).

@@ -2,6 +2,7 @@
 
 mod departure;
 mod inherit;
+mod lineage;
 mod older_release;
 mod stored;
 

@@ -8,7 +8,7 @@ use std::fs;
 use osier_core::{
     Checkpoint, NodeId, Seq, Signed, Timestamp, decode_canonical, encode_canonical, testing::secret,
 };
-use osier_policy::{Ledger, TextSource};
+use osier_policy::{Ledger, RunStart, TextSource};
 use serde_json::{Value, json};
 
 use crate::support::{Fields, File, hex, sized, unannotated, varint};
@@ -71,7 +71,18 @@ fn judge(vector: &mut Value) {
         let unmet: Vec<String> = recovery.unmet.iter().map(NodeId::to_string).collect();
         json!({ "unmet": unmet, "allows writes": recovery.allows_writes })
     });
+    let next_run = RunStart {
+        run: 1,
+        position: 100,
+    };
+    let covers = ledger.covers_and_runs(secret(1).node_id(), next_run);
+    let runs: Vec<Value> = covers
+        .iter()
+        .filter(|cover| cover.node == secret(1).node_id())
+        .map(|cover| json!([hex(cover.store.as_bytes()), cover.version.position]))
+        .collect();
     vector["yay"] = json!({
+        "earlier runs, as covers": runs,
         "own store": hex(ledger.store().as_bytes()),
         "own sequence": ledger.sequence(),
         "account": format!("{:?}", ledger.account(archive(), false)),
@@ -180,6 +191,16 @@ fn with_archived() -> Fields {
         .field("two archived ranges", [2])
         .field("range: first, last", [1, 5])
         .field("next range: first, last", [8, 8])
+        .field("no runs", [0])
+}
+
+fn with_lineage() -> Fields {
+    empty()
+        .with("format", [2])
+        .field("no archived ranges", [0])
+        .field("two runs", [2])
+        .field("run, its start", [7, 0])
+        .field("next run, its start", [3, 40])
 }
 
 fn ledgers() -> Vec<(&'static str, Fields)> {
@@ -198,6 +219,11 @@ fn ledgers() -> Vec<(&'static str, Fields)> {
         (
             "archived ranges that overlap",
             with_archived().with("range: first, last", [1, 9]),
+        ),
+        ("runs that have written", with_lineage()),
+        (
+            "runs that do not ascend",
+            with_lineage().with("run, its start", [7, 40]),
         ),
         ("a later format", empty().with("format", [3])),
         (

@@ -54,6 +54,8 @@ pub(super) struct Batch {
     live: BTreeSet<EntryHash>,
     /// Applied once the batch is durable.
     control: Vec<ControlRecord>,
+    /// Whether it carries a ledger that names this run.
+    names_run: bool,
 }
 
 impl Batch {
@@ -115,6 +117,13 @@ impl Topic {
             Origin::Notes => notes.push(Note::Completeness(self.completeness)),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
+        let mut names_run = false;
+        if !entries.is_empty()
+            && let Some(ledger) = self.ledger_naming_run(cx.me)
+        {
+            notes.push(ledger);
+            names_run = true;
+        }
         let prunes = match &origin {
             Origin::Session((peer, key), ..) => self.fetch_of(*peer) == Some(*key),
             _ => false,
@@ -139,6 +148,7 @@ impl Topic {
                 .collect(),
             newest: places().max(),
             control: control.clone(),
+            names_run,
         };
         self.batches.insert(batch, pending);
         cx.push(Output::Commit(Commit {
@@ -208,6 +218,7 @@ impl Topic {
     }
 
     fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
+        self.run.is_stored |= pending.names_run;
         let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
         let mut opened_holes = false;
         let mut missed = false;

@@ -485,3 +485,27 @@ fn a_rolled_back_archive_cannot_replace_its_announcement() {
         assert!(world.detail(OWNER, 0).unwrap().is_recovering);
     }
 }
+
+/// `CMP-221`: the copy writes more than it lost, and restarts, before it meets anybody.
+#[test]
+fn a_rolled_back_archive_is_found_out_after_restarts() {
+    for restarts in [1, 8] {
+        let mut world = two_archives();
+        world.act(&Action::BackUp { node: OWNER });
+        die_during_a_download(&mut world);
+        world.stop(JOINER);
+        world.roll_back(OWNER);
+        world.start(OWNER);
+        world.publish(OWNER, 0, 4_000);
+        for _ in 0..restarts {
+            world.publish(OWNER, 0, 5);
+            world.run_for(30 * SEC);
+            world.stop(OWNER);
+            world.start(OWNER);
+        }
+        world.start(JOINER);
+        world.run_for(120 * SEC);
+        assert_eq!(completions(&world, JOINER, 0), [0; 0]);
+        assert!(world.detail(OWNER, 0).unwrap().is_recovering);
+    }
+}

@@ -3,10 +3,10 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{
-    Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Role, Sequel, Signed,
+    Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Note, Role, Sequel, Signed,
     Timestamp,
 };
-use osier_policy::Heard;
+use osier_policy::{Heard, RunStart};
 use osier_session::{Checkpoints, Gossip, Lsn, Summary, limit::CHECKPOINTS_PASSED_ON_MAX};
 use osier_status::BehindCause;
 
@@ -23,6 +23,8 @@ pub(crate) struct Run {
     pub(crate) start: Lsn,
     /// What the store held then.
     pub(crate) start_summary: Summary,
+    /// Whether the stored ledger names this run (`CMP-221`).
+    pub(crate) is_stored: bool,
     /// When the node last woke up. Sessions that began earlier do not show who is in reach.
     pub(crate) awake_since: Instant,
     /// Whether a peer has given this node's connection to another with the same key.
@@ -59,10 +61,18 @@ impl Run {
             started,
             start,
             start_summary,
+            is_stored: false,
             awake_since: Instant::START,
             was_replaced: false,
             untrusted: VecDeque::new(),
             gossiped: None,
+        }
+    }
+
+    pub(crate) const fn as_start(&self) -> RunStart {
+        RunStart {
+            run: self.id,
+            position: self.start.get(),
         }
     }
 }
@@ -105,9 +115,24 @@ impl Topic {
             tips: self.tips.list(self.held.last),
             currency: currency(completeness),
             complete_until,
-            covers: self.ledger.covers(),
+            covers: self
+                .ledger
+                .covers_and_runs(secret.node_id(), self.run.as_start()),
         };
         Signed::sign(secret, &checkpoint)
+    }
+
+    /// The ledger to store with a batch of entries, until one such batch is durable (`CMP-221`).
+    ///
+    /// It costs a full transaction, so only archives begin a lineage. Nobody may skip a run after
+    /// that, or its entries would pass for those of the run before.
+    pub(crate) fn ledger_naming_run(&mut self, me: NodeId) -> Option<Note> {
+        let is_archive = self.role == Role::Archive || self.is_archive(me);
+        if self.run.is_stored || !(is_archive || self.ledger.has_lineage()) {
+            return None;
+        }
+        self.ledger.begin_writing(self.run.as_start());
+        Some(Note::Ledger(self.ledger.encode()))
     }
 
     /// The checkpoints to send in a session with `peer`.

@@ -99,7 +99,9 @@ impl Topic {
             let start = self.run.start_summary;
             let is_other_history = start.coverage.is_complete()
                 && checkpoint.contradicts(ours, start.set, start.state);
-            if theirs < ours || theirs == ours && !differs && !is_other_history {
+            let ends_within_log = theirs < ours || theirs == ours && !differs && !is_other_history;
+            // A copy can outgrow the original, and restart, before it hears of it.
+            if ends_within_log && !self.ledger.is_of_another_copy(heard, self.run.as_start()) {
                 // Nothing was lost. Later checkpoints must still supersede this one.
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
             }
