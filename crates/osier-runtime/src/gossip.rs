@@ -361,7 +361,7 @@ impl Inner {
             reason = wire::write(&connection, frames) => reason,
             () = self.read(&connection, probation) => "closed",
             () = self.unused(&connection) => "unused",
-            () = heartbeat(&connection, probation, || self.connections.running()) => "closed",
+            () = heartbeat(&connection, probation, || self.connections.running()) => "silent",
             () = probation.failed() => "no topic in common",
             () = self.closed.cancelled() => "closing",
         };

@@ -194,6 +194,10 @@ pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// Just ahead of [`KEEP_ALIVE`], which iroh does not let us lengthen.
 pub(crate) const HEARTBEAT_EVERY: Duration = Duration::from_millis(4_500);
 
+/// Heartbeats without a packet after which a connection is dead, whatever QUIC thinks. They last
+/// longer than [`CONNECTION_IDLE`], and unlike time they do not pass while the node is suspended.
+pub(crate) const SILENT_BEATS_MAX: u32 = 3;
+
 /// Peers from which keep-alives are sent together. Above the neighbours of a few topics.
 pub(crate) const HEARTBEAT_PEERS_MIN: usize = 16;
 
@@ -244,3 +248,5 @@ pub(crate) const PORT_POLL_EVERY: Duration = Duration::from_millis(1);
 
 const _: () = assert!(KEEP_ALIVE.as_secs() * 2 <= CONNECTION_IDLE.as_secs());
 const _: () = assert!(HEARTBEAT_EVERY.as_millis() < KEEP_ALIVE.as_millis());
+const _: () =
+    assert!(HEARTBEAT_EVERY.as_millis() * SILENT_BEATS_MAX as u128 > CONNECTION_IDLE.as_millis());

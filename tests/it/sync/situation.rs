@@ -85,6 +85,25 @@ fn an_archive_that_was_suspended_wakes_up_as_after_a_stop() {
     until_complete_only_with(&archive, 1_001);
 }
 
+/// Acknowledgements that wait in the socket make the suspension look like one round trip, and QUIC
+/// never times out in less than three.
+#[test]
+fn a_suspension_does_not_keep_a_dead_connection_open() {
+    let (owner, archive) = owner_and_archive();
+    let owner_id = owner.id();
+    owner.suspend();
+    archive.publish_lines(TOPIC, &lines("unanswered", 1));
+    thread::sleep(Duration::from_millis(100));
+    archive.suspend();
+    owner.resume();
+    thread::sleep(Duration::from_secs(1));
+    owner.kill();
+    // In all just less than the idle timeout, which would end the connection.
+    thread::sleep(Duration::from_millis(8_300));
+    archive.resume();
+    archive.until_state(TOPIC, |status| !reaches(status, &owner_id));
+}
+
 #[test]
 fn an_older_archive_does_not_complete_a_node_that_was_shown_more() {
     let (owner, archive) = owner_and_archive();

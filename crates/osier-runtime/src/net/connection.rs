@@ -222,7 +222,9 @@ impl Connections {
         };
         tokio::select! {
             () = streams => {}
-            () = heartbeat(&connection, &probation, || self.peers.lock().len()) => {}
+            () = heartbeat(&connection, &probation, || self.peers.lock().len()) => {
+                connection.close(CloseCode::Silent.get().into(), b"silent");
+            }
             () = probation.failed() => {
                 self.net.counters.connections_unproven.one();
                 connection.close(CloseCode::Silent.get().into(), b"no topic in common");

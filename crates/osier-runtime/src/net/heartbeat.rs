@@ -1,7 +1,11 @@
-//! Keeps many idle connections alive in one burst.
+//! Keeps many idle connections alive in one burst, and notices the dead ones.
 //!
 //! QUIC's own keep-alives fire at each connection's own time, and every one wakes a cold process
 //! several times. Sending slightly sooner, on all connections at once, pre-empts them at both ends.
+//!
+//! QUIC's idle timeout lasts at least three round trips (RFC 9000, 10.1), and to a process that was
+//! suspended, the whole pause can look like one. After a frozen hour, a dead connection would take
+//! every session for three more.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -9,9 +13,11 @@ use iroh::endpoint::Connection;
 use osier_task::{Instant, sleep_until};
 
 use super::Probation;
-use crate::limit::{CONNECTION_WINDOW_BYTES, HEARTBEAT_EVERY, HEARTBEAT_PEERS_MIN};
+use crate::limit::{
+    CONNECTION_WINDOW_BYTES, HEARTBEAT_EVERY, HEARTBEAT_PEERS_MIN, SILENT_BEATS_MAX,
+};
 
-/// Never resolves.
+/// Resolves when the peer has fallen silent.
 ///
 /// Only a node with many `peers` sends. Otherwise those peers would wake it at their own times.
 pub(crate) async fn heartbeat(
@@ -19,8 +25,16 @@ pub(crate) async fn heartbeat(
     probation: &Probation,
     peers: impl Fn() -> usize,
 ) {
-    loop {
+    let mut received = 0;
+    let mut silent_beats = 0;
+    while silent_beats < SILENT_BEATS_MAX {
         shared_tick(HEARTBEAT_EVERY).await;
+        let before = std::mem::replace(&mut received, connection.stats().udp_rx.datagrams);
+        if received == before {
+            silent_beats += 1;
+        } else {
+            silent_beats = 0;
+        }
         if probation.has_passed() && peers() >= HEARTBEAT_PEERS_MIN {
             // iroh exposes no ping, and unread datagrams pile up at the peer. A window that grows
             // back is announced in a frame, which the peer only acknowledges.
