@@ -36,7 +36,7 @@ pub use self::{
     client::ExcerptSession,
     mark::{Mark, MarkRange, MarkTextInvalid, is_message},
     provider::ExcerptProvider,
-    select::{Selection, messages_before, messages_from, stored_entry},
+    select::{Selection, messages_before, messages_from, stored_entry, stored_mark},
     verify::Excerpt,
 };
 use crate::message::Summary;

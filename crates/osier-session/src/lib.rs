@@ -82,6 +82,7 @@ pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
 pub use excerpt::{
     Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Mark, MarkRange,
     MarkTextInvalid, Selection, is_message, messages_before, messages_from, stored_entry,
+    stored_mark,
 };
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};

@@ -10,7 +10,7 @@ use osier_core::{
 use super::{
     Anchor, ExcerptMarker, Extent,
     mark::{Mark, MarkRange},
-    select::{message, messages_before, messages_from, stored_entry},
+    select::{messages_before, messages_from, stored_entry, stored_mark},
     verify::{gaps, sum_of},
 };
 use crate::{
@@ -76,7 +76,7 @@ impl ExcerptProvider {
         }
         let anchor = match extent.anchor {
             Anchor::At(mark) => Some(mark),
-            Anchor::Message(hash) => message(view, &hash)?.map(|(mark, _)| mark),
+            Anchor::Message(hash) => stored_mark(view, &hash)?,
         };
         let mut messages = BTreeMap::new();
         let mut range = None;

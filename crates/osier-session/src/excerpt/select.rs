@@ -150,7 +150,12 @@ fn hashes(view: &dyn View, ranks: Range<u64>) -> Result<Vec<EntryHash>, ViewErro
     Ok(hashes)
 }
 
-pub(super) fn message(
+/// The mark of the stored message with this hash.
+pub fn stored_mark(view: &dyn View, hash: &EntryHash) -> Result<Option<Mark>, ViewError> {
+    Ok(message(view, hash)?.map(|(mark, _)| mark))
+}
+
+fn message(
     view: &dyn View,
     hash: &EntryHash,
 ) -> Result<Option<(Mark, Verified<Entry>)>, ViewError> {

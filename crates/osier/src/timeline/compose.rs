@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp, TopicId};
-use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_entry};
+use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_mark};
 use osier_store::Store;
 use osier_sync::{Messages, TimelineState, TimelineVerdict, Wanted, horizon};
 
@@ -197,8 +197,7 @@ impl Composer {
                 None => None,
                 Some(Anchor::At(mark)) => Some(mark),
                 Some(Anchor::Message(hash)) => {
-                    let stored = stored_entry(view, &hash)?.filter(|entry| is_message(entry));
-                    let stored = stored.map(|entry| Mark::of(&entry));
+                    let stored = stored_mark(view, &hash)?;
                     stored.or_else(|| find(&mut self.fetched, hash).map(|found| found.mark))
                 }
             };

@@ -9,7 +9,7 @@ use std::{
 use futures_util::FutureExt;
 use osier_core::NodeId;
 use osier_runtime::{EventStream, TimelineFeed, wall_clock};
-use osier_session::{Anchor, Lsn, Mark, is_message, stored_entry};
+use osier_session::{Anchor, Lsn, stored_mark};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
 use osier_sync::{Archived, Wanted};
 use osier_task::sleep;
@@ -235,10 +235,10 @@ async fn locate(topic: &Topic, anchor: Option<Anchor>) -> Result<Option<Anchor>>
     let Some(Anchor::Message(hash)) = anchor else {
         return Ok(anchor);
     };
-    let stored = topic.read(move |view| stored_entry(view, &hash).map_err(Error::read));
+    let stored = topic.read(move |view| stored_mark(view, &hash).map_err(Error::read));
     match stored.await? {
-        Some(entry) if is_message(&entry) => Ok(Some(Anchor::At(Mark::of(&entry)))),
-        _ => Ok(anchor),
+        Some(mark) => Ok(Some(Anchor::At(mark))),
+        None => Ok(anchor),
     }
 }
 
