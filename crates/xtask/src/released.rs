@@ -12,12 +12,13 @@ use crate::{
 };
 
 /// `Program` in `tests/it/support` names these commits too.
-const COMMITS: [&str; 2] = [
+const COMMITS: [&str; 3] = [
     "e7f97f795b01a2601d133ce835c670135ee691c9",
     "9f6db0fbf1c15a45545fe9c5c509952d4d546c35",
+    "efb00b826a0d1ab57a79767b20fcab114a2c86b0",
 ];
 
-/// Puts the binaries beside the tests. This may displace the current `osier`, so build that afterwards.
+/// Puts the binaries beside the tests.
 pub(crate) fn provide(workspace: &Workspace) -> Result<()> {
     for commit in COMMITS {
         provide_one(workspace, commit)?;
@@ -29,8 +30,10 @@ fn provide_one(workspace: &Workspace, commit: &str) -> Result<()> {
     let name = format!("osier-{}", &commit[..7]);
     let kept = workspace.cache.join("released").join(&name);
     if !kept.exists() {
-        build(workspace, commit, &workspace.target.join(&name))?;
-        copy(&workspace.binary("osier"), &kept)?;
+        let source = workspace.target.join(&name);
+        build(workspace, commit, &source)?;
+        copy(&source.join("target/debug/osier"), &kept)?;
+        fs::remove_dir_all(source)?;
     }
     let beside_the_tests = workspace.binary(&name);
     if !beside_the_tests.exists() {
@@ -53,10 +56,14 @@ fn build(workspace: &Workspace, commit: &str, source: &Utf8Path) -> Result<()> {
     fs::write(manifest, with_dev_profile_of(&old, &current)?)?;
     Cmd::new("cargo build --locked --workspace --bin osier --example watch")
         .env("CARGO_INCREMENTAL", "0")
-        .env("CARGO_TARGET_DIR", &workspace.target)
+        // Only intermediate files are shared, so the current program and examples stay in place.
+        .env("CARGO_BUILD_BUILD_DIR", &workspace.target)
+        .env("CARGO_TARGET_DIR", source.join("target"))
+        // Any wrapper gives the release's own crates other file names than the current ones have,
+        // even while their versions are equal.
+        .env("RUSTC_WORKSPACE_WRAPPER", "env")
         .dir(source)
-        .run()?;
-    Ok(fs::remove_dir_all(source)?)
+        .run()
 }
 
 fn unpack(commit: &str, into: &Utf8Path) -> Result<()> {
@@ -75,7 +82,7 @@ fn unpack(commit: &str, into: &Utf8Path) -> Result<()> {
     archive
         .args(["archive", "--output", tar.as_str(), commit])
         .run()?;
-    // The releases have the same crate names and version, so Cargo tells their files apart only by
+    // Two releases have the same crate names and version, so Cargo tells their files apart only by
     // time. With the commit's time, it would take the other release's crates for up to date.
     Cmd::new("tar -xmf source.tar").dir(into).run()
 }
@@ -102,7 +109,7 @@ fn with_dev_profile_of(old: &str, current: &str) -> Result<String> {
     // Optimising the release's own crates would take longer than its tests do.
     let profiles: Vec<&str> = current[start(current)?..]
         .lines()
-        .take_while(|line| *line != "[profile.release]")
+        .take_while(|line| !line.starts_with('[') || line.starts_with("[profile.dev"))
         .filter(|line| !line.starts_with("osier"))
         .collect();
     Ok(format!("{}{}\n", &old[..start(old)?], profiles.join("\n")))
@@ -123,7 +130,8 @@ mod tests {
     #[test]
     fn the_release_gets_the_current_profile_for_third_party_crates() {
         let old = "[workspace]\n[profile.dev]\nopt-level = 1\n";
-        let current = "[x]\n[profile.dev.package]\nosier-core.opt-level = 1\nredb.opt-level = 3\n";
+        let current = "[x]\n[profile.dev.package]\nosier-core.opt-level = 1\nredb.opt-level = 3\n\
+            [profile.dist]\nstrip = true\n";
         assert_eq!(
             with_dev_profile_of(old, current).unwrap(),
             "[workspace]\n[profile.dev.package]\nredb.opt-level = 3\n"
