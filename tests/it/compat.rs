@@ -19,6 +19,7 @@ use crate::support::{
 const BEFORE: usize = 100;
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_released_owner_and_a_new_joiner_share_history() {
     for release in Program::releases() {
         share(&release, &Program::present());
@@ -26,6 +27,7 @@ fn a_released_owner_and_a_new_joiner_share_history() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_new_owner_and_a_released_joiner_share_history() {
     for release in Program::releases() {
         share(&Program::present(), &release);
@@ -33,6 +35,7 @@ fn a_new_owner_and_a_released_joiner_share_history() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_released_owner_and_a_new_archive_confirm_each_other() {
     for release in Program::releases() {
         archive_together(&release, &Program::present());
@@ -40,14 +43,16 @@ fn a_released_owner_and_a_new_archive_confirm_each_other() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_new_owner_and_a_released_archive_confirm_each_other() {
     for release in Program::releases() {
         archive_together(&Program::present(), &release);
     }
 }
 
-/// `TML-11`: it has no excerpts, so its sessions prove the window.
+/// `TML-11`: if it has no excerpts, its sessions prove the window.
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_released_owner_proves_the_newest_messages_of_a_new_joiner() {
     for release in Program::releases() {
         let owner = Node::start_of(&release, Folder::new());

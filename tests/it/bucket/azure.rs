@@ -91,6 +91,7 @@ impl Drop for Azurite {
 }
 
 #[test]
+#[ignore = "needs an Azure emulator"]
 fn a_topic_is_archived_checked_and_restored() {
     const URL: &str = "az://history/some prefix";
     let server = Azurite::start();

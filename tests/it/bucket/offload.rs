@@ -34,6 +34,16 @@ fn member(ticket: &str) -> Node {
 /// TIE-1, TIE-2, TIE-4.
 #[test]
 fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
+    serve_offloaded_history(&[Program::present()]);
+}
+
+#[test]
+#[ignore = "needs the earlier releases"]
+fn released_peers_get_offloaded_history() {
+    serve_offloaded_history(&Program::releases());
+}
+
+fn serve_offloaded_history(joiners: &[Program]) {
     let directory = tempfile::tempdir().unwrap();
     let owner = Node::start();
     let bucket = directory.path().join("bucket");
@@ -81,8 +91,8 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
     assert_eq!(stale.ids.len(), 8);
     assert_ne!(stale.hints, json!(["finish"]));
     let entries = &replay.status(TOPIC)["entries"];
-    for program in [Program::present(), Program::released()] {
-        let joiner = Node::joined(&program, &replay.ticket(TOPIC), "peer");
+    for program in joiners {
+        let joiner = Node::joined(program, &replay.ticket(TOPIC), "peer");
         joiner.until_status(TOPIC, |status| status["entries"] == *entries);
     }
 }

@@ -29,6 +29,7 @@ const PUBLIC: &str = "s3://public";
 
 /// One test, because the server takes seconds to start.
 #[test]
+#[ignore = "needs an S3 server"]
 fn archiving_and_joining_survive_a_faulty_service() {
     let server = Seaweed::start();
     let owner = Node::start();

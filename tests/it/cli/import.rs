@@ -7,6 +7,7 @@ use std::{
     process::{Command, Stdio},
 };
 
+use flate2::{Compression, write::GzEncoder};
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
@@ -70,7 +71,9 @@ fn pipe(command: &mut Command, input: &[u8]) -> Vec<u8> {
 }
 
 fn gzip(text: &str) -> Vec<u8> {
-    pipe(&mut Command::new("gzip"), text.as_bytes())
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(text.as_bytes()).expect("it is in memory");
+    encoder.finish().expect("it is in memory")
 }
 
 fn served(node: &Node, key: u8) -> Value {

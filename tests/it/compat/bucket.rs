@@ -1,4 +1,4 @@
-//! This version and the release with buckets read each other's buckets.
+//! This version and the releases with buckets read each other's buckets. The first release has none.
 
 use super::{BEFORE, until_complete};
 use crate::support::{
@@ -7,13 +7,19 @@ use crate::support::{
 };
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_bucket_of_the_release_is_read_and_continued() {
-    hand_over(&Program::released_with_buckets(), &Program::present());
+    for release in &Program::releases()[1..] {
+        hand_over(release, &Program::present());
+    }
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn the_release_reads_and_continues_a_new_bucket() {
-    hand_over(&Program::present(), &Program::released_with_buckets());
+    for release in &Program::releases()[1..] {
+        hand_over(&Program::present(), release);
+    }
 }
 
 /// The reader joins from the writer's bucket, restores the writer from it, and uploads more.

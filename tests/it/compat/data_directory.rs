@@ -17,13 +17,21 @@ use crate::support::{
 const EVENTS: usize = 200;
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn data_of_the_first_release_is_readable() {
     opens_intact(&Program::released());
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn data_of_the_second_release_is_readable() {
     opens_intact(&Program::released_with_buckets());
+}
+
+#[test]
+#[ignore = "needs the earlier releases"]
+fn data_of_the_third_release_is_readable() {
+    opens_intact(&Program::released_with_checkpoints());
 }
 
 /// A node with plain lines, signed events, a granted topic and a space, and a replay node of it.

@@ -12,6 +12,7 @@ use crate::support::{
 };
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn every_command_has_the_flags_that_it_had() {
     Program::releases().iter().for_each(has_the_flags_of);
 }
@@ -56,6 +57,7 @@ fn commands(script: &str) -> Vec<(Vec<&str>, Vec<&str>)> {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn every_released_setting_is_still_accepted() {
     Program::releases().iter().for_each(takes_the_settings_of);
 }
@@ -79,6 +81,7 @@ fn without_source(line: &str) -> &str {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn the_local_api_keeps_the_released_operations() {
     Program::releases().iter().for_each(has_the_api_of);
 }

@@ -11,6 +11,7 @@ fn upgraded(node: Node) -> Node {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn a_sole_owner_stays_complete() {
     for release in Program::releases() {
         let owner = Node::start_of(&release, Folder::new());
@@ -28,6 +29,7 @@ fn a_sole_owner_stays_complete() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn two_archives_are_upgraded_one_after_the_other() {
     for release in Program::releases() {
         let (owner, archive) = owner_and_archive(&release, &release);
@@ -48,9 +50,15 @@ fn two_archives_are_upgraded_one_after_the_other() {
 
 /// In the first release such an archive was not complete.
 #[test]
+#[ignore = "needs the earlier releases"]
 fn an_archive_whose_peer_had_left_in_sync_stays_complete() {
-    let release = Program::released_with_buckets();
-    let (owner, archive) = owner_and_archive(&release, &release);
+    for release in &Program::releases()[1..] {
+        upgrade_after_the_owner_has_left(release);
+    }
+}
+
+fn upgrade_after_the_owner_has_left(release: &Program) {
+    let (owner, archive) = owner_and_archive(release, release);
     let gone = owner.id();
     owner.stop();
     archive.until_status("notes", |status| {

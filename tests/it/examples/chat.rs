@@ -32,7 +32,7 @@ impl Chat {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .expect("the example starts; `cargo xtask test it` builds it");
+            .expect("the example starts; `cargo build --examples` builds it");
         let stdout = child.stdout.take().expect("stdout is piped");
         let (sender, lines) = sync_channel(LINES_WAITING_MAX);
         thread::spawn(move || {

@@ -24,7 +24,7 @@ fn the_example_gets_the_entry_and_the_verdict() {
         .current_dir(&folder)
         .stdout(Stdio::piped())
         .spawn()
-        .expect("the example starts; `cargo xtask test it` builds it");
+        .expect("the example starts; `cargo build --examples` builds it");
     let mut has_entry = false;
     let mut has_verdict = false;
     for line in BufReader::new(example.stdout.take().unwrap()).lines() {

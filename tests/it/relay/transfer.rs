@@ -134,6 +134,7 @@ fn case_n2_25_a_mirror_gets_gift_wraps_sent_while_disconnected() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn case_n2_25_progress_saved_by_the_release_hides_nothing() {
     let wraps = BasicRelay::start(gift_wraps(1));
     let unpageable = BasicRelay::start(notes(400)).with(Quirk::IgnoresUntil);

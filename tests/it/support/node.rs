@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    io::{Read, Write},
+    io::{self, Read, Write},
     net::{SocketAddr, TcpStream},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -40,15 +40,10 @@ impl Folder {
         self.0.path().join("data")
     }
 
-    /// Copies a data folder with `cp -a`. Its node must be stopped or suspended.
+    /// Copies a data folder. Its node must be stopped or suspended.
     pub(crate) fn copy_of(data: &Path) -> Self {
         let copy = Self::new();
-        let copied = Command::new("cp")
-            .arg("-a")
-            .arg(data)
-            .arg(copy.path())
-            .status();
-        assert!(copied.is_ok_and(|status| status.success()));
+        copy_tree(data, &copy.path()).expect("both folders are ours");
         // It would send commands about the copy to the original.
         remove_if_there(&copy.path().join("run.json"));
         copy
@@ -412,6 +407,19 @@ pub(crate) fn reaches(status: &Value, node: &str) -> bool {
 pub(crate) fn now_ms() -> u64 {
     let now = SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970");
     u64::try_from(now.as_millis()).expect("it fits")
+}
+
+/// Keeps permissions, because a node checks who can read its key.
+fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+    if !from.is_dir() {
+        return fs::copy(from, to).map(drop);
+    }
+    fs::create_dir(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        copy_tree(&entry.path(), &to.join(entry.file_name()))?;
+    }
+    fs::set_permissions(to, from.metadata()?.permissions())
 }
 
 fn remove_if_there(file: &Path) {

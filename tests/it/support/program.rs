@@ -23,7 +23,7 @@ fn beside_the_tests(name: &str) -> PathBuf {
     let binary = profile.join(name);
     assert!(
         binary.exists(),
-        "{} is missing: `cargo xtask test it` builds it",
+        "{} is missing: `cargo build` builds `osier`, and `cargo xtask test it` the releases",
         binary.display()
     );
     binary
@@ -46,8 +46,12 @@ impl Program {
     }
 
     /// Those that users have, oldest first. `crates/xtask/src/released.rs` names the commits too.
-    pub(crate) fn releases() -> [Self; 2] {
-        [Self::released(), Self::released_with_buckets()]
+    pub(crate) fn releases() -> [Self; 3] {
+        [
+            Self::released(),
+            Self::released_with_buckets(),
+            Self::released_with_checkpoints(),
+        ]
     }
 
     /// The first release.
@@ -58,6 +62,11 @@ impl Program {
     /// The second release: it has buckets, but signs no checkpoints.
     pub(crate) fn released_with_buckets() -> Self {
         Self::of(beside_the_tests("osier-9f6db0f"))
+    }
+
+    /// The third release, 0.2.0: it signs checkpoints, retracts messages and shares a space's grants.
+    pub(crate) fn released_with_checkpoints() -> Self {
+        Self::of(beside_the_tests("osier-efb00b8"))
     }
 
     fn of(binary: PathBuf) -> Self {
@@ -85,14 +94,10 @@ impl Program {
                 command
             }
         };
-        for variable in [
-            "OSIER_TEST_AZURITE",
-            "OSIER_TEST_FAKETIME",
-            "OSIER_TEST_WEED",
-            "OSIER_WALK_SEEDS",
-            "OSIER_WALK_JOBS",
-        ] {
-            command.env_remove(variable);
+        for (variable, _) in env::vars_os() {
+            if variable.to_string_lossy().starts_with("OSIER_") {
+                command.env_remove(variable);
+            }
         }
         command.env("NO_COLOR", "1").arg("--data-dir").arg(data);
         command

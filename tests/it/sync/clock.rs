@@ -44,6 +44,7 @@ fn served(node: &Node) -> usize {
 }
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn a_year_ahead_destroys_no_event() {
     let node = Node::start();
     Client::connect(&node).publish_all([&expiring(1, 30 * DAY_S)]);
@@ -57,6 +58,7 @@ fn a_year_ahead_destroys_no_event() {
 }
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn events_purged_by_a_wrong_clock_return_from_another_archive() {
     let owner = Node::start();
     let archive = Node::joined(&Program::present(), &owner.ticket(TOPIC), "archive");
@@ -84,6 +86,7 @@ fn events_purged_by_a_wrong_clock_return_from_another_archive() {
 }
 
 #[test]
+#[ignore = "needs libfaketime"]
 fn a_backup_from_a_clock_that_was_ahead_is_restored() {
     let bucket = tempfile::tempdir().expect("a folder");
     let owner = Node::start();

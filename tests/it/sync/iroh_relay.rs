@@ -25,6 +25,7 @@ const IROH: &str = "Sec-WebSocket-Protocol: iroh-relay-v2, iroh-relay-v1\r\n";
 /// The server has no UDP, and reaches neither the homes nor its own public URL. It is no member of
 /// the topic that the homes share, so it can only forward their packets.
 #[test]
+#[ignore = "needs root"]
 fn nodes_behind_separate_nats_sync_through_the_relay_of_a_third() {
     let internet = Network::new();
     let (_router_a, home_a) = internet.home_behind_nat(1);

@@ -6,6 +6,7 @@ use crate::support::{
 };
 
 #[test]
+#[ignore = "needs root"]
 fn nodes_are_quiet_without_a_network_and_find_each_other_when_it_comes() {
     let network = Network::new();
     let program = network.everywhere();

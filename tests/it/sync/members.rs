@@ -86,6 +86,7 @@ fn case_n2_34_an_owner_on_another_port_finds_its_member_again() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_partition_heals_while_the_owner_is_away() {
     let network = Network::new();
     let roles = ["archive", "peer", "archive", "peer"];

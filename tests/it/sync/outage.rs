@@ -16,6 +16,7 @@ use crate::support::{
 const TOPIC: &str = "lobby";
 
 #[test]
+#[ignore = "needs root"]
 fn a_node_that_loses_its_address_does_not_stay_deaf() {
     let network = Network::new();
     network.plug_in();
@@ -79,6 +80,7 @@ fn a_volume_that_the_platform_opens_to_the_group_starts_again() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn what_root_writes_belongs_to_the_owner_of_the_directory() {
     const NOBODY: u32 = 65_534;
     let folder = Folder::new();

@@ -57,6 +57,7 @@ fn a_ticket_wrapped_by_mail_is_accepted() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn space_tickets_work_across_versions() {
     let old = Program::released();
     let new = Program::present();
@@ -83,6 +84,7 @@ fn space_tickets_work_across_versions() {
 }
 
 #[test]
+#[ignore = "needs the earlier releases"]
 fn an_unlabelled_topic_joined_as_a_space_does_not_wait_forever() {
     let owner = Node::start_of(&Program::released(), Folder::new());
     let joiner = Node::start();

@@ -64,6 +64,7 @@ fn a_plugin_decides_and_its_failures_refuse() {
     client.publish_all([&kept[0]]);
     assert_eq!(client.req("s", &[json!({})]).ids, ids(&kept));
 
+    // Another process writes the script, for the reason in `use_plugin`.
     let edit = Command::new("sed")
         .args(["-i.old", "s/no spam/edited/"])
         .arg(script(&node))

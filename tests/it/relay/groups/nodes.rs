@@ -241,9 +241,16 @@ fn requests_that_came_through_a_node_without_groups_are_not_served() {
 
 /// GRP-202: the second node stays on the older release.
 #[test]
+#[ignore = "needs the earlier releases"]
 fn groups_of_an_older_release_keep_working() {
-    let release = Program::released_with_buckets();
-    let first = Node::start_of_with(&release, Folder::new(), &GROUPS);
+    // The first release has no groups.
+    for release in &Program::releases()[1..] {
+        share_a_group_with(release);
+    }
+}
+
+fn share_a_group_with(release: &Program) {
+    let first = Node::start_of_with(release, Folder::new(), &GROUPS);
     let code: &[&[&str]] = &[&["code", "sesame"]];
     create(&first, &[&["private"]]).publish_all(&[
         event(ADMIN, 9002, &[&["private"], &["closed"]]),
@@ -262,7 +269,7 @@ fn groups_of_an_older_release_keep_working() {
         folder.path().join("relay.key"),
     )
     .unwrap();
-    let second = Node::start_of_with(&release, folder, &GROUPS);
+    let second = Node::start_of_with(release, folder, &GROUPS);
     insist(&first, &event(4, 9021, code));
     insist(&first, &event(ADMIN, 9001, &[&["p", &hex(MEMBER)]]));
     for node in [&first, &second] {
