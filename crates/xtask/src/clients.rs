@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::{process::Cmd, report, system, workspace::Workspace};
+use crate::{process::Cmd, released, report, system, workspace::Workspace};
 
 const DIR: &str = "sdk";
 
@@ -10,7 +10,14 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     system::node()?;
     system::python()?;
     let venv = workspace.target.join("clients-python");
-    let run = |cmd: Cmd| cmd.env("OSIER_BIN", workspace.binary("osier")).run();
+    // The other tests run even if this clone lacks the release.
+    let released = released::sdks(workspace);
+    let run = |mut cmd: Cmd| {
+        if let Ok(sdks) = &released {
+            cmd = cmd.env("RELEASED_SDKS", sdks);
+        }
+        cmd.env("OSIER_BIN", workspace.binary("osier")).run()
+    };
     let npm = |line| run(Cmd::new(line).dir(format!("{DIR}/typescript")));
     let python = |module: &str| {
         let python = Cmd::program(venv.join("bin/python")).dir(DIR);
@@ -26,5 +33,6 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
         python("ruff format --check"),
         npm("npm run lint"),
         npm("npm test"),
-    ])
+    ])?;
+    released.map(drop)
 }

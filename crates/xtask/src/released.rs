@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context, Result};
-use cargo_metadata::camino::Utf8Path;
+use cargo_metadata::camino::{Utf8Path, Utf8PathBuf};
 
 use crate::{
     left_out::Unavailable,
@@ -26,6 +26,14 @@ pub(crate) fn provide(workspace: &Workspace) -> Result<()> {
     Ok(())
 }
 
+/// Unpacks the newest release, and returns the directory of its SDKs.
+pub(crate) fn sdks(workspace: &Workspace) -> Result<Utf8PathBuf> {
+    let [.., newest] = COMMITS;
+    let source = workspace.target.join("released-source");
+    unpack(newest, &source)?;
+    Ok(source.join("sdk"))
+}
+
 fn provide_one(workspace: &Workspace, commit: &str) -> Result<()> {
     let name = format!("osier-{}", &commit[..7]);
     let kept = workspace.cache.join("released").join(&name);
@@ -43,10 +51,6 @@ fn provide_one(workspace: &Workspace, commit: &str) -> Result<()> {
 }
 
 fn build(workspace: &Workspace, commit: &str, source: &Utf8Path) -> Result<()> {
-    if source.exists() {
-        fs::remove_dir_all(source)?;
-    }
-    fs::create_dir_all(source)?;
     unpack(commit, source)?;
     // With the current profile, and the features that an example activates, many third-party crates
     // that the suites have built are used again. Those whose features differ are built once more.
@@ -67,6 +71,10 @@ fn build(workspace: &Workspace, commit: &str, source: &Utf8Path) -> Result<()> {
 }
 
 fn unpack(commit: &str, into: &Utf8Path) -> Result<()> {
+    if into.exists() {
+        fs::remove_dir_all(into)?;
+    }
+    fs::create_dir_all(into)?;
     let mut archive = git("")?;
     if git("cat-file -e")?.args([commit]).output().is_err() {
         let repository = into.join("fetched.git");
