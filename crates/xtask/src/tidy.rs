@@ -1,11 +1,11 @@
-//! Spelling, links, shell scripts and dependency policy, configured in the repository root.
+//! Spelling, links, shell scripts, workflows and dependency policy, configured in the repository root.
 
 use anyhow::{Context, Result};
 
 use crate::{
     process::Cmd,
     report, system,
-    tool::Tool,
+    tool::{self, Tool},
     workspace::{self, MANIFESTS, Workspace},
 };
 
@@ -14,6 +14,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
         typos(workspace),
         links(workspace),
         scripts(),
+        workflows(workspace),
         dependencies(workspace),
     ])
 }
@@ -32,6 +33,11 @@ fn scripts() -> Result<()> {
     system::shellcheck()?;
     let scripts = workspace::files(&["*.sh", "*.postinst", ".ci/run"])?;
     Cmd::new("shellcheck").args(scripts).run()
+}
+
+fn workflows(workspace: &Workspace) -> Result<()> {
+    let workflows = workspace::files(&[".github/workflows/*.yml"])?;
+    tool::actionlint(workspace)?.args(workflows).run()
 }
 
 /// Leaves out `advisories`, which downloads a database and can fail without any change here.

@@ -94,6 +94,24 @@ pub(crate) fn azurite(workspace: &Workspace) -> Result<String> {
     Ok(binary)
 }
 
+/// The linter for GitHub's workflows. It is written in Go, so Cargo cannot install it.
+pub(crate) fn actionlint(workspace: &Workspace) -> Result<Cmd> {
+    const VERSION: &str = "1.7.12";
+    let works = |program: &str| Cmd::program(program).args(["-version"]).output().is_ok();
+    if works("actionlint") {
+        return Ok(Cmd::program("actionlint"));
+    }
+    let prefix = workspace.cache.join(format!("tools/actionlint-{VERSION}"));
+    let binary = prefix.join("bin/actionlint");
+    if !works(binary.as_str()) {
+        if !has_micromamba() {
+            bail!("cannot check the workflows; put `actionlint` or `micromamba` on the PATH");
+        }
+        conda_install(&[format!("actionlint=={VERSION}")], &prefix)?;
+    }
+    Ok(Cmd::program(binary))
+}
+
 pub(crate) fn has_micromamba() -> bool {
     Cmd::new("micromamba --version").output().is_ok()
 }
