@@ -23,14 +23,11 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
             .run()?;
     }
     // The binary and the library are both called `osier` and share an output directory. The
-    // library goes last, so that its pages remain. `--examples` activates dev-dependencies, so the
-    // third-party crates that clippy has checked are used again.
+    // library goes last, so that its pages remain.
     for targets in ["--bins", "--lib"] {
-        Cmd::new(&format!(
-            "cargo doc --no-deps --workspace --examples {targets}"
-        ))
-        .env("RUSTDOCFLAGS", "-D warnings")
-        .run()?;
+        Cmd::new(&format!("cargo doc --no-deps --workspace {targets}"))
+            .env("RUSTDOCFLAGS", "-D warnings")
+            .run()?;
     }
     api::run(workspace)?;
     features::run()?;

@@ -1,4 +1,4 @@
-//! Checks the build without default features.
+//! Checks the build without default features, and that tests enable no further ones.
 
 use anyhow::Result;
 
@@ -17,7 +17,7 @@ const OPTIONAL: [&str; 5] = [
 const WITH_C: [&str; 2] = ["blake3", "ring"];
 
 pub(crate) fn run() -> Result<()> {
-    let mut findings = Vec::new();
+    let mut findings = built_twice()?;
     for package in packages("")? {
         if OPTIONAL.contains(&package.as_str()) {
             findings.push(format!("osier without features still compiles {package}"));
@@ -36,6 +36,26 @@ pub(crate) fn run() -> Result<()> {
         // The stand-in for a bucket has no size, and the map of open buckets is then always empty.
         .args(["-A", "clippy::zero_sized_map_values"])
         .run()
+}
+
+/// The packages that `cargo test` would compile with other features than `cargo run`.
+fn built_twice() -> Result<Vec<String>> {
+    let tree = |edges: &str| {
+        Cmd::new("cargo tree --locked --prefix none --format")
+            .args(["{p} [{f}]", "--edges", edges])
+            .output()
+    };
+    let for_tests = tree("normal,build,dev")?;
+    let mut findings = Vec::new();
+    for package in tree("normal,build")?.lines() {
+        // Cargo marks the packages that it has listed before.
+        if !package.ends_with("(*)") && !for_tests.contains(package) {
+            findings.push(format!(
+                "tests enable more features of {package}; see [dependencies] in tests/Cargo.toml"
+            ));
+        }
+    }
+    Ok(findings)
 }
 
 fn packages(flags: &str) -> Result<Vec<String>> {
