@@ -2,7 +2,6 @@
 
 pub(crate) mod bad_input;
 pub(crate) mod command_line;
-pub(crate) mod demo;
 pub(crate) mod guidance;
 pub(crate) mod import;
 pub(crate) mod publish;

@@ -9,7 +9,7 @@ use crate::output::Output;
 
 const COUNT: &str = "{prefix} {wide_bar:.green} {human_pos}/{human_len} {per_sec} {eta}";
 const BYTES: &str = "{prefix} {wide_bar:.green} {bytes}/{total_bytes} {binary_bytes_per_sec} {eta}";
-const SPINNER: &str = "{prefix} {spinner} {human_pos} {per_sec}";
+const SPINNER: &str = "{prefix} {spinner} {human_pos} {per_sec} {wide_msg}";
 
 /// The time between two lines about the event index, when there is no terminal.
 const INDEX_REPORT_INTERVAL: Duration = Duration::from_secs(2);

@@ -26,7 +26,7 @@ const WRITE_BATCH: usize = 250;
 /// Far more than loopback needs, so that a timeout indicates a fault.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// After this long without an event, the demo prints what the node is waiting for.
+/// After this long without an event, the spinner says what the node is waiting for.
 const QUIET_MAX: Duration = Duration::from_secs(1);
 
 /// The data is temporary, so a clean shutdown is not worth a longer wait.
@@ -52,7 +52,8 @@ async fn play(out: Output) -> Result {
     say("Three nodes share one topic, on this machine only.")?;
 
     let archive = node("archive").open().await?;
-    let id = archive.id().short();
+    let archive_id = archive.id();
+    let id = archive_id.short();
     say(&format!(
         "1. The archive {id} writes {ENTRIES} entries and keeps all of them."
     ))?;
@@ -83,6 +84,10 @@ async fn play(out: Output) -> Result {
         .trust(replay.id(), Rank::DEFAULT, Role::Replay)
         .await?;
     let mut watch = topic.watch(Position::START).await?;
+    let id = archive_id.short();
+    say(&format!(
+        "   It waits for the archive {id}, which is not connected."
+    ))?;
     let mut synced = next_synced(out, "joiner", joiner.id(), &topic, &mut watch).await?;
     if synced.coverage.is_complete() {
         return Err(Failure::other("partial history was reported as complete"));
@@ -141,10 +146,9 @@ async fn next_synced(
     while started.elapsed() < SYNC_TIMEOUT {
         let Ok(next) = timeout(QUIET_MAX, watch.next()).await else {
             let status = osier_api::Topic::read(topic, me).await?.status;
-            if status.text != last_reason {
-                bar.suspend(|| narrate(out, &format!("   {}", status.text)))?;
-                last_reason = status.text;
-            }
+            // The sentences depend on timing, so they are not part of the story.
+            bar.set_message(status.text.clone());
+            last_reason = status.text;
             continue;
         };
         let Some(event) = next else { break };
@@ -165,5 +169,5 @@ async fn next_synced(
             return Ok(synced);
         }
     }
-    Err(Failure::other(format!("the {node} did not sync in time")))
+    Err(Failure::other(format!("the {node} did not sync in time")).because(last_reason))
 }
