@@ -41,8 +41,8 @@ seed SEED:
     cargo xtask sim --seeds 1 --from {{SEED}}
 
 # Look for trouble in new seeds, for an hour unless told otherwise
-soak FROM SECONDS="3600":
-    cargo xtask sim --seeds 1000000000 --seconds {{SECONDS}} --from {{FROM}}
+soak SECONDS="3600":
+    cargo xtask search --seconds {{SECONDS}}
 
 # Run the benchmarks
 bench *ARGS:

@@ -10,7 +10,7 @@ use crate::{dist, process::Cmd, workspace::Workspace};
 /// How to build, and what to pass on.
 #[derive(Debug, Args)]
 pub(crate) struct Forward {
-    /// Cargo profile to build with [default: release for sim, dist for bench]; `dev` starts sooner
+    /// Cargo profile to build with [default: dev for sim, dist for bench]
     #[arg(long)]
     profile: Option<String>,
     /// Passed on as they are; `-- --help` lists them
@@ -58,8 +58,8 @@ fn install_peers(workspace: &Workspace) -> Result<()> {
 }
 
 fn sim_command(forward: &Forward, fallback: Option<&str>) -> Cmd {
-    let profile = forward.profile.as_deref().or(fallback).unwrap_or("release");
-    Cmd::new("cargo run --package osier-sim --bin sim")
+    let profile = forward.profile.as_deref().or(fallback).unwrap_or("dev");
+    Cmd::new("cargo run --bin sim")
         .args(["--profile", profile, "--"])
         .args(&forward.args)
 }
@@ -91,14 +91,14 @@ mod tests {
             "--from",
             "1",
         ];
-        let want = "cargo run --package osier-sim --bin sim --profile dev -- --seeds 5 --from 1";
+        let want = "cargo run --bin sim --profile dev -- --seeds 5 --from 1";
         assert_eq!(shown(&words, Some("bench")), want);
     }
 
     #[test]
     fn a_profile_that_is_not_given_has_a_default() {
         let words = ["xtask", "sim", "--seeds", "5"];
-        assert!(shown(&words, None).contains("--profile release -- --seeds 5"));
-        assert!(shown(&words, Some("dev")).contains("--profile dev -- --seeds 5"));
+        assert!(shown(&words, None).contains("--profile dev -- --seeds 5"));
+        assert!(shown(&words, Some("dist")).contains("--profile dist -- --seeds 5"));
     }
 }

@@ -11,16 +11,18 @@ mod ci;
 mod clients;
 mod cross;
 mod dist;
-mod end_to_end;
 mod features;
 mod format;
 mod forward;
+mod ignored;
 mod interop;
 mod left_out;
+mod need;
 mod platforms;
 mod process;
 mod released;
 mod report;
+mod search;
 mod spec;
 mod system;
 mod test;
@@ -51,9 +53,18 @@ enum Task {
         /// Suites to run, in this order; all when none is named
         #[arg(value_enum)]
         suites: Vec<Suite>,
+        /// Leave out this suite, because it has been run
+        #[arg(long, value_enum)]
+        skip: Vec<Suite>,
         /// Fail if this machine cannot run some of them
         #[arg(long)]
         strict: bool,
+    },
+    /// Look for faults in new, random seeds of the simulator
+    Search {
+        /// For how long
+        #[arg(long, default_value_t = 600)]
+        seconds: u64,
     },
     /// Run every check that is not a test, cheapest first
     Ci,
@@ -71,7 +82,7 @@ enum Task {
     Api,
     /// Check crate layering and purity
     Arrows,
-    /// Check the build without default features
+    /// Check the build without default features, and that tests share the program's build
     Features,
     /// Lint the program for Windows and macOS
     Platforms,
@@ -104,7 +115,12 @@ fn main() -> ExitCode {
 fn run(task: Task) -> Result<()> {
     let workspace = Workspace::enter()?;
     match task {
-        Task::Test { suites, strict } => test::run(&workspace, suites, strict),
+        Task::Test {
+            suites,
+            skip,
+            strict,
+        } => test::run(&workspace, suites, &skip, strict),
+        Task::Search { seconds } => search::run(seconds),
         Task::Ci => ci::run(&workspace),
         Task::Dist => dist::run(&workspace),
         Task::Web => web::build(&workspace),

@@ -1,7 +1,7 @@
 //! The test suites. Each builds what it needs, and the run lists what this machine cannot test.
 //!
-//! Every build selects the whole workspace with dev-dependencies active. Selecting a package
-//! instead would resolve different features and compile the dependencies again.
+//! Every build selects the whole workspace. Selecting a package instead would resolve different
+//! features and compile the dependencies again.
 
 use std::time::Instant;
 
@@ -9,31 +9,29 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use crate::{
-    clients, dist, end_to_end, interop,
+    clients, dist, ignored, interop,
     left_out::LeftOut,
     process::Cmd,
     report, system,
     tool::Tool,
     web,
-    workspace::{self, Workspace, XTASK_MANIFEST},
+    workspace::{Workspace, XTASK_MANIFEST},
 };
 
-const UNIT_TESTS: &str = "not package(osier-tests)";
+const END_TO_END: &str = "package(osier-tests)";
 
-/// Searches of every path, swarms, and the index's ten thousand cases for each property.
-const LONG_TESTS: &str = "test(/^(model|scenarios::(canary|storm|swarm))::/) \
-    | test(a_hundred_thousand_authors) \
-    | (package(osier-nostr-db) & test(/^tests::property::/))";
+/// End-to-end tests that run at once, for each core. They mostly wait for real clocks.
+const END_TO_END_PER_CORE: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
-    /// For everyday work: the short unit tests, and a few seeds of the simulator
+    /// `cargo test`: every test that needs nothing but Rust
     Quick,
-    /// Unit and property tests of every crate
-    Unit,
-    /// Examples in the documentation
-    Doc,
-    /// End-to-end tests with real processes and sockets
+    /// The tests of these tasks
+    Xtask,
+    /// Long searches: model checking, many simulator seeds, large property tests
+    Long,
+    /// End-to-end tests that need root, earlier releases, storage servers or much time
     It,
     /// The Debian package, installed into a clean root
     Package,
@@ -41,8 +39,6 @@ pub(crate) enum Suite {
     Browser,
     /// The node as WebAssembly, and the chat example, in a real browser
     Web,
-    /// The simulator: fixed seeds, then seeds derived from the commit
-    Sim,
     /// Third-party Nostr clients and a relay against a running node
     Interop,
     /// Client generators, and the TypeScript and Python packages against a running node
@@ -50,12 +46,16 @@ pub(crate) enum Suite {
 }
 
 /// Runs `suites` in order, or every test if none is named. A failure does not stop later suites.
-pub(crate) fn run(workspace: &Workspace, mut suites: Vec<Suite>, strict: bool) -> Result<()> {
+pub(crate) fn run(
+    workspace: &Workspace,
+    mut suites: Vec<Suite>,
+    skip: &[Suite],
+    strict: bool,
+) -> Result<()> {
     if suites.is_empty() {
         suites = Suite::value_variants().to_vec();
-        // Its tests belong to other suites.
-        suites.retain(|suite| *suite != Suite::Quick);
     }
+    suites.retain(|suite| !skip.contains(suite));
     let mut left_out = LeftOut::default();
     let mut summary = Vec::new();
     let mut results = Vec::new();
@@ -84,36 +84,26 @@ pub(crate) fn run(workspace: &Workspace, mut suites: Vec<Suite>, strict: bool) -
 }
 
 fn run_suite(workspace: &Workspace, suite: Suite, left_out: &mut LeftOut) -> Result<()> {
+    build()?;
+    let cores = system::cores();
     match suite {
-        Suite::Quick => quick(workspace),
-        Suite::Unit => report::all([
-            nextest(workspace, UNIT_TESTS).and_then(Cmd::run),
-            Cmd::new("cargo test --manifest-path")
-                .args([XTASK_MANIFEST])
-                .run(),
-        ]),
-        Suite::Doc => Cmd::new("cargo test --workspace --doc --no-fail-fast").run(),
-        Suite::It => end_to_end::run(workspace, left_out),
-        Suite::Package => build().and_then(|()| dist::test(workspace)),
-        Suite::Browser => build().and_then(|()| browser(workspace)),
-        Suite::Web => build().and_then(|()| web::test(workspace)),
-        Suite::Sim => build().and_then(|()| sim(workspace)),
-        Suite::Clients => build().and_then(|()| clients::run(workspace)),
-        Suite::Interop => build().and_then(|()| interop::run(workspace, left_out)),
+        Suite::Quick => Cmd::new("cargo test --no-fail-fast").run(),
+        Suite::Xtask => Cmd::new("cargo test --manifest-path")
+            .args([XTASK_MANIFEST])
+            .run(),
+        Suite::Long => ignored::run(workspace, &format!("not {END_TO_END}"), cores, left_out),
+        Suite::It => ignored::run(workspace, END_TO_END, END_TO_END_PER_CORE * cores, left_out),
+        Suite::Package => dist::test(workspace),
+        Suite::Browser => browser(workspace),
+        Suite::Web => web::test(workspace),
+        Suite::Clients => clients::run(workspace),
+        Suite::Interop => interop::run(workspace, left_out),
     }
 }
 
-fn quick(workspace: &Workspace) -> Result<()> {
-    build()?;
-    report::all([
-        nextest(workspace, &format!("({UNIT_TESTS}) - ({LONG_TESTS})")).and_then(Cmd::run),
-        simulate(workspace, "--seeds 200"),
-    ])
-}
-
-/// Builds the programs that tests start. `--examples` also activates dev-dependencies.
-pub(crate) fn build() -> Result<()> {
-    Cmd::new("cargo build --workspace --bins --examples").run()
+/// Builds the programs that tests start.
+fn build() -> Result<()> {
+    Cmd::new("cargo build --bin osier --examples").run()
 }
 
 pub(crate) fn nextest(workspace: &Workspace, filter: &str) -> Result<Cmd> {
@@ -129,31 +119,4 @@ fn browser(workspace: &Workspace) -> Result<()> {
     cmd("npm test")
         .env("OSIER_BINARY", workspace.binary("osier"))
         .run()
-}
-
-fn sim(workspace: &Workspace) -> Result<()> {
-    report::all([
-        simulate(workspace, "--seeds 2000"),
-        commit_seed().and_then(|seed| {
-            // The time limit ends this run, not the number of seeds.
-            simulate(
-                workspace,
-                &format!("--seeds 1000000 --seconds 60 --from {seed}"),
-            )
-        }),
-    ])
-}
-
-fn simulate(workspace: &Workspace, args: &str) -> Result<()> {
-    let jobs = system::cores();
-    Cmd::program(workspace.binary("sim"))
-        .args(format!("{args} --jobs {jobs}").split(' '))
-        .run()
-}
-
-/// The first 48 bits of the commit hash: new for each commit, yet reproducible.
-fn commit_seed() -> Result<u64> {
-    let hash = workspace::git("rev-parse HEAD")?.output()?;
-    let digits = hash.get(..12).context("git printed no commit hash")?;
-    Ok(u64::from_str_radix(digits, 16)?)
 }

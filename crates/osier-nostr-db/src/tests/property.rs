@@ -7,7 +7,7 @@ use osier_nostr::{CommonQuery, Event, EventId, Fanout, Filter, Page, testing::Or
 use osier_store::{Lsn, Storage, VectorStorage, testing::SimDisk};
 use proptest::{
     prelude::*,
-    test_runner::{Config, TestCaseResult, TestRunner},
+    test_runner::{Config, RngSeed, TestCaseResult, TestRunner},
 };
 
 use super::{
@@ -35,17 +35,23 @@ macro_rules! in_shares {
 
             const SHARES: u32 = 10;
 
-            fn share() {
+            fn share(seed: u64) {
                 let all = ($($strategy,)+);
-                let mut runner = TestRunner::new(cases(CASES / SHARES));
+                let mut config = cases(CASES / SHARES);
+                if let RngSeed::Fixed(common) = config.rng_seed {
+                    config.rng_seed = RngSeed::Fixed(common ^ (seed << 32));
+                }
+                let mut runner = TestRunner::new(config);
                 let ran = runner.run(&all, |($($pattern,)+)| -> TestCaseResult { $body; Ok(()) });
                 assert!(ran.is_ok(), "{}\n{runner}", ran.unwrap_err());
             }
 
-            in_shares!(one two three four five six seven eight nine ten);
+            in_shares!(one 1 two 2 three 3 four 4 five 5 six 6 seven 7 eight 8 nine 9 ten 10);
         })+
     };
-    ($($share:ident)+) => { $(#[test] fn $share() { share(); })+ };
+    ($($share:ident $seed:literal)+) => {
+        $(#[test] #[ignore = "takes long"] fn $share() { share($seed); })+
+    };
 }
 
 fn cases(least: u32) -> Config {

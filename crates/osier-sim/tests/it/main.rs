@@ -1,6 +1,7 @@
-//! Scripted runs and model checking.
+//! Random runs, scripted runs and model checking.
 
 mod groups;
 mod model;
 mod scenarios;
+mod seeds;
 mod storage;

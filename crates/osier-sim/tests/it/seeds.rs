@@ -1,0 +1,36 @@
+//! Random runs from fixed seeds. `cargo xtask search` looks at new ones.
+
+use std::process::Command;
+
+fn simulate(args: &str) {
+    let output = Command::new(env!("CARGO_BIN_EXE_sim"))
+        .args(args.split(' '))
+        .output()
+        .expect("the simulator starts");
+    let printed = [output.stdout, output.stderr].concat();
+    let printed = String::from_utf8_lossy(&printed);
+    assert!(output.status.success(), "{printed}");
+}
+
+#[test]
+fn the_first_hundred_seeds_hold_the_promises() {
+    simulate("--from 1 --seeds 100");
+}
+
+#[test]
+#[ignore = "takes long"]
+fn the_seeds_up_to_a_thousand_hold_the_promises() {
+    simulate("--from 101 --seeds 900");
+}
+
+#[test]
+#[ignore = "takes long"]
+fn the_second_thousand_seeds_hold_the_promises() {
+    simulate("--from 1001 --seeds 1000");
+}
+
+#[test]
+#[ignore = "takes long"]
+fn seeds_with_ten_mishaps_hold_the_promises() {
+    simulate("--from 2001 --seeds 300 --set mishaps=10");
+}
