@@ -20,8 +20,7 @@ fn every_command_has_the_flags_that_it_had() {
 fn has_the_flags_of(release: &Program) {
     let folder = Folder::new();
     let script = release.ok(&folder.path(), &["completions", "bash"]);
-    // The script spells the hyphen in a command's name like the gap between two commands.
-    let script = script.replace("declare__subcmd__complete", "declare-complete");
+    let script = with_hyphens(&script);
     let commands = commands(&script);
     assert!(commands.len() > 40, "{commands:?}");
     for (command, flags) in commands {
@@ -32,6 +31,21 @@ fn has_the_flags_of(release: &Program) {
         let gone: Vec<_> = flags.iter().filter(|flag| !told.contains(*flag)).collect();
         assert!(gone.is_empty(), "osier {command:?} has no {gone:?}: {help}");
     }
+}
+
+/// The script spells the hyphen in a command's name like the gap between two commands, except in
+/// the lines `PARENT,NAME)`.
+fn with_hyphens(script: &str) -> String {
+    let mut respelled = script.to_owned();
+    for line in script.lines() {
+        if let Some(case) = line.strip_suffix(')')
+            && let Some((_, name)) = case.split_once(',')
+            && name.contains('-')
+        {
+            respelled = respelled.replace(&name.replace('-', "__subcmd__"), name);
+        }
+    }
+    respelled
 }
 
 /// Extracts each command and its long flags from a bash completion script.
