@@ -7,4 +7,5 @@
 
 mod chat;
 mod types;
+mod v0_2;
 mod watch;
