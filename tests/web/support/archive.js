@@ -16,12 +16,29 @@ export class Archive {
    * Creates a space whose channel `general` has the messages "1" to `count`.
    * @param {number} count
    */
-  static async start(count) {
+  static async start(count, port = 0) {
+    const archive = await Archive.run(join(emptyDir(), "data"), port);
+    archive.space = await archive.node.createSpace("Osier chat");
+    archive.general = await archive.space.createTopic("general");
+    for (let first = 1; first <= count; first += BATCH) {
+      const batch = numbers(first, Math.min(first + BATCH - 1, count));
+      await archive.node.publish(archive.general.id, ...batch);
+    }
+    archive.ticket = await archive.space.ticket();
+    return archive;
+  }
+
+  /**
+   * Runs the node of a data directory, whose relay browsers reach at `port`.
+   * @param {string} dataDir
+   * @param {number} port
+   */
+  static async run(dataDir, port) {
     const archive = new Archive();
     const relayPort = await freePort();
-    archive.network = await Network.to(relayPort);
+    archive.network = await Network.to(relayPort, port);
     archive.node = await Osier.start({
-      dataDir: join(emptyDir(), "data"),
+      dataDir,
       binary,
       listenP2p: "127.0.0.1:0",
       settings: {
@@ -30,13 +47,6 @@ export class Archive {
         "discovery.relay_url": `http://127.0.0.1:${archive.network.port}`,
       },
     });
-    archive.space = await archive.node.createSpace("Osier chat");
-    archive.general = await archive.space.createTopic("general");
-    for (let first = 1; first <= count; first += BATCH) {
-      const batch = numbers(first, Math.min(first + BATCH - 1, count));
-      await archive.node.publish(archive.general.id, ...batch);
-    }
-    archive.ticket = await archive.space.ticket();
     return archive;
   }
 
@@ -68,11 +78,14 @@ class Network {
   /** @type {Set<import("node:net").Socket>} */
   sockets = new Set();
 
-  /** @param {number} relayPort */
-  static async to(relayPort) {
+  /**
+   * @param {number} relayPort
+   * @param {number} port
+   */
+  static async to(relayPort, port) {
     const network = new Network();
     network.server = createServer({ noDelay: true }, (socket) => network.pass(socket, relayPort));
-    await once(network.server.listen(0, "127.0.0.1"), "listening");
+    await once(network.server.listen(port, "127.0.0.1"), "listening");
     network.port = network.server.address().port;
     return network;
   }

@@ -40,6 +40,13 @@ const app = {
     }
   },
 
+  /** What an upgrade must keep of each message in the timeline. */
+  summary() {
+    return app.timeline.messages.map(({ hash, author, text, removed, pending }) => {
+      return { hash, author, text, removed, pending };
+    });
+  },
+
   /** Publishes "w0", "w1" and so on without a pause, and keeps the outcome of each. */
   startWriting() {
     app.written = [];
