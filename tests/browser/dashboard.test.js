@@ -159,7 +159,7 @@ test("a member sees in local time up to when its history is proven", async (t) =
   await untilBadge(page, "synced");
   await owner.kill();
   await untilBadge(page, "failed");
-  const proof = /^Everything up to [^TZ]*\d\d:\d\d:\d\d is here\. The owner has been away since\./;
+  const proof = /^Everything up to [^TZ]*\d\d:\d\d:\d\d is here\. The owner [0-9a-f]{8} /;
   await page.locator("#verdict", { hasText: proof }).waitFor();
   await page.locator("#verdict code", { hasText: "osier run" }).waitFor();
   assert.doesNotMatch(await page.locator("#verdict").textContent(), /declare-complete/);

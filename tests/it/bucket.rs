@@ -81,6 +81,12 @@ fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
         said.contains(&format!("confirmed by {id:.8}'s bucket as of 20")),
         "{said}"
     );
+    let page = member.get(&format!("/v1/topics/{TOPIC}/messages"));
+    let page: serde_json::Value = serde_json::from_str(&page).unwrap();
+    let timeline = &page["status"];
+    assert_eq!(timeline["complete"], false, "{timeline}");
+    let reason = timeline["incomplete_reason"].as_str().unwrap();
+    assert!(reason.contains("Only a bucket confirms it"), "{timeline}");
 
     let owner = Node::start_in(owner);
     owner.publish_lines(TOPIC, &lines("late", 5));

@@ -83,6 +83,10 @@ pub struct TopicContext {
     /// Whether the absent archives of the next step may be given up here. A node that is not a
     /// trusted archive itself only waits for them.
     pub may_give_up: bool,
+    /// The space whose declaration covers this topic. Set only if there is a next step.
+    pub space: Option<TopicId>,
+    /// The absent archives that this node has granted, each with the topic or space to revoke it in.
+    pub revocable: Vec<(NodeId, TopicId)>,
     pub detail: CompletionDetail,
     pub relays: osier::internal::RelayUse,
 }
@@ -98,10 +102,24 @@ impl TopicContext {
         let may_give_up = matches!(detail.next_step, Some(osier::NextStep::ReachArchives(_)))
             && topic.role() == Role::Archive
             && is_trusted_archive();
+        let space = match detail.next_step {
+            Some(_) => topic.enclosing_space().ok().flatten(),
+            None => None,
+        };
+        let revocable = match &detail.next_step {
+            Some(osier::NextStep::ReachArchives(absent)) if topic.owner() == me => {
+                revocable(topic, space.as_ref(), absent)
+            }
+            _ => Vec::new(),
+        };
+        // Only an archive can declare the control topic.
+        let space = space.filter(|space| space.control().role() == Role::Archive);
         Self {
             topic: topic.id(),
             owner: topic.owner(),
             may_give_up,
+            space: space.as_ref().map(osier::Space::id),
+            revocable,
             detail,
             relays: topic.relay_use(),
         }
@@ -121,4 +139,27 @@ impl TopicContext {
     pub(crate) fn away(&self) -> Vec<Away> {
         self.detail.away.iter().map(Away::new).collect()
     }
+}
+
+/// A grant that came from a space is revoked there, which settles its other topics too.
+fn revocable(
+    topic: &osier::Topic,
+    space: Option<&osier::Space>,
+    absent: &[NodeId],
+) -> Vec<(NodeId, TopicId)> {
+    let mut revocable = Vec::new();
+    for &node in absent.iter().filter(|node| has_grant(topic, **node)) {
+        let source = space.filter(|space| {
+            space.control().owner() == topic.owner()
+                && space.shares_grants().unwrap_or(false)
+                && has_grant(space.control(), node)
+        });
+        revocable.push((node, source.map_or(topic.id(), osier::Space::id)));
+    }
+    revocable
+}
+
+fn has_grant(topic: &osier::Topic, node: NodeId) -> bool {
+    let mut trusted = topic.trust_list().into_iter().flatten();
+    trusted.any(|trust| trust.node == node && trust.source == "grant" && trust.role.is_some())
 }

@@ -4,7 +4,7 @@ use osier::internal::RelayUse;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Away, Entry, Hex, Item, Status, wording::timeline as wording};
+use crate::{Away, Entry, Hex, Item, Topic, wording::timeline as wording};
 
 /// An entry of kind 0 or 1.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -84,7 +84,7 @@ pub struct TimelineStatus {
 
 impl TimelineStatus {
     /// `topic` explains why the topic is not complete.
-    pub fn new(status: &osier::TimelineStatus, topic: Option<&Status>, relays: &RelayUse) -> Self {
+    pub fn new(status: &osier::TimelineStatus, topic: Option<&Topic>, relays: &RelayUse) -> Self {
         Self {
             proven: status.is_proven(),
             loading: status.is_loading(),

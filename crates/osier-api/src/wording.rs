@@ -8,6 +8,7 @@ pub(crate) mod error;
 mod event;
 pub(crate) mod grant;
 mod network;
+mod next_step;
 pub(crate) mod provider;
 pub(crate) mod space;
 pub(crate) mod timeline;
@@ -15,6 +16,40 @@ pub(crate) mod topic;
 
 use chrono::{DateTime, SecondsFormat};
 use osier::BehindCause;
+
+/// Sentences in a status. The causes that do not fit are left to the fields.
+const SENTENCES_MAX: usize = 3;
+
+/// Nodes or topics that a sentence names. It counts the others.
+const NAMES_MAX: usize = 3;
+
+/// The visitor of a web page has no `osier` command.
+const HAS_COMMANDS: bool = !cfg!(target_family = "wasm");
+
+/// A status's text: the state, the causes that fit, and the next step. Each is one sentence, and the
+/// most important cause comes first.
+fn status_text(state: String, mut causes: Vec<String>, step: Option<String>) -> String {
+    causes.truncate(SENTENCES_MAX - 1 - usize::from(step.is_some()));
+    join([state].into_iter().chain(causes).chain(step), " ")
+}
+
+/// Makes one sentence of a clause, which may quote an error of several.
+fn sentence(clause: &str) -> String {
+    let mut text = clause.trim_end_matches('.').replace(". ", "; ");
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    text + "."
+}
+
+fn short_list(names: impl IntoIterator<Item = String>) -> String {
+    let mut names = names.into_iter();
+    let shown = join(names.by_ref().take(NAMES_MAX), ", ");
+    match names.count() {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
 
 /// Formats milliseconds since 1970 as RFC 3339, in UTC.
 pub fn time(ms: u64) -> String {

@@ -26,12 +26,16 @@ export function show(topic) {
   historyBar(topic.status);
   const forks = topic.forks.map((it) => `${short(it.author)} at entry ${count(it.seq)}`);
   if (topic.more_forks) forks.push(`${count(topic.more_forks)} more`);
+  const { pending, withheld_items: withheld } = topic.status;
   facts(at("facts"), {
     authors: count(topic.authors),
     owner: topic.owned ? "this node" : short(topic.owner),
     "this node's role": ROLES[topic.role],
     "who can write":
       topic.writing === "open" ? "anyone with the ticket" : "owner and granted nodes",
+    "own messages that no archive has confirmed": pending ? count(pending) : "",
+    "items without their text": withheld ? count(withheld) : "",
+    "bucket problems": topic.buckets.flatMap((bucket) => bucket.problem ?? []).join("; "),
     "declared complete": topic.declared_complete ? moment(topic.declared_complete) : "",
     "authors with conflicting entries": forks.join(", "),
   });

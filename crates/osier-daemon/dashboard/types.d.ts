@@ -30,6 +30,8 @@ interface Topic {
     text: string;
     progress: { received: number; expected: number } | null;
     missing: number | null;
+    pending: number;
+    withheld_items: number;
   };
   entries: number;
   authors: number;
@@ -37,6 +39,7 @@ interface Topic {
   holes: number;
   state_hash: string;
   providers: Provider[];
+  buckets: { problem: string | null }[];
   waiting: string[];
   declared_complete: number | null;
   forks: { author: string; seq: number }[];

@@ -140,6 +140,19 @@ impl Osier {
 }
 
 impl Topic {
+    /// The space that this topic controls, or else one that lists it, for the wording of a status.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    #[doc(hidden)]
+    pub fn enclosing_space(&self) -> Result<Option<Space>> {
+        if let Some(space) = self.as_space()? {
+            return Ok(Some(space));
+        }
+        let inner = Arc::clone(&self.inner);
+        Osier { inner }.listed_in(self.id())
+    }
+
     /// The space that this topic controls, if it does.
     pub(crate) fn as_space(&self) -> Result<Option<Space>> {
         let inner = Arc::clone(&self.inner);

@@ -76,7 +76,7 @@ fn a_watcher_of_a_stopped_node_says_how_to_resume() {
 }
 
 #[test]
-fn a_joiner_through_a_replay_node_is_told_how_to_trust_it() {
+fn a_joiner_through_a_replay_node_is_sent_to_the_archive() {
     let archive = Node::start();
     let ticket = archive.new_topic("photos");
     archive.publish_lines("photos", &lines("photo", 30));
@@ -90,9 +90,10 @@ fn a_joiner_through_a_replay_node_is_told_how_to_trust_it() {
     // The first watcher normally sees the failure as an event, the second as its initial state.
     for _ in 0..2 {
         let (_, error) = fails(&joiner.data(), &["watch", "photos", "--until-synced"]);
-        assert!(error.contains("`osier trust add"), "{error}");
+        assert!(error.contains("Start the owner"), "{error}");
+        assert!(!error.contains("trust add"), "{error}");
     }
-    joiner.ok(&suggested(&joiner.ok(&["status"])));
+    joiner.trust("photos", &replay.id(), "replay");
     joiner.until_status("photos", |status| {
         status["synced"]["coverage"]["from"].is_object()
     });
@@ -116,7 +117,7 @@ fn a_member_without_its_owner_is_told_how_far_history_is_proven() {
     let text = member.ok(&["status", "notes"]);
     for words in [
         "held     proven up to 2",
-        "is here. The owner has been away since.",
+        &format!("is here. The owner {id:.8} is not connected"),
     ] {
         assert!(text.contains(words), "{text}");
     }
@@ -189,7 +190,7 @@ fn a_store_without_its_key_gets_no_new_identity() {
 }
 
 /// The arguments of the first command that `text` suggests.
-fn suggested(text: &str) -> Vec<&str> {
+pub(super) fn suggested(text: &str) -> Vec<&str> {
     let mut commands = text
         .split('`')
         .filter_map(|part| part.strip_prefix("osier "));

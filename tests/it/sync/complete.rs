@@ -50,10 +50,8 @@ fn for_nostr(node: &Node) -> (Value, bool) {
 fn fails_because(node: &Node, words: &str) {
     node.until_status(TOPIC, |status| {
         assert!(!is_complete(status), "{status}");
-        status["phase"] == "failed"
-            && status["why"]
-                .as_str()
-                .is_some_and(|why| why.contains(words))
+        let reasons = format!("{} {}", status["why"], status["providers"]);
+        status["phase"] == "failed" && reasons.contains(words)
     });
     assert_eq!(for_nostr(node), (json!("failed"), false));
 }
@@ -67,12 +65,9 @@ fn an_archive_that_never_synced_cannot_confirm_completeness() {
     let archive = joined(&ticket, "archive");
     let client = client_of(&archive);
     let mut watcher = client.watch(TOPIC);
-    let name = &archive.id()[..8];
     fails_because(
         &client,
-        &format!(
-            "{name} sent all it holds (it is not complete itself, and its own status says why)"
-        ),
+        "sent all it holds (it is not complete itself, and its own status says why)",
     );
 
     let _owner = Node::start_in(folder);

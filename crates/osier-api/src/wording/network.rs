@@ -4,9 +4,16 @@ use std::net::{IpAddr, SocketAddr};
 
 use osier::internal::RelayUse;
 
+use super::sentence;
+
 /// A node that has reached a provider before is told only what is certain to matter: mostly, the
 /// provider is just away.
-pub(super) fn obstacle(addresses: &[String], own: &RelayUse, is_newcomer: bool) -> Option<String> {
+pub(super) fn obstacle(
+    name: &str,
+    addresses: &[String],
+    own: &RelayUse,
+    is_newcomer: bool,
+) -> Option<String> {
     if cfg!(target_family = "wasm") {
         return without_relay(own).or_else(|| beyond_a_browser(addresses, own));
     }
@@ -21,36 +28,35 @@ pub(super) fn obstacle(addresses: &[String], own: &RelayUse, is_newcomer: bool) 
     let Some(first) = relays.clone().next() else {
         let private = direct.into_iter().find(|ip| is_private(*ip))?;
         return (is_newcomer && !has_public).then(|| {
-            format!(
-                "It has only private addresses, such as {private}. From another network it needs \
-                 a forwarded port in `announce_p2p`, or an iroh relay, which any node on a server \
-                 can be with `discovery.serve_relay`."
-            )
+            sentence(&format!(
+                "{name} has only private addresses, such as {private}, so from another network it \
+                 needs `announce_p2p` or an iroh relay (`discovery.serve_relay`)"
+            ))
         });
     };
     if let Some(used) = relays.find(|relay| own.takes_more || own.urls.contains(relay)) {
         return relay_failure(used, own);
     }
     let when = match (has_public, is_newcomer) {
-        (false, _) => "From another network",
+        (false, _) => "From another network,",
         (true, true) => "If a firewall blocks its UDP port,",
         (true, false) => return None,
     };
     Some(format!(
-        "{when} it is reachable only through the iroh relay {first}, which this node does not use. \
-         To use it, join again with `--use-relay` and a ticket that names it."
+        "{when} {name} is reachable only through the iroh relay {first}: join again with \
+         `--use-relay`."
     ))
 }
 
 /// Why this node has no relay, if it needs one or has tried one.
 pub(super) fn without_relay(own: &RelayUse) -> Option<String> {
     if cfg!(target_family = "wasm") && own.urls.is_empty() {
-        let text = "A browser needs an iroh relay, and the ticket names none. It needs a new \
-                    ticket from a node with `discovery.serve_relay`.";
+        let text = "A browser needs an iroh relay, and the ticket names none: get one from a node \
+                    with `discovery.serve_relay`.";
         return Some(text.to_owned());
     }
     let failure = own.failure.as_ref().filter(|_| !own.is_connected)?;
-    Some(format!("This node has no relay: {failure}."))
+    Some(sentence(&format!("this node has no relay: {failure}")))
 }
 
 /// A browser cannot dial a provider's direct addresses.
@@ -89,7 +95,7 @@ mod tests {
 
     fn words(addresses: &[&str], own: &RelayUse, is_newcomer: bool) -> String {
         let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-        obstacle(&addresses, own, is_newcomer).unwrap_or_default()
+        obstacle("the owner", &addresses, own, is_newcomer).unwrap_or_default()
     }
 
     #[test]

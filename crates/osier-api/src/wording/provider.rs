@@ -1,6 +1,8 @@
 //! Describes a provider.
 
-use osier::{ProviderOutcome as Outcome, ProviderState, Role, SessionPhase, TopicPhase};
+use osier::{
+    NodeId, ProviderOutcome as Outcome, ProviderState, Role, SessionPhase, TopicPhase, TopicState,
+};
 
 use crate::{
     Badge,
@@ -58,4 +60,20 @@ pub(super) fn name(provider: &ProviderState) -> String {
         Role::Replay => format!("the replay node {}", provider.node.short()),
         role => format!("the {role} {}", provider.node.short()),
     }
+}
+
+pub(super) fn find(state: &TopicState, node: NodeId) -> Option<&ProviderState> {
+    state
+        .providers
+        .iter()
+        .find(|provider| provider.node == node)
+}
+
+/// Whether it runs, but no longer has the topic. A state has a refusal's reason only in words.
+pub(super) fn has_left(provider: &ProviderState) -> bool {
+    let reasons = ["it does not know the topic", "it does not serve this topic"];
+    provider.outcome_kind == Outcome::Refused
+        && reasons
+            .iter()
+            .any(|reason| provider.detail.starts_with(reason))
 }

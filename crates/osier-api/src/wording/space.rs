@@ -4,16 +4,19 @@ use std::fmt;
 
 use osier::{SpaceStanding, SpaceState, SpaceVerdict};
 
-use super::join;
+use super::{HAS_COMMANDS, join, short_list, status_text};
 use crate::{Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, WithdrawReason};
 
 pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (Badge, String) {
     let names = |standing| {
         let topics = state.topics.iter().filter(|topic| topic.state == standing);
-        join(topics.map(|topic| format!("{:?}", topic.name)), ", ")
+        short_list(topics.map(|topic| format!("{:?}", topic.name)))
     };
     let pending = format!("Waiting for {}.", names(SpaceStanding::Pending));
-    let partly = format!("Not complete: {}.", IncompleteTopic::list(incomplete));
+    let partly = format!(
+        "Not complete: {}.",
+        short_list(incomplete.iter().map(IncompleteTopic::label))
+    );
     let (kind, badge, text): (_, _, &str) = match &state.verdict {
         SpaceVerdict::ControlPending => (
             BadgeKind::Syncing,
@@ -39,16 +42,22 @@ pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (B
         }
         SpaceVerdict::Synced { .. } => (BadgeKind::Degraded, "partly synced", &partly),
     };
-    (kind.badge(badge), text.to_owned())
+    let is_stuck = matches!(kind, BadgeKind::Failed | BadgeKind::Degraded);
+    let step = (is_stuck && HAS_COMMANDS).then(|| "`osier status` names the next step.".to_owned());
+    (
+        kind.badge(badge),
+        status_text(text.to_owned(), Vec::new(), step),
+    )
 }
 
 impl IncompleteTopic {
     /// Names each topic with its reason.
     pub fn list(topics: &[Self]) -> String {
-        let each = topics
-            .iter()
-            .map(|topic| format!("{:?} ({})", topic.name, topic.reason));
-        join(each, ", ")
+        join(topics.iter().map(Self::label), ", ")
+    }
+
+    fn label(&self) -> String {
+        format!("{:?} ({})", self.name, self.reason)
     }
 }
 

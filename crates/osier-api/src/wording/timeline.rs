@@ -2,28 +2,41 @@
 
 use osier::{NodeId, TimelineStatus, Unproven, internal::RelayUse};
 
-use super::{completion, join, network};
-use crate::Status;
+use super::{completion, join, network, sentence, short_list, status_text, time};
+use crate::Topic;
 
 pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
-    let first = match &status.unproven {
+    let mut causes = Vec::new();
+    let mut step = None;
+    let state = match &status.unproven {
+        Some(Unproven::Failed(reasons)) => {
+            causes.extend(network::without_relay(relays));
+            causes.push(match reasons.first() {
+                Some((node, why)) => sentence(&format!(
+                    "the node {} has not confirmed them ({why})",
+                    node.short()
+                )),
+                None => "No trusted archive is known.".to_owned(),
+            });
+            step = Some("This node keeps trying.".to_owned());
+            "Messages may be missing.".to_owned()
+        }
         Some(unproven) => reason(unproven),
         None if status.is_topic_complete => "The whole history is here.".to_owned(),
         None => "No message is missing among these.".to_owned(),
     };
-    let away = status.away.iter().map(completion::absence);
-    let has_failed = matches!(status.unproven, Some(Unproven::Failed(_)));
-    let obstacle = network::without_relay(relays).filter(|_| has_failed);
-    join([first].into_iter().chain(obstacle).chain(away), " ")
+    causes.extend(completion::absence(&status.away));
+    status_text(state, causes, step)
 }
 
+/// Unlike [`text`], this has the failure of every provider.
 pub(crate) fn reason(unproven: &Unproven) -> String {
     match unproven {
         Unproven::Waiting(nodes) if nodes.is_empty() => {
             "Waiting for an archive that can confirm these messages.".to_owned()
         }
         Unproven::Waiting(nodes) => {
-            let nodes = join(nodes.iter().map(NodeId::short), ", ");
+            let nodes = short_list(nodes.iter().map(NodeId::short));
             format!("Waiting for {nodes} to confirm these messages.")
         }
         Unproven::Failed(reasons) if reasons.is_empty() => {
@@ -44,9 +57,16 @@ pub(crate) fn reason(unproven: &Unproven) -> String {
 }
 
 /// The topic's status is read a moment after the timeline's, and may be complete by then.
-pub(crate) fn incomplete(topic: Option<&Status>) -> String {
-    match topic.filter(|topic| !topic.complete) {
-        Some(topic) => topic.text.clone(),
+pub(crate) fn incomplete(topic: Option<&Topic>) -> String {
+    if let Some(why) = topic.and_then(|topic| topic.why.clone()) {
+        return why;
+    }
+    match topic.and_then(|topic| topic.synced.as_ref()?.as_of) {
+        Some(as_of) => format!(
+            "Everything up to {} is here. Only a bucket confirms it, so newer messages may be \
+             missing.",
+            time(as_of)
+        ),
         None => "The rest of the history is being fetched.".to_owned(),
     }
 }

@@ -1,29 +1,33 @@
 //! Describes a topic's state.
 
 use osier::{
-    BucketOutcome, BucketState, Convergence, Coverage, NodeId, ProviderOutcome as Outcome,
-    ProviderState, Role, Synced, TopicId, TopicPhase, TopicState,
+    BucketOutcome, BucketState, Convergence, Coverage, NextStep, NodeId,
+    ProviderOutcome as Outcome, ProviderState, Role, Synced, TopicPhase, TopicState,
 };
 
-use super::{behind, completion, entries, join, network, provider, time};
-use crate::{Badge, BadgeKind, Progress, Status, TopicContext};
+use super::{
+    NAMES_MAX, behind, completion, entries, join, network, next_step,
+    provider::{self, find},
+    sentence, short_list, status_text, time,
+};
+use crate::{Badge, BadgeKind, DUPLICATE_KEY, Progress, Status, TopicContext};
 
 impl Status {
     pub fn new(context: &TopicContext, state: &TopicState) -> Self {
-        let (badge, mut brief, mut reasons) = match (state.phase, &state.synced) {
-            (TopicPhase::Synced, Some(confirmed)) => synced(state, confirmed),
-            (TopicPhase::Synced | TopicPhase::Syncing | TopicPhase::Behind, _) => waiting(state),
-            (TopicPhase::Diverged, _) => diverged(state),
-            (TopicPhase::Failed, _) => failed(state),
+        let Wording {
+            badge,
+            mut brief,
+            headline,
+            causes,
+        } = match (state.phase, &state.synced) {
+            (TopicPhase::Synced, Some(confirmed)) => synced(context, state, confirmed),
+            (TopicPhase::Synced | TopicPhase::Syncing | TopicPhase::Behind, _) => {
+                waiting(context, state)
+            }
+            (TopicPhase::Diverged, _) => diverged(context, state),
+            (TopicPhase::Failed, _) => failed(context, state),
         };
         let complete = badge.kind == BadgeKind::Synced;
-        let mut sentences = Vec::new();
-        if !complete {
-            sentences.extend(completion::proof(context));
-            reasons.extend(state.buckets.iter().filter_map(bucket_problem));
-        }
-        sentences.extend(reasons);
-        sentences.extend(advice(context, state));
         let completion = context.completion();
         if completion.duplicate_key {
             "another process runs with this key".clone_into(&mut brief);
@@ -44,7 +48,7 @@ impl Status {
             away: context.away(),
             badge,
             brief,
-            text: sentences.join(" "),
+            text: text(context, state, headline, causes),
             progress,
             missing: (complete || missing > 0).then_some(missing),
             pending: context.detail.pending_entries,
@@ -62,40 +66,64 @@ impl Status {
     }
 }
 
+/// What a phase contributes to a status.
+struct Wording {
+    badge: Badge,
+    brief: String,
+    /// The state, in one sentence.
+    headline: String,
+    /// One sentence each, the most important first.
+    causes: Vec<String>,
+}
+
+fn text(
+    context: &TopicContext,
+    state: &TopicState,
+    mut headline: String,
+    mut causes: Vec<String>,
+) -> String {
+    if context.detail.is_recovering {
+        headline = format!(
+            "{}; writes are held back during recovery.",
+            headline.trim_end_matches('.')
+        );
+    }
+    // This warning has its own next step, and no other helps while it lasts.
+    if context.detail.has_duplicate {
+        return format!("{headline} {DUPLICATE_KEY}");
+    }
+    causes.extend(completion::withheld(context.detail.withheld_items));
+    status_text(headline, causes, next_step::describe(context, state))
+}
+
 /// What follows the reasons in the text of a failure event.
 pub(crate) fn after_failure(context: &TopicContext, state: &TopicState) -> Option<String> {
-    let proof = completion::proof(context).into_iter();
-    let text = join(proof.chain(advice(context, state)), " ");
+    if context.detail.has_duplicate {
+        return Some(DUPLICATE_KEY.to_owned());
+    }
+    let first = network_obstacle(context, state).or_else(|| completion::proof(context));
+    let text = join(
+        first.into_iter().chain(next_step::describe(context, state)),
+        " ",
+    );
     (!text.is_empty()).then_some(text)
 }
 
-fn advice(context: &TopicContext, state: &TopicState) -> impl Iterator<Item = String> {
-    let warnings = context.completion().warnings().map(|(_, text)| text);
-    let mut commands = Vec::new();
-    // The visitor of a web page has no `osier` command.
-    if !cfg!(target_family = "wasm") {
-        commands.extend(completion::next_step(context));
-        commands.extend(trust_advice(context.topic, state));
-    }
-    warnings
-        .chain(commands)
-        .chain(network_advice(context, state))
-}
-
 /// The likely obstacle for a node that reaches no provider.
-fn network_advice(context: &TopicContext, state: &TopicState) -> Option<String> {
-    if state.phase != TopicPhase::Failed || trusted(state).any(|provider| provider.connected) {
+fn network_obstacle(context: &TopicContext, state: &TopicState) -> Option<String> {
+    let has_answered =
+        |provider: &ProviderState| provider.connected || provider::has_left(provider);
+    if state.phase != TopicPhase::Failed || trusted(state).any(has_answered) {
         return None;
     }
     let is_newcomer = context.detail.complete_until.is_none();
-    trusted(state)
-        .find_map(|provider| network::obstacle(&provider.addresses, &context.relays, is_newcomer))
+    trusted(state).find_map(|provider| {
+        let name = subject(context, provider);
+        network::obstacle(&name, &provider.addresses, &context.relays, is_newcomer)
+    })
 }
 
-/// A status's badge, brief and sentences.
-type Wording = (Badge, String, Vec<String>);
-
-fn synced(state: &TopicState, synced: &Synced) -> Wording {
+fn synced(context: &TopicContext, state: &TopicState, synced: &Synced) -> Wording {
     let held = entries(state.entries);
     let source = match (synced.as_of, synced.session) {
         (Some(as_of), _) => {
@@ -106,10 +134,14 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
         (None, Some(_)) => name(state, synced.provider),
         (None, None) => "this node".to_owned(),
     };
-    let (badge, brief, mut sentences) = match synced.coverage {
+    let mut causes = Vec::new();
+    if synced.convergence == Convergence::Diverged {
+        causes.push("Another trusted provider holds a different history.".to_owned());
+    }
+    let (badge, brief, headline) = match synced.coverage {
         Coverage::Complete => {
             let text = format!("All of it is here: {held}, confirmed by {source}.");
-            (BadgeKind::Synced.badge("synced"), held, vec![text])
+            (BadgeKind::Synced.badge("synced"), held, text)
         }
         Coverage::From { floor } => {
             let (part, brief) = match completion::known(floor.time) {
@@ -124,27 +156,36 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
                 Some(archive) => format!("The rest depends on {}.", report(state, archive)),
                 None => "No trusted archive can be reached for the rest.".to_owned(),
             };
-            let badge = BadgeKind::Floor.badge("recent history only");
-            (badge, brief, vec![text, rest])
+            causes.push(rest);
+            causes.extend(bucket_problem(state));
+            causes.extend(completion::proof(context));
+            (BadgeKind::Floor.badge("recent history only"), brief, text)
         }
     };
-    if synced.convergence == Convergence::Diverged {
-        sentences.push("Another trusted provider holds a different history.".to_owned());
-    }
+    causes.extend(completion::absence(&synced.away));
     if synced.dangling > 0 {
         let dangling = entries(synced.dangling);
-        sentences.push(format!("It refers to {dangling} that no provider had."));
+        causes.push(format!("It refers to {dangling} that no provider had."));
     }
-    sentences.extend(synced.away.iter().map(completion::absence));
-    (badge, brief, sentences)
+    Wording {
+        badge,
+        brief,
+        headline,
+        causes,
+    }
 }
 
-fn waiting(state: &TopicState) -> Wording {
+fn waiting(context: &TopicContext, state: &TopicState) -> Wording {
+    let mut causes = Vec::from_iter(bucket_problem(state));
+    causes.extend(completion::proof(context));
     if let Some(bucket) = reading(state) {
         let writer = name(state, bucket.writer);
-        let text = format!("Reading the bucket of {writer} at {}.", bucket.url);
-        let badge = BadgeKind::Syncing.badge("syncing");
-        return (badge, format!("reading the bucket of {writer}"), vec![text]);
+        return Wording {
+            badge: BadgeKind::Syncing.badge("syncing"),
+            brief: format!("reading the bucket of {writer}"),
+            headline: format!("Reading the bucket of {writer} at {}.", bucket.url),
+            causes,
+        };
     }
     let badge = if state.phase == TopicPhase::Behind {
         BadgeKind::Behind.badge("behind")
@@ -158,76 +199,128 @@ fn waiting(state: &TopicState) -> Wording {
         None if state.search_ms.is_some() => "a trusted provider to come online".to_owned(),
         None => "the next attempt to sync".to_owned(),
     };
-    let mut sentences = Vec::new();
-    if let Some(lag) = state.behind {
-        let cause = behind(lag.cause, lag.lag_entries);
-        sentences.push(format!("It was synced, but {cause}."));
-    }
     let first = state.waiting.first().and_then(|node| find(state, *node));
     let first = first.map_or_else(|| awaited.clone(), |provider| report(state, provider));
-    sentences.push(match state.waiting.len() {
+    let mut headline = match state.waiting.len() {
         0 | 1 => format!("Waiting for {first}."),
-        all => format!("Waiting for {first}; and for {} more.", all - 1),
-    });
-    (badge, format!("waiting for {awaited}"), sentences)
+        all => format!("Waiting for {awaited} and {} more.", all - 1),
+    };
+    if let Some(lag) = state.behind {
+        causes.insert(0, headline);
+        headline = format!("It was synced, but {}.", behind(lag.cause, lag.lag_entries));
+    }
+    let brief = format!("waiting for {awaited}");
+    Wording {
+        badge,
+        brief,
+        headline,
+        causes,
+    }
 }
 
-fn diverged(state: &TopicState) -> Wording {
+fn diverged(context: &TopicContext, state: &TopicState) -> Wording {
     let groups = state
         .camps
         .iter()
-        .map(|(_, nodes)| join(nodes.iter().map(NodeId::short), " and "));
-    let brief = join(groups, " against ");
-    let text = format!("Trusted providers hold different histories: {brief}.");
-    (BadgeKind::Diverged.badge("diverged"), brief, vec![text])
+        .map(|(_, nodes)| short_list(nodes.iter().map(NodeId::short)));
+    let brief = match state.camps.len() {
+        ..=NAMES_MAX => join(groups, " against "),
+        all => format!("{all} versions"),
+    };
+    Wording {
+        badge: BadgeKind::Diverged.badge("diverged"),
+        headline: format!("Trusted providers hold different histories: {brief}."),
+        brief,
+        causes: Vec::from_iter(completion::proof(context)),
+    }
 }
 
-fn failed(state: &TopicState) -> Wording {
-    let reasons = join(trusted(state).map(|provider| clause(state, provider)), "; ");
-    let mut sentences = vec![if reasons.is_empty() {
-        "No trusted provider is known, so nobody can vouch for this history.".to_owned()
-    } else {
-        format!("No trusted provider could complete it: {reasons}.")
-    }];
-    if let Some(lag) = state.behind {
-        sentences.push(format!("Also, {}.", behind(lag.cause, lag.lag_entries)));
-    }
-    if state.holes > 0 {
-        let missing = entries(state.holes);
-        sentences.push(format!(
-            "It has gaps: it refers to {missing} that it lacks."
-        ));
-    }
-    if matches!(
-        state.rule,
-        osier::Rule::Quorum { .. } | osier::Rule::StrictMajority
-    ) {
-        sentences.push(format!("Too few agree for the rule `{}`.", state.rule));
-    }
+fn failed(context: &TopicContext, state: &TopicState) -> Wording {
+    let headline = match completion::proof(context) {
+        Some(proof) => proof,
+        None if trusted(state).next().is_none() => "The history is not confirmed.".to_owned(),
+        None => "No trusted provider could complete it.".to_owned(),
+    };
     let brief = if trusted(state).any(|provider| provider.connected) {
         "no provider can confirm all of it"
     } else {
         "no trusted provider can be reached"
     };
-    (BadgeKind::Failed.badge("failed"), brief.into(), sentences)
+    Wording {
+        badge: BadgeKind::Failed.badge("failed"),
+        brief: brief.to_owned(),
+        headline,
+        causes: failure_causes(context, state),
+    }
 }
 
-/// The way forward for someone who joined through a replay node and reaches nobody they trust.
-fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String> {
-    if state.phase == TopicPhase::Synced || trusted(state).any(|provider| provider.connected) {
-        return None;
+fn failure_causes(context: &TopicContext, state: &TopicState) -> Vec<String> {
+    let step = context.detail.next_step.as_ref();
+    let mut causes = Vec::new();
+    // The other steps do not depend on reaching a provider.
+    if matches!(step, None | Some(NextStep::ReachArchives(_))) {
+        causes.extend(network_obstacle(context, state));
     }
-    let replay = state
-        .providers
-        .iter()
-        .find(|provider| provider.connected && provider.role == Role::Replay)?;
-    // The id, not the name: a name comes from the ticket and is not safe to paste into a shell.
-    let topic = topic.short();
-    let node = replay.node;
-    Some(format!(
-        "A replay node is connected but not trusted. To rely on it for recent history, run \
-         `osier trust add {topic} {node} --role replay`."
-    ))
+    causes.extend(bucket_problem(state));
+    let mut providers = providers_by_blame(state, step).into_iter();
+    causes.push(match (step, providers.next()) {
+        (Some(NextStep::ReachMembers(_)), _) => {
+            "Members may hold entries that this node has lost.".to_owned()
+        }
+        (Some(NextStep::RepairBucket), _) => "This node cannot read its bucket.".to_owned(),
+        (Some(NextStep::DeclareComplete), first)
+            if first.is_none_or(|provider| !provider.connected) =>
+        {
+            "No known node can add to this history.".to_owned()
+        }
+        (_, Some(provider)) => failure_of(context, state, provider),
+        (_, None) => "No trusted provider is known, so nobody can vouch for it.".to_owned(),
+    });
+    if matches!(
+        state.rule,
+        osier::Rule::Quorum { .. } | osier::Rule::StrictMajority
+    ) {
+        causes.push(format!("Too few agree for the rule `{}`.", state.rule));
+    }
+    causes.extend(
+        providers
+            .next()
+            .map(|provider| failure_of(context, state, provider)),
+    );
+    if let Some(lag) = state.behind {
+        causes.push(format!("Also, {}.", behind(lag.cause, lag.lag_entries)));
+    }
+    if state.holes > 0 {
+        let missing = entries(state.holes);
+        causes.push(format!(
+            "It has gaps: it refers to {missing} that it lacks."
+        ));
+    }
+    causes
+}
+
+/// The trusted providers, starting with the one that best explains the failure and its next step.
+fn providers_by_blame<'a>(
+    state: &'a TopicState,
+    step: Option<&NextStep>,
+) -> Vec<&'a ProviderState> {
+    let named = match step {
+        Some(NextStep::ReachArchives(nodes)) => &nodes[..],
+        Some(NextStep::AskArchive(node)) => std::slice::from_ref(node),
+        _ => &[],
+    };
+    let mut providers: Vec<_> = trusted(state).collect();
+    providers.sort_by_key(|provider| {
+        let is_blameless = provider.outcome_kind == Outcome::Drained && provider.caveat.is_none();
+        (
+            !named.contains(&provider.node),
+            is_blameless,
+            provider.role != Role::Archive,
+            provider::has_left(provider),
+            !provider.connected,
+        )
+    });
+    providers
 }
 
 fn progress(state: &TopicState) -> Option<Progress> {
@@ -251,10 +344,15 @@ fn reading(state: &TopicState) -> Option<&BucketState> {
         .find(|bucket| bucket.outcome == BucketOutcome::Reading)
 }
 
-fn bucket_problem(bucket: &BucketState) -> Option<String> {
-    let writer = bucket.writer.short();
-    let problem = bucket.problem.as_ref()?;
-    Some(format!("{writer} archives to {}: {problem}.", bucket.url))
+fn bucket_problem(state: &TopicState) -> Option<String> {
+    state.buckets.iter().find_map(|bucket| {
+        let writer = bucket.writer.short();
+        let problem = bucket.problem.as_ref()?;
+        Some(sentence(&format!(
+            "the node {writer} archives to {}: {problem}",
+            bucket.url
+        )))
+    })
 }
 
 fn has_failed(provider: &ProviderState) -> bool {
@@ -266,13 +364,6 @@ fn trusted(state: &TopicState) -> impl Iterator<Item = &ProviderState> {
     state.providers.iter().filter(|provider| provider.trusted)
 }
 
-fn find(state: &TopicState, node: NodeId) -> Option<&ProviderState> {
-    state
-        .providers
-        .iter()
-        .find(|provider| provider.node == node)
-}
-
 fn name(state: &TopicState, node: NodeId) -> String {
     find(state, node).map_or_else(|| node.short(), provider::name)
 }
@@ -282,8 +373,22 @@ fn report(state: &TopicState, provider: &ProviderState) -> String {
     format!("{}: {why}", provider::name(provider))
 }
 
-/// Like [`report`], for a place after a colon.
-fn clause(state: &TopicState, provider: &ProviderState) -> String {
+fn failure_of(context: &TopicContext, state: &TopicState, provider: &ProviderState) -> String {
+    let subject = subject(context, provider);
+    if provider::has_left(provider) {
+        return sentence(&format!(
+            "{subject} is running, but does not serve this topic"
+        ));
+    }
     let (_, why) = provider::describe(provider, state.phase);
-    why.replacen("it", &provider::name(provider), 1)
+    sentence(&why.replacen("it", &subject, 1))
+}
+
+/// Calls the owner what the next step calls it.
+fn subject(context: &TopicContext, provider: &ProviderState) -> String {
+    if provider.node == context.owner {
+        format!("the owner {}", provider.node.short())
+    } else {
+        provider::name(provider)
+    }
 }

@@ -38,9 +38,8 @@ fn a_member_sees_up_to_when_its_history_is_proven() {
     assert!(!status.complete);
     assert_eq!(
         status.text,
-        "Everything up to 2023-11-15T12:00:00.000Z is here. The owner has been away since. No \
-         trusted provider could complete it: the archive 01010101 is not connected. Start the \
-         owner with `osier run`, or make it reachable."
+        "Everything up to 2023-11-15T12:00:00.000Z is here. The owner 01010101 is not connected. \
+         Start the owner with `osier run`, or make it reachable."
     );
     assert_eq!(status.brief, "proven up to 2023-11-15T12:00:00.000Z");
 }
@@ -49,12 +48,12 @@ fn a_member_sees_up_to_when_its_history_is_proven() {
 fn archives_that_left_earlier_qualify_the_proof() {
     let text = failed(&with(|detail| {
         detail.complete_until = Some(NOON);
-        detail.away = vec![away(1, 1_700_000_000_000), away(2, 0)];
+        detail.away = vec![away(1, 1_700_000_000_000)];
         detail.next_step = Some(NextStep::ReachArchives(vec![node(3)]));
     }))
     .text;
     let start = "Everything up to 2023-11-15T12:00:00.000Z is here, except what the owner took \
-                 after 2023-11-14T22:13:20.000Z and what only the archive 02020202 holds. No ";
+                 after 2023-11-14T22:13:20.000Z. ";
     assert!(text.starts_with(start), "{text}");
 }
 
@@ -125,7 +124,7 @@ fn each_step_has_its_action_and_command() {
 fn only_a_trusted_archive_is_told_how_to_give_up_on_others() {
     let absent = (1..=7).map(node).collect();
     let mut context = with(|detail| detail.next_step = Some(NextStep::ReachArchives(absent)));
-    let reach = "Start the owner and the archives 02020202, 03030303, 04040404, 05050505 and 2 \
+    let reach = "Start the owner and the archives 02020202, 03030303, 04040404 and 3 \
                  more with `osier run`, or make them reachable";
     let text = failed(&context).text;
     assert!(text.ends_with(&format!("{reach}.")), "{text}");
@@ -138,16 +137,26 @@ fn only_a_trusted_archive_is_told_how_to_give_up_on_others() {
 
 #[test]
 fn warnings_are_shown_whether_or_not_the_history_is_complete() {
-    let context = full_context();
-    for status in [failed(&context), Status::new(&context, &state())] {
-        for warning in [
-            "this node's key",
-            "writes are held back",
-            "3 items are here",
-        ] {
+    for (context, warning) in [
+        (full_context(), "this node's key"),
+        (full_context(), "writes are held back"),
+        (with(|detail| detail.withheld_items = 3), "3 items are here"),
+    ] {
+        for status in [failed(&context), Status::new(&context, &state())] {
             assert!(status.text.contains(warning), "{}", status.text);
         }
     }
+}
+
+#[test]
+fn an_owner_is_told_to_revoke_unless_its_writes_are_held_back() {
+    let mut context =
+        with(|detail| detail.next_step = Some(NextStep::ReachArchives(vec![node(2)])));
+    context.revocable = vec![(node(2), context.topic)];
+    let revoke = format!("`osier revoke 09090909 {}`", node(2));
+    assert!(failed(&context).text.contains(&revoke));
+    context.detail.is_recovering = true;
+    assert!(!failed(&context).text.contains("revoke"));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod brevity;
 mod completion;
 mod fixture;
 
@@ -66,7 +67,7 @@ fn syncing_names_the_awaited_provider() {
         state.providers = vec![at(Streaming, Some(Sending)), drained(2)];
         state.waiting = vec![node(1), node(2)];
     });
-    let expected = "Waiting for the archive 01010101: it is sending entries; and for 1 more.";
+    let expected = "Waiting for the archive 01010101 and 1 more.";
     assert_eq!(said.unwrap(), expected);
     let said = why(TopicPhase::Syncing, |state| state.search_ms = Some(9));
     assert!(said.unwrap().starts_with("Waiting for a trusted provider"));
@@ -99,7 +100,7 @@ fn failed_gives_each_reason() {
         state.providers = vec![at(Silent, Some(Hello)), refused];
     });
     let said = said.unwrap();
-    let start = "No trusted provider could complete it: the archive 01010101 does not answer; ";
+    let start = "No trusted provider could complete it. The owner 01010101 does not answer. ";
     assert!(said.starts_with(start), "{said}");
     assert!(said.contains("refused: it is overloaded"), "{said}");
     let said = why(TopicPhase::Failed, |state| {
@@ -164,8 +165,7 @@ fn retries_of_a_failing_provider_read_alike() {
 }
 
 #[test]
-fn an_untrusted_replay_node_is_suggested_only_without_an_alternative() {
-    let command = format!("`osier trust add 09090909 {} --role replay`", node(2));
+fn a_replay_node_is_not_suggested_for_trust() {
     for phase in [TopicPhase::Syncing, TopicPhase::Failed] {
         for connected in [false, true] {
             let why = why(phase, |state| {
@@ -176,7 +176,7 @@ fn an_untrusted_replay_node_is_suggested_only_without_an_alternative() {
                     ..drained(2)
                 });
             });
-            assert_eq!(why.unwrap().contains(&command), !connected);
+            assert!(!why.unwrap().contains("trust add"));
         }
     }
 }

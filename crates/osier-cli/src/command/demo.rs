@@ -147,7 +147,7 @@ async fn next_synced(
         let Ok(next) = timeout(QUIET_MAX, watch.next()).await else {
             let status = osier_api::Topic::read(topic, me).await?.status;
             // The sentences depend on timing, so they are not part of the story.
-            bar.set_message(status.text.clone());
+            bar.set_message(status.brief);
             last_reason = status.text;
             continue;
         };

@@ -111,5 +111,5 @@ pub(super) async fn status(
         return Ok(TimelineStatus::new(status, None, &relays));
     }
     let topic = osier_api::Topic::read(topic, shared.osier.id()).await?;
-    Ok(TimelineStatus::new(status, Some(&topic.status), &relays))
+    Ok(TimelineStatus::new(status, Some(&topic), &relays))
 }

@@ -161,7 +161,9 @@ impl Task {
             _ => return,
         };
         self.phase = Some(phase);
-        self.is_complete = synced.is_some_and(|synced| synced.coverage.is_complete());
+        // A bucket knows nothing of what was written after its last upload.
+        self.is_complete =
+            synced.is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none());
     }
 
     pub(super) async fn update(&mut self) -> Result<TimelineUpdate> {

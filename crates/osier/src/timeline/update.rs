@@ -63,6 +63,7 @@ pub struct TimelineStatus {
     /// Whether there are, or may be, messages after the window.
     pub has_newer: bool,
     /// Whether this node has the whole topic. If not, [`Topic::info`](crate::Topic::info) says why.
+    /// A bucket's confirmation is not enough, because it ends at the last upload.
     pub is_topic_complete: bool,
     /// How syncing the whole topic stands. `None` while offline.
     pub topic_phase: Option<TopicPhase>,

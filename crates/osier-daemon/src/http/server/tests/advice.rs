@@ -12,7 +12,7 @@ async fn synced(topic: &Topic) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn joining_through_a_replay_node_names_the_trust_command() {
+async fn joining_through_a_replay_node_leads_to_the_archive() {
     let owner = Rig::start(|_| {}).await;
     let joiner = Rig::start(|_| {}).await;
     let topic = owner.osier.create_topic("photos").await.unwrap();
@@ -41,10 +41,10 @@ async fn joining_through_a_replay_node_names_the_trust_command() {
         }
     };
     let id = topic.id().short();
-    let command = format!("`osier trust add {id} {} --role replay`", replay.id());
-    assert!(failure.text.contains(&command), "{}", failure.text);
+    let step = "Start the owner with `osier run`, or make it reachable.";
+    assert!(failure.text.ends_with(step), "{}", failure.text);
     let status = || joiner.json(&format!("/v1/topics/{id}"))["status"].take();
-    assert!(status()["text"].as_str().unwrap().contains(&command));
+    assert!(status()["text"].as_str().unwrap().ends_with(step));
 
     topic
         .trust(replay.id(), Rank::DEFAULT, Role::Replay)

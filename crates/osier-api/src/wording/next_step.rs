@@ -1,0 +1,113 @@
+//! Describes the next step of a topic, in one sentence.
+//!
+//! Commands name a topic by its id: a name comes from the ticket and is not safe to paste into a shell.
+
+use osier::{NextStep, NodeId, TopicPhase, TopicState};
+
+use super::{
+    HAS_COMMANDS,
+    completion::{archives, named},
+    provider,
+};
+use crate::TopicContext;
+
+pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<String> {
+    if !HAS_COMMANDS {
+        return None;
+    }
+    if state.phase == TopicPhase::Diverged {
+        return Some(
+            "If you know which is wrong, stop trusting it with `osier trust rm`.".to_owned(),
+        );
+    }
+    let topic = context.topic.short();
+    Some(match context.detail.next_step.as_ref()? {
+        NextStep::ReachArchives(nodes) => {
+            reach(context, state, nodes, context.may_give_up, |nodes| {
+                archives(context, nodes)
+            })
+        }
+        // Only an archive that decides for itself is sent to its members.
+        NextStep::ReachMembers(nodes) => {
+            reach(context, state, nodes, true, |nodes| named("member", nodes))
+        }
+        NextStep::RepairBucket => {
+            format!("Make this node's bucket readable; `osier archive {topic} --check` tests it.")
+        }
+        NextStep::TrustArchive(node) => format!(
+            "If you trust {}, which says that it is a complete archive, run \
+             `osier trust add {topic} {node} --role archive`.",
+            node.short()
+        ),
+        NextStep::AskArchive(node) => format!(
+            "Run `osier status {topic}` on {}, and follow its next step.",
+            archives(context, &[*node])
+        ),
+        NextStep::DeclareComplete if context.space.is_some() => {
+            format!(
+                "To accept the whole space as it is, run {}.",
+                declaration(context)
+            )
+        }
+        // An unused topic, such as the lobby, was only restored along with those that matter.
+        NextStep::DeclareComplete if context.detail.is_recovering && state.entries == 0 => {
+            "To accept all restored topics as they are, run `osier topic declare-complete --all`."
+                .to_owned()
+        }
+        NextStep::DeclareComplete => {
+            format!("To accept it as it is, run {}.", declaration(context))
+        }
+        _ => return None,
+    })
+}
+
+fn reach(
+    context: &TopicContext,
+    state: &TopicState,
+    nodes: &[NodeId],
+    may_declare: bool,
+    name: impl Fn(&[NodeId]) -> String,
+) -> String {
+    let (left, stopped): (Vec<NodeId>, Vec<NodeId>) = nodes
+        .iter()
+        .partition(|node| provider::find(state, **node).is_some_and(provider::has_left));
+    // A node that has left holds nothing any more, so the stopped ones come first.
+    let nodes = if stopped.is_empty() { &left } else { &stopped };
+    let (them, they_are) = match nodes.len() {
+        1 => ("it", "it is"),
+        _ => ("them", "they are"),
+    };
+    let who = name(nodes);
+    let step = if stopped.is_empty() {
+        format!("Join the topic again on {who}")
+    } else {
+        format!("Start {who} with `osier run`, or make {them} reachable")
+    };
+    let mut commands = Vec::from_iter(revocation(context, nodes));
+    if may_declare {
+        commands.push(declaration(context));
+    }
+    if commands.is_empty() {
+        return format!("{step}.");
+    }
+    let commands = commands.join(" or ");
+    format!("{step}; only if {they_are} gone for good, run {commands} here.")
+}
+
+fn declaration(context: &TopicContext) -> String {
+    let target = context.space.unwrap_or(context.topic).short();
+    format!("`osier topic declare-complete {target}`")
+}
+
+/// Revokes one of the nodes. The status then names the next.
+fn revocation(context: &TopicContext, nodes: &[NodeId]) -> Option<String> {
+    // A revocation is a write, which a recovery holds back.
+    if context.detail.is_recovering {
+        return None;
+    }
+    let (node, target) = context
+        .revocable
+        .iter()
+        .find(|(node, _)| nodes.contains(node))?;
+    Some(format!("`osier revoke {} {node}`", target.short()))
+}
