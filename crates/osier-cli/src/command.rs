@@ -15,6 +15,7 @@ pub(crate) mod member;
 pub(crate) mod message;
 pub(crate) mod moderate;
 pub(crate) mod nostr;
+mod pending;
 pub(crate) mod print_config;
 pub(crate) mod publish;
 pub(crate) mod reload;

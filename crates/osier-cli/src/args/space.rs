@@ -71,7 +71,8 @@ pub(crate) enum SpaceCommand {
     Leave {
         /// Space: name, id or id prefix
         space: String,
-        /// Required if this node archives any of them, since there may be no other copy
+        /// Required if this node archives any of them or has pending messages there, since there
+        /// may be no other copy
         #[arg(long)]
         delete_history: bool,
     },

@@ -53,8 +53,13 @@ pub(crate) enum TopicCommand {
     },
     /// Declare this node's history complete, when the nodes that held more are gone for good
     DeclareComplete {
-        /// Topic: name, id or id prefix
-        topic: String,
+        /// Topic or space: name, id or id prefix. A space includes each of its topics whose status
+        /// asks for a declaration
+        #[arg(required_unless_present = "all")]
+        topic: Option<String>,
+        /// Declare every topic of this node whose status asks for it, as after a restore
+        #[arg(long, conflicts_with = "topic")]
+        all: bool,
         /// Skip the confirmation
         #[arg(long)]
         yes: bool,
@@ -63,7 +68,8 @@ pub(crate) enum TopicCommand {
     Leave {
         /// Topic: name, id or id prefix
         topic: String,
-        /// Required if this node archives the topic, since there may be no other copy
+        /// Required if this node archives the topic or has pending messages in it, since there may
+        /// be no other copy
         #[arg(long)]
         delete_history: bool,
     },

@@ -1,32 +1,48 @@
 //! `osier topic declare-complete`, with its confirmation prompt.
 
+mod several;
+
 use std::io::{self, IsTerminal};
 
-use osier_api::{Role, Topic};
+use osier_api::{Role, Spaces, Topic};
 
 use super::{Context, status};
 use crate::{
-    client::topic_path,
+    client::{Client, topic_path},
     failure::{Failure, Result},
     output::Output,
     text,
 };
 
-pub(super) fn run(context: &Context, name: &str, yes: bool) -> Result {
+/// Without a name, it declares every topic that asks for it.
+pub(super) fn run(context: &Context, name: Option<&str>, yes: bool) -> Result {
     let node = context.connect()?;
-    if !yes {
-        confirm(context.out, &node.topic(name)?)?;
+    let out = context.out;
+    let Some(name) = name else {
+        return several::all(context, &node, yes);
+    };
+    let topic = node.topic(name)?;
+    let Spaces { spaces } = node.get("/v1/spaces")?;
+    if let Some(space) = spaces.iter().find(|space| space.id == topic.id) {
+        return several::space(out, &node, space, yes);
     }
-    let topic = node.post(&format!("{}/declare-complete", topic_path(name)), &())?;
-    status::show_topic(context.out, &topic)
+    if !yes {
+        out.note(consequence(&topic));
+        confirm(out, "the topic's name", &topic.name)?;
+    }
+    status::show_topic(out, &declare(&node, &topic)?)
 }
 
-fn confirm(out: Output, topic: &Topic) -> Result {
-    out.note(consequence(topic));
+fn declare(node: &Client, topic: &Topic) -> Result<Topic> {
+    let path = topic_path(topic.id.as_str());
+    node.post(&format!("{path}/declare-complete"), &())
+}
+
+fn confirm(out: Output, asked: &str, answer: &str) -> Result {
     if io::stdin().is_terminal() {
-        out.note("Type the topic's name to declare it complete:");
+        out.note(format!("Type {asked} to declare it complete:"));
         let mut typed = String::new();
-        if io::stdin().read_line(&mut typed).is_ok() && typed.trim() == topic.name {
+        if io::stdin().read_line(&mut typed).is_ok() && typed.trim() == answer {
             return Ok(());
         }
     }

@@ -8,7 +8,7 @@ use osier_api::{
     SpaceVerdict, SpaceVersion, Spaces, Topic,
 };
 
-use super::{Context, topic, watch};
+use super::{Context, pending, topic, watch};
 use crate::{
     args::{SpaceCommand, TopicCommand},
     client::escape,
@@ -154,8 +154,12 @@ fn share_grants(context: &Context, space: &str) -> Result {
 }
 
 fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
+    let node = context.connect()?;
+    if !delete_history {
+        pending::require_none_in_space(&node, &node.get(&path(space))?)?;
+    }
     let path = format!("{}?delete_history={delete_history}", path(space));
-    let left: Left = context.connect()?.delete(&path)?;
+    let left: Left = node.delete(&path)?;
     let name = one_line(&left.name);
     let text = format!(
         "left space {name}, and each of its topics that no other space lists; their history is gone from this node"

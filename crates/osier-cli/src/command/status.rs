@@ -1,10 +1,12 @@
 //! `osier status`: topics, their providers, and how complete their history is.
 
 use indicatif::HumanBytes;
-use osier_api::{Coverage, IrohRelayNumbers, Phase, Problem, Provider, Relay, Spaces, Topic};
+use osier_api::{
+    Coverage, IrohRelayNumbers, NextAction, Phase, Problem, Provider, Relay, Spaces, Topic,
+};
 use serde_json::json;
 
-use super::Context;
+use super::{Context, pending};
 use crate::{
     client::Client,
     failure::Result,
@@ -32,7 +34,13 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         heading = format!("{heading}\n{}", iroh_relay_line(relay));
     }
     let mut paragraphs = vec![heading, topic_table(out, &node, &topics)?];
-    paragraphs.extend(topics.iter().filter_map(|topic| obstacles(out, topic)));
+    let declaration = joint_declaration(&topics);
+    for topic in &topics {
+        if declaration.is_none() || !needs_declaration(topic) {
+            paragraphs.extend(obstacles(out, topic));
+        }
+    }
+    paragraphs.extend(declaration);
     for topic in &topics {
         let name = one_line(&topic.name);
         paragraphs.extend(caveats(topic).map(|(label, text)| format!("{name}: {label}: {text}")));
@@ -53,6 +61,40 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
         "topics": topics,
     });
     out.print(&json, paragraphs.join("\n\n"))
+}
+
+/// One status for all topics that only a declaration can complete, if there are several.
+fn joint_declaration(topics: &[Topic]) -> Option<String> {
+    let asking: Vec<_> = topics
+        .iter()
+        .filter(|topic| needs_declaration(topic))
+        .collect();
+    if asking.len() < 2 {
+        return None;
+    }
+    let names = text::list(asking.iter().map(|topic| one_line(&topic.name)))?;
+    let state = if asking
+        .iter()
+        .any(|topic| topic.status.completion.recovering)
+    {
+        "These are not confirmed; writes are held back during recovery."
+    } else {
+        "These are not confirmed."
+    };
+    Some(format!(
+        "{names}: {state} No known node can add to them. To accept them as they are, run \
+         `osier topic declare-complete --all`."
+    ))
+}
+
+/// Whether a declaration is all that its status has to say.
+fn needs_declaration(topic: &Topic) -> bool {
+    let completion = &topic.status.completion;
+    let action = completion.next_step.as_ref().map(|step| step.action);
+    action == Some(NextAction::DeclareComplete)
+        && topic.why.is_some()
+        && !completion.duplicate_key
+        && topic.buckets.iter().all(|bucket| bucket.problem.is_none())
 }
 
 fn iroh_relay_line(relay: &IrohRelayNumbers) -> String {
@@ -185,21 +227,22 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         0 => forks,
         more => format!("{forks} and {more} more"),
     });
-    // The `why` of an incomplete topic has these already.
+    // A history can be complete as of a bucket's last upload, and still wait for a step.
+    let has_step = topic.why.is_none() && topic.status.completion.next_step.is_some();
+    let next = has_step.then(|| one_line(&topic.status.text));
+    // A status always mentions a recovery, but has no room for every other detail.
+    let told = topic.why.as_deref().or(next.as_deref()).unwrap_or_default();
     let problems = topic
         .buckets
         .iter()
         .filter_map(|bucket| bucket.problem.as_ref());
-    let bucket = match topic.why {
-        Some(_) => None,
-        None => text::list(problems),
-    };
-    // A history can be complete as of a bucket's last upload, and still wait for a step.
-    let has_step = topic.why.is_none() && topic.status.completion.next_step.is_some();
-    let next = has_step.then(|| one_line(&topic.status.text));
-    let warnings = topic.status.completion.warnings();
-    let warnings = (topic.why.is_none() && !has_step).then_some(warnings);
+    let bucket = text::list(problems.filter(|problem| !told.contains(*problem)));
+    let mut warnings: Vec<_> = topic.status.completion.warnings().collect();
+    if !told.is_empty() {
+        warnings.retain(|(label, text)| *label != "recovery" && !told.contains(text));
+    }
     [
+        ("pending", pending::describe(topic.status.pending)),
         ("bucket", bucket),
         ("away", away),
         ("declared", declared),
@@ -208,7 +251,7 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     ]
     .into_iter()
     .filter_map(|(label, text)| Some((label, text?)))
-    .chain(warnings.into_iter().flatten())
+    .chain(warnings)
 }
 
 fn provider_table(out: Output, topic: &Topic) -> String {
@@ -267,8 +310,8 @@ mod tests {
         let labels =
             |topic: &_| -> Vec<_> { caveats(&response(topic)).map(|(label, _)| label).collect() };
         assert_eq!(labels(&topic), ["key", "withheld"]);
-        topic["why"] = json!("The reason repeats them.");
-        assert_eq!(labels(&topic), [""; 0]);
+        topic["why"] = json!(osier_api::DUPLICATE_KEY);
+        assert_eq!(labels(&topic), ["withheld"]);
     }
 
     #[test]

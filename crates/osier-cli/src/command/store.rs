@@ -110,7 +110,8 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
 pub(super) fn recovery_note(context: &Context) -> String {
     format!(
         "start the node with {}. It asks the nodes that it knew for newer entries, and holds back \
-         writes until it has them; `osier status` names the next step",
+         writes until it has them; `osier status` names the next step. If this was the only \
+         archive, let its members connect, and then run `osier topic declare-complete --all`",
         context.run_command()
     )
 }

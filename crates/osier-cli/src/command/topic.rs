@@ -3,7 +3,7 @@
 use osier::{Ticket, TopicLabel, Writing};
 use osier_api::{AddTopic, Left, SetRule, Topic, TopicTicket, hex};
 
-use super::{Context, declare_complete, status};
+use super::{Context, declare_complete, pending, status};
 use crate::{
     args::TopicCommand,
     client::{Client, topic_path},
@@ -50,15 +50,20 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             let path = format!("{}/rule", topic_path(&topic));
             status::show_topic(out, &context.connect()?.post(&path, &SetRule { rule })?)
         }
-        TopicCommand::DeclareComplete { topic, yes } => declare_complete::run(context, &topic, yes),
+        TopicCommand::DeclareComplete { topic, yes, .. } => {
+            declare_complete::run(context, topic.as_deref(), yes)
+        }
         TopicCommand::Leave {
             topic,
             delete_history,
         } => {
             let path = format!("{}?delete_history={delete_history}", topic_path(&topic));
             let node = context.connect()?;
-            let was_archived = node
-                .topic(&topic)?
+            let topic = node.topic(&topic)?;
+            if !delete_history {
+                pending::require_none(&node, &topic)?;
+            }
+            let was_archived = topic
                 .id
                 .as_str()
                 .parse()
