@@ -3,6 +3,8 @@
 pub(crate) mod basic_relay;
 pub(crate) mod client;
 pub(crate) mod compare;
+pub(crate) mod cut_off;
+pub(crate) mod lobby;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod program;

@@ -2,6 +2,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod complete;
+pub(crate) mod false_alarm;
 pub(crate) mod iroh_relay;
 pub(crate) mod kill;
 pub(crate) mod local_network;
@@ -10,6 +11,7 @@ pub(crate) mod outage;
 pub(crate) mod replay;
 pub(crate) mod resume;
 pub(crate) mod retract;
+pub(crate) mod rollback;
 pub(crate) mod shared_history;
 pub(crate) mod situation;
 pub(crate) mod space;

@@ -69,6 +69,14 @@ impl Network {
         }
     }
 
+    /// Drops all that a host sends after so many KiB.
+    pub(crate) fn cut_after(&self, host: u8, kib: u32) {
+        let from = address(host);
+        self.nft(&format!(
+            "add rule inet cuts output ip saddr {from} quota over {kib} kbytes drop"
+        ));
+    }
+
     /// Lets everything through again.
     pub(crate) fn heal(&self) {
         self.nft("flush chain inet cuts output");

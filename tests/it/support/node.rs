@@ -281,10 +281,14 @@ impl Node {
 
     /// A topic's state from the local API, which answers much sooner than a command.
     pub(crate) fn state(&self, topic: &str) -> Value {
+        if self.program.is_in_a_network() {
+            return self.status(topic);
+        }
         serde_json::from_str(&self.get(&format!("/v1/topics/{topic}"))).expect("it is JSON")
     }
 
     /// Polls the state until `wanted` holds, and returns it.
+    #[track_caller]
     pub(crate) fn until_state(&self, topic: &str, wanted: impl Fn(&Value) -> bool) -> Value {
         let limit = Instant::now() + PATIENCE;
         poll(limit, Duration::from_millis(50), || {

@@ -84,6 +84,11 @@ impl Program {
         self
     }
 
+    /// Whether it runs in a network of its own, where only commands reach its API.
+    pub(super) fn is_in_a_network(&self) -> bool {
+        !self.wrapper.is_empty()
+    }
+
     /// A command on a data folder, without colours or an environment of its own.
     pub(crate) fn command(&self, data: &Path) -> Command {
         let mut command = match self.wrapper.split_first() {
