@@ -6,12 +6,15 @@
 //! | --- | --- |
 //! | `safety`, `granted` | acknowledged writes survive, and only allowed entries are stored |
 //! | `promise`, `resync`, `marker` | the events and session outcomes that a node reports |
-//! | `property`, `history`, `checkpoint` | "complete" is true of what the disks hold |
+//! | `property`, `departure`, `history`, `checkpoint` | "complete" is true of what the disks hold |
 //! | `liveness`, `agreement`, `exemption` | the nodes converge on the same entries |
+//! | `false_alarm` | they need no person for that, unless something is lost |
 
 mod agreement;
 mod checkpoint;
+mod departure;
 mod exemption;
+mod false_alarm;
 pub(crate) mod granted;
 mod history;
 pub(crate) mod liveness;
@@ -24,6 +27,7 @@ mod safety;
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::Checkpoints;
+use departure::Departures;
 use granted::{EntryInfo, Grants};
 use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
@@ -83,6 +87,7 @@ pub(crate) struct Checks {
     outsiders: Vec<bool>,
     history: History,
     pub(crate) truth: Truth,
+    pub(crate) departures: Departures,
     checkpoints: Checkpoints,
     /// The owner of each granted topic.
     owners: BTreeMap<TopicId, NodeId>,
@@ -251,6 +256,7 @@ impl Checks {
         self.disks[node] += 1;
         self.history.wiped(node);
         self.truth.wiped(node);
+        self.departures.forgets(node, |_| false);
         self.holdings.retain(|(of, _), _| *of != node);
         self.acknowledged.retain(|(of, _), _| *of != node);
         self.grants.retain(|(of, _), _| *of != node);

@@ -135,8 +135,6 @@ pub(crate) struct Sleep {
     pub(crate) until: Time,
     /// What the node finds when it resumes.
     pub(crate) inputs: Vec<Input>,
-    /// The nodes that have gone away meanwhile.
-    pub(crate) missed: Vec<NodeIndex>,
     /// The nodes whose links to it are cut meanwhile.
     pub(crate) cut_off: Vec<NodeIndex>,
 }

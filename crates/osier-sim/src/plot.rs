@@ -2,8 +2,8 @@
 //!
 //! A [`Plot`] lists what may happen first, second and so on, and [`Plot::check`] tries every path
 //! through it. The nodes are real engines in a [`World`], which checks the property of "complete"
-//! at every event. Each path ends with all nodes running, and they must then become complete with
-//! no more help than their status asks for.
+//! at every event. Each path ends with the nodes running, and they must then become complete. Only
+//! if something is lost do they get the help that their status asks for.
 
 use osier_core::Role;
 
@@ -41,11 +41,18 @@ pub enum Step {
     Nothing,
     /// On a stopped node, as the command line does it.
     Write(NodeIndex),
+    /// Stops the node, and writes with so many commands, each of which is a run.
+    WriteInRuns(NodeIndex, u32),
     /// Writes, and dies when it has announced the entries to a member but not yet sent them.
     Announce(NodeIndex),
     /// Also ends a suspension or a partition.
     Start(NodeIndex),
     Stop(NodeIndex),
+    /// Stops a node that is not started again at the end.
+    StayAway(NodeIndex),
+    Restart(NodeIndex),
+    /// Replaces the backup from the beginning.
+    BackUp(NodeIndex),
     Kill(NodeIndex),
     Suspend(NodeIndex),
     Partition(NodeIndex),
@@ -111,7 +118,7 @@ pub fn follow(path: &[Step], flaw: Option<Flaw>, mode: TraceMode) -> Option<Viol
         for step in path {
             take(world, *step);
         }
-        end(world);
+        end(world, path);
     };
     run(World::new(0, knobs, mode), story).violation
 }
@@ -145,9 +152,19 @@ fn take(world: &mut World, step: Step) {
         Step::Nothing => return,
         Step::Write(node) if world.is_up(node) => world.publish(node, 0, 2),
         Step::Write(node) => write_unseen(world, node),
+        Step::WriteInRuns(node, runs) => {
+            stop(world, node);
+            for _ in 0..runs {
+                write_unseen(world, node);
+            }
+        }
+        Step::Restart(node) => {
+            stop(world, node);
+            world.start(node);
+        }
+        Step::Stop(node) | Step::StayAway(node) => stop(world, node),
         Step::Announce(node) => announce(world, node),
         Step::Start(node) => bring_back(world, node),
-        Step::Stop(node) => stop(world, node),
         Step::Kill(node) if world.is_up(node) => world.crash(node),
         Step::Kill(_) => {}
         Step::Suspend(node) => world.suspend(node, FOR_GOOD),
@@ -161,6 +178,7 @@ fn take(world: &mut World, step: Step) {
             world.run_for(PAUSE);
             world.stop(clone);
         }
+        Step::BackUp(node) => world.act(&Action::BackUp { node }),
         Step::Upload => world.upload(OWNER),
         Step::RestoreFromBucket => replace_disk(world, OWNER, World::restore_from_bucket),
         Step::GrantThird => {
@@ -241,12 +259,13 @@ fn bring_back(world: &mut World, node: NodeIndex) {
     }
 }
 
-fn end(world: &mut World) {
+fn end(world: &mut World, path: &[Step]) {
     world.end_faults();
     let mut nodes = vec![OWNER, ARCHIVE, MEMBER, STRANGER];
     if world.is_up(THIRD) {
         nodes.push(THIRD);
     }
+    nodes.retain(|node| !path.contains(&Step::StayAway(*node)));
     for node in &nodes {
         bring_back(world, *node);
     }

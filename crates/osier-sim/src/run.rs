@@ -189,7 +189,7 @@ fn run_faults(world: &mut World) {
     }
 }
 
-/// Runs until every node is synced, while an operator does what the nodes ask for.
+/// Runs until every node is synced, and if something is lost, an operator does what they ask for.
 pub(crate) fn converge(world: &mut World, cores: &[Core]) {
     let start = world.now();
     let mut waits = Waits::default();
@@ -205,7 +205,7 @@ pub(crate) fn converge(world: &mut World, cores: &[Core]) {
             if let Some(what) = waits.observe(world, core) {
                 return world.fail(what);
             }
-            if world.disagreement(&core.nodes, core.topic).is_none() {
+            if world.disagreement(&core.nodes, core.topic).is_none() && world.needs_a_person(core) {
                 world.follow_next_step(&core.nodes, core.topic);
             }
         }

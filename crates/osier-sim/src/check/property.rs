@@ -9,9 +9,6 @@
 //! A topic's owner may choose a rule that asks for agreement, so that one liar cannot block it.
 //! Under such a rule, the archives that confirm the claim outvote the announcements of fewer that
 //! are away.
-//!
-//! "Away since" is a claim too: the archive went out of reach while another one was running. The
-//! same goes for a disk that was wiped or restored, since the new one does not answer for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,10 +37,6 @@ pub(crate) struct Truth {
     announced: BTreeMap<(NodeIndex, TopicId), BTreeMap<(NodeIndex, EntryHash), Time>>,
     /// Entries that were not on the node where a person declared the history complete.
     declared_lost: BTreeSet<EntryHash>,
-    /// Archives that went out of reach while another one was running, or were declared lost.
-    seen_leaving: BTreeSet<NodeIndex>,
-    /// When each node's disk was last wiped or restored.
-    replaced: BTreeMap<NodeIndex, Time>,
     /// The latest time that each node's wall clock has shown before a jump.
     clocks: BTreeMap<NodeIndex, Timestamp>,
 }
@@ -126,10 +119,8 @@ impl Truth {
         }
     }
 
-    /// A node stops. Its disk has been failing until `healthy_since`.
-    pub(crate) fn stopped(&mut self, node: NodeIndex, now: Time, healthy_since: Time) {
-        let is_stored =
-            |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
+    /// A node stops, and forgets what it has not stored.
+    fn stopped(&mut self, node: NodeIndex, is_stored: impl Fn(Time) -> bool) {
         for ((of, _), announced) in &mut self.announced {
             announced.retain(|_, heard| *of != node || is_stored(*heard));
         }
@@ -148,14 +139,6 @@ impl Truth {
         self.forgot(node, None);
     }
 
-    pub(crate) fn disk_replaced(&mut self, node: NodeIndex, now: Time) {
-        self.replaced.insert(node, now);
-    }
-
-    pub(crate) fn was_seen_leaving(&mut self, archive: NodeIndex) {
-        self.seen_leaving.insert(archive);
-    }
-
     /// Whether a node's disk had an entry before `time`.
     pub(crate) fn had(&self, of: (NodeIndex, TopicId), hash: &EntryHash, time: Time) -> bool {
         let taken = self.taken.get(&of).and_then(|taken| taken.get(hash));
@@ -172,7 +155,19 @@ impl Checks {
             .filter(|hash| !self.has(node, topic, hash));
         let lacking: Vec<EntryHash> = lacking.copied().collect();
         self.truth.declared_lost.extend(lacking);
-        self.truth.seen_leaving.extend(0..self.lies.len());
+        self.departures.declared();
+        for archive in 0..self.lies.len() {
+            self.departures.told((node, topic), archive);
+        }
+    }
+
+    /// A node stops. Its disk has been failing until `healthy_since`.
+    pub(crate) fn loses_memory(&mut self, node: NodeIndex, now: Time, healthy_since: Time) {
+        let is_stored =
+            |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
+        self.truth.stopped(node, is_stored);
+        self.departures.looks_away(node, now);
+        self.departures.forgets(node, is_stored);
     }
 
     /// Every message that any node has stored.
@@ -207,10 +202,15 @@ impl Checks {
     }
 
     /// Says why a node that vouches for itself must not list its archives as away.
-    pub(crate) fn refutes_departures(&self, away: &[(NodeIndex, Timestamp)]) -> Option<String> {
-        let mut away = away.iter().filter(|(archive, since)| {
-            *since > Timestamp::default() && !self.truth.seen_leaving.contains(archive)
-        });
+    pub(crate) fn refutes_departures(
+        &self,
+        claim: &Claim,
+        away: &[(NodeIndex, Timestamp)],
+    ) -> Option<String> {
+        let known = self.departures.known_to((claim.node, claim.topic));
+        let mut away = away
+            .iter()
+            .filter(|(archive, since)| *since > Timestamp::default() && !known.contains(archive));
         let (archive, _) = away.next()?;
         Some(format!("no running archive saw n{archive} go away"))
     }
@@ -218,13 +218,14 @@ impl Checks {
     /// Says why a node must not ignore the earlier disk of an archive that it is in sync with.
     pub(crate) fn refutes_replacements(&self, claim: &Claim) -> Option<String> {
         let announced = self.truth.announced.get(&(claim.node, claim.topic))?;
-        let mut unaccounted = self.truth.replaced.iter().filter(|(archive, replaced)| {
+        let mut replaced = self.departures.replaced_disks().iter();
+        let unaccounted = replaced.find(|disk| {
             let mut heard = announced.iter();
-            claim.archives.contains(&(**archive, None))
-                && !self.truth.seen_leaving.contains(archive)
-                && heard.any(|((by, _), at)| by == *archive && at < replaced)
+            claim.archives.contains(&(disk.node, None))
+                && !disk.is_accounted_for
+                && heard.any(|((by, _), at)| *by == disk.node && *at < disk.at)
         });
-        let (archive, _) = unaccounted.next()?;
+        let archive = unaccounted?.node;
         if self.has_liars() {
             return None;
         }

@@ -6,8 +6,9 @@ use std::{
 };
 
 use osier_core::{Checkpoint, EntryHash, KeyCache, Role, Signed, TopicId, encode_canonical};
-use osier_session::{Gossip, Lsn, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
-use osier_sync::{Input, Output, SessionEvent};
+use osier_session::{Gossip, Lsn, ReadEvent, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
+use osier_status::SyncEvent;
+use osier_sync::{Input, Output, SessionEvent, SessionKey};
 
 use super::World;
 use crate::{
@@ -20,6 +21,10 @@ pub(super) struct Announcements {
     /// By the hash of the checkpoint, or of the gossip that carries it.
     signed: BTreeMap<u64, Announcement>,
     heard: BTreeSet<(NodeIndex, Epoch, u64)>,
+    /// The sessions that have started, until their checkpoints arrive. Other requests are no visit.
+    started: BTreeSet<(NodeIndex, Epoch, SessionKey)>,
+    /// Every entry that any archive has signed for.
+    entries: BTreeMap<TopicId, BTreeSet<EntryHash>>,
     keys: KeyCache,
 }
 
@@ -29,13 +34,15 @@ struct Announcement {
     signer: NodeIndex,
     topic: TopicId,
     entries: Arc<[EntryHash]>,
+    /// The archives that the signer knew to have left.
+    departed: Vec<NodeIndex>,
 }
 
 impl World {
     /// Records the checkpoint that an engine has just signed, if the output carries one.
     pub(super) fn note_signed(&mut self, index: NodeIndex, output: &Output) {
         let is_archive = self.nodes[index].spec.role == Role::Archive || index == 0;
-        if !is_archive || self.checks.has_liars() {
+        if !is_archive {
             return;
         }
         match output {
@@ -54,27 +61,92 @@ impl World {
                     self.record_signed(index, *topic, &[id(signed), packet_id(bytes)]);
                 }
             }
+            Output::Emit {
+                topic,
+                event: SyncEvent::ProviderDown { provider },
+                ..
+            } => {
+                if let Some(archive) = self.index_of(*provider) {
+                    self.checks.departures.lost_link((index, *topic), archive);
+                }
+            }
             _ => {}
         }
     }
 
+    pub(super) fn note_uploaded(&mut self, index: NodeIndex, checkpoint: &Signed<Checkpoint>) {
+        self.record_signed(index, self.topic(0), &[id(checkpoint)]);
+    }
+
+    pub(crate) fn ever_announced(&self, topic: TopicId) -> impl Iterator<Item = &EntryHash> {
+        self.announcements.entries.get(&topic).into_iter().flatten()
+    }
+
     /// Records the checkpoints that an engine is about to get.
     pub(super) fn note_heard(&mut self, index: NodeIndex, input: &Input) {
-        let ids: Vec<u64> = match input {
-            Input::Gossip { bytes, .. } => vec![packet_id(bytes)],
-            Input::Session {
-                event: SessionEvent::Checkpoints(checkpoints),
-                ..
-            } => checkpoints.passed_on.iter().map(id).collect(),
+        let epoch = self.nodes[index].epoch;
+        let (key, event) = match input {
+            Input::Gossip { bytes, .. } => return self.hear(index, packet_id(bytes)),
+            Input::Session { key, event } => (*key, event),
             _ => return,
         };
-        for id in ids {
-            let hearing = (index, self.nodes[index].epoch, id);
-            if let Some(known) = self.announcements.signed.get(&id).cloned()
-                && self.announcements.heard.insert(hearing)
-            {
-                self.announce((index, known.topic), known.signer, known.entries.to_vec());
+        match event {
+            SessionEvent::Started { .. } => {
+                self.announcements.started.insert((index, epoch, key));
             }
+            SessionEvent::Checkpoints(checkpoints) => {
+                for signed in &checkpoints.passed_on {
+                    self.hear(index, id(signed));
+                }
+                self.hear_of_departures(index, id(&checkpoints.own));
+                if self.announcements.started.remove(&(index, epoch, key)) {
+                    self.meet(index, &checkpoints.own);
+                }
+            }
+            SessionEvent::Bucket(ReadEvent::Announced {
+                checkpoint: Some(signed),
+                ..
+            }) => self.hear_of_departures(index, id(signed)),
+            _ => {}
+        }
+    }
+
+    fn hear(&mut self, index: NodeIndex, id: u64) {
+        let hearing = (index, self.nodes[index].epoch, id);
+        if let Some(known) = self.announcements.signed.get(&id).cloned()
+            && self.announcements.heard.insert(hearing)
+        {
+            self.announce((index, known.topic), known.signer, known.entries.to_vec());
+            self.hear_of_departures(index, id);
+        }
+    }
+
+    fn hear_of_departures(&mut self, index: NodeIndex, id: u64) {
+        let Some(known) = self.announcements.signed.get(&id) else {
+            return;
+        };
+        // A node's own checkpoints come back to it, and are no news.
+        if known.signer != index {
+            for archive in &known.departed {
+                self.checks.departures.told((index, known.topic), *archive);
+            }
+        }
+    }
+
+    fn meet(&mut self, index: NodeIndex, presented: &Signed<Checkpoint>) {
+        // Nobody can tell a clone from its original by the link, so the key decides.
+        let node = presented.claimed_signer();
+        let known = self.announcements.signed.get(&id(presented));
+        let (Some(known), Some(archive)) = (known, self.index_of(node)) else {
+            return;
+        };
+        let observer = (index, known.topic);
+        self.checks.departures.met(observer, archive, self.now);
+        // The link can close before the session's events are through.
+        let state = self.topic_state(index, known.topic);
+        let mut providers = state.iter().flat_map(|state| &state.providers);
+        if !providers.any(|provider| provider.node == node && provider.connected) {
+            self.checks.departures.lost_link(observer, archive);
         }
     }
 
@@ -86,7 +158,10 @@ impl World {
             signer,
             topic,
             entries: self.checks.held_upto(signer, topic, upto).collect(),
+            departed: self.checks.departures.known_to((signer, topic)),
         };
+        let entries = self.announcements.entries.entry(topic).or_default();
+        entries.extend(announcement.entries.iter());
         for id in ids {
             self.announcements.signed.insert(*id, announcement.clone());
         }

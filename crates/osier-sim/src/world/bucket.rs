@@ -41,6 +41,7 @@ impl World {
             }
             return;
         }
+        self.note_uploaded(index, &checkpoint);
         let marker = BucketMarker::of(topic, &*view, completeness, now.wall);
         let upload = Upload {
             marker: marker.expect("memory can be read"),

@@ -3,7 +3,7 @@
 use osier_core::{Away, EntryHash, Role, SessionId, Timestamp, TopicId};
 use osier_policy::Rule;
 use osier_session::Lsn;
-use osier_status::{SyncEvent, Synced, TopicState};
+use osier_status::{ProviderOutcome, ProviderState, SyncEvent, Synced, TopicState};
 
 use super::World;
 use crate::{
@@ -41,7 +41,7 @@ impl World {
         if synced.session.is_none() {
             wrong = wrong.or_else(|| {
                 self.checks
-                    .refutes_departures(&self.out_of_reach(&state, &claim))
+                    .refutes_departures(&claim, &self.out_of_reach(&state, &claim))
             });
         }
         if synced.as_of.is_none() && self.nodes[index].spec.role == Role::Archive {
@@ -190,38 +190,37 @@ impl World {
         }
     }
 
-    /// Records that a node goes out of reach of all others, or only of one.
-    pub(super) fn goes_out_of_reach(&mut self, index: NodeIndex, of: Option<NodeIndex>) {
-        for up in self.nodes.iter_mut().filter_map(|node| node.up.as_mut()) {
-            if let Some(sleep) = &mut up.sleep
-                && of.is_none()
-            {
-                sleep.missed.push(index);
-            }
-        }
-        let is_witness = |other: &NodeIndex| {
-            let is_archive = self.nodes[*other].spec.role == Role::Archive || *other == 0;
-            *other != index
-                && of.is_none_or(|of| of == *other)
-                && is_archive
-                && self.is_awake(*other)
-        };
-        if (0..self.nodes.len()).any(|other| is_witness(&other)) {
-            // Nobody can tell a clone from its original by the link.
-            for node in
-                (0..self.nodes.len()).filter(|other| self.nodes[*other].id == self.nodes[index].id)
-            {
-                self.checks.truth.was_seen_leaving(node);
-            }
-        }
+    /// Records who can tell what became of a disk that is wiped or restored.
+    pub(super) fn disk_replaced(&mut self, index: NodeIndex) {
+        let mut archives = self.others(index);
+        archives.retain(|other| self.nodes[*other].spec.role == Role::Archive || *other == 0);
+        let mut witnesses = archives.clone();
+        witnesses.retain(|witness| {
+            let mut topics = 0..self.topics.len();
+            topics.all(|topic| self.has_watched(*witness, index, topic))
+        });
+        self.checks.wiped(index);
+        let departures = &mut self.checks.departures;
+        departures.disk_replaced(index, self.now, &archives, witnesses);
     }
 
-    /// Records trouble on the link between two nodes.
-    pub(super) fn link_fails(&mut self, one: NodeIndex, other: NodeIndex) {
-        self.checks.network_fault(self.now);
-        if self.is_awake(one) && self.is_awake(other) {
-            self.goes_out_of_reach(one, Some(other));
-            self.goes_out_of_reach(other, Some(one));
-        }
+    /// Whether `witness` is a complete archive that knows where `archive` is, and is trusted by all.
+    fn has_watched(&self, witness: NodeIndex, archive: NodeIndex, topic: usize) -> bool {
+        let Some(state) = self.state(witness, topic) else {
+            return false;
+        };
+        let is_drained = |provider: &ProviderState| {
+            provider.node == self.node_id(archive)
+                && provider.trusted
+                && provider.outcome_kind == ProviderOutcome::Drained
+        };
+        let is_complete = state.has_everything && state.synced.is_some();
+        // A grant may be lost with the disk.
+        let is_trusted = witness == 0 || self.knobs.grants == 0;
+        self.is_awake(witness)
+            && state.role == Role::Archive
+            && is_complete
+            && is_trusted
+            && state.providers.iter().any(is_drained)
     }
 }

@@ -155,9 +155,8 @@ impl World {
 
     fn before_stop(&mut self, index: NodeIndex) {
         self.resume(index);
-        self.goes_out_of_reach(index, None);
         let healthy_since = self.disks[index].failed_at;
-        self.checks.truth.stopped(index, self.now, healthy_since);
+        self.checks.loses_memory(index, self.now, healthy_since);
     }
 
     /// Replaces a stopped node's disk with an empty one.
@@ -166,8 +165,7 @@ impl World {
         trace!(self, index, "loses its disk");
         let id = StoreId::from_bytes(self.rng.node.bytes());
         self.nodes[index].storage = Storage::new(id, self.indexing);
-        self.checks.wiped(index);
-        self.checks.truth.disk_replaced(index, self.now);
+        self.disk_replaced(index);
     }
 
     /// Fills a stopped node's store and marks it complete, as if it had synced with the owner.
@@ -186,8 +184,7 @@ impl World {
         let records_loss = !self.has_flaw(Flaw::KeepsStoreId);
         if self.nodes[index].storage.restore(id, records_loss) {
             trace!(self, index, "is restored from a backup");
-            self.checks.wiped(index);
-            self.checks.truth.disk_replaced(index, self.now);
+            self.disk_replaced(index);
         }
     }
 

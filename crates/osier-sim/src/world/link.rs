@@ -124,7 +124,7 @@ impl World {
     /// Blocks one direction of a link. Each cut needs its own [`World::heal`].
     pub fn cut(&mut self, from: NodeIndex, to: NodeIndex) {
         let now = self.now;
-        self.link_fails(from, to);
+        self.checks.network_fault(self.now);
         let link = self.network.link(from, to);
         if link.cuts == 0 {
             link.cut_at = now;
@@ -155,7 +155,7 @@ impl World {
     /// Stalls one direction of a link, then delivers its backlog.
     pub fn clog(&mut self, from: NodeIndex, to: NodeIndex, span: Time) {
         let until = self.now + span;
-        self.link_fails(from, to);
+        self.checks.network_fault(self.now);
         let link = self.network.link(from, to);
         link.clogged_until = link.clogged_until.max(until);
         self.retry_delivery(from, to, until);
@@ -184,7 +184,7 @@ impl World {
 
     /// Returns whether there was a connection to break.
     pub fn disconnect(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
-        self.link_fails(one, other);
+        self.checks.network_fault(self.now);
         let Some(connection) = self.network.connections.get(&pair(one, other)) else {
             return false;
         };

@@ -72,14 +72,12 @@ impl World {
             return;
         }
         trace!(self, index, "is suspended");
-        self.goes_out_of_reach(index, None);
         let until = self.now + span;
         let others = self.others(index);
         self.nodes[index].running().sleep = Some(Sleep {
             since: self.now,
             until,
             inputs: Vec::new(),
-            missed: Vec::new(),
             cut_off: others.clone(),
         });
         self.checks.suspended(index, span);
@@ -98,12 +96,10 @@ impl World {
             self.queue.push(self.now + 1, event);
         }
         self.reconnect(&[index], &sleep.cut_off);
-        self.notice_sleep(index, self.nodes[index].clock.read(sleep.since));
-        if self.now - sleep.since < STOPPED_AFTER {
-            for node in sleep.missed {
-                self.goes_out_of_reach(node, Some(index));
-            }
+        if self.now - sleep.since >= STOPPED_AFTER {
+            self.checks.departures.looks_away(index, sleep.since);
         }
+        self.notice_sleep(index, self.nodes[index].clock.read(sleep.since));
         self.push_input(index, Input::Tick);
         for input in sleep.inputs {
             self.push_input(index, input);

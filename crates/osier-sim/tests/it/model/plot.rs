@@ -43,6 +43,52 @@ fn an_announcement_is_lost() -> Plot {
     ])
 }
 
+/// The rolled-back owner writes as much as it has lost, or more.
+fn a_copy_outgrows_an_announcement() -> Plot {
+    Plot(vec![
+        vec![Stop(OWNER)],
+        vec![Stop(ARCHIVE)],
+        vec![Announce(OWNER)],
+        vec![Stop(MEMBER)],
+        vec![RollBack(OWNER)],
+        [1, 2, 3, 12].map(|runs| WriteInRuns(OWNER, runs)).to_vec(),
+        vec![Start(OWNER)],
+        vec![Start(ARCHIVE), Nothing],
+        vec![Nothing, Stop(OWNER), Restart(OWNER)],
+        vec![Start(MEMBER)],
+    ])
+}
+
+/// A stale copy is started by mistake. The second rollback returns to the original.
+fn a_stale_copy_runs_once() -> Plot {
+    Plot(vec![
+        vec![Stop(OWNER)],
+        vec![Stop(ARCHIVE)],
+        [1, 9, 12].map(|runs| WriteInRuns(OWNER, runs)).to_vec(),
+        vec![RollBack(OWNER)],
+        vec![Announce(OWNER)],
+        vec![Nothing, Restart(MEMBER)],
+        vec![RollBack(OWNER)],
+        vec![Start(OWNER)],
+    ])
+}
+
+/// The server has seen the owner leave, and the member has all that the server loses.
+fn the_owner_stays_away() -> Plot {
+    Plot(vec![
+        vec![Stop(OWNER), Kill(OWNER)],
+        vec![Nothing, Restart(ARCHIVE)],
+        vec![BackUp(ARCHIVE)],
+        vec![Partition(ARCHIVE)],
+        vec![Nothing, Start(OWNER)],
+        vec![StayAway(OWNER)],
+        vec![Start(ARCHIVE)],
+        vec![Write(ARCHIVE)],
+        vec![Nothing, RollBack(ARCHIVE), Suspend(ARCHIVE)],
+        vec![Nothing, Restart(MEMBER)],
+    ])
+}
+
 fn a_third_archive_joins() -> Plot {
     Plot(vec![
         vec![Stop(OWNER), Suspend(OWNER), Nothing],
@@ -119,6 +165,23 @@ fn the_owner_misses_entries_of_the_archive() {
 #[test]
 fn announcements_are_remembered() {
     holds(&an_announcement_is_lost());
+}
+
+/// `CMP-208`.
+#[test]
+fn writes_after_a_rollback_make_up_for_nothing() {
+    holds(&a_copy_outgrows_an_announcement());
+}
+
+#[test]
+fn the_original_does_not_answer_for_a_stale_copy() {
+    holds(&a_stale_copy_runs_once());
+}
+
+/// `CMP-222`.
+#[test]
+fn an_owner_that_was_seen_to_leave_raises_no_alarm() {
+    holds(&the_owner_stays_away());
 }
 
 #[test]

@@ -1,0 +1,165 @@
+//! "Away since" is a claim too: an archive was running when the other one went out of reach.
+//!
+//! A node may say so of an absence whose beginning it saw, or of which such a witness has told it.
+//! That ends when it meets the archive again. Likewise, a disk that was wiped or restored needs a
+//! witness of its own, since the new one does not answer for it.
+
+use std::collections::BTreeMap;
+
+use osier_core::TopicId;
+
+use crate::{
+    clock::{SEC, Time},
+    event::NodeIndex,
+};
+
+/// The longest time that a link takes to time out, and a node to store that.
+const NOTICED_WITHIN: Time = 20 * SEC;
+
+/// A node in one of its topics.
+pub(crate) type Observer = (NodeIndex, TopicId);
+
+#[derive(Debug, Default)]
+pub(crate) struct Departures {
+    /// By observer and archive.
+    knowledge: BTreeMap<(Observer, NodeIndex), Knowledge>,
+    replaced_disks: Vec<ReplacedDisk>,
+}
+
+/// A disk that was wiped or restored.
+#[derive(Debug)]
+pub(crate) struct ReplacedDisk {
+    pub(crate) node: NodeIndex,
+    pub(crate) at: Time,
+    /// Whether any archive can have seen it go away, or a person has given it up.
+    pub(crate) is_accounted_for: bool,
+    /// The complete archives that were in sync with it then, and have stayed long enough to notice.
+    pub(crate) witnesses: Vec<NodeIndex>,
+}
+
+#[derive(Debug, Default)]
+struct Knowledge {
+    /// The observer has met the archive, and has been running ever since.
+    is_watching: bool,
+    /// Since it last met the archive, it has seen it leave or has been told so.
+    knows_departure: bool,
+    /// When it last met an archive that it knew to have left.
+    returned: Option<Time>,
+}
+
+impl Departures {
+    pub(crate) fn met(&mut self, observer: Observer, archive: NodeIndex, now: Time) {
+        let knowledge = self.knowledge.entry((observer, archive)).or_default();
+        knowledge.is_watching = true;
+        if std::mem::take(&mut knowledge.knows_departure) {
+            knowledge.returned = Some(now);
+        }
+    }
+
+    pub(crate) fn lost_link(&mut self, observer: Observer, archive: NodeIndex) {
+        let knowledge = self.knowledge.entry((observer, archive)).or_default();
+        knowledge.knows_departure |= knowledge.is_watching;
+    }
+
+    /// Another archive, or a person, says that `archive` is gone.
+    pub(crate) fn told(&mut self, observer: Observer, archive: NodeIndex) {
+        let knowledge = self.knowledge.entry((observer, archive)).or_default();
+        knowledge.knows_departure = true;
+    }
+
+    /// A node stops or sleeps.
+    pub(crate) fn looks_away(&mut self, node: NodeIndex, now: Time) {
+        for disk in &mut self.replaced_disks {
+            if now < disk.at + NOTICED_WITHIN {
+                disk.witnesses.retain(|witness| *witness != node);
+            }
+        }
+        for knowledge in self.knowledge_of(node) {
+            knowledge.is_watching = false;
+        }
+    }
+
+    /// A node's disk lacks the returns that `is_stored` rejects.
+    pub(crate) fn forgets(&mut self, node: NodeIndex, is_stored: impl Fn(Time) -> bool) {
+        for knowledge in self.knowledge_of(node) {
+            knowledge.knows_departure |= knowledge.returned.is_some_and(|at| !is_stored(at));
+        }
+    }
+
+    /// The archives that `observer` may list as away.
+    pub(crate) fn known_to(&self, observer: Observer) -> Vec<NodeIndex> {
+        let all = (observer, 0)..=(observer, NodeIndex::MAX);
+        let known = self.knowledge.range(all);
+        let known = known.filter(|(_, knowledge)| knowledge.knows_departure);
+        known.map(|((_, archive), _)| *archive).collect()
+    }
+
+    /// `archives` are the nodes whose word counts.
+    pub(crate) fn disk_replaced(
+        &mut self,
+        node: NodeIndex,
+        now: Time,
+        archives: &[NodeIndex],
+        witnesses: Vec<NodeIndex>,
+    ) {
+        let mut knowledge = self.knowledge.iter();
+        let is_accounted_for = knowledge.any(|(((observer, _), archive), knowledge)| {
+            let can_know = knowledge.is_watching || knowledge.knows_departure;
+            *archive == node && archives.contains(observer) && can_know
+        });
+        self.replaced_disks.push(ReplacedDisk {
+            node,
+            at: now,
+            is_accounted_for,
+            witnesses,
+        });
+    }
+
+    /// A person gives up the disks that have been replaced so far.
+    pub(crate) fn declared(&mut self) {
+        for disk in &mut self.replaced_disks {
+            disk.is_accounted_for = true;
+        }
+    }
+
+    pub(crate) fn replaced_disks(&self) -> &[ReplacedDisk] {
+        &self.replaced_disks
+    }
+
+    fn knowledge_of(&mut self, node: NodeIndex) -> impl Iterator<Item = &mut Knowledge> {
+        let all = self.knowledge.iter_mut();
+        let own = all.filter(move |(((observer, _), _), _)| *observer == node);
+        own.map(|(_, knowledge)| knowledge)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::topic;
+
+    use super::*;
+
+    #[test]
+    fn each_absence_needs_a_witness_of_its_own() {
+        let mut departures = Departures::default();
+        let observer = (0, topic());
+        departures.met(observer, 1, 10);
+        departures.lost_link(observer, 1);
+        assert_eq!(departures.known_to(observer), [1]);
+
+        departures.met(observer, 1, 20);
+        departures.looks_away(0, 30);
+        departures.lost_link(observer, 1);
+        assert!(departures.known_to(observer).is_empty());
+    }
+
+    #[test]
+    fn a_declaration_excuses_no_later_disk() {
+        let mut departures = Departures::default();
+        departures.disk_replaced(1, 10, &[0], Vec::new());
+        departures.declared();
+        departures.disk_replaced(1, 20, &[0], Vec::new());
+        assert!(departures.replaced_disks()[0].is_accounted_for);
+        assert!(!departures.replaced_disks()[1].is_accounted_for);
+    }
+}

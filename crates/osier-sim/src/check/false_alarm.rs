@@ -1,0 +1,50 @@
+//! No false alarm (`CMP-222`): if the nodes in reach hold everything that was ever announced, and
+//! every absent archive was seen to leave, they become complete without a person.
+//!
+//! The operator acts only if this module finds a reason. Otherwise the nodes must converge alone.
+
+use osier_core::Role;
+use osier_status::BucketOutcome;
+
+use super::liveness::Core;
+use crate::world::World;
+
+impl World {
+    pub(crate) fn needs_a_person(&self, core: &Core) -> bool {
+        // A liar leaves for good, and may have announced entries that never existed.
+        self.checks.has_liars()
+            || self.has_lost_announced_entries(core)
+            || self.has_lost_an_archives_disk()
+            || self.has_failed_bucket(core)
+    }
+
+    fn has_lost_announced_entries(&self, core: &Core) -> bool {
+        let topic = self.topic(core.topic);
+        self.ever_announced(topic).any(|hash| {
+            let mut nodes = core.nodes.iter();
+            !nodes.any(|node| self.checks.has(*node, topic, hash))
+        })
+    }
+
+    /// A disk that was wiped or restored is an absent archive. It was seen to leave if a complete
+    /// archive saw that, and has not lost its own disk.
+    fn has_lost_an_archives_disk(&self) -> bool {
+        let mut replaced = self.checks.departures.replaced_disks().iter();
+        replaced.any(|disk| {
+            let is_archive = self.nodes[disk.node].spec.role == Role::Archive || disk.node == 0;
+            let mut witnesses = disk.witnesses.iter();
+            is_archive && witnesses.all(|witness| self.checks.has_lost_disk(*witness))
+        })
+    }
+
+    /// An archive's own bucket is out of reach too if it cannot be read.
+    fn has_failed_bucket(&self, core: &Core) -> bool {
+        core.nodes.iter().any(|node| {
+            let state = self.state(*node, core.topic);
+            let mut buckets = state.into_iter().flat_map(|state| state.buckets);
+            buckets.any(|bucket| {
+                bucket.writer == self.node_id(*node) && bucket.outcome == BucketOutcome::Failed
+            })
+        })
+    }
+}
