@@ -63,6 +63,7 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
         bail!("a client session begins with its Hello");
     };
     let config = ProviderConfig {
+        runs: None,
         upload_max: None,
         checkpoints: None,
         seal: TokenSeal::new(&provider_key),

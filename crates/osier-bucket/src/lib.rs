@@ -6,7 +6,7 @@
 //! | `upload`, `merge` | keep that copy up to date, audit it and collect its garbage |
 //! | `rebuild` | finds its segments without the head |
 //! | `offload` | fetches single entries that a store has offloaded |
-//! | `checkpoint` | the writer's checkpoint beside it |
+//! | `checkpoint` | the writer's checkpoint and runs beside it |
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
 //! | `manifest`, `segment`, `seal` | the format, without I/O |

@@ -95,5 +95,9 @@ pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 /// How much of a service's error response is kept.
 pub(crate) const ERROR_BYTES_MAX: usize = 1024;
 
+// The envelopes add less than a byte to each row.
+const _: () = assert!(
+    osier_core::limit::RUNS_MAX * (osier_core::limit::RUN_ROW_BYTES_MAX + 1) < PLAIN_BYTES_MAX
+);
 const _: () = assert!(osier_core::limit::ENTRY_WIRE_BYTES_MAX < PLAIN_BYTES_MAX);
 const _: () = assert!(Sizes::USUAL.segment_bytes + 2 * (PLAIN_BYTES_MAX as u64) < OBJECT_BYTES_MAX);

@@ -66,6 +66,7 @@ pub(crate) enum Purpose {
     Members = 7,
     Audit = 8,
     Successor = 9,
+    Runs = 10,
 }
 
 /// The keys of one directory.

@@ -55,6 +55,7 @@ fn snapshot(source: &Arc<MemorySource>, now_ms: u64) -> Upload {
         log: Log::new(Arc::clone(source) as _, topic, Arc::default()),
         statement: Statement {
             checkpoint: checkpoint_of(&marker),
+            runs: None,
             marker,
             point: view.point(),
         },

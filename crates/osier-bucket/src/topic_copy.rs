@@ -40,6 +40,8 @@ pub struct TopicCopy {
     pub(crate) damaged: Arc<Mutex<BTreeSet<String>>>,
     /// Unlisted segments whose indexes were read, so that an interrupted search resumes.
     pub(crate) found: Arc<Mutex<BTreeMap<Hash, Segment>>>,
+    /// The revision of the runs that this process has uploaded.
+    pub(crate) runs_revision: Arc<Mutex<Option<u64>>>,
 }
 
 impl TopicCopy {
@@ -58,6 +60,7 @@ impl TopicCopy {
             lists: Arc::default(),
             damaged: Arc::default(),
             found: Arc::default(),
+            runs_revision: Arc::default(),
         }
     }
 

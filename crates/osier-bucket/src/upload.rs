@@ -26,7 +26,7 @@ use std::{
 };
 
 use osier_core::{
-    Checkpoint, Completeness, EntryHash, NodeId, NodeSecret, Signed, Timestamp,
+    Checkpoint, Completeness, EntryHash, NodeId, NodeSecret, RunSnapshot, Signed, Timestamp,
     limit::FUTURE_SLACK_MS,
 };
 use osier_session::{BucketMarker, StorePoint};
@@ -67,6 +67,8 @@ pub struct Statement {
     pub point: StorePoint,
     /// The marker includes all of it.
     pub checkpoint: Signed<Checkpoint>,
+    /// `None` if the checkpoint lists them all.
+    pub runs: Option<RunSnapshot>,
 }
 
 /// An author whose entries after `last` have left the history (`ENT-40`).

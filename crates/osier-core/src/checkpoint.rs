@@ -19,7 +19,7 @@ pub struct Checkpoint {
     pub topic: TopicId,
     /// Changes when the signer loses entries of this topic. A store answers only for itself.
     pub store: StoreId,
-    /// Random at each start. It tells a restart, or a second process with the same key.
+    /// Random at each start, and after each suspension.
     pub run: u64,
     /// The end of the log when this run began.
     pub run_start: u64,
@@ -32,30 +32,11 @@ pub struct Checkpoint {
     pub currency: Currency,
     /// The last time at which the signer was complete, if it ever was.
     pub complete_until: Option<Timestamp>,
-    /// The checkpoints of other stores whose entries the signer holds, and then the earlier runs of
-    /// this store (`CMP-221`).
+    /// What the signer holds of other stores, and of runs (`CMP-218`).
     pub covers: Vec<Cover>,
 }
 
 impl Checkpoint {
-    /// Whether two checkpoints of one store come from different copies of it (`CMP-208`). A later
-    /// run of the same copy would have begun with all that the earlier one had.
-    pub fn diverges_from(&self, other: &Self) -> bool {
-        let overlaps =
-            self.run_start < other.version.position && other.run_start < self.version.position;
-        self.run != other.run
-            && (overlaps || self.contradicts(other.version.position, other.set, other.state))
-    }
-
-    /// Whether one store cannot have had both this history and that one at `position`. Removing
-    /// entries changes the state without moving the position, but it also lowers the count.
-    pub fn contradicts(&self, position: u64, set: SetSum, state: StateHash) -> bool {
-        self.version.position == position
-            && self.set.count() == set.count()
-            && self.set != set
-            && self.state != state
-    }
-
     /// Whether the lists are within their bounds.
     pub fn is_well_formed(&self) -> bool {
         self.tips.hashes.len() <= CHECKPOINT_TIPS_MAX && self.covers.len() <= CHECKPOINT_COVERS_MAX
@@ -84,14 +65,13 @@ impl StoreId {
     }
 }
 
-/// Orders the checkpoints of one store. Neither the entry count nor the time could: a revocation
-/// shrinks a history, and a clock can be wrong.
+/// Where a checkpoint stands in its store. Copies of a store reach the same versions with other
+/// entries, so only a [`crate::Point`] says what a checkpoint includes.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Version {
-    /// The end of the store's log. It comes first, so that a rolled-back store cannot supersede
-    /// its earlier checkpoints just by signing more.
+    /// The end of the store's log.
     pub position: u64,
     /// Grows with every checkpoint.
     pub sequence: u64,

@@ -51,6 +51,8 @@ pub enum Domain {
     CheckpointV2,
     /// The signed marker of an excerpt.
     Excerpt,
+    /// A signed list of runs in a bucket.
+    RunList,
 }
 
 impl Domain {
@@ -80,6 +82,7 @@ impl Domain {
             Self::BucketHead => "osier bucket head v1",
             Self::CheckpointV2 => "osier checkpoint v2",
             Self::Excerpt => "osier excerpt v1",
+            Self::RunList => "osier runs v1",
         }
     }
 

@@ -6,6 +6,7 @@
 //! | `envelope`, `domain`, `codec` | signatures, hashes and canonical encoding |
 //! | `frontier`, `set` | fingerprints of a history |
 //! | `coverage`, `completeness`, `checkpoint` | how much of a history a node has |
+//! | `run`, `version_vector` | which versions of an archive's log a node holds |
 //! | `ticket`, `control`, `writing` | read access, trust and write access |
 //! | `retraction` | removing a message's items |
 //! | `note` | stored metadata of a topic |
@@ -36,6 +37,7 @@ mod rate;
 mod refusal;
 #[deny(missing_docs)]
 mod retraction;
+mod run;
 mod set;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -43,6 +45,7 @@ pub mod testing;
 mod ticket;
 #[deny(missing_docs)]
 mod time;
+mod version_vector;
 mod writing;
 
 pub use authentic::{Authenticity, authenticate};
@@ -67,9 +70,11 @@ pub use note::{CompletenessRecord, KnownPeer, Note, TopicNotes};
 pub use rate::{Rate, TokenBucket};
 pub use refusal::RefuseReason;
 pub use retraction::Retraction;
+pub use run::{Point, RunId, RunList, RunQuery, RunRow, RunSnapshot};
 pub use set::{OrderKey, SetSum};
 pub use ticket::{
     TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret, check_bucket_url,
 };
 pub use time::{Duration, Instant, Timestamp};
+pub use version_vector::{RunChanges, RunRecord, VersionVector};
 pub use writing::{RevocationPoint, WriteAccess, Writing};

@@ -56,6 +56,17 @@ pub const CHECKPOINT_TIPS_MAX: usize = 48;
 /// Stores listed in a checkpoint, for the same reason. The most recently heard are listed.
 pub const CHECKPOINT_COVERS_MAX: usize = 24;
 
+/// The longest encoding of a run's row: a node id and three numbers.
+pub const RUN_ROW_BYTES_MAX: usize = 32 + 3 * 10;
+
+/// Runs that a node remembers for one topic: one an hour for three years. All of them fit in one
+/// message. Beyond it the oldest are forgotten.
+pub const RUNS_MAX: usize = 30_000;
+
+/// Rows in one signed list, which must fit in an envelope. A bucket has as many lists as it needs.
+pub const RUNS_PER_LIST_MAX: usize = 512;
+const _: () = assert!(RUNS_PER_LIST_MAX * RUN_ROW_BYTES_MAX + 128 < ENVELOPE_PAYLOAD_BYTES_MAX);
+
 /// Decompressed keys per verifier. A full cache is cleared.
 pub const KEY_CACHE_MAX: usize = 4096;
 

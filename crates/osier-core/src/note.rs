@@ -1,6 +1,13 @@
 //! A topic's stored metadata: its completeness, ledger and known peers.
 
-use crate::{id::NodeId, time::Timestamp};
+use std::collections::BTreeMap;
+
+use crate::{
+    id::NodeId,
+    run::RunId,
+    time::Timestamp,
+    version_vector::{RunChanges, RunRecord},
+};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TopicNotes {
@@ -9,6 +16,8 @@ pub struct TopicNotes {
     pub peers: Vec<KnownPeer>,
     /// What is known of the archives' checkpoints. Only the engine reads it.
     pub ledger: Option<Vec<u8>>,
+    /// The ledger's version vector.
+    pub runs: BTreeMap<RunId, RunRecord>,
     /// Whether the store was restored or found damaged since the ledger was written (`STO-22`).
     pub has_lost_entries: bool,
 }
@@ -19,6 +28,8 @@ pub enum Note {
     Completeness(CompletenessRecord),
     Peer(KnownPeer),
     Ledger(Vec<u8>),
+    /// Replaces only the rows that it names.
+    Runs(RunChanges),
 }
 
 /// Whether this node has the whole history (`CMP-3`).

@@ -125,6 +125,14 @@ impl TopicNotes {
                 self.peers.retain(|known| known.node != peer.node);
                 self.peers.push(peer.clone());
             }
+            Note::Runs(changes) => {
+                for (run, change) in changes {
+                    match change {
+                        Some(record) => self.runs.insert(*run, *record),
+                        None => self.runs.remove(run),
+                    };
+                }
+            }
             Note::Ledger(ledger) => {
                 self.ledger = Some(ledger.clone());
                 self.has_lost_entries = false;

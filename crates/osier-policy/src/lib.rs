@@ -50,7 +50,8 @@ pub use deadline::{
 pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
 pub use fallback::{BucketFacts, Fallback, fallback};
 pub use ledger::{
-    Account, Change, Heard, Ledger, Recovery, RunStart, StoreKey, TextSource, TipsToCheck,
+    Account, Change, Doubt, Heard, Lack, Ledger, LedgerWrite, Recovery, RunStart, StoreKey,
+    StoredLedger, TextSource, TipsToCheck,
 };
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
 pub use plan::{next_to_ask, wake_at};

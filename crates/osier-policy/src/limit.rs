@@ -14,20 +14,30 @@ pub const ACCESS_LIST_MAX: usize = 65_536;
 /// Buckets per topic, each of which a node may poll. Further ones are ignored.
 pub const BUCKETS_MAX: usize = 16;
 
-/// Stores in a ledger: a handful of archives, and those that they have replaced. The settled one
-/// that was heard from longest ago is evicted.
+/// Stores in a ledger: a handful of archives, and those that they have replaced. The one that was
+/// heard from longest ago is evicted, but not its announcements.
 pub const LEDGER_STORES_MAX: usize = 64;
 
-/// Runs that a store remembers having written in. Each adds about 55 bytes to every checkpoint. A
-/// rolled-back archive goes unnoticed only if it writes in more runs before anybody tells it.
-pub const LINEAGE_RUNS_MAX: usize = 8;
+/// Stores that a checkpoint lists. One of its covers is taken by its own point.
+pub const STORES_LISTED_MAX: usize = osier_core::limit::CHECKPOINT_COVERS_MAX - 1;
+
+/// Earlier runs that a checkpoint lists, at about 55 bytes each. They save most members a request.
+/// A member that has missed more asks for them.
+pub const RUNS_LISTED_MAX: usize = 8;
+
+/// Runs with an announcement in a ledger. An archive that is not rolled back needs one or two.
+/// Beyond it, the archive counts as ahead until a person decides.
+pub const ANNOUNCEMENTS_MAX: usize = 1_024;
+
+/// Announcements that are kept although nothing of them is owed. The oldest is dropped.
+pub const SPARE_ANNOUNCEMENTS_MAX: usize = 8;
+
+/// A node's own checkpoints that it is shown in a session: its newest, and two that it may have
+/// lost. Those that are owed come on top.
+pub const SHOWN_TO_SIGNER_MAX: usize = 3;
 
 /// Sequence numbers that a start skips. A run stores its own long before it has used so many.
 pub const SEQUENCES_PER_RUN: u64 = 1 << 24;
-
-/// A checkpoint at most this much later than the last one known from a store that left was signed
-/// before it left. Archives exchange checkpoints every minute, and this allows for one lost.
-pub const SIGNED_BEFORE_LEAVING_MS: u64 = 120_000;
 
 /// Short enough to reconnect to a restarted provider while the user still watches. Wild guess.
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(500);

@@ -164,7 +164,6 @@ impl Driver {
             Command::Checkpoint(topic, reply) => {
                 let now = self.now();
                 let stated = self.engine.checkpoint(topic, now);
-                let stated = stated.map(|(completeness, signed)| (completeness, now.wall, signed));
                 let _ = reply.send(stated.ok_or(CommandError::UnknownTopic(topic).into()));
             }
             Command::Topics(reply) => {
@@ -216,7 +215,9 @@ impl Driver {
         let now = self.clock.now();
         if has_slept(std::mem::replace(&mut self.awake_at, now), now) {
             tracing::info!("the node was suspended or its clock jumped; resyncing all topics");
-            self.handle(now, Input::Slept);
+            // The system has given randomness at the start. If it fails now, the engine's own must do.
+            let entropy = crate::entropy::random_bytes().unwrap_or_default();
+            self.handle(now, Input::Slept { entropy });
         }
         now
     }

@@ -1,8 +1,8 @@
 //! Messages to the driver.
 
-use osier_core::{Checkpoint, Completeness, Signed, Timestamp, TopicId};
+use osier_core::TopicId;
 use osier_status::{CompletionDetail, TopicState};
-use osier_sync::{CommandId, Input, Reply, SessionEvent, SessionKey, Wanted};
+use osier_sync::{BucketStatement, CommandId, Input, Reply, SessionEvent, SessionKey, Wanted};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -34,10 +34,7 @@ pub(crate) enum Command {
     /// Acknowledged once the topic's pending commits are durable.
     Close(TopicId, Responder<()>),
     State(TopicId, Responder<(TopicState, CompletionDetail)>),
-    Checkpoint(
-        TopicId,
-        Responder<(Completeness, Timestamp, Signed<Checkpoint>)>,
-    ),
+    Checkpoint(TopicId, Responder<BucketStatement>),
     Topics(Responder<Vec<TopicId>>),
     Watch(TopicId, Responder<EventStream>),
     Listen(TopicId, Responder<EphemeralStream>),

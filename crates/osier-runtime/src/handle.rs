@@ -9,11 +9,13 @@ use std::{
 };
 
 use bytes::Bytes;
-use osier_core::{Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, Signed, TopicId};
+use osier_core::{
+    Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, RunSnapshot, Signed, TopicId,
+};
 use osier_session::{BucketMarker, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{CommandId, Input, Rank, Reply, Rule, TopicSetup, Wanted};
+use osier_sync::{BucketStatement, CommandId, Input, Rank, Reply, Rule, TopicSetup, Wanted};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
@@ -67,6 +69,8 @@ pub struct BucketSnapshot {
     pub marker: BucketMarker,
     /// The marker includes all of it.
     pub checkpoint: Signed<Checkpoint>,
+    /// `None` if the checkpoint lists them all.
+    pub runs: Option<RunSnapshot>,
 }
 
 impl Node {
@@ -323,8 +327,12 @@ impl Node {
 
     /// Describes the topic as it is now, for a bucket.
     pub async fn bucket_snapshot(&self, topic: TopicId) -> Result<BucketSnapshot, NodeError> {
-        let (completeness, time, checkpoint) =
-            self.call(|reply| Command::Checkpoint(topic, reply)).await?;
+        let BucketStatement {
+            completeness,
+            time,
+            checkpoint,
+            runs,
+        } = self.call(|reply| Command::Checkpoint(topic, reply)).await?;
         let (marker, view) = self
             .with_store(move |store, _| topic::bucket_marker(store, topic, completeness, time))
             .await?;
@@ -332,6 +340,7 @@ impl Node {
             point: view.point(),
             marker,
             checkpoint,
+            runs,
         })
     }
 

@@ -89,6 +89,8 @@ pub enum Violation {
     PeersForm,
     #[error("the checkpoints were sent twice, or are too many or too large")]
     CheckpointsForm,
+    #[error("a message names too many runs")]
+    TooManyRuns,
     #[error("a resume token is longer than 256 bytes")]
     TokenForm,
     #[error("the marker's signature is invalid")]
@@ -145,6 +147,7 @@ impl Violation {
             Self::ExcerptRange => "TML-6",
             Self::PeersForm => "SES-21",
             Self::CheckpointsForm => "SES-23",
+            Self::TooManyRuns => "SES-33",
         }
     }
 }

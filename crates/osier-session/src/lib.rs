@@ -26,6 +26,7 @@
 //!
 //! | modules | contents |
 //! | --- | --- |
+//! | `runs` | asking an archive which runs it holds |
 //! | `message`, `frame`, `version`, `marker`, `token`, `peer_address`, `checkpoints` | the wire format |
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
@@ -60,6 +61,7 @@ mod output;
 mod peer_address;
 mod proof;
 mod provider;
+mod runs;
 mod session;
 mod slice;
 #[cfg(any(test, feature = "testing"))]
@@ -102,10 +104,13 @@ pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Start
 pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
+pub use runs::RunSession;
 pub use session::Session;
 pub use slice::{SliceSession, Span};
 pub use token::{ResumePoint, Token, TokenSeal};
-pub use version::{WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT};
+pub use version::{
+    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS,
+};
 pub use view::{
     LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,
 };

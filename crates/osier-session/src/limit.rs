@@ -198,6 +198,8 @@ pub const EXCERPT_GRANTS_MAX: usize = 64;
 pub const EXCERPT_HOLES_MAX: usize = 512;
 
 const _: () = assert!(FRAME_BYTES_MAX > osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096);
+const _: () =
+    assert!(osier_core::limit::RUNS_MAX * osier_core::limit::RUN_ROW_BYTES_MAX < FRAME_BYTES_MAX);
 const _: () = assert!(RANGE_FRAME_BYTES_MAX < FRAME_BYTES_MAX);
 const _: () = assert!(WANT_HASHES_MAX * 32 < FRAME_BYTES_MAX);
 const _: () = assert!(

@@ -3,8 +3,8 @@
 
 pub use osier_core::RefuseReason;
 use osier_core::{
-    Coverage, EntryHash, Head, OrderKey, RequestId, Role, SessionId, SetSum, Signed, StateHash,
-    WireEntry,
+    Coverage, EntryHash, Head, OrderKey, RequestId, Role, RunQuery, RunRow, SessionId, SetSum,
+    Signed, StateHash, WireEntry,
 };
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use crate::{
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
     token::Token,
-    version::WIRE_VERSION_EXCERPT,
+    version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS},
 };
 
 /// A message on a session's stream. Each variant names its sender.
@@ -58,6 +58,10 @@ pub enum Message {
     Extent(Extent),
     /// Provider: the marker of an excerpt.
     ExcerptEnd(Signed<ExcerptMarker>),
+    /// Client: which runs it wants to know about.
+    RunQuery(RunQuery),
+    /// Provider: how far it holds them.
+    Runs(Vec<RunRow>),
 }
 
 /// A client's request (`SES-2`).
@@ -94,6 +98,11 @@ impl Hello {
     /// Whether an [`Extent`] follows, and the client wants no session (`TML-2`).
     pub fn asks_for_excerpt(&self) -> bool {
         self.versions == [WIRE_VERSION_EXCERPT]
+    }
+
+    /// The same for a [`RunQuery`] (`SES-33`).
+    pub fn asks_for_runs(&self) -> bool {
+        self.versions == [WIRE_VERSION_RUNS]
     }
 }
 

@@ -1,6 +1,6 @@
 //! The outputs of a session, including the ways in which it can end.
 
-use osier_core::{Entry, Role, SessionId, StateHash, Verified};
+use osier_core::{Entry, Role, RunRow, SessionId, StateHash, Verified};
 
 use crate::{
     checkpoints::Checkpoints,
@@ -93,6 +93,8 @@ pub enum ClientEnd {
     Light(LightNext),
     /// The normal end of a [`crate::ExcerptSession`].
     Excerpted(Box<Excerpt>),
+    /// The normal end of a [`crate::RunSession`].
+    Runs(Vec<RunRow>),
     /// Not granted.
     Refused {
         reason: RefuseReason,
@@ -141,6 +143,7 @@ impl ClientEnd {
             | Self::Sliced { .. }
             | Self::Light(_)
             | Self::Excerpted(_)
+            | Self::Runs(_)
             | Self::Refused { .. } => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
@@ -160,8 +163,8 @@ pub enum ProviderEnd {
         sent: u64,
         received: u64,
     },
-    /// An excerpt was sent.
-    Excerpted,
+    /// An excerpt, or the rows of runs, were sent.
+    Answered,
     /// Cancelled locally.
     Failed(FailureReason),
     Fault(Fault),
@@ -175,7 +178,7 @@ impl ProviderEnd {
     /// The code to close the stream with.
     pub fn close_code(&self) -> CloseCode {
         match self {
-            Self::Served { .. } | Self::Excerpted => CloseCode::Done,
+            Self::Served { .. } | Self::Answered => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
             Self::Silent => CloseCode::Silent,

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use finding::Finding;
 use osier_core::{
     Completeness, EntryHash, Instant, NodeId, NodeSecret, RequestId, Role, SessionId, Signed,
-    TopicId, TopicKeys,
+    TopicId, TopicKeys, VersionVector,
 };
 use stream::{Flow, Holes, Repair};
 use upload::Uploads;
@@ -71,6 +71,8 @@ pub struct ProviderConfig {
     pub peers: Vec<PeerAddress>,
     /// Must predate the snapshot too.
     pub checkpoints: Option<Checkpoints>,
+    /// For a request for runs: the vector as it was when the checkpoint was signed.
+    pub runs: Option<VersionVector>,
     /// The session fails as overloaded if the client has more entries to upload (`SES-32`).
     pub upload_max: Option<u64>,
 }
@@ -316,6 +318,8 @@ impl ProviderSession {
             | Message::Complete(_)
             | Message::Extent(_)
             | Message::ExcerptEnd(_)
+            | Message::RunQuery(_)
+            | Message::Runs(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

@@ -10,6 +10,7 @@ mod marker;
 mod mode;
 mod random;
 mod replay_node;
+mod runs;
 mod table;
 mod text;
 mod version;

@@ -6,6 +6,10 @@
 //! | 2 | a marker says how complete the provider's history is (`CMP-3`); `Peers` |
 //! | 3 | `Checkpoints` (`SES-23`) |
 //! | 4 | excerpts (`TML-2`), which is all that this version is offered for |
+//! | 5 | the request for runs (`SES-33`), likewise |
+
+/// The version of a request for runs.
+pub const WIRE_VERSION_RUNS: u16 = 5;
 
 /// The version of an excerpt. A release without excerpts refuses it in the usual way.
 pub const WIRE_VERSION_EXCERPT: u16 = 4;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use osier_core::{
-    Checkpoint, Entry, KnownPeer, NodeSecret, Signed, Timestamp, Verified, WireEntry,
+    Checkpoint, Entry, KnownPeer, NodeSecret, RunList, Signed, Timestamp, Verified, WireEntry,
     testing::secret,
 };
 use osier_session::{BucketFault, BucketMarker, Part};
@@ -39,6 +39,7 @@ pub(crate) struct Bucket {
     uploads: Vec<Upload>,
     /// For a restore.
     pub(crate) members: Vec<KnownPeer>,
+    pub(crate) runs: Vec<Signed<RunList>>,
     pub(crate) damage: Option<Damage>,
     /// When an operator last ended the damage.
     pub(crate) repaired_at: Time,

@@ -265,10 +265,17 @@ fn plan_mishaps(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
                 (earlier, Action::BackUp { node }),
                 (at, Action::Restore { node, span }),
             ]),
-            8 => plan.extend([
-                (earlier, Action::BackUp { node }),
-                (at, befall(Mishap::RollBack { span })),
-            ]),
+            8 => {
+                plan.extend([
+                    (earlier, Action::BackUp { node }),
+                    (at, befall(Mishap::RollBack { span })),
+                ]);
+                // Commands let the copy grow, in a run each, before it is started for good.
+                let runs = *rng.pick(&[0, 0, 1, 3, 10]);
+                for run in 1..=runs.min(span / SEC - 1) {
+                    plan.push((at + run * SEC, befall(Mishap::WriteWhileStopped)));
+                }
+            }
             9 => plan.push((at, befall(Mishap::RestoreFromBucket))),
             10 => plan.push((
                 at,

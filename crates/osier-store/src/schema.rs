@@ -135,6 +135,8 @@ tables! {
     known_peer: Fixed<36> => Blob;
     /// Topic to what is known of the archives' checkpoints.
     ledger: Fixed<4> => Blob;
+    /// Topic, node and run to how far the run is held and given up, and when that changed.
+    ledger_run: Fixed<44> => Fixed<24>;
     /// Topic that has lost entries since its ledger was written.
     loss: Fixed<4> => ();
     /// Topic and lsn to the items that arrived without their bytes.

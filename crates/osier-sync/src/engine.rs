@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use osier_core::{
-    Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, Signed, Timestamp, TopicId,
+    Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, RunSnapshot, Signed,
+    Timestamp, TopicId,
 };
 use osier_policy::Archived;
 use osier_session::{FailureReason, RefuseReason};
 use osier_status::{CommandError, CompletionDetail, TopicState};
 use rand_chacha::ChaCha20Rng;
-use rand_core::SeedableRng;
+use rand_core::{Rng, SeedableRng};
 
 use crate::{
     context::Context,
@@ -60,6 +61,16 @@ pub struct Engine {
     last: Instant,
 }
 
+/// What an upload states beside its entries.
+#[derive(Debug)]
+pub struct BucketStatement {
+    pub completeness: Completeness,
+    pub time: Timestamp,
+    pub checkpoint: Signed<Checkpoint>,
+    /// `None` if the checkpoint lists them all.
+    pub runs: Option<RunSnapshot>,
+}
+
 impl Engine {
     /// Creates an engine without topics.
     pub fn new(config: EngineConfig, now: Now) -> Self {
@@ -87,7 +98,10 @@ impl Engine {
             Input::Close { topic } => self.close(topic, now),
             Input::PeerLost { peer } => self.dispatch_all(|| Input::PeerLost { peer }, now),
             Input::Replaced { peer } => self.dispatch_all(|| Input::Replaced { peer }, now),
-            Input::Slept => self.dispatch_all(|| Input::Slept, now),
+            Input::Slept { entropy } => {
+                self.reseed(entropy);
+                self.dispatch_all(|| Input::Slept { entropy }, now);
+            }
             Input::Stop => self.dispatch_all(|| Input::Stop, now),
             input => match self.recipient(&input) {
                 Some(topic) => self.dispatch(topic, TopicEvent::Input(input), now),
@@ -126,20 +140,24 @@ impl Engine {
     }
 
     /// What to state in a bucket, whose snapshot must be taken afterwards.
-    pub fn checkpoint(
-        &mut self,
-        topic: TopicId,
-        now: Now,
-    ) -> Option<(Completeness, Signed<Checkpoint>)> {
+    pub fn checkpoint(&mut self, topic: TopicId, now: Now) -> Option<BucketStatement> {
         let topic = self.topics.get_mut(&topic)?;
-        let completeness = topic.completeness_at_rest(self.me, now.at);
-        let signed = topic.sign_checkpoint(&completeness, &self.secret, now.wall);
-        Some((completeness, signed))
+        Some(topic.bucket_statement(&self.secret, now))
     }
 
     /// The open topics.
     pub fn topics(&self) -> impl Iterator<Item = TopicId> + '_ {
         self.topics.keys().copied()
+    }
+
+    /// Two copies of one machine's memory must not draw the same runs (`CMP-208`).
+    fn reseed(&mut self, entropy: [u8; 32]) {
+        let mut seed = [0; 32];
+        self.random.fill_bytes(&mut seed);
+        for (byte, fresh) in seed.iter_mut().zip(entropy) {
+            *byte ^= fresh;
+        }
+        self.random = ChaCha20Rng::from_seed(seed);
     }
 
     /// Passes an event to a topic, if it is open.
@@ -206,7 +224,7 @@ impl Engine {
             Input::Open(_)
             | Input::PeerLost { .. }
             | Input::Replaced { .. }
-            | Input::Slept
+            | Input::Slept { .. }
             | Input::Stop
             | Input::Tick => return None,
         };

@@ -138,14 +138,17 @@ pub enum Input {
     /// The answer to [`crate::Output::Inspect`].
     Inspected { topic: TopicId, found: Inspected },
     /// The node was not running for a while ([`crate::has_slept`]). Must precede all other input.
-    Slept,
+    Slept {
+        /// Fresh from the system. The machine may have been restored with its memory.
+        entropy: [u8; 32],
+    },
     /// Shutdown has begun: no new sessions, and no peer is blamed for those that end.
     Stop,
     /// A deadline may have passed.
     Tick,
 }
 
-/// A topic's initial state, read from the store in constant time.
+/// A topic's initial state, read from the store without looking at its entries.
 #[derive(Debug, Clone)]
 pub struct TopicSetup {
     pub ticket: Ticket,

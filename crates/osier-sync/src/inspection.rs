@@ -53,7 +53,7 @@ impl Inspection {
         }
         for checkpoint in self.checkpoints {
             let mut holds_all = true;
-            for tip in &checkpoint.tips {
+            for tip in checkpoint.tips() {
                 holds_all = holds_all && view.holds(tip)?;
             }
             if holds_all {

@@ -51,7 +51,7 @@ mod topic;
 mod trickle;
 mod unauthentic;
 
-pub use engine::{Engine, EngineConfig, Now};
+pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, PruneReport, SessionEvent, SessionKey,
     TopicReport, TopicSetup,

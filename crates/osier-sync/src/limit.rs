@@ -70,6 +70,13 @@ pub const ANNOUNCEMENT_SETTLE: Duration = Duration::from_secs(1);
 /// Minimum gap between two lookups of the same tips.
 pub const INSPECTION_GAP: Duration = Duration::from_millis(250);
 
+/// How long an archive gets to catch up with another's checkpoint, before a member shows it that
+/// checkpoint (`CMP-225`). Its own next one usually comes within a second.
+pub const LAGGING_RUN_ASKED_AFTER: Duration = Duration::from_secs(2);
+
+/// The least time between two requests for runs to one archive, while something stays unsettled.
+pub const RUN_REQUEST_GAP: Duration = Duration::from_millis(250);
+
 /// Holes that a lookup examines. With more, only a session or the state hash covers a checkpoint.
 pub const HOLES_INSPECTED_MAX: usize = 64;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use osier_core::{
-    Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RequestId, Role, Seq, SessionId,
-    Ticket, TopicId, TopicKeys, Verified,
+    Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RequestId, Role, RunQuery, Seq,
+    SessionId, Ticket, TopicId, TopicKeys, Verified, VersionVector,
 };
 use osier_policy::Rank;
 use osier_session::{
@@ -158,6 +158,8 @@ pub struct OpenSession {
     pub light: Option<LightStep>,
     /// Fetch only these messages, and store nothing.
     pub excerpt: Option<Box<Extent>>,
+    /// Only ask about these runs.
+    pub runs: Option<Box<RunQuery>>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
 }
@@ -191,6 +193,8 @@ pub struct AdmitSession {
     pub role: Role,
     pub completeness: Completeness,
     pub checkpoints: Checkpoints,
+    /// Set if the client asks for runs.
+    pub runs: Option<VersionVector>,
     /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
     /// The most entries that the client may upload.

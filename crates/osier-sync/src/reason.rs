@@ -4,7 +4,7 @@
 
 use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
-use osier_policy::{CutReason, RefuseReason};
+use osier_policy::{CutReason, Lack, RefuseReason};
 use osier_session::{BucketFault, CutReason as Cut, WIRE_VERSION_1};
 
 use crate::proof::Drained;
@@ -61,9 +61,16 @@ pub(crate) fn away(since: Timestamp) -> String {
     )
 }
 
-pub(crate) fn ahead(announced: u64) -> String {
-    let announced = entries(announced);
-    format!("it announced {announced}, and this node lacks some of them")
+pub(crate) fn ahead(lack: Lack) -> String {
+    match lack {
+        Lack::Entries(announced) => {
+            let announced = entries(announced);
+            format!("it announced {announced}, and this node lacks some of them")
+        }
+        Lack::Overflow => {
+            "it announced more separate histories than this node can keep track of".to_owned()
+        }
+    }
 }
 
 pub(crate) fn entries(count: u64) -> String {

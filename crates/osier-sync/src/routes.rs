@@ -23,7 +23,10 @@ pub(crate) enum Side {
     /// It reads the peer's bucket.
     Bucket,
     ExcerptClient,
-    ExcerptProvider,
+    /// It asks for runs.
+    RunClient,
+    /// It answers a request for an excerpt or for runs.
+    Responder,
 }
 
 #[derive(Debug, Default)]

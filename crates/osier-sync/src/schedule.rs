@@ -24,6 +24,8 @@ pub(crate) enum TopicTimer {
     SaveLedger,
     /// The tips of uncovered checkpoints may be looked up again.
     Inspect,
+    /// A request for runs is due.
+    Runs,
     /// The deadline of the look at this node's own bucket.
     OwnBucket,
     /// Writes have waited long enough for a recovery.

@@ -9,8 +9,8 @@ use std::{fmt, sync::Arc};
 use osier_core::{EntryHash, Instant, NodeId, NodeSecret};
 use osier_session::{
     ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault, FrameError,
-    Hello, Message, Moved, ProviderConfig, ProviderSession, Refuse, Session, SessionOutput,
-    SliceSession, Source, TokenSeal,
+    Hello, Message, Moved, ProviderConfig, ProviderSession, Refuse, RunSession, Session,
+    SessionOutput, SliceSession, Source, TokenSeal,
 };
 
 use crate::{
@@ -30,6 +30,9 @@ impl SessionDriver {
 
     /// Starts a provider session, or returns the refusal to send.
     pub fn accept(config: ProviderConfig, hello: Hello, now: Instant) -> Result<Self, Refuse> {
+        if hello.asks_for_runs() {
+            return Ok(Self(Box::new(RunSession::accept(config, &hello, now)?)));
+        }
         if hello.asks_for_excerpt() {
             let machine = ExcerptProvider::accept(config, &hello, now)?;
             return Ok(Self(Box::new(machine)));
@@ -191,6 +194,10 @@ impl OpenSession {
             checkpoints: self.checkpoints,
             text: self.text,
         };
+        if let Some(query) = self.runs {
+            let machine = RunSession::ask(config, *query, now);
+            return Ok(SessionDriver(Box::new(machine)));
+        }
         if let Some(extent) = self.excerpt {
             let machine = ExcerptSession::new(config, *extent, now)?;
             return Ok(SessionDriver(Box::new(machine)));
@@ -224,6 +231,7 @@ impl AdmitSession {
             role: self.role,
             completeness: self.completeness,
             checkpoints: Some(self.checkpoints),
+            runs: self.runs,
             peers: self.peers,
             upload_max: self.upload_max.filter(|_| !source.offloads(self.topic)),
             source,

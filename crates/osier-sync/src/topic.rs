@@ -26,7 +26,9 @@ use osier_core::{
     CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket, Timestamp,
     TokenBucket, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{AccessList, Contiguous, Heard, Ledger, Rule, TrustList};
+use osier_policy::{
+    AccessList, Contiguous, Heard, Ledger, Rule, RunStart, StoredLedger, TrustList,
+};
 use osier_session::{Keep, Lsn, MissingText, Summary, Token};
 use osier_status::{BehindCause, SyncEvent};
 use rand_chacha::ChaCha20Rng;
@@ -39,6 +41,7 @@ use self::{
         checkpoint::Run,
         completeness::Declaration,
         covering::{Inspections, LedgerFile},
+        runs::RunQuestions,
     },
     ingest::Batch,
     live::Live,
@@ -128,6 +131,7 @@ pub(crate) struct Topic {
     run: Run,
     tips: OwnTips,
     inspections: Inspections,
+    run_questions: RunQuestions,
     /// The last sign of another process with this node's key.
     duplicate_seen: Option<Instant>,
     /// When this node last gossiped its role. `None` if a neighbour has yet to hear it.
@@ -174,7 +178,7 @@ impl Topic {
             .notes
             .completeness
             .unwrap_or(CompletenessRecord::new(made_here, now.wall));
-        let stored = setup.notes.ledger.as_deref().map(Ledger::decode);
+        let stored = setup.notes.ledger.as_deref().map(StoredLedger::decode);
         let is_upgraded = stored.is_none() && completeness.has_everything;
         let loss = match &stored {
             _ if setup.notes.has_lost_entries => Some(Loss::Entries),
@@ -188,26 +192,26 @@ impl Topic {
             }
             _ => None,
         };
-        let ledger = stored
+        let run = RunStart {
+            run: random.next_u64(),
+            position: setup.point.last.get(),
+        };
+        let stored = stored
             .flatten()
-            .unwrap_or_else(|| Ledger::new(setup.point.store));
+            .unwrap_or_else(|| StoredLedger::new(setup.point.store));
+        let ledger = stored.open(setup.notes.runs, me, run, now.wall);
         let mut own = OwnChain::new(keys.topic(), setup.own_tip);
         for head in setup.heads.iter().filter(|head| head.author != me) {
             own.add_dependency(*head);
         }
         let mut topic = Self {
-            run: Run::new(
-                random.next_u64(),
-                ledger.sequence(),
-                now.wall,
-                setup.point.last,
-                setup.summary,
-            ),
+            run: Run::new(ledger.sequence(), now.wall),
             ledger,
             ledger_file: LedgerFile::default(),
             loss,
             tips: OwnTips::new(&setup.heads, setup.point.last),
             inspections: Inspections::default(),
+            run_questions: RunQuestions::default(),
             duplicate_seen: None,
             role_gossiped: None,
             own_bucket: OwnBucket::new(setup.own_bucket),
@@ -270,7 +274,7 @@ impl Topic {
         self.follow_wall_clock(cx);
         // A topic that is complete has been so up to this moment. That does not hold after a
         // suspension, during which the node heard nothing.
-        let was_awake = !matches!(event, TopicEvent::Input(Input::Slept));
+        let was_awake = !matches!(event, TopicEvent::Input(Input::Slept { .. }));
         if was_awake && self.completion.is_complete() {
             self.completeness.complete_until = self.ledger.proven_until(cx.wall);
         }
@@ -278,7 +282,7 @@ impl Topic {
             TopicEvent::Start => self.start(cx),
             TopicEvent::Input(input) => self.on_input(input, cx),
             TopicEvent::Timer(TopicTimer::Watermark) => self.watermark_due(cx),
-            TopicEvent::Timer(TopicTimer::Evaluate) => self.facts_changed = true,
+            TopicEvent::Timer(TopicTimer::Evaluate | TopicTimer::Runs) => self.facts_changed = true,
             TopicEvent::Timer(TopicTimer::Compare(peer)) => self.comparison_due(peer, cx),
             TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
             TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
@@ -341,7 +345,7 @@ impl Topic {
             Input::AllowWrites { command, .. } => self.allow_writes(command, cx),
             Input::BucketAhead { url, .. } => self.on_bucket_ahead(url, cx),
             Input::Inspected { found, .. } => self.on_inspected(found),
-            Input::Slept => self.on_wake(cx),
+            Input::Slept { .. } => self.on_wake(cx),
             Input::Replaced { peer } => self.connection_replaced(peer, cx),
             Input::SetRule { rule, .. } => {
                 self.rule = rule;
@@ -358,8 +362,8 @@ impl Topic {
             } => self.set_timeline(timeline, wanted, cx),
             Input::SessionRequested {
                 ask, peer, hello, ..
-            } if hello.asks_for_excerpt() => {
-                self.on_excerpt_request(ask, peer, &hello, cx);
+            } if hello.asks_for_excerpt() || hello.asks_for_runs() => {
+                self.on_question(ask, peer, &hello, cx);
             }
             Input::SessionRequested {
                 ask, peer, hello, ..

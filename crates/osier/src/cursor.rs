@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use osier_core::{EntryHash, StoreId, TopicId};
-use osier_policy::Ledger;
+use osier_policy::StoredLedger;
 use osier_session::Lsn;
 use osier_store::Store;
 
@@ -121,8 +121,8 @@ impl FromStr for Cursor {
 }
 
 fn log_id(store: &Store, topic: TopicId) -> Result<StoreId> {
-    let ledger = store.notes(topic)?.ledger;
-    let ledger = ledger.as_deref().and_then(Ledger::decode);
+    let ledger = store.ledger(topic)?;
+    let ledger = ledger.as_deref().and_then(StoredLedger::decode);
     Ok(ledger.map_or(store.id(), |ledger| ledger.store()))
 }
 

@@ -1,7 +1,7 @@
 //! Whether an archive has this node's own entries.
 
 use osier_core::Role;
-use osier_policy::{Archived, Ledger};
+use osier_policy::{Archived, StoredLedger};
 
 use crate::{error::Result, page, topic::Topic};
 
@@ -35,8 +35,8 @@ impl Topic {
         if is_trusted && coverage.is_complete() && (self.role() != Role::Replay || has_bucket) {
             return Ok(Archived::everything());
         }
-        let stored = self.inner.store()?.notes(self.id())?.ledger;
-        let ledger = stored.as_deref().and_then(Ledger::decode);
+        let stored = self.inner.store()?.ledger(self.id())?;
+        let ledger = stored.as_deref().and_then(StoredLedger::decode);
         Ok(ledger.map_or_else(Archived::default, |ledger| ledger.archived().clone()))
     }
 }

@@ -169,7 +169,7 @@ impl Topic {
             let standing = trust.trusted(node);
             standing.is_some_and(|standing| standing.role == Role::Archive)
         };
-        let mut peers = self.inner.store()?.notes(self.id)?.peers;
+        let mut peers = self.inner.store()?.known_peers(self.id)?;
         peers.retain(|peer| is_archive(peer.node));
         peers.sort_by_key(|peer| Reverse(peer.reached));
         let mut addresses = Vec::new();

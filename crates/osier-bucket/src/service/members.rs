@@ -30,7 +30,7 @@ struct Member {
 
 impl Members {
     pub(super) fn of(store: &Store, topic: TopicId) -> Result<Self> {
-        let mut known = store.notes(topic)?.peers;
+        let mut known = store.known_peers(topic)?;
         known.retain(|peer| peer.reached > Timestamp::default());
         known.sort_by_key(|peer| Reverse(peer.reached));
         known.truncate(MEMBERS_MAX);
@@ -55,7 +55,7 @@ impl Members {
         if let (Some(port), None) = (self.port, store.p2p_port()?) {
             store.set_p2p_port(port)?;
         }
-        let known = store.notes(topic)?.peers;
+        let known = store.known_peers(topic)?;
         let mut batch = Batch::new();
         for member in self.peers {
             if known.iter().all(|peer| peer.node != member.node) {

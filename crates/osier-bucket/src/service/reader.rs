@@ -33,10 +33,11 @@ impl BucketSource for Reader {
         let url = url.to_owned();
         let is_own = writer == buckets.me && matches!(goal, ReadGoal::Entries { .. });
         let secret = is_own.then(|| buckets.secret.clone());
+        let with_runs = goal.wants_runs();
         let how_to_allow = buckets.advice.allow_bucket;
         async move {
             let open = move || buckets.open_named(&ticket, writer, &url);
-            contents(tokio::task::spawn_blocking(open).await??, secret).await
+            contents(tokio::task::spawn_blocking(open).await??, secret, with_runs).await
         }
         .map_err(move |error| match error {
             BucketError::Denied(why) => BucketFault::Denied(format!("{why}; {how_to_allow}")),
@@ -56,6 +57,7 @@ impl BucketSource for Reader {
 async fn contents(
     copy: TopicCopy,
     secret: Option<NodeSecret>,
+    with_runs: bool,
 ) -> Result<BucketContents, BucketError> {
     let listing = async {
         if let Some(secret) = &secret {
@@ -64,10 +66,18 @@ async fn contents(
         let manifest = copy.manifest().await?;
         Ok((manifest.signed_marker().clone(), manifest.segments))
     };
-    let (listing, checkpoint) = futures_util::join!(listing, copy.checkpoint());
+    let runs = async {
+        if with_runs {
+            copy.runs().await
+        } else {
+            Ok(Vec::new())
+        }
+    };
+    let (listing, checkpoint, runs) = futures_util::join!(listing, copy.checkpoint(), runs);
     let (marker, segments) = listing?;
     Ok(BucketContents {
         checkpoint: checkpoint?,
+        runs: runs?,
         marker,
         parts: segments.iter().map(Segment::part).collect(),
         read: Box::new(move |wanted| {

@@ -306,11 +306,13 @@ impl TopicBuckets {
             point,
             marker,
             checkpoint,
+            runs,
         } = node.bucket_snapshot(self.id()).await?;
         Ok(Statement {
             marker,
             point,
             checkpoint,
+            runs,
         })
     }
 

@@ -1,6 +1,8 @@
 //! The objects that older releases do not have: the checkpoint (`BKT-202`) and the members
 //! (`BKT-7`).
 
+use osier_core::{KeyCache, Point, RunId, RunRow, RunSnapshot, VersionVector, limit::RUNS_MAX};
+
 use super::*;
 
 fn members() -> Vec<String> {
@@ -104,4 +106,43 @@ async fn the_member_list_is_private_and_ignored_by_an_older_release() {
 
     fs::write(&files(rig.dir.path())[0], "cut").unwrap();
     assert!(matches!(load(1).await, Err(BucketError::Corrupt(..))));
+}
+
+/// BKT-208.
+#[tokio::test]
+async fn the_most_runs_that_a_node_keeps_are_read_back() {
+    let run = |number| RunId {
+        node: secret(1).node_id(),
+        number,
+    };
+    let point = Point {
+        run: run(0),
+        position: u64::MAX,
+    };
+    let mut vector = VersionVector::default();
+    for number in (0..=u64::MAX).rev().take(RUNS_MAX) {
+        vector.merge(RunRow {
+            run: RunId {
+                number,
+                ..point.run
+            },
+            held: u64::MAX,
+            given_up: u64::MAX,
+        });
+    }
+    let rig = Rig::new();
+    assert!(rig.copy.runs().await.unwrap().is_empty());
+    let mut upload = snapshot(&MemorySource::with(1, &history(3)), 10);
+    upload.statement.runs = Some(RunSnapshot {
+        point,
+        vector: vector.clone(),
+    });
+    rig.send(upload).await.unwrap();
+    let lists = rig.copy.runs().await.unwrap().into_iter();
+    let lists = lists.map(|signed| signed.verify(&mut KeyCache::new()).unwrap());
+    assert!(
+        lists
+            .flat_map(|list| list.into_inner().rows)
+            .eq(vector.rows())
+    );
 }

@@ -54,8 +54,15 @@ impl Job<'_> {
             version,
         };
         let published = self.write_head(draft).await?;
+        if previous.is_none() {
+            // A bucket that has lost its head may have lost the runs too.
+            *self.copy.runs_revision.lock() = None;
+        }
         // An earlier marker that was kept also keeps its checkpoint.
         if previous.is_none_or(|manifest| manifest.marker != published.manifest.marker) {
+            if let Some(runs) = &self.statement.runs {
+                self.copy.put_runs(runs, self.secret).await?;
+            }
             let checkpoint = &self.statement.checkpoint;
             self.copy.put_checkpoint(checkpoint).await?;
         }

@@ -1,18 +1,24 @@
 //! The ledger, told as what happens to the archives of a topic (`POL-204`, `CMP-206`, `CMP-207`).
 
 mod departure;
+mod generated;
 mod inherit;
-mod lineage;
+mod model;
 mod older_release;
+mod runs;
 mod stored;
 
 use osier_core::{
-    Sequel, Tips,
+    Checkpoint, Cover, Currency, EntryHash, Point, RunId, Sequel, Signed, Tips, TopicNotes,
+    Version,
     testing::{secret, topic},
 };
 
 use super::*;
-use crate::testing::state;
+use crate::{
+    limit::{LEDGER_STORES_MAX, SEQUENCES_PER_RUN, STORES_LISTED_MAX},
+    testing::state,
+};
 
 /// Test nodes. Each one's first store has its number.
 const A: u8 = 1;
@@ -33,7 +39,15 @@ fn at(ms: u64) -> Timestamp {
 }
 
 fn ledger() -> Ledger {
-    Ledger::new(store(ME))
+    open(StoredLedger::new(store(ME)), TopicNotes::default())
+}
+
+fn open(stored: StoredLedger, notes: TopicNotes) -> Ledger {
+    let run = RunStart {
+        run: 77,
+        position: 0,
+    };
+    stored.open(notes.runs, id(ME), run, at(0))
 }
 
 fn set(entries: u8) -> SetSum {
@@ -49,7 +63,42 @@ fn signed(node: u8, entries: u8, ms: u64) -> Heard {
     signed_with(node, entries, ms, |_| ())
 }
 
+/// Unless its own run has written, each store has one writing run, which its covers mean too.
 fn signed_with(node: u8, entries: u8, ms: u64, change: impl FnOnce(&mut Checkpoint)) -> Heard {
+    let point_of = |node, store: StoreId, version: Version| Point {
+        run: RunId {
+            node,
+            number: 1_000_000 + u64::from(store.as_bytes()[0]),
+        },
+        position: version.position,
+    };
+    signed_by_0_2(node, entries, ms, |checkpoint| {
+        change(checkpoint);
+        let mut point = point_of(id(node), checkpoint.store, checkpoint.version);
+        if point.position > checkpoint.run_start {
+            point.run.number = checkpoint.run;
+        }
+        let rows = checkpoint.covers.iter().map(|cover| {
+            let point = point_of(cover.node, cover.store, cover.version);
+            match cover.sequel {
+                Sequel::Open | Sequel::Left => RunRow::holding(point),
+                Sequel::Lost => RunRow::giving_up(point),
+            }
+        });
+        let listing = compat::Listing {
+            store: checkpoint.store,
+            point,
+            revision: 1,
+            rows: rows.collect(),
+            stores: checkpoint.covers.clone(),
+            earlier_runs: &[],
+            other_copies: Vec::new(),
+        };
+        checkpoint.covers = listing.into_covers();
+    })
+}
+
+fn signed_by_0_2(node: u8, entries: u8, ms: u64, change: impl FnOnce(&mut Checkpoint)) -> Heard {
     let mut checkpoint = Checkpoint {
         topic: topic(),
         store: store(node),
@@ -101,15 +150,29 @@ fn account(ledger: &Ledger, node: u8) -> Account {
 }
 
 fn passed_on(ledger: &Ledger) -> Vec<Signed<Checkpoint>> {
-    ledger.to_pass_on().cloned().collect()
+    ledger
+        .to_pass_on(NodeId::NOBODY)
+        .into_iter()
+        .cloned()
+        .collect()
 }
 
 fn envelopes<const N: usize>(heard: [&Heard; N]) -> [Signed<Checkpoint>; N] {
     heard.map(|heard| heard.signed.clone().unwrap())
 }
 
+fn notes(ledger: &Ledger) -> TopicNotes {
+    let mut notes = TopicNotes::default();
+    for note in ledger.to_notes().0 {
+        notes.keep(&note);
+    }
+    notes
+}
+
 fn reloaded(ledger: &Ledger) -> Ledger {
-    Ledger::decode(&ledger.encode()).unwrap()
+    let notes = notes(ledger);
+    let stored = StoredLedger::decode(notes.ledger.as_ref().unwrap());
+    open(stored.unwrap(), notes)
 }
 
 #[test]
@@ -143,15 +206,22 @@ fn an_announcement_outlives_its_download_and_a_restart() {
 #[test]
 fn checkpoints_are_ordered_by_version_and_not_by_count_or_time() {
     let before = signed(A, 9, 900);
-    let revoked = signed_with(A, 4, 100, |checkpoint| checkpoint.version.position = 10);
+    let revoked = signed_with(A, 4, 100, |checkpoint| {
+        checkpoint.run_start = 10;
+        checkpoint.version = Version {
+            position: 10,
+            sequence: 901,
+        };
+    });
     for order in [[&before, &revoked], [&revoked, &before]] {
         let mut ledger = ledger();
         for heard in order {
             ledger.learn(heard);
         }
         assert_eq!(ledger.announced(id(A)), 4);
-        assert_eq!(passed_on(&ledger), envelopes([&revoked, &before]));
+        assert_eq!(passed_on(&ledger), envelopes([&revoked]));
         ledger.cover(&before);
+        assert_eq!(passed_on(&ledger), envelopes([&revoked, &before]));
         assert_eq!(account(&ledger, A), Account::Ahead);
     }
 }
@@ -163,6 +233,7 @@ fn the_last_covered_checkpoint_is_passed_on_until_the_newest_is_covered() {
     let newest = signed(A, 7, 300);
     ledger.cover(&held);
     ledger.learn(&signed(A, 6, 200));
+    ledger.learn(&signed(A, 6, 250));
     ledger.learn(&newest);
     assert_eq!(passed_on(&ledger), envelopes([&newest, &held]));
     let [known, skipped] = envelopes([&held, &signed(A, 6, 200)]);
@@ -183,11 +254,11 @@ fn a_later_checkpoint_of_the_same_history_is_covered_at_once() {
     ledger.learn(&signed(A, 5, 200));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
     ledger.learn(&signed_with(A, 5, 300, |checkpoint| {
-        checkpoint.state = state(77);
+        checkpoint.run_start = 4;
     }));
     assert_eq!(account(&ledger, A), Account::Ahead);
     ledger.learn(&signed_with(A, 5, 400, |checkpoint| {
-        checkpoint.state = state(77);
+        checkpoint.run_start = 4;
     }));
     assert_eq!(ledger.since(id(A)), Some(at(200)));
 }
@@ -240,7 +311,7 @@ fn tips_cover_a_checkpoint_only_if_they_speak_for_all_that_is_uncovered() {
         assert_eq!(account(&ledger, A), Account::Ahead);
         let due = ledger.tips_to_check(20);
         assert_eq!(due.len(), 1);
-        assert_eq!(due[0].tips, [tip(entries)]);
+        assert_eq!(due[0].tips(), [tip(entries)]);
         ledger.cover_tips(&due[0]);
     }
     assert_eq!(account(&ledger, A), Account::Open);
@@ -301,7 +372,10 @@ fn a_loss_forgets_coverage_but_not_announcements() {
     ledger.forget_coverage();
     assert_eq!(ledger.account(id(A), true), Account::Ahead);
     assert_eq!(ledger.announced(id(A)), 5);
-    assert_eq!((ledger.complete_until(), ledger.covers()), (None, vec![]));
+    assert_eq!(
+        (ledger.complete_until(), ledger.store_covers()),
+        (None, vec![])
+    );
     assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
 }
 
@@ -346,13 +420,17 @@ fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
     for heard in &heard {
         drain(&mut ledger, heard);
     }
-    assert_eq!(passed_on(&ledger).len(), LEDGER_STORES_MAX);
+    assert_eq!(passed_on(&ledger).len(), STORES_LISTED_MAX + 1);
     assert_eq!(account(&ledger, A), Account::Ahead);
-    let [oldest, second] = envelopes([&heard[0], &heard[1]]);
-    assert!(!ledger.knows(&oldest) && ledger.knows(&second));
+    let is_kept = |heard: &Heard| ledger.stores.newest_of(heard.key()).is_some();
+    assert!(!is_kept(&heard[0]) && is_kept(&heard[1]));
 
-    let listed: Vec<StoreId> = ledger.covers().iter().map(|cover| cover.store).collect();
-    let newest = heard.iter().rev().take(CHECKPOINT_COVERS_MAX);
+    let listed: Vec<StoreId> = ledger
+        .store_covers()
+        .iter()
+        .map(|cover| cover.store)
+        .collect();
+    let newest = heard.iter().rev().take(STORES_LISTED_MAX);
     assert_eq!(
         listed,
         newest
@@ -374,10 +452,7 @@ fn a_diverged_copy_does_not_cover_the_original() {
     ledger.cover(&copy);
     assert_eq!(ledger.account(id(A), true), Account::Ahead);
 
-    let restarted = signed_with(A, 9, 300, |checkpoint| {
-        checkpoint.run = 3;
-        checkpoint.run_start = 7;
-    });
+    let restarted = signed_with(A, 9, 300, |checkpoint| checkpoint.run = 3);
     ledger.meet(&restarted);
     ledger.cover(&restarted);
     assert_eq!(ledger.account(id(A), true), Account::Settled);
@@ -392,8 +467,8 @@ fn a_declaration_covers_the_last_checkpoints_of_that_run_but_not_a_new_run() {
     assert_eq!(ledger.account(id(A), false), Account::Settled);
 
     let back = signed_with(A, 8, 2_000, |checkpoint| checkpoint.run = 2);
-    ledger.cover(&back);
-    assert_eq!(ledger.account(id(A), false), Account::Open);
+    ledger.learn(&back);
+    assert_eq!(ledger.account(id(A), false), Account::Ahead);
 }
 
 /// `CMP-209`: filling in text moves an entry, so the log grows while the count does not.
@@ -429,8 +504,8 @@ fn announcements_of_a_copy_count_too() {
 
 /// What a store signed before it was rolled back to 7 entries, and what it signed afterwards.
 fn before_and_after_a_rollback() -> [Heard; 2] {
-    let before = signed_with(A, 12, 100, |checkpoint| checkpoint.run_start = 0);
-    let after = signed_with(A, 9, 200, |checkpoint| {
+    let before = signed_by_0_2(A, 12, 100, |checkpoint| checkpoint.run_start = 0);
+    let after = signed_by_0_2(A, 9, 200, |checkpoint| {
         checkpoint.run = 2;
         checkpoint.run_start = 7;
     });
@@ -440,24 +515,15 @@ fn before_and_after_a_rollback() -> [Heard; 2] {
 /// `CMP-218`.
 #[test]
 fn covers_of_two_copies_apply_in_whichever_order_the_copies_were_heard() {
-    for is_lost in [false, true] {
+    for sequel in [Sequel::Left, Sequel::Lost] {
         let [before, after] = before_and_after_a_rollback();
-        let mut archive = Ledger::new(store(B));
-        archive.meet(&before);
-        archive.leave(id(A));
-        archive.cover(&after);
-        if is_lost {
-            archive.declare_lost(at(300));
-        } else {
-            archive.cover(&before);
-        }
         for order in [[&before, &after], [&after, &before]] {
             let mut ledger = ledger();
             for heard in order {
                 ledger.learn(heard);
             }
-            ledger.cover(&signed_with(B, 20, 400, |checkpoint| {
-                checkpoint.covers = archive.covers();
+            ledger.cover(&signed_by_0_2(B, 20, 400, |checkpoint| {
+                checkpoint.covers = vec![cover_of(&before, sequel), cover_of(&after, Sequel::Left)];
             }));
             assert_eq!(account(&ledger, A), Account::Settled);
         }
@@ -473,11 +539,50 @@ fn a_cover_of_one_copy_does_not_cover_the_other() {
         for heard in order {
             ledger.learn(heard);
         }
-        ledger.cover(&signed_with(B, 20, 400, |checkpoint| {
+        ledger.cover(&signed_by_0_2(B, 20, 400, |checkpoint| {
             checkpoint.covers = vec![cover_of(&before, Sequel::Left)];
         }));
         let uncovered = ledger.tips_to_check(u64::MAX);
-        let versions: Vec<Version> = uncovered.iter().map(|tips| tips.version).collect();
+        let versions: Vec<Version> = uncovered
+            .iter()
+            .map(|tips| tips.heard().checkpoint.version)
+            .collect();
         assert_eq!(versions, [after.checkpoint.version]);
+    }
+}
+
+/// `CMP-226`.
+#[test]
+fn a_cover_that_fits_two_copies_counts_for_neither() {
+    let copies = [1, 2].map(|run| {
+        signed_by_0_2(A, 9, 100, |checkpoint| {
+            checkpoint.run = run;
+            checkpoint.run_start = 7;
+        })
+    });
+    let mut ledger = ledger();
+    for copy in &copies {
+        ledger.learn(copy);
+    }
+    ledger.cover(&signed_by_0_2(B, 20, 400, |checkpoint| {
+        checkpoint.covers = vec![cover_of(&copies[0], Sequel::Left)];
+    }));
+    assert!(!copies.iter().any(|copy| ledger.holds(copy)));
+}
+
+/// `CMP-226`.
+#[test]
+fn a_run_that_an_earlier_release_has_forgotten_is_compared_by_position() {
+    for (run_start, expected) in [(7, Account::Settled), (6, Account::Ahead)] {
+        let mut ledger = ledger();
+        ledger.learn(&signed_by_0_2(A, 7, 100, |checkpoint| {
+            checkpoint.run_start = 2
+        }));
+        let later = signed_by_0_2(A, 9, 200, |checkpoint| {
+            checkpoint.run = 2;
+            checkpoint.run_start = run_start;
+        });
+        drain(&mut ledger, &later);
+        assert_eq!(account(&ledger, A), expected);
     }
 }

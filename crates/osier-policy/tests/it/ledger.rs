@@ -8,7 +8,7 @@ use std::fs;
 use osier_core::{
     Checkpoint, NodeId, Seq, Signed, Timestamp, decode_canonical, encode_canonical, testing::secret,
 };
-use osier_policy::{Ledger, RunStart, TextSource};
+use osier_policy::TextSource;
 use serde_json::{Value, json};
 
 use crate::support::{Fields, File, hex, sized, unannotated, varint};
@@ -53,16 +53,17 @@ fn the_corpus_of_ledger_holds() {
         }
     }
     replay::replay("ledger", fuzz::ledger);
-    let bytes = with_archive().bytes();
-    for at in 0..bytes.len() {
-        let mut bent = bytes.clone();
-        bent[at] ^= 1;
-        fuzz::ledger(&bent);
+    for bytes in [with_archive().bytes(), format_3().bytes()] {
+        for at in 0..bytes.len() {
+            let mut bent = bytes.clone();
+            bent[at] ^= 1;
+            fuzz::ledger(&bent);
+        }
     }
 }
 
 fn judge(vector: &mut Value) {
-    let Some(ledger) = Ledger::decode(&unannotated(&vector["hex"])) else {
+    let Some(ledger) = fuzz::open(&unannotated(&vector["hex"]), secret(1).node_id()) else {
         vector["nay"] = json!("it is not read");
         return;
     };
@@ -71,14 +72,11 @@ fn judge(vector: &mut Value) {
         let unmet: Vec<String> = recovery.unmet.iter().map(NodeId::to_string).collect();
         json!({ "unmet": unmet, "allows writes": recovery.allows_writes })
     });
-    let next_run = RunStart {
-        run: 1,
-        position: 100,
-    };
-    let covers = ledger.covers_and_runs(secret(1).node_id(), next_run);
+    let covers = ledger.covers(true);
     let runs: Vec<Value> = covers
         .iter()
         .filter(|cover| cover.node == secret(1).node_id())
+        .skip(1)
         .map(|cover| json!([hex(cover.store.as_bytes()), cover.version.position]))
         .collect();
     vector["yay"] = json!({
@@ -89,7 +87,7 @@ fn judge(vector: &mut Value) {
         "announced": ledger.announced(archive()),
         "since": ledger.since(archive()).map(Timestamp::as_millis),
         "complete until": ledger.complete_until().map(Timestamp::as_millis),
-        "passed on": ledger.to_pass_on().count(),
+        "passed on": ledger.to_pass_on(NodeId::NOBODY).len(),
         "text asked of node and bucket": sources.map(|source| ledger.text_asked(archive(), source)),
         "recovery": recovery,
         "pending of ten own entries": ledger.archived().pending(Seq::new(10)),
@@ -203,6 +201,33 @@ fn with_lineage() -> Fields {
         .field("next run, its start", [3, 40])
 }
 
+/// The archive has left. No row of the table holds its checkpoint, so it is ahead.
+fn format_3() -> Fields {
+    empty()
+        .with("format", [3])
+        .before("records")
+        .field("two runs", [2])
+        .field("run, its start", [7, 0])
+        .field("next run, its start", [3, 40])
+        .field("one checkpoint", [1])
+        .then(&heard())
+        .field("one store", [1])
+        .field("store: newest checkpoint", [0])
+        .field("no proven checkpoint, no time", [0, 0])
+        .field("it has left", [1])
+        .field("one announcement", [1])
+        .field("its checkpoint", [0])
+        .field("it stands in for none, and none for it", [0, 0])
+        .field("no overflow", [0])
+        .field("the rows of one archive are merged", [1])
+        .field("its node", archive().as_bytes())
+        .field("its revision", varint(300))
+        .then(&rest())
+        .field("no replay nodes", [0])
+        .field("one archived range", [1])
+        .field("range: first, last", [1, 5])
+}
+
 fn ledgers() -> Vec<(&'static str, Fields)> {
     let open = with_archive().with("left: run, time", [0]);
     let ahead = open.clone().with("covered: version, time", [0]);
@@ -225,7 +250,12 @@ fn ledgers() -> Vec<(&'static str, Fields)> {
             "runs that do not ascend",
             with_lineage().with("run, its start", [7, 40]),
         ),
-        ("a later format", empty().with("format", [3])),
+        ("a later format", empty().with("format", [4])),
+        ("format 3", format_3()),
+        (
+            "format 3, with an index beyond its checkpoints",
+            format_3().with("store: newest checkpoint", [1]),
+        ),
         (
             "a long number",
             empty().with("own sequence", [0xac, 0x82, 0]),

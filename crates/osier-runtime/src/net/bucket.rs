@@ -7,8 +7,8 @@ use futures_util::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use osier_core::{Checkpoint, NodeId, Role, Signed, Ticket, TopicId, WireEntry};
-use osier_session::{BucketFault, BucketMarker, Part, ReadGoal};
+use osier_core::{Checkpoint, NodeId, Role, RunList, Signed, Ticket, TopicId, WireEntry};
+use osier_session::{BucketFault, BucketMarker, Part, ReadEvent, ReadGoal};
 use osier_sync::{ReadBucket, SessionCommand, SessionEvent};
 use osier_task::{block_in_place, timeout};
 use tokio::sync::{Semaphore, mpsc};
@@ -43,6 +43,8 @@ pub struct BucketContents {
     pub marker: Signed<BucketMarker>,
     /// Older releases upload none.
     pub checkpoint: Option<Signed<Checkpoint>>,
+    /// Empty unless the goal wants them.
+    pub runs: Vec<Signed<RunList>>,
     pub parts: Vec<Part>,
     /// Fetches the parts with these ascending indexes.
     pub read: Box<dyn FnOnce(Vec<usize>) -> EntryStream + Send>,
@@ -91,9 +93,15 @@ async fn run(
         Ok(BucketContents {
             marker,
             checkpoint,
+            runs,
             parts,
             read,
         }) => {
+            if !runs.is_empty() {
+                reporter
+                    .send(SessionEvent::Bucket(ReadEvent::Runs(runs)))
+                    .await;
+            }
             let missing = block_in_place(|| reader.open(marker, checkpoint, &parts));
             if !missing.is_empty() {
                 entries = in_turn(&net.downloads, || read(missing));

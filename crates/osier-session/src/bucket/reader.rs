@@ -3,8 +3,8 @@
 use std::{collections::VecDeque, fmt, ops::Deref, sync::Arc};
 
 use osier_core::{
-    Checkpoint, EntryHash, Instant, KeyCache, NodeId, OrderKey, SetSum, Signed, SignedEntry,
-    Timestamp, TopicId, WireEntry,
+    Checkpoint, EntryHash, Instant, KeyCache, NodeId, OrderKey, RunList, SetSum, Signed,
+    SignedEntry, Timestamp, TopicId, WireEntry,
 };
 
 use super::{BucketFault, BucketMarker, Part};
@@ -53,7 +53,21 @@ pub enum ReadGoal {
         last: Option<LastRead>,
         /// The bucket was already searched for the missing text of entries up to here (`CMP-209`).
         text_after: Lsn,
+        /// Whether to fetch the writer's runs too (`BKT-208`).
+        with_runs: bool,
     },
+}
+
+impl ReadGoal {
+    pub const fn wants_runs(&self) -> bool {
+        matches!(
+            self,
+            Self::Entries {
+                with_runs: true,
+                ..
+            }
+        )
+    }
 }
 
 /// The newest marker seen from a writer (`CMP-211`).
@@ -66,6 +80,8 @@ pub struct LastRead {
 
 #[derive(Debug)]
 pub enum ReadEvent {
+    /// The writer's runs, not yet verified. The driver reports them, before all other events.
+    Runs(Vec<Signed<RunList>>),
     /// The marker is authentic and counts so many entries. The checkpoint is not yet verified.
     Announced {
         entries: u64,
@@ -207,7 +223,10 @@ impl BucketReader {
             entries: marker.summary.set.count(),
             checkpoint: announced,
         });
-        let ReadGoal::Entries { last, text_after } = self.goal.clone() else {
+        let ReadGoal::Entries {
+            last, text_after, ..
+        } = self.goal.clone()
+        else {
             self.end(ReadEnd::Unchanged);
             return Ok(Vec::new());
         };

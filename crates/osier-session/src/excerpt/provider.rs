@@ -30,7 +30,7 @@ use crate::{
     view::{View, ViewError},
 };
 
-/// Serves one excerpt. Ends with [`ProviderEnd::Excerpted`] once the client has closed its side.
+/// Serves one excerpt. Ends with [`ProviderEnd::Answered`] once the client has closed its side.
 pub struct ExcerptProvider {
     config: ProviderConfig,
     request: RequestId,
@@ -246,7 +246,7 @@ impl Session for ExcerptProvider {
 
     fn stream_closed(&mut self, _now: Instant) {
         match self.state {
-            State::Sent => self.end(ProviderEnd::Excerpted),
+            State::Sent => self.end(ProviderEnd::Answered),
             _ => self.end(ProviderEnd::Lost),
         }
     }
@@ -266,7 +266,7 @@ impl Session for ExcerptProvider {
         match self.state {
             // The last bytes may still be on their way over a slow link. A normal end lets them
             // arrive.
-            State::Sent => self.end(ProviderEnd::Excerpted),
+            State::Sent => self.end(ProviderEnd::Answered),
             _ => self.end(ProviderEnd::Silent),
         }
     }

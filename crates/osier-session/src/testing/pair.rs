@@ -118,6 +118,7 @@ impl PairConfig {
         let me = secret(self.provider_node);
         let keys = self.provider_topic.as_ref().unwrap_or(&self.topic);
         ProviderConfig {
+            runs: None,
             upload_max: None,
             checkpoints: self.checkpoints.clone(),
             seal: TokenSeal::new(&me),

@@ -95,6 +95,7 @@ fn entries_after(earlier: Option<&Read>, text_after: u64) -> ReadGoal {
         other => panic!("not verified: {other:?}"),
     });
     ReadGoal::Entries {
+        with_runs: false,
         last,
         text_after: Lsn::new(text_after),
     }
@@ -136,7 +137,11 @@ fn an_older_marker_is_a_rollback() {
         verified: None,
     });
     let text_after = Lsn::START;
-    let goal = ReadGoal::Entries { last, text_after };
+    let goal = ReadGoal::Entries {
+        last,
+        text_after,
+        with_runs: false,
+    };
     let read = read(&MemorySource::new(1), &entries(3, 6), 2, goal);
     assert!(matches!(read.end, ReadEnd::Failed(BucketFault::RolledBack)));
 }

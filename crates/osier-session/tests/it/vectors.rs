@@ -10,6 +10,7 @@ mod excerpt;
 mod gossip;
 mod marker;
 mod message;
+mod runs;
 #[path = "../../../osier-core/tests/it/vectors/support.rs"]
 #[expect(dead_code, reason = "shared: not every file of vectors uses all of it")]
 mod support;

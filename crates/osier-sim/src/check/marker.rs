@@ -23,8 +23,8 @@ impl World {
                     self.fail(format!("n{node} drained n{peer} ({lie:?}), and {what}"));
                 }
             }
-            // What it proves is checked when a timeline relies on it.
-            SessionEvent::ClientEnded(ClientEnd::Excerpted(_)) => {}
+            // What these prove is checked when a verdict relies on it.
+            SessionEvent::ClientEnded(ClientEnd::Excerpted(_) | ClientEnd::Runs(_)) => {}
             SessionEvent::ClientEnded(end) => {
                 self.checks.undrained += 1;
                 match end {

@@ -278,6 +278,7 @@ impl Process {
             marker,
             point,
             checkpoint: Signed::sign(&secret(WRITER), &checkpoint),
+            runs: None,
         })
     }
 }

@@ -1,10 +1,10 @@
 //! Uploads to the first topic's buckets, and reads of them.
 
 use osier_core::{Completeness, Note};
-use osier_session::{BucketMarker, Lsn, View};
+use osier_session::{BucketMarker, Lsn, ReadEvent, View};
 use osier_status::BucketOutcome;
 use osier_store::Batch;
-use osier_sync::{Input, ReadBucket, SessionEvent, SessionKey};
+use osier_sync::{BucketStatement, Input, ReadBucket, SessionEvent, SessionKey};
 
 use super::{NodeEvent, World, lifecycle::keep_record};
 use crate::{
@@ -30,7 +30,13 @@ impl World {
             return;
         }
         let engine = &mut self.nodes[index].running().driver.engine;
-        let Some((completeness, checkpoint)) = engine.checkpoint(topic, now) else {
+        let Some(BucketStatement {
+            completeness,
+            checkpoint,
+            runs,
+            ..
+        }) = engine.checkpoint(topic, now)
+        else {
             return;
         };
         if self.is_bucket_ahead(index, &*view) {
@@ -60,6 +66,9 @@ impl World {
                 .notes(topic)
                 .expect("memory can be read")
                 .peers;
+        }
+        if let Some(runs) = runs {
+            bucket.runs = runs.sign(topic, &node.secret);
         }
         let time = bucket.upload(upload);
         self.checks.uploaded(self.now, index, node.id, topic, time);
@@ -125,6 +134,14 @@ impl World {
         let key = request.key;
         let writer = self.index_of(request.writer).expect("a node");
         trace!(self, index, "-> read {key:?} of n{writer}'s bucket");
+        let bucket = self.buckets.get(&writer);
+        if let Some(bucket) =
+            bucket.filter(|bucket| bucket.damage.is_none() && !bucket.runs.is_empty())
+            && request.goal.wants_runs()
+        {
+            let event = SessionEvent::Bucket(ReadEvent::Runs(bucket.runs.clone()));
+            self.push_input(index, Input::Session { key, event });
+        }
         let reader = request.reader(self.nodes[index].storage.source());
         self.nodes[index]
             .running()

@@ -124,7 +124,9 @@ impl World {
         let request = open.request;
         let provider = open.provider;
         trace!(self, index, "-> open {key:?} {request:?} with {provider:?}");
-        self.checks.asked(self.now, index, open.topic);
+        if open.runs.is_none() {
+            self.checks.asked(self.now, index, open.topic);
+        }
         let handshake = match self.index_of(provider) {
             Some(peer) if self.network.connections.contains_key(&pair(index, peer)) => 0,
             _ => 2 * self.network.draw_delay() + MS,

@@ -3,8 +3,8 @@
 //! The engine has no switches. A flaw changes what goes into it or comes out of it instead.
 
 use osier_core::{Checkpoint, Completeness, KeyCache, Seq, SetSum, Signed, StateHash, Tips};
-use osier_policy::Ledger;
-use osier_sync::{Input, Output, SessionEvent};
+use osier_policy::{Ledger, RunStart, StoredLedger};
+use osier_sync::{Input, Output, SessionEvent, TopicSetup};
 
 use super::World;
 use crate::event::NodeIndex;
@@ -44,26 +44,18 @@ impl World {
     /// Returns what the engine gets instead of `input`.
     pub(super) fn flawed_input(&self, index: NodeIndex, mut input: Input) -> Option<Input> {
         match &mut input {
-            Input::Slept if self.has_flaw(Flaw::NeverSleeps) => return None,
+            Input::Slept { .. } if self.has_flaw(Flaw::NeverSleeps) => return None,
             Input::Open(setup) if self.has_flaw(Flaw::ForgetsCheckpoints) => {
-                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
-                setup.notes.ledger = stored.map(|mut ledger| {
-                    ledger.retain(|_| false);
-                    ledger.encode()
-                });
+                self.edit_ledger(index, setup, |ledger| ledger.retain(|_| false));
             }
             Input::Open(setup) if self.has_flaw(Flaw::AssumesDepartures) => {
-                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
-                setup.notes.ledger = stored.map(|mut ledger| {
-                    ledger.declare_lost(self.wall(index));
-                    ledger.encode()
-                });
+                self.edit_ledger(index, setup, |ledger| ledger.declare_lost(self.wall(index)));
             }
             Input::Open(setup) if self.has_flaw(Flaw::AssumesArchived) => {
-                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
-                if let (Some(mut ledger), Some((last, _))) = (stored, setup.own_tip) {
-                    ledger.mark_archived(Seq::FIRST..=last);
-                    setup.notes.ledger = Some(ledger.encode());
+                if let Some((last, _)) = setup.own_tip {
+                    self.edit_ledger(index, setup, |ledger| {
+                        _ = ledger.mark_archived(Seq::FIRST..=last)
+                    });
                 }
             }
             Input::Session {
@@ -95,6 +87,34 @@ impl World {
             Output::OpenSession(open) if self.has_flaw(Flaw::IgnoresText) => open.text.asks = false,
             _ => {}
         }
+    }
+
+    fn edit_ledger(
+        &self,
+        index: NodeIndex,
+        setup: &mut TopicSetup,
+        edit: impl FnOnce(&mut Ledger),
+    ) {
+        let notes = &mut setup.notes;
+        let Some(stored) = notes.ledger.as_deref().and_then(StoredLedger::decode) else {
+            return;
+        };
+        let run = RunStart {
+            run: 0,
+            position: setup.point.last.get(),
+        };
+        let mut ledger = stored.open(
+            notes.runs.clone(),
+            self.node_id(index),
+            run,
+            self.wall(index),
+        );
+        edit(&mut ledger);
+        let has_lost_entries = notes.has_lost_entries;
+        for note in ledger.to_notes().0 {
+            notes.keep(&note);
+        }
+        notes.has_lost_entries = has_lost_entries;
     }
 
     /// Has a checkpoint's signer sign another in its place.

@@ -113,7 +113,8 @@ impl World {
     /// Does what a real node does when it looks at its clocks. They showed `before` the last time.
     pub(super) fn notice_sleep(&mut self, index: NodeIndex, before: Now) {
         if self.is_awake(index) && has_slept(before, self.nodes[index].clock.read(self.now)) {
-            self.push_input(index, Input::Slept);
+            let entropy = self.rng.node.bytes();
+            self.push_input(index, Input::Slept { entropy });
         }
     }
 

@@ -41,7 +41,9 @@ impl TopicBatch {
             trust,
         } = self;
         // Older releases could not replay a record with a ledger.
-        let has_ledger = notes.iter().any(|note| matches!(note, Note::Ledger(_)));
+        let has_ledger = notes
+            .iter()
+            .any(|note| matches!(note, Note::Ledger(_) | Note::Runs(_)));
         has_ledger || !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
     }
 }

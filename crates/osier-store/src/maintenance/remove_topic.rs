@@ -168,6 +168,7 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.completeness, no, budget)?;
     clear(&mut tables.known_peer, no, budget)?;
     clear(&mut tables.ledger, no, budget)?;
+    clear(&mut tables.ledger_run, no, budget)?;
     clear(&mut tables.loss, no, budget)?;
     clear(&mut tables.missing_text, no, budget)?;
     clear(&mut tables.retraction, no, budget)?;

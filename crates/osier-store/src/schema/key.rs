@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use osier_core::{EntryHash, NodeId, OrderKey, Seq, Timestamp};
+use osier_core::{EntryHash, NodeId, OrderKey, RunId, Seq, Timestamp};
 use osier_reconcile::Item as RangeItem;
 use osier_session::{Lsn, range_item};
 
@@ -101,6 +101,10 @@ pub(crate) fn item_of(key: &[u8; 44]) -> Result<RangeItem> {
 /// The key of every table with one row per topic and node.
 pub(crate) fn node(no: TopicNo, node: &NodeId) -> [u8; 36] {
     fixed(&(no, *node))
+}
+
+pub(crate) fn run(no: TopicNo, run: &RunId) -> [u8; 44] {
+    fixed(&(no, run.node, run.number))
 }
 
 pub(crate) fn control(no: TopicNo, seq: Seq, hash: &EntryHash) -> [u8; 44] {

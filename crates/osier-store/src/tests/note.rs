@@ -145,6 +145,30 @@ fn a_loss_is_remembered_until_the_next_ledger() {
 }
 
 #[test]
+fn runs_are_changed_row_by_row() {
+    let store = Store::in_memory(ID).unwrap();
+    let run = |number| osier_core::RunId {
+        node: osier_core::NodeId::NOBODY,
+        number,
+    };
+    let record = osier_core::RunRecord {
+        held: 5,
+        given_up: 7,
+        revision: 9,
+    };
+    let written = [(run(1), Some(record)), (run(2), Some(record))];
+    for changes in [written.into(), [(run(1), None)].into()] {
+        let mut batch = Batch::new();
+        batch.keep_note(topic(), Note::Runs(changes));
+        store.commit(&batch).unwrap();
+    }
+    assert_eq!(
+        store.notes(topic()).unwrap().runs,
+        [(run(2), record)].into()
+    );
+}
+
+#[test]
 fn a_removed_topic_leaves_neither_ledger_nor_loss() {
     let store = Store::in_memory(ID).unwrap();
     keep_ledger(&store, b"ledger");

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{CompletenessRecord, KnownPeer, NodeId, Note, Timestamp, TopicId, TopicNotes};
+use osier_core::{
+    CompletenessRecord, KnownPeer, NodeId, Note, RunId, RunRecord, Timestamp, TopicId, TopicNotes,
+};
 use osier_session::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
 use redb::{ReadableTable, WriteTransaction};
 
@@ -31,6 +33,18 @@ impl Store {
     /// A topic's completeness record, ledger and known peers.
     pub fn notes(&self, topic: TopicId) -> Result<TopicNotes, StoreError> {
         self.read_topic("read the notes of a topic in", topic, read)
+    }
+
+    /// Only the known peers of [`Self::notes`].
+    pub fn known_peers(&self, topic: TopicId) -> Result<Vec<KnownPeer>, StoreError> {
+        self.read_topic("read the peers of a topic in", topic, |tables, no| {
+            tables.known_peer.rows(no, decode_peer)
+        })
+    }
+
+    /// Only the ledger of [`Self::notes`], without its runs, which can be many.
+    pub fn ledger(&self, topic: TopicId) -> Result<Option<Vec<u8>>, StoreError> {
+        self.read_topic("read the ledger of a topic in", topic, read_ledger)
     }
 
     /// The UDP port at which members last reached this node. A backup keeps it.
@@ -72,13 +86,28 @@ impl Store {
 
 pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let row = tables.completeness.get(&key::topic(no))?;
-    let ledger = tables.ledger.get(&key::topic(no))?;
     Ok(TopicNotes {
         completeness: row.map(|row| decode(*row.value())).transpose()?,
         peers: tables.known_peer.rows(no, decode_peer)?,
-        ledger: ledger.map(|row| row.value().to_vec()),
+        ledger: read_ledger(tables, no)?,
+        runs: tables.ledger_run.rows(no, decode_run)?,
         has_lost_entries: tables.loss.contains(&key::topic(no))?,
     })
+}
+
+fn read_ledger(tables: &ReadTables, no: TopicNo) -> Result<Option<Vec<u8>>> {
+    let row = tables.ledger.get(&key::topic(no))?;
+    Ok(row.map(|row| row.value().to_vec()))
+}
+
+fn decode_run((node, number): (NodeId, u64), bytes: &[u8; 24]) -> Result<(RunId, RunRecord)> {
+    let (held, given_up, revision) = codec::decode("ledger_run row", bytes)?;
+    let record = RunRecord {
+        held,
+        given_up,
+        revision,
+    };
+    Ok((RunId { node, number }, record))
 }
 
 pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<()> {
@@ -93,6 +122,17 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
             let row = encode_peer(peer);
             if tables.known_peer.insert(&key, &*row)?.is_none() {
                 evict_peer(tables, no)?;
+            }
+        }
+        Note::Runs(changes) => {
+            for (run, change) in changes {
+                let key = key::run(no, run);
+                if let Some(record) = change {
+                    let row = fixed(&(record.held, record.given_up, record.revision));
+                    tables.ledger_run.insert(&key, &row)?;
+                } else {
+                    tables.ledger_run.remove(&key)?;
+                }
             }
         }
         Note::Ledger(ledger) => {

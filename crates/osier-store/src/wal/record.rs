@@ -108,7 +108,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
             let row = match note {
                 Note::Completeness(record) => NoteRow::Completeness(note::encode(record)),
                 Note::Peer(peer) => NoteRow::Peer(peer.node, note::encode_peer(peer)),
-                Note::Ledger(_) => return None,
+                Note::Ledger(_) | Note::Runs(_) => return None,
             };
             payload.notes.push((topic, row));
         }

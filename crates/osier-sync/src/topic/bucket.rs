@@ -169,6 +169,7 @@ impl Topic {
         let held = self.held.summary.set.count();
         let ticket = self.ticket.clone();
         let text_after = Lsn::new(self.ledger.text_asked(writer, TextSource::Bucket));
+        let with_runs = self.needs_runs_of_bucket(writer, cx.me);
         let bucket = self.bucket_mut(writer);
         let verified = bucket
             .evidence
@@ -189,7 +190,11 @@ impl Topic {
             ticket,
             writer,
             url,
-            goal: ReadGoal::Entries { last, text_after },
+            goal: ReadGoal::Entries {
+                last,
+                text_after,
+                with_runs,
+            },
         }));
     }
 
@@ -202,11 +207,15 @@ impl Topic {
         if self.own_bucket.check == Some(key) {
             return self.on_check_event(event, cx);
         }
-        cx.wake_at(
-            TopicTimer::Bucket(writer),
-            cx.now.after(limit::BUCKET_STALLED),
-        );
+        // The runs precede the manifest, whose deadline is shorter.
+        if !matches!(event, ReadEvent::Runs(_)) {
+            cx.wake_at(
+                TopicTimer::Bucket(writer),
+                cx.now.after(limit::BUCKET_STALLED),
+            );
+        }
         match event {
+            ReadEvent::Runs(lists) => self.on_bucket_runs(writer, lists, cx),
             ReadEvent::Announced { checkpoint, .. } => {
                 let signed = checkpoint.filter(|signed| signed.claimed_signer() == writer);
                 let heard = signed.clone().and_then(|signed| self.verify(signed, cx));
@@ -322,6 +331,9 @@ impl Topic {
                 let bucket = self.bucket_mut(route.peer);
                 bucket.evidence = bucket.progress.session.zip(Some(evidence));
                 self.read_succeeded(route.peer, cx);
+                if self.needs_runs_of_bucket(route.peer, cx.me) {
+                    self.bucket_mut(route.peer).due = cx.now;
+                }
             }
             Err(fault) => self.read_failed(route.peer, fault, cx),
         }

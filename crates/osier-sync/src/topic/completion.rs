@@ -8,6 +8,7 @@
 //! | `completeness` | whether this node itself has the whole history, and what it tells others |
 //! | `checkpoint` | which checkpoints to sign and pass on, and what those of others mean |
 //! | `covering` | which checkpoints this node holds in full, and when to store the ledger |
+//! | `runs` | whom to ask about runs that no checkpoint lists |
 //! | `text` | whom to ask for text that arrived missing |
 //! | `recovery` | what to do after this node has lost entries |
 //! | `status` | the state of a topic at one moment |
@@ -18,6 +19,7 @@ pub(crate) mod completeness;
 pub(crate) mod covering;
 pub(crate) mod next_step;
 pub(crate) mod recovery;
+pub(crate) mod runs;
 pub(crate) mod status;
 pub(crate) mod text;
 
@@ -188,13 +190,18 @@ impl Topic {
                 state: self.held.summary.state,
                 held: self.contiguous(),
             },
-            // Failure would be premature while a lookup may be about to cover an announcement.
-            provider_wait: if self.inspections.awaited_until() > Some(now) {
+            // Failure would be premature while a lookup or an answer may be about to cover an announcement.
+            provider_wait: if self.cover_awaited_until() > Some(now) {
                 ProviderWait::Ongoing
             } else {
                 ProviderWait::at(self.completion.waiting_since, now)
             },
         }
+    }
+
+    fn cover_awaited_until(&self) -> Option<Instant> {
+        let answers = self.run_questions.awaited_until();
+        self.inspections.awaited_until().max(answers)
     }
 
     /// How far history was contiguous. Entries that this node has pruned do not count as a gap.
@@ -214,6 +221,7 @@ impl Topic {
         self.dial_lost(cx);
         self.time_out_writers(cx);
         self.ask_members(cx);
+        self.ask_about_runs(cx);
         self.update_recovery(cx);
         self.let_announcements_settle(cx);
         let facts = self.facts(cx.me, cx.now);
@@ -255,7 +263,11 @@ impl Topic {
     fn update_provider_wait(&mut self, now: Instant) {
         let mut peers = self.peers.iter();
         let has_provider = peers.any(|(node, peer)| peer.is_connected() && self.trusts(*node));
-        if self.completion.has_provider && !has_provider {
+        // A watcher that was told "behind" is already waiting, and one wait must not follow another.
+        let behind = self.completion.behind.as_ref();
+        let is_awaited = behind.is_some_and(|behind| behind.reported && behind.since < now)
+            && now < no_provider_at(self.completion.waiting_since);
+        if self.completion.has_provider && !has_provider && !is_awaited {
             self.completion.waiting_since = now;
         }
         self.completion.has_provider = has_provider;
@@ -277,7 +289,7 @@ impl Topic {
         let deadlines = [
             Some(no_provider_at(self.completion.waiting_since)),
             self.completion.settles_until,
-            self.inspections.awaited_until(),
+            self.cover_awaited_until(),
             wake_at(&self.facts(cx.me, cx.now), cx.now),
         ];
         if let Some(at) = deadlines
@@ -542,7 +554,7 @@ impl Topic {
         };
         match reason {
             Reason::NotConnected | Reason::Lost if self.account(node) == Account::Ahead => {
-                let ahead = reason::ahead(self.ledger.announced(node));
+                let ahead = reason::ahead(self.ledger.lack(node));
                 lost(&format!("it is not connected; {ahead}"))
             }
             Reason::Outdone => {

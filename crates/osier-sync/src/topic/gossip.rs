@@ -30,6 +30,7 @@ impl Topic {
         if self.neighbors() == 0 {
             return;
         }
+        let mut has_announced = false;
         for entry in entries {
             let is_large = entry.size() > GOSSIP_PAYLOAD_BYTES_MAX;
             if is_large || !self.broadcast(Gossip::Live(entry.to_wire()), cx) {
@@ -40,8 +41,12 @@ impl Topic {
                     seq: header.seq(),
                     len: header.body_len(),
                 };
-                self.broadcast(announce, cx);
+                has_announced |= self.broadcast(announce, cx);
             }
+        }
+        // Only a checkpoint says which run has these entries (`CMP-223`).
+        if has_announced && !self.run.has_just_gossiped(cx.now) {
+            self.gossip_checkpoint(cx);
         }
     }
 

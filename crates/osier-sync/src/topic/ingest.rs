@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use osier_core::{
     CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
 };
+use osier_policy::LedgerWrite;
 use osier_session::{BucketEvidence, Summary, Token, ViewError};
 use osier_status::{BehindCause, CommandError, SyncEvent};
 
@@ -54,8 +55,8 @@ pub(super) struct Batch {
     live: BTreeSet<EntryHash>,
     /// Applied once the batch is durable.
     control: Vec<ControlRecord>,
-    /// Whether it carries a ledger that names this run.
-    names_run: bool,
+    /// Set if it carries the ledger.
+    ledger: Option<LedgerWrite>,
 }
 
 impl Batch {
@@ -109,20 +110,17 @@ impl Topic {
             Origin::Declared(_, record, what) => {
                 notes.extend(self.declaration_notes(*record, *what));
             }
-            Origin::Ledger => notes.extend([
-                Note::Completeness(self.completeness),
-                Note::Ledger(self.ledger.encode()),
-            ]),
             Origin::BucketRead(..) => {}
-            Origin::Notes => notes.push(Note::Completeness(self.completeness)),
+            Origin::Notes | Origin::Ledger => notes.push(Note::Completeness(self.completeness)),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
-        let mut names_run = false;
-        if !entries.is_empty()
-            && let Some(ledger) = self.ledger_naming_run(cx.me)
-        {
-            notes.push(ledger);
-            names_run = true;
+        // The disk must know which run has written each entry (`CMP-221`).
+        let begins_run = !entries.is_empty() && !self.ledger.is_run_stored();
+        let mut ledger = None;
+        if begins_run || matches!(origin, Origin::Ledger) {
+            let (ledger_notes, write) = self.ledger.to_notes();
+            notes.extend(ledger_notes);
+            ledger = Some(write);
         }
         let prunes = match &origin {
             Origin::Session((peer, key), ..) => self.fetch_of(*peer) == Some(*key),
@@ -148,7 +146,7 @@ impl Topic {
                 .collect(),
             newest: places().max(),
             control: control.clone(),
-            names_run,
+            ledger,
         };
         self.batches.insert(batch, pending);
         cx.push(Output::Commit(Commit {
@@ -218,7 +216,9 @@ impl Topic {
     }
 
     fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
-        self.run.is_stored |= pending.names_run;
+        if let Some(write) = &pending.ledger {
+            self.ledger.mark_stored(write);
+        }
         let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
         let mut opened_holes = false;
         let mut missed = false;
@@ -290,6 +290,7 @@ impl Topic {
     ) {
         assert!(report.last >= self.held.last, "the log only grows");
         self.held.last = report.last;
+        self.ledger.advance(report.last.get());
         self.set_store_state(report.summary, report.holes);
         self.newest = self.newest.max(pending.newest);
         let has_removed = !report.removed.is_empty();

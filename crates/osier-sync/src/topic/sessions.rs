@@ -7,9 +7,11 @@
 //! | `split` | how other members help with a long download |
 //! | `light` | how a replay node fetches only what it keeps |
 //! | `inbound` | whether to serve a request, and what a served session proves |
+//! | `respond` | whether to answer a request for an excerpt or for runs |
 
 pub(crate) mod inbound;
 mod light;
 pub(crate) mod outbound;
+mod respond;
 pub(crate) mod result;
 pub(crate) mod split;

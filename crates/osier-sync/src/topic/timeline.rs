@@ -7,11 +7,9 @@
 //! | `inquiry` | what one provider has proved for one timeline, and what to ask it next |
 //! | `ask` | whom to ask, and what an answer means |
 //! | `verdict` | whether the answers satisfy the topic's rule |
-//! | `serve` | the excerpts that other nodes ask for |
 
 mod ask;
 mod inquiry;
-mod serve;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +49,8 @@ struct Timeline {
     wanted: Wanted,
     inquiries: BTreeMap<NodeId, Inquiry>,
     reported: Option<TimelineState>,
+    /// When it was opened, or stopped being proven.
+    unproven_since: Instant,
 }
 
 impl Topic {
@@ -67,10 +67,13 @@ impl Topic {
             }
             return;
         };
+        // The first timeline can make an announcement worth asking about.
+        self.facts_changed |= self.timelines.open.is_empty();
         let timeline = self.timelines.open.entry(id).or_insert(Timeline {
             wanted,
             inquiries: BTreeMap::new(),
             reported: None,
+            unproven_since: cx.now,
         });
         timeline.wanted = wanted;
     }
@@ -88,7 +91,13 @@ impl Topic {
         let mut open = std::mem::take(&mut self.timelines.open);
         let mut deadlines = vec![no_provider_at(self.completion.waiting_since)];
         for (id, timeline) in &mut open {
+            if timeline.reported.as_ref().is_some_and(is_proven) {
+                timeline.unproven_since = cx.now;
+            }
             let state = self.evaluate_timeline(timeline, cx);
+            if !is_proven(&state) {
+                deadlines.push(no_provider_at(timeline.unproven_since));
+            }
             deadlines.extend(timeline.inquiries.values().filter_map(Inquiry::deadline));
             if timeline.reported.as_ref() != Some(&state) {
                 timeline.reported = Some(state.clone());
@@ -150,6 +159,10 @@ impl Topic {
         let lag_ms = lags_ms.min().unwrap_or(0);
         Duration::from_millis(lag_ms - lag_ms % MINUTE_MS)
     }
+}
+
+fn is_proven(state: &TimelineState) -> bool {
+    matches!(state.verdict, TimelineVerdict::Proven { .. })
 }
 
 impl Timelines {

@@ -1,6 +1,6 @@
 //! Clocks that jump or go back.
 
-use osier_core::{Instant, Role, Timestamp};
+use osier_core::{Instant, KeyCache, Role, Timestamp};
 use osier_sync::{Input, Now, Output};
 
 use crate::harness::Harness;
@@ -37,4 +37,21 @@ fn clock_jumps_both_ways() {
         harness.outputs.clear();
     }
     assert_eq!(seqs, [1, 2, 3, 4, 5]);
+}
+
+/// `CMP-208`: engines with one seed stand for a machine that is restored with its memory.
+#[test]
+fn copies_of_one_memory_wake_up_in_different_runs() {
+    let run_after = |entropy: Option<[u8; 32]>| {
+        let mut harness = Harness::open(1, 1, Role::Archive);
+        if let Some(entropy) = entropy {
+            harness.input(Input::Slept { entropy });
+        }
+        let statement = harness.engine.checkpoint(harness.topic, harness.clock());
+        let signed = statement.unwrap().checkpoint;
+        signed.verify(&mut KeyCache::new()).unwrap().run
+    };
+    assert_eq!(run_after(None), run_after(None));
+    assert_ne!(run_after(None), run_after(Some([1; 32])));
+    assert_ne!(run_after(Some([1; 32])), run_after(Some([2; 32])));
 }

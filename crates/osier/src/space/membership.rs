@@ -174,7 +174,7 @@ impl Space {
         let Ok(topic) = self.node.topic(id) else {
             return Ok(());
         };
-        let met = self.node.inner.store()?.notes(id)?.peers;
+        let met = self.node.inner.store()?.known_peers(id)?;
         let is_known = |node: NodeId| {
             met.iter().any(|peer| peer.node == node)
                 || topic.ticket.bootstrap().any(|(listed, _)| listed == node)

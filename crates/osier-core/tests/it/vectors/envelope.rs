@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 24] = [
+const DOMAINS: [Domain; 25] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -54,6 +54,7 @@ const DOMAINS: [Domain; 24] = [
     Domain::BucketHead,
     Domain::CheckpointV2,
     Domain::Excerpt,
+    Domain::RunList,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

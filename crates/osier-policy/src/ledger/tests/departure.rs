@@ -1,7 +1,6 @@
 //! Stores that go away, come back, are replaced or are given up.
 
 use super::*;
-use crate::limit::SIGNED_BEFORE_LEAVING_MS;
 
 /// A ledger that has drained five entries of `A`, which is still in reach.
 fn in_sync() -> Ledger {
@@ -16,11 +15,11 @@ fn a_store_that_was_seen_to_leave_stays_settled() {
     let mut ledger = in_sync();
     let last = signed(A, 5, 100);
     assert_eq!(account(&ledger, A), Account::Settled);
-    assert_eq!(ledger.covers(), [cover_of(&last, Sequel::Open)]);
+    assert_eq!(ledger.store_covers(), [cover_of(&last, Sequel::Open)]);
     ledger.leave(id(A));
     let ledger = reloaded(&ledger);
     assert_eq!(account(&ledger, A), Account::Settled);
-    assert_eq!(ledger.covers(), [cover_of(&last, Sequel::Left)]);
+    assert_eq!(ledger.store_covers(), [cover_of(&last, Sequel::Left)]);
 }
 
 /// `POL-205`.
@@ -32,7 +31,7 @@ fn a_node_that_was_not_running_sees_no_departure() {
         // It notices the dead connection only now.
         ledger.leave(id(A));
         assert_eq!(ledger.account(id(A), true), Account::Open);
-        assert_eq!(ledger.covers()[0].sequel, Sequel::Open);
+        assert_eq!(ledger.store_covers()[0].sequel, Sequel::Open);
     }
 }
 
@@ -42,7 +41,7 @@ fn a_store_that_left_with_more_is_not_listed_as_gone() {
     ledger.learn(&signed(A, 6, 200));
     ledger.leave(id(A));
     let held = cover_of(&signed(A, 5, 100), Sequel::Open);
-    assert_eq!(ledger.covers(), [held]);
+    assert_eq!(ledger.store_covers(), [held]);
 }
 
 #[test]
@@ -56,26 +55,17 @@ fn a_store_that_came_back_must_be_seen_to_leave_again() {
     assert_eq!(account(&reloaded(&ledger), A), Account::Open);
 }
 
+/// `POL-205`.
 #[test]
-fn a_checkpoint_from_after_its_departure_reopens_a_store() {
-    let last = 100 + SIGNED_BEFORE_LEAVING_MS;
-    let table = [
-        (1, last, Account::Settled),
-        (1, last + 1, Account::Open),
-        (2, 101, Account::Open),
-    ];
-    for (run, ms, expected) in table {
+fn a_store_stays_away_until_it_is_met_whether_or_not_the_witness_restarts() {
+    for (run, ms) in [(1, 101), (1, 900_000), (2, 101)] {
         let mut watching = in_sync();
         watching.leave(id(A));
-        let mut restarted = reloaded(&watching);
-        let later = signed_with(A, 5, ms, |checkpoint| checkpoint.run = run);
-        restarted.learn(&later);
-        assert_eq!(account(&restarted, A), expected, "run {run} at {ms}");
-
-        // For a node that kept running, it has been out of reach all along.
-        watching.learn(&later);
-        assert_eq!(account(&watching, A), Account::Settled);
-        assert_eq!(watching.since(id(A)), Some(at(ms)));
+        for mut ledger in [reloaded(&watching), watching] {
+            ledger.learn(&signed_with(A, 5, ms, |checkpoint| checkpoint.run = run));
+            assert_eq!(account(&ledger, A), Account::Settled);
+            assert_eq!(ledger.since(id(A)), Some(at(ms)));
+        }
     }
 }
 
@@ -93,17 +83,18 @@ fn a_new_store_does_not_answer_for_the_old_one() {
 }
 
 #[test]
-fn a_rolled_back_copy_does_not_answer_for_its_store() {
+fn a_rolled_back_copy_raises_no_alarm_if_all_that_it_lost_is_held() {
     let mut ledger = reloaded(&in_sync());
     drain(
         &mut ledger,
         &signed_with(A, 3, 900, |checkpoint| checkpoint.run = 2),
     );
-    assert_eq!(ledger.account(id(A), true), Account::Open);
-    assert_eq!(ledger.announced(id(A)), 5);
-    assert_eq!(ledger.since(id(A)), Some(at(100)));
-    ledger.leave(id(A));
-    assert_eq!(account(&ledger, A), Account::Open);
+    assert_eq!(account(&ledger, A), Account::Settled);
+    let [lost] = envelopes([&signed(A, 5, 100)]);
+    assert!(
+        ledger.to_pass_on(id(A)).contains(&&lost),
+        "it must find out"
+    );
 }
 
 #[test]
@@ -149,7 +140,7 @@ fn a_declaration_gives_up_only_earlier_announcements() {
         ..cover_of(&lost, Sequel::Lost)
     };
     let held = cover_of(&signed(A, 5, 100), Sequel::Open);
-    assert_eq!(ledger.covers(), [given_up, held]);
+    assert_eq!(ledger.store_covers(), [held, given_up]);
 
     let mut told = reloaded(&ledger);
     told.learn(&lost);
@@ -186,7 +177,7 @@ fn the_end_of_a_recovery_closes_only_own_stores_and_excuses_no_entry() {
     ledger.renew(store(7));
     ledger.set_recovery(Recovery::default());
     ledger.learn_own(&earlier);
-    ledger.end_recovery(id(ME));
+    ledger.end_recovery();
     assert_eq!((ledger.store(), ledger.recovery()), (store(7), None));
     assert_eq!(account(&ledger, ME), Account::Ahead);
     ledger.cover(&earlier);

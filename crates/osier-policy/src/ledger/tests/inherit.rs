@@ -64,6 +64,7 @@ fn a_list_does_not_answer_for_a_later_checkpoint() {
     for (sequel, since) in [(Sequel::Left, 100), (Sequel::Lost, 0)] {
         let mut ledger = ledger();
         ledger.learn(&later);
+        ledger.learn(&listed);
         drain(&mut ledger, &listing(B, &listed, sequel));
         assert_eq!(account(&ledger, A), Account::Ahead);
         assert_eq!(ledger.since(id(A)), Some(at(since)));
@@ -75,10 +76,7 @@ fn a_list_does_not_answer_for_a_later_checkpoint() {
 #[test]
 fn a_store_in_reach_is_neither_gone_nor_lost() {
     let owner = signed(A, 5, 100);
-    for (sequel, expected) in [
-        (Sequel::Left, Account::Open),
-        (Sequel::Lost, Account::Ahead),
-    ] {
+    for (sequel, expected) in [(Sequel::Left, Account::Open), (Sequel::Lost, Account::Open)] {
         let mut ledger = ledger();
         ledger.meet(&owner);
         drain(&mut ledger, &listing(B, &owner, sequel));
@@ -87,6 +85,7 @@ fn a_store_in_reach_is_neither_gone_nor_lost() {
     }
 }
 
+/// `CMP-224`.
 #[test]
 fn a_false_list_does_not_outlive_the_trust_in_its_signer() {
     let mut ledger = ledger();

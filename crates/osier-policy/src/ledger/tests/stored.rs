@@ -19,7 +19,8 @@ fn everything_but_contact_survives_a_restart() {
     ledger.sleep();
     ledger.take_change();
     ledger.skip_sequence(SEQUENCES_PER_RUN);
-    assert_eq!(read, ledger);
+    assert_eq!(notes(&read).ledger, notes(&ledger).ledger);
+    assert!(read.vector().rows().eq(ledger.vector().rows()));
 }
 
 #[test]
@@ -38,11 +39,11 @@ fn a_sequence_number_is_never_used_twice() {
 fn a_cut_or_extended_ledger_is_refused() {
     let mut ledger = ledger();
     drain(&mut ledger, &signed(A, 5, 100));
-    let bytes = ledger.encode();
+    let bytes = notes(&ledger).ledger.unwrap();
     for length in 0..bytes.len() {
-        assert_eq!(Ledger::decode(&bytes[..length]), None, "{length}");
+        assert_eq!(StoredLedger::decode(&bytes[..length]), None, "{length}");
     }
-    assert_eq!(Ledger::decode(&[&bytes[..], &[0]].concat()), None);
+    assert_eq!(StoredLedger::decode(&[&bytes[..], &[0]].concat()), None);
 }
 
 /// An idle topic must not write, and whatever could make a restart claim too much must.

@@ -22,6 +22,7 @@ fn message_vectors_hold() {
     let mut file = File::open("message.json", ABOUT);
     let mut vectors = good();
     vectors.extend(excerpt::messages());
+    vectors.extend(super::runs::messages());
     let names: Vec<String> = vectors.iter().map(name_of).collect();
     let kinds: std::collections::BTreeSet<&str> = names
         .iter()

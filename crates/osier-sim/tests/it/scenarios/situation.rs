@@ -445,21 +445,44 @@ fn a_newcomer_learns_from_a_member_until_when_its_history_is_proven() {
     );
 }
 
-/// A copy that has grown beyond what it lost still does not answer for it.
-#[test]
-fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
+/// The owner announces 4,000 entries to the joiner, is rolled back, and is started again.
+fn roll_back_an_announcement() -> World {
     let mut world = two_archives();
     world.act(&Action::BackUp { node: OWNER });
     die_during_a_download(&mut world);
     world.stop(JOINER);
     world.roll_back(OWNER);
     world.start(OWNER);
-    world.publish(OWNER, 0, 4_100);
+    world
+}
+
+fn write_and_restart(world: &mut World, entries: u64) {
+    world.publish(OWNER, 0, entries);
+    world.run_for(30 * SEC);
+    world.stop(OWNER);
+    world.start(OWNER);
+}
+
+fn the_joiner_reveals_the_loss(world: &mut World) {
     world.run_for(30 * SEC);
     world.start(JOINER);
     world.run_for(120 * SEC);
-    assert_eq!(completions(&world, JOINER, 0), [0; 0]);
+    assert_eq!(completions(world, JOINER, 0), [0; 0]);
     assert!(world.detail(OWNER, 0).unwrap().is_recovering);
+}
+
+/// A copy that has grown beyond what it lost does not answer for it, and neither does an archive
+/// that has drained the copy.
+#[test]
+fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
+    for has_archive in [false, true] {
+        let mut world = roll_back_an_announcement();
+        world.publish(OWNER, 0, 4_100);
+        if has_archive {
+            world.start(ARCHIVE);
+        }
+        the_joiner_reveals_the_loss(&mut world);
+    }
 }
 
 /// `CMP-208`: after a restart, a copy that has grown to the very position that it lost looks like
@@ -467,45 +490,22 @@ fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
 #[test]
 fn a_rolled_back_archive_cannot_replace_its_announcement() {
     for written_later in [0, 5] {
-        let mut world = two_archives();
-        world.act(&Action::BackUp { node: OWNER });
-        die_during_a_download(&mut world);
-        world.stop(JOINER);
-        world.roll_back(OWNER);
-        world.start(OWNER);
-        world.publish(OWNER, 0, 4_000);
-        world.run_for(30 * SEC);
-        world.stop(OWNER);
-        world.start(OWNER);
+        let mut world = roll_back_an_announcement();
+        write_and_restart(&mut world, 4_000);
         world.publish(OWNER, 0, written_later);
-        world.run_for(30 * SEC);
-        world.start(JOINER);
-        world.run_for(120 * SEC);
-        assert_eq!(completions(&world, JOINER, 0), [0; 0]);
-        assert!(world.detail(OWNER, 0).unwrap().is_recovering);
+        the_joiner_reveals_the_loss(&mut world);
     }
 }
 
 /// `CMP-221`: the copy writes more than it lost, and restarts, before it meets anybody.
 #[test]
 fn a_rolled_back_archive_is_found_out_after_restarts() {
-    for restarts in [1, 8] {
-        let mut world = two_archives();
-        world.act(&Action::BackUp { node: OWNER });
-        die_during_a_download(&mut world);
-        world.stop(JOINER);
-        world.roll_back(OWNER);
-        world.start(OWNER);
+    for restarts in [1, 8, 20] {
+        let mut world = roll_back_an_announcement();
         world.publish(OWNER, 0, 4_000);
         for _ in 0..restarts {
-            world.publish(OWNER, 0, 5);
-            world.run_for(30 * SEC);
-            world.stop(OWNER);
-            world.start(OWNER);
+            write_and_restart(&mut world, 5);
         }
-        world.start(JOINER);
-        world.run_for(120 * SEC);
-        assert_eq!(completions(&world, JOINER, 0), [0; 0]);
-        assert!(world.detail(OWNER, 0).unwrap().is_recovering);
+        the_joiner_reveals_the_loss(&mut world);
     }
 }

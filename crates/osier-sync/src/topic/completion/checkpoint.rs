@@ -3,28 +3,28 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{
-    Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Note, Role, Sequel, Signed,
+    Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Role, Sequel, Signed,
     Timestamp,
 };
-use osier_policy::{Heard, RunStart};
-use osier_session::{Checkpoints, Gossip, Lsn, Summary, limit::CHECKPOINTS_PASSED_ON_MAX};
+use osier_policy::Heard;
+use osier_session::{Checkpoints, Gossip, limit::CHECKPOINTS_PASSED_ON_MAX};
 use osier_status::BehindCause;
 
-use crate::{context::Context, limit, topic::Topic};
+use crate::{
+    context::Context,
+    engine::{BucketStatement, Now},
+    limit,
+    topic::Topic,
+};
 
 /// The state of signing and exchanging checkpoints that a restart forgets.
 #[derive(Debug)]
 pub(crate) struct Run {
-    pub(crate) id: u64,
     /// Earlier runs of this store used no greater sequence number, if they could store theirs.
     pub(crate) base_sequence: u64,
+    /// The same, including the earlier runs of this process.
+    pub(crate) earlier_sequence: u64,
     pub(crate) started: Timestamp,
-    /// The end of the log at the start.
-    pub(crate) start: Lsn,
-    /// What the store held then.
-    pub(crate) start_summary: Summary,
-    /// Whether the stored ledger names this run (`CMP-221`).
-    pub(crate) is_stored: bool,
     /// When the node last woke up. Sessions that began earlier do not show who is in reach.
     pub(crate) awake_since: Instant,
     /// Whether a peer has given this node's connection to another with the same key.
@@ -35,8 +35,8 @@ pub(crate) struct Run {
     gossiped: Option<(Instant, News)>,
 }
 
-/// What makes a checkpoint worth gossiping at once: its position, currency and sequels.
-type News = (u64, Currency, Vec<Sequel>);
+/// What makes a checkpoint worth gossiping at once: its position, revision, currency and sequels.
+type News = (u64, u64, Currency, Vec<Sequel>);
 
 /// The last checkpoint that a peer presented as its own.
 #[derive(Debug, Clone)]
@@ -48,20 +48,11 @@ pub(crate) struct Presented {
 }
 
 impl Run {
-    pub(crate) const fn new(
-        id: u64,
-        base_sequence: u64,
-        started: Timestamp,
-        start: Lsn,
-        start_summary: Summary,
-    ) -> Self {
+    pub(crate) const fn new(base_sequence: u64, started: Timestamp) -> Self {
         Self {
-            id,
             base_sequence,
+            earlier_sequence: base_sequence,
             started,
-            start,
-            start_summary,
-            is_stored: false,
             awake_since: Instant::START,
             was_replaced: false,
             untrusted: VecDeque::new(),
@@ -69,11 +60,9 @@ impl Run {
         }
     }
 
-    pub(crate) const fn as_start(&self) -> RunStart {
-        RunStart {
-            run: self.id,
-            position: self.start.get(),
-        }
+    pub(crate) fn has_just_gossiped(&self, now: Instant) -> bool {
+        let gossiped = self.gossiped.as_ref();
+        gossiped.is_some_and(|(at, _)| now.since(*at) < limit::ANNOUNCEMENT_SETTLE)
     }
 }
 
@@ -103,8 +92,8 @@ impl Topic {
         let checkpoint = Checkpoint {
             topic: self.id(),
             store: self.ledger.store(),
-            run: self.run.id,
-            run_start: self.run.start.get(),
+            run: self.ledger.run().run,
+            run_start: self.ledger.run().position,
             version: osier_core::Version {
                 position: self.held.last.get(),
                 sequence: self.ledger.next_sequence(),
@@ -115,24 +104,33 @@ impl Topic {
             tips: self.tips.list(self.held.last),
             currency: currency(completeness),
             complete_until,
-            covers: self
-                .ledger
-                .covers_and_runs(secret.node_id(), self.run.as_start()),
+            covers: self.ledger.covers(self.signs_as_archive(secret.node_id())),
         };
         Signed::sign(secret, &checkpoint)
     }
 
-    /// The ledger to store with a batch of entries, until one such batch is durable (`CMP-221`).
-    ///
-    /// It costs a full transaction, so only archives begin a lineage. Nobody may skip a run after
-    /// that, or its entries would pass for those of the run before.
-    pub(crate) fn ledger_naming_run(&mut self, me: NodeId) -> Option<Note> {
-        let is_archive = self.role == Role::Archive || self.is_archive(me);
-        if self.run.is_stored || !(is_archive || self.ledger.has_lineage()) {
-            return None;
+    pub(crate) fn bucket_statement(&mut self, secret: &NodeSecret, now: Now) -> BucketStatement {
+        let completeness = self.completeness_at_rest(secret.node_id(), now.at);
+        BucketStatement {
+            checkpoint: self.sign_checkpoint(&completeness, secret, now.wall),
+            completeness,
+            time: now.wall,
+            runs: self.ledger.runs_to_upload(),
         }
-        self.ledger.begin_writing(self.run.as_start());
-        Some(Note::Ledger(self.ledger.encode()))
+    }
+
+    fn signs_as_archive(&self, me: NodeId) -> bool {
+        self.role == Role::Archive || self.is_archive(me)
+    }
+
+    /// Called when the ledger has begun another run without a restart.
+    pub(crate) fn on_new_run(&mut self, cx: &mut Context<'_>) {
+        // The checkpoints that this process has signed so far are not those of a duplicate.
+        self.run.started = cx.wall;
+        self.run.earlier_sequence = self.ledger.sequence();
+        if self.batches_with_entries().next().is_some() {
+            self.save_ledger(cx);
+        }
     }
 
     /// The checkpoints to send in a session with `peer`.
@@ -149,8 +147,9 @@ impl Topic {
             .get(&peer)
             .and_then(|known| known.presented.as_ref());
         let echo = presented.and_then(|presented| presented.heard.signed.as_ref());
-        let echo = echo.filter(|signed| !self.ledger.knows(signed));
-        let passed_on = echo.into_iter().chain(self.ledger.to_pass_on());
+        let known = self.ledger.to_pass_on(peer);
+        let echo = echo.filter(|signed| !known.contains(signed));
+        let passed_on = echo.into_iter().chain(known);
         Checkpoints {
             own,
             passed_on: passed_on.take(CHECKPOINTS_PASSED_ON_MAX).cloned().collect(),
@@ -161,18 +160,23 @@ impl Topic {
     /// (`GOS-205`).
     pub(crate) fn gossip_checkpoint(&mut self, cx: &mut Context<'_>) {
         // What a node holds while it is still filling up is of no use to others.
-        let is_archive = self.role == Role::Archive || self.is_archive(cx.me);
-        if !is_archive || !self.has_everything() || self.neighbors() == 0 {
+        if !self.signs_as_archive(cx.me) || !self.has_everything() || self.neighbors() == 0 {
             return;
         }
         let completeness = self.completeness_for(NodeId::NOBODY, cx.me, cx.now);
         let sequels = self
             .ledger
-            .covers()
+            .store_covers()
             .iter()
             .map(|cover| cover.sequel)
             .collect();
-        let news = (self.held.last.get(), currency(&completeness), sequels);
+        let revision = self.ledger.vector().revision();
+        let news = (
+            self.held.last.get(),
+            revision,
+            currency(&completeness),
+            sequels,
+        );
         let is_known = self.run.gossiped.as_ref().is_some_and(|(at, last)| {
             *last == news && cx.now.since(*at) < limit::CHECKPOINT_REPEATED_AFTER
         });
@@ -192,22 +196,53 @@ impl Topic {
         checkpoints: Checkpoints,
         cx: &mut Context<'_>,
     ) -> Option<Arc<Heard>> {
-        // These first: one of them may show that the peer's own is from a rolled-back copy.
-        for signed in checkpoints.passed_on {
-            self.on_checkpoint(signed, cx);
-        }
-        let own = self.verify(checkpoints.own, cx)?;
-        // A peer must not present another node's checkpoint as its own.
-        if own.node != peer {
-            return None;
-        }
-        let own = Arc::new(own);
+        let own = Arc::new(self.on_passed_on(peer, checkpoints, cx)?);
         self.present(&own, opened, cx);
         Some(own)
     }
 
-    /// Handles a checkpoint that came by gossip, from a bucket or through a third node.
+    /// The same for an answer outside a session. It announces entries like any checkpoint
+    /// (`CMP-206`), but is no visit.
+    pub(crate) fn on_checkpoints_in_passing(
+        &mut self,
+        peer: NodeId,
+        checkpoints: Checkpoints,
+        cx: &mut Context<'_>,
+    ) -> Option<Heard> {
+        let signed = checkpoints.own.clone();
+        let own = self.on_passed_on(peer, checkpoints, cx);
+        self.on_checkpoint(signed, cx);
+        own
+    }
+
+    /// Handles the checkpoints that a peer has passed on, and returns its own.
+    pub(crate) fn on_passed_on(
+        &mut self,
+        peer: NodeId,
+        checkpoints: Checkpoints,
+        cx: &mut Context<'_>,
+    ) -> Option<Heard> {
+        // A peer must not present another node's checkpoint as its own.
+        let own = self
+            .verify(checkpoints.own, cx)
+            .filter(|own| own.node == peer);
+        for signed in checkpoints.passed_on {
+            self.on_carried_checkpoint(signed, own.as_ref(), cx);
+        }
+        own
+    }
+
+    /// Handles a checkpoint that came by gossip or from a bucket.
     pub(crate) fn on_checkpoint(&mut self, signed: Signed<Checkpoint>, cx: &mut Context<'_>) {
+        self.on_carried_checkpoint(signed, None, cx);
+    }
+
+    fn on_carried_checkpoint(
+        &mut self,
+        signed: Signed<Checkpoint>,
+        carrier: Option<&Heard>,
+        cx: &mut Context<'_>,
+    ) {
         let signer = signed.claimed_signer();
         if signer != cx.me && !self.is_archive(signer) {
             return self.keep_untrusted(signed);
@@ -215,9 +250,12 @@ impl Topic {
         if self.ledger.knows(&signed) {
             return;
         }
-        let Some(heard) = self.verify(signed, cx) else {
+        let Some(mut heard) = self.verify(signed, cx) else {
             return;
         };
+        if let Some(carrier) = carrier {
+            heard.cap_as(&carrier.checkpoint);
+        }
         if signer == cx.me {
             self.on_own_checkpoint(&heard, cx);
         } else {
@@ -324,8 +362,11 @@ impl Topic {
         };
         let old = &presented.heard.checkpoint;
         let new = &heard.checkpoint;
-        if new.store == old.store && new.version > old.version && new.currency != old.currency {
-            peer.comparison.has_new_currency = true;
+        if new.store == old.store
+            && new.version.sequence > old.version.sequence
+            && new.currency != old.currency
+        {
+            peer.comparison.may_have_changed = true;
         }
     }
 }

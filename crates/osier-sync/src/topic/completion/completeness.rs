@@ -237,14 +237,15 @@ impl Topic {
         &self,
         record: CompletenessRecord,
         what: Declaration,
-    ) -> [Note; 2] {
+    ) -> [Note; 3] {
         let mut ledger = self.ledger.clone();
         if what == Declaration::Complete
             && let Some(now) = record.declared
         {
             ledger.declare_lost(now);
         }
-        [Note::Completeness(record), Note::Ledger(ledger.encode())]
+        let ([ledger, runs], _) = ledger.to_notes();
+        [Note::Completeness(record), ledger, runs]
     }
 
     pub(crate) fn declared(

@@ -246,7 +246,7 @@ impl Topic {
         self.save_ledger_soon(cx);
     }
 
-    fn save_ledger(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn save_ledger(&mut self, cx: &mut Context<'_>) {
         cx.cancel(TopicTimer::SaveLedger);
         self.pending.is_unsaved = false;
         self.ledger_file = LedgerFile {

@@ -56,7 +56,7 @@ impl Topic {
         // An archive that is in reach but has not finished is retried, and the status says why.
         let is_retried = |node: &NodeId| {
             let peer = &self.peers[node];
-            peer.is_reached() && peer.proof().is_none()
+            peer.is_reached() && peer.proof().is_none() && !peer.has_left_topic()
         };
         if archives.iter().any(is_retried) {
             return None;
@@ -89,7 +89,8 @@ impl Topic {
     /// The archives out of reach whose return would help.
     fn absent_archives(&self, archives: &[NodeId], me: NodeId) -> Vec<NodeId> {
         let is_absent = |node: &NodeId| {
-            *node != me && self.peers.get(node).is_none_or(|peer| !peer.is_reached())
+            let peer = self.peers.get(node);
+            *node != me && peer.is_none_or(|peer| !peer.is_reached() || peer.has_left_topic())
         };
         let mut absent: Vec<NodeId> = archives.iter().copied().filter(is_absent).collect();
         let proofs = || archives.iter().filter_map(|node| self.peers[node].proof());

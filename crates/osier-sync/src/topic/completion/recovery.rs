@@ -1,16 +1,21 @@
 //! Recovery: this node has lost entries, or finds out that it has (`STO-212`).
 //!
 //! It takes a new store id, confirms nothing and does not write, since a write could fork its
-//! chain. Recovery ends when another archive confirms the history, or a person decides. The only
-//! archive of a topic also ends it by reading its bucket and meeting its members.
+//! chain. Recovery ends when another archive confirms the history, or a person decides. An archive
+//! also ends it by reading its bucket, meeting its members and accounting for the other archives.
 
-use osier_core::{Instant, NodeId, StoreId, Timestamp};
+use osier_core::{Instant, NodeId, Role, StoreId, Timestamp};
 use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
 use osier_session::MissingText;
 use osier_status::{BehindCause, CommandError, TopicPhase};
 
 use crate::{
-    context::Context, input::CommandId, limit, output::Reply, schedule::TopicTimer, topic::Topic,
+    context::Context,
+    input::CommandId,
+    limit,
+    output::Reply,
+    schedule::TopicTimer,
+    topic::{Topic, peers::peer::Peer},
 };
 
 impl Topic {
@@ -21,8 +26,9 @@ impl Topic {
     /// Entries may be lost, so every earlier comparison is void.
     pub(crate) fn on_loss(&mut self, cx: &mut Context<'_>) {
         self.completeness.has_everything = false;
-        self.ledger.forget_coverage();
+        self.ledger.lose_entries(cx.random_u64(), cx.random_u64());
         self.renew_store(cx);
+        self.on_new_run(cx);
     }
 
     /// Every archive is asked for the text again, as if it had never arrived (`CMP-209`).
@@ -70,14 +76,15 @@ impl Topic {
     pub(crate) fn on_own_checkpoint(&mut self, heard: &Heard, cx: &mut Context<'_>) {
         let checkpoint = &heard.checkpoint;
         // Peers echo the checkpoints of the current run, which show nothing new.
-        if checkpoint.run == self.run.id {
+        if checkpoint.run == self.ledger.run().run {
             return;
         }
         let is_this_store = checkpoint.store == self.ledger.store();
-        // The runs that this disk remembers stayed at or below `base_sequence`. A greater number
+        // The runs that this disk remembers stayed at or below `earlier_sequence`. A greater number
         // comes from a run that the disk has no record of: one that was rolled back, ran from a
         // copy, or crashed before it could store its ledger.
-        let is_unknown_run = !is_this_store || checkpoint.version.sequence > self.run.base_sequence;
+        let is_unknown_run =
+            !is_this_store || checkpoint.version.sequence > self.run.earlier_sequence;
         // A time far ahead only shows that the clock has been set back since.
         let is_recent = !checkpoint.time.is_far_ahead_of(cx.wall);
         // To a copy of a running node, the original looks like its own earlier run.
@@ -86,22 +93,7 @@ impl Topic {
             self.duplicate_seen = Some(cx.now);
         }
         if is_this_store {
-            // A checkpoint beyond the end of the log at startup proves a rollback. At the same
-            // position only the entries can tell, and they are comparable only while the log has
-            // not grown or been pruned.
-            let theirs = checkpoint.version.position;
-            let ours = self.run.start.get();
-            let differs = is_unknown_run
-                && self.is_whole()
-                && self.held.last == self.run.start
-                && checkpoint.set != self.held.summary.set;
-            // After a rollback and another restart, the lost run's sequence numbers look familiar.
-            let start = self.run.start_summary;
-            let is_other_history = start.coverage.is_complete()
-                && checkpoint.contradicts(ours, start.set, start.state);
-            let ends_within_log = theirs < ours || theirs == ours && !differs && !is_other_history;
-            // A copy can outgrow the original, and restart, before it hears of it.
-            if ends_within_log && !self.ledger.is_of_another_copy(heard, self.run.as_start()) {
+            if self.ledger.holds(heard) {
                 // Nothing was lost. Later checkpoints must still supersede this one.
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
             }
@@ -133,10 +125,35 @@ impl Topic {
     /// The members that a recovering node has yet to sync with.
     pub(crate) fn unmet(&self) -> Vec<NodeId> {
         let recovery = self.ledger.recovery().into_iter();
-        recovery
-            .flat_map(|recovery| &recovery.unmet)
+        let unmet = recovery.flat_map(|recovery| &recovery.unmet);
+        unmet
             .copied()
+            .filter(|node| self.is_waited_for(*node))
             .collect()
+    }
+
+    /// A recovery waits for an absent member, unless that is an archive which was seen to leave, or
+    /// a replay node. Most of those are visitors that may never come back (`CMP-222`).
+    fn is_waited_for(&self, node: NodeId) -> bool {
+        let is_answering = |peer: &Peer| {
+            peer.is_reached() || peer.is_connected() && peer.reported_outcome().is_open()
+        };
+        if self.peers.get(&node).is_some_and(|peer| is_answering(peer)) {
+            true
+        } else if self.is_archive(node) {
+            self.account(node) != Account::Settled || self.ledger.since(node).is_none()
+        } else {
+            !self.ledger.is_replay_node(node)
+        }
+    }
+
+    /// An archive stores which members are replay nodes, to know that after a rollback.
+    pub(crate) fn remember_role(&mut self, member: NodeId, role: Role, me: NodeId) {
+        if self.acts_as_archive(me) {
+            let is_known = |node: &NodeId| self.peers.contains_key(node);
+            self.ledger
+                .set_replay_node(member, role == Role::Replay, is_known);
+        }
     }
 
     /// The members to sync with before anybody gives history up: those that a recovery waits for
@@ -158,6 +175,7 @@ impl Topic {
             if is_member
                 && !is_met
                 && !has_failed
+                && self.is_waited_for(node)
                 && !self.is_archive(node)
                 && !members.contains(&node)
             {
@@ -184,7 +202,7 @@ impl Topic {
         let proof = confirming.and_then(|archive| self.peers.get(&archive)?.proof());
         let has_whole_history = proof.is_some_and(|proof| proof.coverage().is_complete());
         if self.is_recovering() && (confirming.is_some() || self.has_recovered_alone(cx.me)) {
-            self.ledger.end_recovery(cx.me);
+            self.ledger.end_recovery();
         }
         // The entries are durable by the time that a session yields evidence, so this note cannot
         // reach the disk before them (`STO-22`).
@@ -196,19 +214,18 @@ impl Topic {
         }
     }
 
-    /// Whether a node without another archive has heard everybody who could have what it lost.
+    /// Whether this node has heard everybody who could have what it lost, although no other archive
+    /// has confirmed its history.
     fn has_recovered_alone(&self, me: NodeId) -> bool {
-        let has_own_history = if self.acts_as_archive(me) {
-            self.has_everything() && self.has_read_own_bucket(me)
-        } else {
-            // It confirms nothing anyway, and nobody could declare it complete.
-            true
-        };
         let others = self.peers_where(|node, _| self.is_archive(node));
-        has_own_history
-            && others.is_empty()
-            && self.account(me) != Account::Ahead
-            && self.unmet().is_empty()
+        let can_decide = if self.acts_as_archive(me) {
+            let is_settled = |node: &NodeId| self.account(*node) == Account::Settled;
+            self.has_everything() && self.has_read_own_bucket(me) && others.iter().all(is_settled)
+        } else {
+            // Without an archive, nobody could declare it complete.
+            others.is_empty()
+        };
+        can_decide && self.account(me) != Account::Ahead && self.unmet().is_empty()
     }
 
     pub(crate) fn is_only_archive(&self, me: NodeId) -> bool {

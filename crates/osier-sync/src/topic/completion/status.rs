@@ -61,9 +61,7 @@ impl Topic {
         }
         let is_waited_for = peer.is_connected() && peer.reported_outcome().is_open();
         match (self.account(node), peer.proof()) {
-            (Account::Ahead, _) if !is_waited_for => {
-                Some(reason::ahead(self.ledger.announced(node)))
-            }
+            (Account::Ahead, _) if !is_waited_for => Some(reason::ahead(self.ledger.lack(node))),
             (Account::Open, Some(_)) => {
                 Some("it has lost entries, and no archive knows how many it had before".to_owned())
             }

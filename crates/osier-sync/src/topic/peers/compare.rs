@@ -59,8 +59,8 @@ pub(crate) struct Comparison {
     pub(crate) announced: Instant,
     /// When it last presented a checkpoint.
     pub(crate) exchanged: Instant,
-    /// Whether a later checkpoint says something else of its completeness.
-    pub(crate) has_new_currency: bool,
+    /// Whether a later checkpoint says something else of its completeness, or it has left the swarm.
+    pub(crate) may_have_changed: bool,
     /// Whether it has replaced this node's connection since the last request.
     pub(crate) has_replaced: bool,
     /// Its unresolved claim.
@@ -180,7 +180,7 @@ impl Topic {
                 if !self.is_archive(node) {
                     return None;
                 }
-                if known.has_new_currency {
+                if known.may_have_changed {
                     return Some((Instant::START, proof.evidence.state()));
                 }
                 let is_unsettled = self.account(node) != Account::Settled;

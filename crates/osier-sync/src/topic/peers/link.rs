@@ -62,6 +62,11 @@ impl Topic {
 
     pub(crate) fn neighbor_down(&mut self, node: NodeId, cx: &mut Context<'_>) {
         self.update_link(node, |peer| peer.neighbor = false, cx);
+        // An archive that stays connected may have left the topic, and a witness must find that out.
+        if self.is_archive(node) && self.acts_as_archive(cx.me) {
+            let peer = self.peer_mut(node, cx.now);
+            peer.comparison.may_have_changed |= peer.is_reached();
+        }
         if self.neighbors() == 0 {
             // An archive need not ask writers: they bring their entries when they are back.
             let archives = self.peers_where(|id, peer| peer.is_reached() && self.is_archive(id));
@@ -123,6 +128,9 @@ impl Topic {
     pub(crate) fn on_wake(&mut self, cx: &mut Context<'_>) {
         self.run.awake_since = cx.now;
         self.ledger.sleep();
+        // The machine may have been restored with its memory, and must not repeat a run (`CMP-208`).
+        self.ledger.begin_run(cx.random_u64());
+        self.on_new_run(cx);
         self.peers.values_mut().for_each(|peer| peer.lose_contact());
         // A jump of the wall clock looks the same, and must not put off a report that is due.
         if no_provider_at(self.completion.waiting_since) <= cx.now {

@@ -164,9 +164,11 @@ impl Topic {
             role: self.role,
             completeness,
             checkpoints,
+            runs: None,
             peers,
             upload_max: self.upload_max(client, cx.me),
         }));
+        self.remember_role(client, hello.role, cx.me);
         self.connected(client, cx);
         self.on_session_summary(client, hello.summary, cx);
     }

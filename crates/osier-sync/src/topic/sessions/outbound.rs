@@ -118,7 +118,7 @@ impl Topic {
         peer.comparison.asked = cx.now;
         peer.comparison.stale = None;
         peer.comparison.has_replaced = false;
-        peer.comparison.has_new_currency = false;
+        peer.comparison.may_have_changed = false;
         peer.retry_at = None;
         peer.progress = SessionProgress::default();
         let since = *peer.unanswered.get_or_insert(cx.now);
@@ -165,6 +165,7 @@ impl Topic {
             slice: None,
             light,
             excerpt: None,
+            runs: None,
             checkpoints: Some(checkpoints),
             text,
         }));
@@ -191,6 +192,7 @@ impl Topic {
             slice: None,
             light: None,
             excerpt: None,
+            runs: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
         }
@@ -210,8 +212,8 @@ impl Topic {
         match event {
             _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
             _ if side == Side::ExcerptClient => self.on_excerpt_event((peer, key), event, cx),
-            // Its only event is its end.
-            _ if side == Side::ExcerptProvider => cx.routes.forget_session(key),
+            _ if side == Side::RunClient => self.on_runs_event((peer, key), event, cx),
+            _ if side == Side::Responder => self.on_responder_event((peer, key), event, cx),
             SessionEvent::Ingest {
                 batch,
                 entries,
@@ -358,6 +360,7 @@ impl Topic {
                 self.record_claim(provider, Claim::all(cx.now, snapshot), cx);
             }
         }
+        self.remember_role(provider, role, cx.me);
         self.connected(provider, cx);
         self.on_session_summary(provider, snapshot, cx);
         self.extend_deadline(provider, cx);

@@ -169,10 +169,23 @@ impl Topic {
         }
         let peer = self.peer_mut(node, now);
         // A postponed verification leaves the old evidence valid.
-        if peer.proof().is_some() && matches!(outcome, Outcome::Unasked | Outcome::Refused { .. }) {
+        let is_postponed = matches!(
+            outcome,
+            Outcome::Unasked
+                | Outcome::Refused {
+                    retry_at: Some(_),
+                    ..
+                }
+        );
+        if peer.proof().is_some() && is_postponed {
             return None;
         }
         peer.outcome = outcome;
+        // Its connection can stay open for other topics (`POL-205`).
+        if peer.has_left_topic() {
+            peer.lose_contact();
+            self.ledger.leave(node);
+        }
         degraded
     }
 
@@ -322,7 +335,9 @@ impl From<ClientEnd> for SessionResult {
                 Self::Lost("the connection closed before the marker arrived".to_owned())
             }
             ClientEnd::Light(_) => Self::Continued,
-            ClientEnd::Sliced { .. } | ClientEnd::Excerpted(_) => Self::Redundant,
+            ClientEnd::Sliced { .. } | ClientEnd::Excerpted(_) | ClientEnd::Runs(_) => {
+                Self::Redundant
+            }
             ClientEnd::Silent => Self::Silent,
         }
     }

@@ -209,6 +209,7 @@ impl Topic {
             slice: Some(spans.clone()),
             light: None,
             excerpt: None,
+            runs: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
         }));

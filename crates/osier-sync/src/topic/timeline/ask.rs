@@ -237,12 +237,9 @@ impl Topic {
                 return fail(inquiry, SessionResult::Lost(cause), cx);
             }
             SessionEvent::Checkpoints(checkpoints) => {
-                let own = self.verify(checkpoints.own.clone(), cx);
-                request.checkpoint = own.filter(|own| own.node == node).map(Arc::new);
-                // They are announcements like any other, for the topic as well (`CMP-206`).
-                for signed in checkpoints.passed_on.into_iter().chain([checkpoints.own]) {
-                    self.on_checkpoint(signed, cx);
-                }
+                request.checkpoint = self
+                    .on_checkpoints_in_passing(node, checkpoints, cx)
+                    .map(Arc::new);
             }
             _ => {}
         }

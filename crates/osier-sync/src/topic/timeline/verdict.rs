@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use osier_core::{Away, Completeness, Coverage, Instant, NodeId, Role, SessionId, StateHash};
 use osier_policy::{
     Account, Contiguous, Facts, Heard, Ledger, LocalFacts, Outcome, Proof, ProviderFacts,
-    ProviderWait, Reason, Rule, Verdict, Voucher, verdict,
+    ProviderWait, Reason, Rule, Verdict, Voucher, no_provider_at, verdict,
 };
 use osier_session::{Anchor, Mark, MarkRange, Summary};
 use osier_status::{DegradedReason, TopicPhase};
@@ -118,7 +118,12 @@ impl Topic {
             self.completion.phase(),
             TopicPhase::Syncing | TopicPhase::Behind
         );
-        if is_syncing && self.role != Role::Replay {
+        // An archive that has answered gets time to account for a fresh announcement (`POL-206`).
+        let mut accounts = facts.providers.values().map(|provider| provider.account);
+        let may_settle = !answers.is_empty()
+            && accounts.any(|account| account == Account::Ahead)
+            && cx.now < no_provider_at(timeline.unproven_since);
+        if may_settle || is_syncing && self.role != Role::Replay {
             let waiting = Vec::new();
             return TimelineVerdict::Pending { waiting };
         }
@@ -290,7 +295,7 @@ impl Topic {
             return DegradedReason::Refused { reason };
         }
         let is_ahead = ledger.account(node, answer.is_some()) == Account::Ahead;
-        let ahead = reason::ahead(ledger.announced(node));
+        let ahead = reason::ahead(ledger.lack(node));
         let Some(answer) = answer else {
             let cause = if is_ahead {
                 format!("it is not connected; {ahead}")

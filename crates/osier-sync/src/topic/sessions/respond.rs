@@ -1,14 +1,14 @@
-//! Admits the requests of other nodes for excerpts.
+//! Admits the requests of other nodes for excerpts and for runs.
 //!
-//! An excerpt moves entries in one direction only. So it neither replaces a session with the same
-//! node nor yields to one, and it teaches the provider nothing about the client.
+//! Such a request brings no entries. So it neither replaces a session with the same node nor yields
+//! to one, and it does not show that the client is in reach.
 
 use osier_core::{NodeId, SessionId};
 use osier_session::{Hello, RefuseReason};
 
 use crate::{
     context::Context,
-    input::AskId,
+    input::{AskId, SessionEvent, SessionKey},
     limit,
     output::{AdmitSession, Output},
     routes::Side,
@@ -16,14 +16,14 @@ use crate::{
 };
 
 impl Topic {
-    pub(crate) fn on_excerpt_request(
+    pub(crate) fn on_question(
         &mut self,
         ask: AskId,
         client: NodeId,
         hello: &Hello,
         cx: &mut Context<'_>,
     ) {
-        let served = |client| cx.routes.count(Side::ExcerptProvider, client);
+        let served = |client| cx.routes.count(Side::Responder, client);
         let refusal = if self.stopping {
             Some(RefuseReason::Restarting)
         } else if served(None) >= limit::EXCERPTS_SERVED_MAX
@@ -36,7 +36,7 @@ impl Topic {
         if let Some(reason) = refusal {
             return cx.push(Output::refusal(ask, hello, reason, limit::EXCERPT_RETRY_MS));
         }
-        let key = cx.next_session(client, Side::ExcerptProvider);
+        let key = cx.next_session(client, Side::Responder);
         let session = SessionId::from_bytes(cx.random_bytes());
         let completeness = self.completeness_for(client, cx.me, cx.now);
         let checkpoints = self.checkpoints_for(client, &completeness, cx);
@@ -49,8 +49,22 @@ impl Topic {
             role: self.role,
             completeness,
             checkpoints,
+            runs: hello.asks_for_runs().then(|| self.ledger.vector().clone()),
             peers: Vec::new(),
             upload_max: None,
         }));
+    }
+
+    pub(crate) fn on_responder_event(
+        &mut self,
+        (client, key): (NodeId, SessionKey),
+        event: SessionEvent,
+        cx: &mut Context<'_>,
+    ) {
+        if event.is_end() {
+            cx.routes.forget_session(key);
+        } else if let SessionEvent::Checkpoints(checkpoints) = event {
+            self.on_passed_on(client, checkpoints, cx);
+        }
     }
 }

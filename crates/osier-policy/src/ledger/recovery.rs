@@ -1,0 +1,137 @@
+//! What a node that has lost entries waits for, and a person's decision to stop waiting (`STO-212`).
+
+use std::collections::BTreeSet;
+
+use osier_core::{NodeId, RunRow, StoreId, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use super::{Account, Change, Heard, Ledger, hints::Hints, stores::Presence};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RecoveryState {
+    recovery: Option<Recovery>,
+    /// When a person last declared the history complete, and on which store.
+    declared: Option<(Timestamp, StoreId)>,
+    /// The members that keep only recent history. The caller limits their number.
+    replay_nodes: BTreeSet<NodeId>,
+}
+
+/// This node has lost entries, perhaps its own, and has yet to get back what is left of them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recovery {
+    /// The members that it has not synced with since.
+    pub unmet: BTreeSet<NodeId>,
+    /// Whether a person has accepted that a write may fork its chain.
+    pub allows_writes: bool,
+}
+
+impl Ledger {
+    pub const fn recovery(&self) -> Option<&Recovery> {
+        self.recovery.recovery.as_ref()
+    }
+
+    pub fn set_recovery(&mut self, recovery: Recovery) {
+        if self.recovery() != Some(&recovery) {
+            self.recovery.recovery = Some(recovery);
+            self.note(Change::Standing);
+        }
+    }
+
+    /// Ends the recovery. Nothing more is expected of this node's earlier stores.
+    pub fn end_recovery(&mut self) {
+        let me = self.own.node();
+        self.recovery.recovery = None;
+        self.stores.end(&Presence::Left, |store| {
+            store.newest.node == me && !store.has_ended()
+        });
+        self.note(Change::Standing);
+    }
+
+    /// Gives up all that is owed, and whatever the stores that are out of reach may hold.
+    pub fn declare_lost(&mut self, now: Timestamp) {
+        self.recovery.recovery = None;
+        self.recovery.declared = Some((now, self.store()));
+        let mut ahead = self.announcements.overflowed().clone();
+        let nodes = self.stores.newest().map(|newest| newest.node);
+        ahead.extend(nodes.filter(|node| self.hints.entries(*node).is_some()));
+        self.stores.end(&Presence::Lost, |store| {
+            let has_more =
+                ahead.contains(&store.newest.node) || !store.newest.is_held(&self.vector);
+            store.account(&self.vector) != Account::Settled || has_more && store.has_ended()
+        });
+        self.hints = Hints::default();
+        for node in ahead {
+            self.announcements.forgive_overflow(node);
+        }
+        let lost = self.uncovered();
+        self.merge(lost.iter().map(|lost| RunRow::giving_up(lost.point)));
+        self.conclude();
+        self.note(Change::Standing);
+    }
+
+    /// Like [`Self::learn`], for an earlier store of this node. A declaration has given up the
+    /// stores that were replaced by then, including those that this node did not know of.
+    pub fn learn_own(&mut self, heard: &Heard) {
+        let statement = self.add(heard);
+        let is_given_up = self.recovery.declared.is_some_and(|(time, store)| {
+            heard.checkpoint.store != store && heard.checkpoint.time <= time
+        });
+        if is_given_up && let Some(statement) = statement {
+            let is_owed = !statement.is_settled(&self.vector);
+            if is_owed {
+                self.merge([RunRow::giving_up(statement.point)]);
+                self.note(Change::Standing);
+            }
+            self.stores.end(&Presence::Lost, |store| {
+                store.newest.key() == heard.key() && (is_owed || !store.has_ended())
+            });
+        }
+        self.conclude();
+    }
+
+    pub fn is_replay_node(&self, member: NodeId) -> bool {
+        self.recovery.replay_nodes.contains(&member)
+    }
+
+    /// Remembers a member's role, and forgets those of the members that `is_known` rejects.
+    pub fn set_replay_node(
+        &mut self,
+        member: NodeId,
+        is_replay_node: bool,
+        is_known: impl Fn(&NodeId) -> bool,
+    ) {
+        if self.is_replay_node(member) == is_replay_node {
+            return;
+        }
+        let replay_nodes = &mut self.recovery.replay_nodes;
+        replay_nodes.retain(|node| *node != member && is_known(node));
+        if is_replay_node {
+            replay_nodes.insert(member);
+        }
+        self.note(Change::Progress);
+    }
+}
+
+impl RecoveryState {
+    pub(super) const fn new(
+        recovery: Option<Recovery>,
+        declared: Option<(Timestamp, StoreId)>,
+    ) -> Self {
+        Self {
+            recovery,
+            declared,
+            replay_nodes: BTreeSet::new(),
+        }
+    }
+
+    /// Returns whether the declaration was dated in the future.
+    pub(super) fn forget_future(&mut self, now: Timestamp) -> bool {
+        match &mut self.declared {
+            Some((time, _)) if time.is_far_ahead_of(now) => {
+                *time = now;
+                true
+            }
+            _ => false,
+        }
+    }
+}

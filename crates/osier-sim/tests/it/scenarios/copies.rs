@@ -1,0 +1,90 @@
+//! Three archives that come and go, and learn of each other in different orders.
+
+use osier_core::Role;
+use osier_sim::{Action, MS, NodeSpec, SEC, World};
+use osier_status::TopicPhase;
+
+use super::support::{joined_through, no_violation, phase, start_all};
+
+/// They trust each other, and are in sync.
+fn three_archives() -> World {
+    let spec_of = |node: usize| {
+        let others = (0..3).filter(|other| *other != node);
+        others.fold(NodeSpec::archive(), |spec, other| {
+            spec.trusting(other, 100, Role::Archive)
+        })
+    };
+    let mut world = joined_through(&[0, 1, 2], (0..3).map(spec_of).collect());
+    start_all(&mut world);
+    world.publish(0, 0, 3);
+    world.run_for(20 * SEC);
+    world
+}
+
+fn start_until_connected(world: &mut World, node: usize) {
+    world.start(node);
+    let id = world.node_id(node);
+    let is_connected = world.run_while(5 * SEC, |world| {
+        let providers = world.state(0, 0).unwrap().providers;
+        !providers
+            .iter()
+            .any(|other| other.node == id && other.connected)
+    });
+    assert!(is_connected);
+}
+
+/// `POL-214`: an announcement starts a wait, and then the last provider's link times out.
+#[test]
+fn one_wait_for_providers_does_not_follow_another() {
+    for pause_ms in (5_000..9_000).step_by(500) {
+        let mut world = three_archives();
+        world.stop(1);
+        world.stop(2);
+        world.run_for(20 * SEC);
+        start_until_connected(&mut world, 1);
+        world.suspend(1, 60 * SEC);
+        world.run_for(pause_ms * MS);
+        start_until_connected(&mut world, 2);
+        // Gossip only announces an entry of this size.
+        world.publish_large(2, 0, 1, 10_000);
+        world.run_for(15 * MS);
+        world.stop(2);
+        world.run_for(20 * SEC);
+        no_violation(&world);
+        assert_eq!(phase(&world, 0), Some(TopicPhase::Failed));
+    }
+}
+
+/// `CMP-222`: each of two archives has met another copy of the third, whose clock is a day ahead.
+#[test]
+fn copies_that_were_heard_in_opposite_order_raise_no_alarm() {
+    for (first, second) in [(0, 1), (1, 0)] {
+        let mut world = three_archives();
+        world.act(&Action::WallJump {
+            node: 2,
+            by_ms: 86_400_000,
+        });
+        world.run_for(10 * SEC);
+        world.partition(&[second], &[first, 2]);
+        world.run_for(20 * SEC);
+        world.act(&Action::BackUp { node: 2 });
+        world.publish(2, 0, 9);
+        world.run_for(10 * SEC);
+        world.stop(2);
+        world.roll_back(2);
+        world.partition(&[first], &[2]);
+        world.reconnect(&[second], &[2]);
+        world.start(2);
+        world.publish(second, 0, 2);
+        world.run_for(20 * SEC);
+        world.stop(2);
+        world.run_for(5 * SEC);
+        world.reconnect(&[first], &[second]);
+        world.run_for(120 * SEC);
+        // Each must be able to go on alone, without the other's word.
+        world.stop(second);
+        world.run_for(20 * SEC);
+        no_violation(&world);
+        assert_eq!(phase(&world, first), Some(TopicPhase::Synced));
+    }
+}
