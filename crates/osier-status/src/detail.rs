@@ -7,7 +7,7 @@ use osier_core::{Away, NodeId, Timestamp};
 #[non_exhaustive]
 pub struct CompletionDetail {
     /// The history is proven complete up to this time, in every phase. It comes from the archives'
-    /// signed checkpoints, and may be early but is never late.
+    /// signed checkpoints, and may be early but is never late by their clocks.
     pub complete_until: Option<Timestamp>,
     /// The archives whose entries are proven only up to a time before `complete_until`.
     pub away: Vec<Away>,

@@ -11,7 +11,7 @@ use super::{
 };
 
 const ABOUT: &[&str] = &[
-    "The payload of a checkpoint's envelope (specs/05-completion.md, CMP-40). hex: one line a",
+    "The payload of a checkpoint's envelope (specs/09-bucket.md, CMP-40). hex: one line a",
     "field, hex and then its name. yay: what it says. nay: why it is refused.",
 ];
 

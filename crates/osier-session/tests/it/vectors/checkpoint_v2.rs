@@ -14,7 +14,7 @@ use super::{
 };
 
 const ABOUT: &[&str] = &[
-    "Checkpoints (specs/05-completion.md, CMP-42) by test node 2. hex: one line a field, hex and",
+    "Checkpoints (specs/17-checkpoint.md, CMP-42) by test node 2. hex: one line a field, hex and",
     "then its name. yay: what it says; it is written again the same. nay: why it is refused.",
 ];
 

@@ -15,7 +15,7 @@ use super::{
 };
 
 const ABOUT: &[&str] = &[
-    "Markers (specs/05-completion.md), in their envelopes. hex: one line a field, hex and then its",
+    "Markers (specs/16-marker.md), in their envelopes. hex: one line a field, hex and then its",
     "name. yay: its signer and what it says; it is written again the same. nay: why it is refused.",
     "holes: the digest over holes in hash order.",
 ];
