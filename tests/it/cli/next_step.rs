@@ -27,18 +27,18 @@ fn restored(node: Node) -> (Folder, String) {
     let folder = node.stop();
     let output = run(&folder.path(), &["restore", &backup, "--replace"]);
     assert!(output.status.success());
-    (folder, String::from_utf8(output.stderr).unwrap())
+    (folder, String::from_utf8(output.stderr).expect("UTF-8"))
 }
 
 fn status_with(node: &Node, topic: &str, words: &str) -> String {
-    let text = |state: &Value| state["status"]["text"].as_str().unwrap().to_owned();
+    let text = |state: &Value| state["status"]["text"].as_str().expect("a text").to_owned();
     text(&node.until_state(topic, |state| text(state).contains(words)))
 }
 
 fn names(topics: &Value) -> Vec<&str> {
-    let topics = topics.as_array().unwrap().iter();
+    let topics = topics.as_array().expect("a list").iter();
     let mut names: Vec<_> = topics
-        .map(|topic| topic["name"].as_str().unwrap())
+        .map(|topic| topic["name"].as_str().expect("a name"))
         .collect();
     names.sort_unstable();
     names

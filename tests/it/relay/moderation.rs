@@ -124,7 +124,7 @@ fn remove_for_good(release: Option<&Program>) {
         );
         entries += 1;
     }
-    fs::write(&lines, post.json()).unwrap();
+    fs::write(&lines, post.json()).expect("the folder takes a file");
     let import = run(&third.data(), &["import", "lobby", &arg(&lines)]);
     assert!(
         String::from_utf8_lossy(&[import.stdout, import.stderr].concat()).contains("moderator")

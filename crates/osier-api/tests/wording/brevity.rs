@@ -15,7 +15,11 @@ const NOON: Timestamp = Timestamp::from_millis(1_700_049_600_000);
 const ANNOUNCED: &str = "it announced 602 entries, and this node lacks some of them";
 
 fn assert_short(text: &str) {
-    let prose = Vec::from_iter(text.split('`').step_by(2)).join("command");
+    let prose = text
+        .split('`')
+        .step_by(2)
+        .collect::<Vec<_>>()
+        .join("command");
     assert!(
         prose.ends_with('.') && prose.split(". ").count() <= 3,
         "{text}"
@@ -194,10 +198,10 @@ async fn a_timeline_status_is_short_and_does_not_deny_an_announcement() {
         Some(Unproven::NoSuchMessage),
     ];
     vary(&mut all, &reasons, |status, reason| {
-        status.unproven.clone_from(reason)
+        status.unproven.clone_from(reason);
     });
     vary(&mut all, &absences(), |status, away| {
-        status.away.clone_from(away)
+        status.away.clone_from(away);
     });
     let mut broken = RelayUse::default();
     broken.failure = Some("it refuses".to_owned());

@@ -576,7 +576,7 @@ fn a_run_that_an_earlier_release_has_forgotten_is_compared_by_position() {
     for (run_start, expected) in [(7, Account::Settled), (6, Account::Ahead)] {
         let mut ledger = ledger();
         ledger.learn(&signed_by_0_2(A, 7, 100, |checkpoint| {
-            checkpoint.run_start = 2
+            checkpoint.run_start = 2;
         }));
         let later = signed_by_0_2(A, 9, 200, |checkpoint| {
             checkpoint.run = 2;

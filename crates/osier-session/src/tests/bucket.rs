@@ -80,7 +80,7 @@ fn read(
                     end,
                 };
             }
-            ReadEvent::Opened { .. } | ReadEvent::Progress { .. } => {}
+            ReadEvent::Runs(_) | ReadEvent::Opened { .. } | ReadEvent::Progress { .. } => {}
         }
     }
 }

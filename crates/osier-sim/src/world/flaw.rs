@@ -54,7 +54,7 @@ impl World {
             Input::Open(setup) if self.has_flaw(Flaw::AssumesArchived) => {
                 if let Some((last, _)) = setup.own_tip {
                     self.edit_ledger(index, setup, |ledger| {
-                        _ = ledger.mark_archived(Seq::FIRST..=last)
+                        _ = ledger.mark_archived(Seq::FIRST..=last);
                     });
                 }
             }

@@ -148,7 +148,7 @@ fn a_loss_is_remembered_until_the_next_ledger() {
 fn runs_are_changed_row_by_row() {
     let store = Store::in_memory(ID).unwrap();
     let run = |number| osier_core::RunId {
-        node: osier_core::NodeId::NOBODY,
+        node: NodeId::NOBODY,
         number,
     };
     let record = osier_core::RunRecord {

@@ -268,7 +268,7 @@ fn share_a_group_with(release: &Program) {
         first.data().join("relay.key"),
         folder.path().join("relay.key"),
     )
-    .unwrap();
+    .expect("the file can be copied");
     let second = Node::start_of_with(release, folder, &GROUPS);
     insist(&first, &event(4, 9021, code));
     insist(&first, &event(ADMIN, 9001, &[&["p", &hex(MEMBER)]]));

@@ -1,8 +1,8 @@
 //! Three archives that come and go, and learn of each other in different orders.
 
-use osier_core::Role;
+use osier_core::{Role, limit::CHECKPOINT_TIPS_MAX, testing::Chain};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
-use osier_status::TopicPhase;
+use osier_status::{SyncEvent, TopicPhase};
 
 use super::support::{joined_through, no_violation, phase, start_all};
 
@@ -25,7 +25,7 @@ fn start_until_connected(world: &mut World, node: usize) {
     world.start(node);
     let id = world.node_id(node);
     let is_connected = world.run_while(5 * SEC, |world| {
-        let providers = world.state(0, 0).unwrap().providers;
+        let providers = world.state(0, 0).expect("it runs").providers;
         !providers
             .iter()
             .any(|other| other.node == id && other.connected)
@@ -52,7 +52,24 @@ fn one_wait_for_providers_does_not_follow_another() {
         world.run_for(20 * SEC);
         no_violation(&world);
         assert_eq!(phase(&world, 0), Some(TopicPhase::Failed));
+        let events = world.events(0, 0);
+        let last = |is_meant: fn(&SyncEvent) -> bool| {
+            events.iter().rfind(|(_, event)| is_meant(event)).unwrap().0
+        };
+        let behind = last(|event| matches!(event, SyncEvent::Behind { .. }));
+        let failed = last(|event| matches!(event, SyncEvent::HistorySyncFailed { .. }));
+        assert!(failed - behind <= 5 * SEC, "after a pause of {pause_ms} ms");
     }
+}
+
+/// Gives a node more new tips than its checkpoints can list.
+fn take_from_many_authors(world: &mut World, node: usize, first_key: u64, more: usize) {
+    let topic = world.topic(0);
+    let keys = (first_key..).take(CHECKPOINT_TIPS_MAX + more);
+    world.deliver(
+        node,
+        keys.map(|key| Chain::in_topic(key, topic).next(b"hello")),
+    );
 }
 
 /// `CMP-222`: each of two archives has met another copy of the third, whose clock is a day ahead.
@@ -68,14 +85,14 @@ fn copies_that_were_heard_in_opposite_order_raise_no_alarm() {
         world.partition(&[second], &[first, 2]);
         world.run_for(20 * SEC);
         world.act(&Action::BackUp { node: 2 });
-        world.publish(2, 0, 9);
+        take_from_many_authors(&mut world, 2, 10_000, 20);
         world.run_for(10 * SEC);
         world.stop(2);
         world.roll_back(2);
         world.partition(&[first], &[2]);
         world.reconnect(&[second], &[2]);
         world.start(2);
-        world.publish(second, 0, 2);
+        take_from_many_authors(&mut world, 2, 20_000, 10);
         world.run_for(20 * SEC);
         world.stop(2);
         world.run_for(5 * SEC);

@@ -468,7 +468,7 @@ fn the_joiner_reveals_the_loss(world: &mut World) {
     world.start(JOINER);
     world.run_for(120 * SEC);
     assert_eq!(completions(world, JOINER, 0), [0; 0]);
-    assert!(world.detail(OWNER, 0).unwrap().is_recovering);
+    assert!(world.detail(OWNER, 0).expect("it runs").is_recovering);
 }
 
 /// A copy that has grown beyond what it lost does not answer for it, and neither does an archive
