@@ -199,6 +199,9 @@ pub(crate) fn converge(world: &mut World, cores: &[Core]) {
             return;
         };
         if world.now() - start > CONVERGED_WITHIN {
+            for core in cores {
+                world.trace_statuses(core);
+            }
             return world.fail(format!("not converged in time: {what}"));
         }
         for core in cores {

@@ -1,16 +1,23 @@
 //! Looks up the tips of checkpoints in the store, for the engine, which cannot read it (`CMP-207`).
 
-use osier_core::TopicId;
-use osier_policy::TipsToCheck;
-use osier_session::{Lsn, Source, View, ViewError};
+use std::collections::BTreeSet;
 
-use crate::{input::Input, limit::HOLES_INSPECTED_MAX};
+use osier_core::{SetSum, TopicId};
+use osier_policy::TipsToCheck;
+use osier_session::{Lsn, Source, View, ViewError, stored_entry};
+
+use crate::{
+    input::Input,
+    limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
+};
 
 /// A request to the driver, which answers it with the result of [`Inspection::run`].
 #[derive(Debug, Clone)]
 pub struct Inspection {
     pub(crate) topic: TopicId,
     pub(crate) checkpoints: Vec<TipsToCheck>,
+    /// Whether to follow the chains entry by entry if some chain has a gap.
+    pub(crate) may_walk: bool,
 }
 
 /// The checkpoints that the log holds up to a position.
@@ -18,6 +25,7 @@ pub struct Inspection {
 pub struct Inspected {
     pub(crate) upto: Lsn,
     pub(crate) covered: Vec<TipsToCheck>,
+    pub(crate) has_walked: bool,
 }
 
 impl Inspection {
@@ -36,6 +44,7 @@ impl Inspection {
         let found = Inspected {
             upto: Lsn::START,
             covered: self.checkpoints,
+            has_walked: false,
         };
         Input::Inspected {
             topic: self.topic,
@@ -47,21 +56,54 @@ impl Inspection {
         let mut found = Inspected {
             upto: view.point().last,
             covered: Vec::new(),
+            has_walked: false,
         };
-        if has_gap(view)? {
+        let has_gap = has_gap(view)?;
+        // A walk would fetch offloaded entries from the bucket.
+        if has_gap && (!self.may_walk || view.has_offloaded()?) {
             return Ok(found);
         }
+        let mut budget = WALK_ENTRIES_MAX;
         for checkpoint in self.checkpoints {
             let mut holds_all = true;
             for tip in checkpoint.tips() {
                 holds_all = holds_all && view.holds(tip)?;
             }
-            if holds_all {
+            if holds_all && (!has_gap || holds_chains(view, &checkpoint, &mut budget)?) {
                 found.covered.push(checkpoint);
             }
         }
+        found.has_walked = budget < WALK_ENTRIES_MAX;
         Ok(found)
     }
+}
+
+/// Follows the links from a checkpoint's tips. It is held if they reach no gap, or if what they reach
+/// adds up to its sum. Its signer then had the same gaps.
+fn holds_chains(
+    view: &dyn View,
+    checkpoint: &TipsToCheck,
+    budget: &mut u64,
+) -> Result<bool, ViewError> {
+    let mut reached = BTreeSet::new();
+    let mut has_gap = false;
+    let mut waiting = checkpoint.tips().to_vec();
+    while let Some(hash) = waiting.pop() {
+        if reached.contains(&hash) {
+            continue;
+        }
+        if *budget == 0 {
+            return Ok(false);
+        }
+        *budget -= 1;
+        if let Some(entry) = stored_entry(view, &hash)? {
+            reached.insert(hash);
+            waiting.extend(entry.header().prev());
+        } else {
+            has_gap = true;
+        }
+    }
+    Ok(!has_gap || reached.into_iter().collect::<SetSum>() == checkpoint.set())
 }
 
 /// Whether some chain lacks an entry. A tip then does not prove that its predecessors are held.

@@ -77,6 +77,13 @@ pub const LAGGING_RUN_ASKED_AFTER: Duration = Duration::from_secs(2);
 /// The least time between two requests for runs to one archive, while something stays unsettled.
 pub const RUN_REQUEST_GAP: Duration = Duration::from_millis(250);
 
+/// Entries that a lookup reads to see whether a gap in a chain matters, which takes seconds. With
+/// more, the checkpoint stays uncovered.
+pub const WALK_ENTRIES_MAX: u64 = 1_000_000;
+
+/// The least time between two such walks.
+pub const WALK_GAP: Duration = Duration::from_secs(60);
+
 /// Holes that a lookup examines. With more, only a session or the state hash covers a checkpoint.
 pub const HOLES_INSPECTED_MAX: usize = 64;
 

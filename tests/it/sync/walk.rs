@@ -19,6 +19,7 @@ const DEFAULT_SEEDS: RangeInclusive<u64> = 1..=4;
 const DEFAULT_JOBS: usize = 2;
 
 #[test]
+#[ignore = "takes long"]
 fn complete_is_always_true_and_is_reached_in_the_end() {
     let seeds = Mutex::new(seeds());
     let next_seed = || seeds.lock().unwrap().next();

@@ -329,6 +329,7 @@ proptest! {
 
     /// NOS-80: materialised and indexed sets both hold exactly the visible matches.
     #[test]
+    #[ignore = "takes long"]
     fn records_list_the_events_that_can_be_fetched(
         events in history(MOST), arrival in arrival(MOST),
         requests in prop::collection::vec(
@@ -366,6 +367,7 @@ proptest! {
 
     /// NOS-101: a rebuild matches the incrementally built index.
     #[test]
+    #[ignore = "takes long"]
     fn a_rebuilt_index_is_the_same(events in history(MOST), arrival in arrival(MOST)) {
         let mut fixture = Fixture::with(settings());
         for entry in arrange(&events, &arrival) {

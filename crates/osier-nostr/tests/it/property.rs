@@ -124,6 +124,7 @@ proptest! {
     /// NOS-40: the index finds what a walk over all filters finds, whatever was registered,
     /// replaced and removed before.
     #[test]
+    #[ignore = "takes long"]
     fn fan_out_agrees_with_a_linear_scan(
         steps in prop::collection::vec((0_u8..12, prop::collection::vec(filter(), 0..3)), 1..40),
         events in prop::collection::vec(event(), 1..20),

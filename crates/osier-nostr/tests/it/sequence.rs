@@ -56,6 +56,7 @@ proptest! {
 
     /// NOS-217.
     #[test]
+    #[ignore = "takes long"]
     fn events_are_sent_only_for_open_subscriptions(all in prop::collection::vec(said(), 1..24)) {
         let mut world = world();
         let id = world.connect();

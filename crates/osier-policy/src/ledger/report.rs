@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
-use osier_core::{Checkpoint, Cover, EntryHash, NodeId, RunRow, Sequel, Signed, Timestamp};
+use osier_core::{Checkpoint, Cover, EntryHash, NodeId, RunRow, Sequel, SetSum, Signed, Timestamp};
 
 use super::{
     Account, Heard, Ledger, compat,
@@ -27,6 +27,11 @@ pub struct TipsToCheck(Arc<Statement>);
 impl TipsToCheck {
     pub fn tips(&self) -> &[EntryHash] {
         &self.0.checkpoint.tips.hashes
+    }
+
+    /// All entries of the checkpoint.
+    pub fn set(&self) -> SetSum {
+        self.0.checkpoint.set
     }
 
     pub(super) fn heard(&self) -> &Heard {

@@ -216,7 +216,8 @@ impl World {
         };
         let is_complete = state.has_everything && state.synced.is_some();
         // A grant may be lost with the disk.
-        let is_trusted = witness == 0 || self.knobs.grants == 0;
+        let is_trusted =
+            witness == 0 || self.knobs.grants == 0 && !self.nodes[witness].spec.outsider;
         self.is_awake(witness)
             && state.role == Role::Archive
             && is_complete

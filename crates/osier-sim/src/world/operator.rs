@@ -5,6 +5,7 @@ use osier_status::NextStep;
 
 use super::World;
 use crate::{
+    check::liveness::Core,
     clock::{SEC, Time},
     event::NodeIndex,
 };
@@ -22,6 +23,19 @@ impl World {
             if step.is_some_and(|step| self.take_step(*node, topic, &step)) {
                 return;
             }
+        }
+    }
+
+    /// Shows what each node tells the operator.
+    pub(crate) fn trace_statuses(&mut self, core: &Core) {
+        let is_needed = self.needs_a_person(core);
+        trace!(self, 0, "** a person is needed: {is_needed}");
+        for node in &core.nodes {
+            let detail = self.detail(*node, core.topic);
+            let state = self.state(*node, core.topic).into_iter();
+            let providers = state.flat_map(|state| state.providers);
+            let caveats: Vec<_> = providers.map(|other| (other.node, other.caveat)).collect();
+            trace!(self, *node, "** status: {detail:?} {caveats:?}");
         }
     }
 

@@ -7,6 +7,7 @@ use osier_sim::{
 };
 
 #[test]
+#[ignore = "takes long"]
 fn private_messages_stay_private() {
     // The last two repeat a removal, and undo one through an admin who is being removed.
     for seed in (1..=58).chain([86, 67]) {

@@ -241,9 +241,11 @@ impl Topic {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
         }
-        // An archive that is stuck has more members to ask than the call above knew of.
+        // An archive that is stuck has more members to ask than the call above knew of, and looks harder.
         if !was_stuck && self.is_stuck() {
             self.ask_members(cx);
+            self.inspections.repeat();
+            self.inspect(cx);
         }
         self.schedule_comparisons(cx);
         self.open_planned_sessions(cx);

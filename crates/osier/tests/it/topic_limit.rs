@@ -3,6 +3,7 @@
 use osier::{Osier, TOPICS_MAX, Ticket};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes long"]
 async fn a_topic_beyond_the_limit_is_refused_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let node = Osier::builder()

@@ -20,6 +20,8 @@ fn islands_of_gossip_are_joined_by_an_audit() {
         start_all(&mut world);
         world.run_for(10 * SEC);
         world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
+        // The archives first make sure that the other has not left the topic.
+        world.run_for(5 * SEC);
         world.publish(writer, 0, 3);
         world.run_for(2 * SEC);
         let there = if writer == 1 { 5 } else { 2 };
@@ -84,9 +86,13 @@ fn replayed_gossip_does_not_suppress_audits() {
     world.run_for(20 * SEC);
     world.record_gossip(false);
     world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
+    // The archives first make sure that the other has not left the topic.
+    world.run_for(5 * SEC);
     world.publish(0, 0, 3);
     for _ in 0..20 {
         world.replay_gossip(&[3, 4, 5]);
+        // The archives first make sure that the other has not left the topic.
+        world.run_for(5 * SEC);
         world.run_for(15 * SEC);
     }
     no_violation(&world);

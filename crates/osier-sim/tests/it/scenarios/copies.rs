@@ -105,3 +105,27 @@ fn copies_that_were_heard_in_opposite_order_raise_no_alarm() {
         assert_eq!(phase(&world, first), Some(TopicPhase::Synced));
     }
 }
+
+/// `CMP-207`: an author's first entry has never reached anybody.
+#[test]
+fn a_gap_that_the_lost_run_had_too_raises_no_alarm() {
+    let mut world = joined_through(&[0], vec![NodeSpec::archive(), NodeSpec::peer()]);
+    start_all(&mut world);
+    let mut author = Chain::in_topic(10_000, world.topic(0));
+    author.next(b"lost");
+    world.deliver(0, [author.next(b"second")]);
+    world.run_for(20 * SEC);
+    world.act(&Action::BackUp { node: 0 });
+    world.publish(0, 0, 5);
+    world.run_for(10 * SEC);
+    world.stop(0);
+    world.roll_back(0);
+    // The archive never has just the announced state again.
+    world.publish(1, 0, 1);
+    world.run_for(SEC);
+    world.start(0);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    assert_eq!(world.state(0, 0).unwrap().entries, 7);
+    assert_eq!(phase(&world, 0), Some(TopicPhase::Synced));
+}

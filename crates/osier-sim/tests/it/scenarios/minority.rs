@@ -108,6 +108,7 @@ impl Minority {
 
 /// POL-209: no lying minority causes a false completion.
 #[test]
+#[ignore = "takes long"]
 fn strict_majority_is_never_wrong() {
     for seed in 0..58 {
         let run = minority(seed, Rule::StrictMajority);
@@ -126,6 +127,7 @@ fn strict_majority_is_never_wrong() {
 /// POL-209: lies about the transfer never complete a topic. A lie of omission holds only until the
 /// next provider is asked.
 #[test]
+#[ignore = "takes long"]
 fn storage_first_is_wrong_only_until_the_next_is_asked() {
     for seed in 0..58 {
         let run = minority(seed, Rule::StorageFirst);

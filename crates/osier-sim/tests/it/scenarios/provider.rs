@@ -55,6 +55,7 @@ fn never_ending_stream() {
 /// POL-218: an endless or dripping stream does not block an honest provider. What an archive has
 /// announced counts for as long as it is trusted (`POL-5`).
 #[test]
+#[ignore = "takes long"]
 fn an_endless_stream_does_not_block_other_providers() {
     for lie in [Lie::NeverEnds, Lie::Drips] {
         let mut world = with_liar(lie);

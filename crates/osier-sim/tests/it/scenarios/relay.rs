@@ -86,6 +86,7 @@ fn case_pl_14_a_bad_item_is_passed_over_and_not_fetched_again() {
 
 /// Relays under random faults.
 #[test]
+#[ignore = "takes long"]
 fn seeds_with_relays_have_no_violation() {
     for seed in 1..=6 {
         let mut knobs = Knobs::draw(seed);

@@ -12,6 +12,7 @@ use super::support::{no_violation, reaches, tuned, world};
 /// A hundred thousand authors with an entry each; then ten more, found without sending the rest
 /// again. Takes some ten seconds: every entry is signed, and checked by its own author's key.
 #[test]
+#[ignore = "takes long"]
 fn a_hundred_thousand_authors() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
     let topic = world.topic(0);

@@ -27,9 +27,16 @@ pub(crate) struct Inspections {
     result: Option<Inspected>,
     /// The end of the log at the last request, and when that was. `None` after a new checkpoint.
     last: Option<(Lsn, Instant)>,
+    /// The earliest time at which one may read whole chains.
+    next_walk: Instant,
 }
 
 impl Inspections {
+    /// Has the next lookup run even if the log has not grown.
+    pub(crate) const fn repeat(&mut self) {
+        self.last = None;
+    }
+
     /// Until when a verdict should wait for the lookup in progress.
     pub(crate) fn awaited_until(&self) -> Option<Instant> {
         self.requested
@@ -139,7 +146,7 @@ impl Topic {
 
     /// Called when the ledger has a new checkpoint, or covers more.
     pub(crate) fn on_ledger_news(&mut self) {
-        self.inspections.last = None;
+        self.inspections.repeat();
         self.cover_by_state();
         self.facts_changed = true;
     }
@@ -161,13 +168,16 @@ impl Topic {
         let last = self.held.last;
         if let Some(found) = self.inspections.result.take_if(|found| found.upto <= last) {
             self.inspections.requested = None;
+            if found.has_walked {
+                self.inspections.next_walk = cx.now.after(limit::WALK_GAP);
+            }
             self.facts_changed = true;
             // This node may have begun to prune since the lookup was requested.
             if self.is_whole() {
                 for checkpoint in &found.covered {
                     self.ledger.cover_tips(checkpoint);
                     // The tips of a later checkpoint may continue where this one ends.
-                    self.inspections.last = None;
+                    self.inspections.repeat();
                 }
             }
         }
@@ -193,7 +203,13 @@ impl Topic {
         self.inspections.requested = Some(cx.now);
         self.inspections.last = Some((last, cx.now));
         let topic = self.id();
-        cx.push(Output::Inspect(Inspection { topic, checkpoints }));
+        // Most gaps close by themselves, so a walk is the last resort before asking a person.
+        let may_walk = self.is_stuck() && self.inspections.next_walk <= cx.now;
+        cx.push(Output::Inspect(Inspection {
+            topic,
+            checkpoints,
+            may_walk,
+        }));
     }
 
     /// Stores the ledger at once if a store came or went, and soon after other changes.

@@ -4,7 +4,7 @@
 //! checked again when the timer fires, because most resolve themselves.
 
 use osier_core::{Duration, Instant, NodeId, StateHash};
-use osier_policy::Account;
+use osier_policy::{Account, Rule};
 use osier_session::Summary;
 
 use super::claim::Claim;
@@ -198,7 +198,8 @@ impl Topic {
             ResyncReason::Differs => {
                 let theirs = peer.proof()?.evidence.state();
                 let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_GAP)?;
-                let differs = theirs != ours && self.completion.is_disputed();
+                let differs = theirs != ours
+                    && (self.completion.is_disputed() || self.awaits_agreement_with(theirs));
                 (differs && self.trusts(node)).then_some((from, theirs))
             }
             ResyncReason::Stale => {
@@ -213,6 +214,18 @@ impl Topic {
                 (peer.neighbor || self.is_trusted_archive(me)).then_some((from, stale.state))
             }
         }
+    }
+
+    /// Whether the rule is waiting for a third provider only because another has drained in a
+    /// different state than `state`. That third one may never finish (`POL-211`).
+    fn awaits_agreement_with(&self, state: StateHash) -> bool {
+        let mut peers = self.peers.iter();
+        matches!(self.rule, Rule::StrictMajority | Rule::Quorum { .. })
+            && !self.completion.is_synced()
+            && peers.any(|(node, peer)| {
+                let drained = peer.proof().map(|proof| proof.evidence.state());
+                drained.is_some_and(|other| other != state) && self.trusts(*node)
+            })
     }
 
     pub(crate) fn comparison_due(&mut self, node: NodeId, cx: &mut Context<'_>) {
