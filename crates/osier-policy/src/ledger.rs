@@ -18,6 +18,7 @@
 //! | `stores` | whether each store is in reach, and until when it is proven |
 //! | `hints` | signs of entries whose checkpoint has yet to come |
 //! | `answers` | what archives say of runs that their checkpoints do not list |
+//! | `dormant` | the checkpoints of archives that have lost trust |
 //! | `own_log` | this node's store and its runs |
 //! | `recovery`, `text` | whom this node has yet to ask for lost entries, and for missing text |
 //! | `report` | what follows for verdicts and checkpoints |
@@ -27,6 +28,7 @@
 mod announcements;
 mod answers;
 mod compat;
+mod dormant;
 mod hints;
 mod own_log;
 mod recovery;
@@ -43,8 +45,9 @@ use std::{ops::RangeInclusive, sync::Arc};
 use osier_core::{NodeId, RunRow, Seq, SetSum, StateHash, StoreId, Timestamp, VersionVector};
 
 use self::{
-    announcements::Announcements, answers::Answers, hints::Hints, own_log::OwnLog,
-    recovery::RecoveryState, statement::Statement, stores::Stores, text::TextAsked,
+    announcements::Announcements, answers::Answers, dormant::Dormant, hints::Hints,
+    own_log::OwnLog, recovery::RecoveryState, statement::Statement, stores::Stores,
+    text::TextAsked,
 };
 pub use self::{
     answers::Doubt,
@@ -64,6 +67,8 @@ pub struct Ledger {
     stores: Stores,
     hints: Hints,
     answers: Answers,
+    /// Oldest first.
+    dormant: Vec<Dormant>,
     own: OwnLog,
     recovery: RecoveryState,
     text: TextAsked,
@@ -153,29 +158,6 @@ impl Ledger {
     pub fn cover_tips(&mut self, checked: &TipsToCheck) {
         if self.stores.latest(checked.heard().node).is_some() {
             self.cover(checked.heard());
-        }
-    }
-
-    /// Forgets the nodes that are no longer trusted as archives.
-    pub fn retain(&mut self, counts: impl Fn(NodeId) -> bool) {
-        let had_stores = self.stores.retain(&counts);
-        let had_hints = self.hints.retain(&counts);
-        self.announcements.retain(&counts);
-        self.text.retain(&counts);
-        self.note_if(had_stores || had_hints, Change::Standing);
-        if !had_stores {
-            return;
-        }
-        // Such a node may have claimed to hold entries that are yet to be written (`CMP-224`).
-        self.answers = Answers::default();
-        for newest in self.stores.newest() {
-            let point = self.announcements.furthest(newest.point);
-            let mut row = self.vector.row(point.run);
-            row.held = row.held.min(point.position);
-            row.given_up = row.given_up.min(point.position);
-            if newest.node != self.own.node() {
-                self.vector.set(row);
-            }
         }
     }
 

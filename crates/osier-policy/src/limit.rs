@@ -32,6 +32,9 @@ pub const ANNOUNCEMENTS_MAX: usize = 1_024;
 /// Announcements that are kept although nothing of them is owed. The oldest is dropped.
 pub const SPARE_ANNOUNCEMENTS_MAX: usize = 8;
 
+/// Checkpoints of archives that have lost trust, kept in case they regain it. The oldest is dropped.
+pub const DORMANT_CHECKPOINTS_MAX: usize = 64;
+
 /// A node's own checkpoints that it is shown in a session: its newest, and two that it may have
 /// lost. Those that are owed come on top.
 pub const SHOWN_TO_SIGNER_MAX: usize = 3;

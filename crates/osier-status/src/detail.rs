@@ -17,6 +17,8 @@ pub struct CompletionDetail {
     /// Whether this node has lost entries and has yet to get them back. It does not write
     /// meanwhile, unless a person allows it.
     pub is_recovering: bool,
+    /// How many entries this node once announced, if it has lost some of them and lacks them still.
+    pub entries_before_loss: Option<u64>,
     /// Whether another process was running with this node's key a short while ago.
     pub has_duplicate: bool,
     /// How many of this node's own entries no trusted archive is known to have stored. Always 0 on

@@ -388,6 +388,8 @@ impl Topic {
             Some(Loss::Everything) => self.begin_recovery(cx),
             None => {}
         }
+        // The trust list is stored apart from the ledger, and may be ahead of it.
+        self.update_ledger_trust(&[], cx);
         self.pace_restart(cx);
         self.update_buckets(cx);
         self.check_own_bucket(cx);

@@ -88,6 +88,15 @@ fn text(
             headline.trim_end_matches('.')
         );
     }
+    if let Some(before) = context.detail.entries_before_loss
+        && context.detail.next_step == Some(NextStep::DeclareComplete)
+    {
+        let before = entries(before);
+        let cause = format!(
+            "Another copy of this node's data had {before}, and some of them are missing here."
+        );
+        causes.insert(0, cause);
+    }
     // This warning has its own next step, and no other helps while it lasts.
     if context.detail.has_duplicate {
         return format!("{headline} {DUPLICATE_KEY}");

@@ -190,3 +190,13 @@ fn every_event_that_reports_a_phase_carries_the_evidence() {
     let expected = "state history_synced history_sync_failed diverged behind caught_up";
     assert_eq!(carriers, expected.split(' ').collect::<Vec<_>>());
 }
+
+#[test]
+fn a_node_that_asks_for_a_declaration_says_what_it_has_lost() {
+    let context = with(|detail| {
+        detail.next_step = Some(NextStep::DeclareComplete);
+        detail.entries_before_loss = Some(340);
+    });
+    let text = failed(&context).text;
+    assert!(text.contains("this node's data had 340 entries"), "{text}");
+}

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{NodeId, Point, RunId, VersionVector};
+use osier_core::{NodeId, Point, RunId, RunRow, VersionVector};
 use serde::{Deserialize, Serialize};
 
 use super::{answers::Answers, statement::Statement, stores::Stores};
@@ -175,10 +175,14 @@ impl Announcements {
             .filter(|one| one.is_owed(vector))
     }
 
-    /// The furthest point that was announced in the run of `point`.
-    pub(super) fn furthest(&self, point: Point) -> Point {
+    /// The row of the run of `point`, without what others claim beyond its furthest announcement.
+    pub(super) fn announced_part(&self, point: Point, vector: &VersionVector) -> RunRow {
         let known = self.by_run.get(&point.run);
-        known.map_or(point, |announcement| announcement.statement.point)
+        let furthest = known.map_or(point, |announcement| announcement.statement.point);
+        let mut row = vector.row(point.run);
+        row.held = row.held.min(furthest.position);
+        row.given_up = row.given_up.min(furthest.position);
+        row
     }
 
     pub(super) const fn overflowed(&self) -> &BTreeSet<NodeId> {

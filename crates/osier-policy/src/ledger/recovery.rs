@@ -90,7 +90,7 @@ impl Ledger {
     }
 
     pub fn is_replay_node(&self, member: NodeId) -> bool {
-        self.recovery.replay_nodes.contains(&member)
+        self.recovery.is_replay_node(member)
     }
 
     /// Remembers a member's role, and forgets those of the members that `is_known` rejects.
@@ -100,9 +100,6 @@ impl Ledger {
         is_replay_node: bool,
         is_known: impl Fn(&NodeId) -> bool,
     ) {
-        if self.is_replay_node(member) == is_replay_node {
-            return;
-        }
         let replay_nodes = &mut self.recovery.replay_nodes;
         replay_nodes.retain(|node| *node != member && is_known(node));
         if is_replay_node {
@@ -122,6 +119,10 @@ impl RecoveryState {
             declared,
             replay_nodes: BTreeSet::new(),
         }
+    }
+
+    pub(super) fn is_replay_node(&self, member: NodeId) -> bool {
+        self.replay_nodes.contains(&member)
     }
 
     /// Returns whether the declaration was dated in the future.

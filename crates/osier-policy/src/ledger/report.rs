@@ -144,6 +144,11 @@ impl Ledger {
         uncovered.into_iter().map(TipsToCheck).collect()
     }
 
+    /// Whether this node lacks entries that it had announced itself before `time`.
+    pub fn has_lost_before(&self, time: Timestamp) -> bool {
+        self.owes_before(self.own.node(), time)
+    }
+
     /// After a rollback, a node's later checkpoint is no proof for the time of the entries it lost.
     fn owes_before(&self, node: NodeId, time: Timestamp) -> bool {
         let mut owed = self.announcements.owed_by(node, &self.vector);
@@ -233,11 +238,9 @@ impl Ledger {
         statements.extend(announced.filter(|statement| !statement.is_held(&self.vector)));
         let mut rows = Vec::new();
         for statement in statements {
-            // What others have claimed beyond the last announcement is not repeated (`CMP-224`).
-            let furthest = self.announcements.furthest(statement.point);
-            let mut row = self.vector.row(furthest.run);
-            row.held = row.held.min(furthest.position);
-            row.given_up = row.given_up.min(furthest.position);
+            let row = self
+                .announcements
+                .announced_part(statement.point, &self.vector);
             if !rows.contains(&row) {
                 rows.push(row);
             }

@@ -16,6 +16,7 @@ use super::{
     announcements::{Announcement, Announcements, Debt},
     answers::Answers,
     compat,
+    dormant::Dormant,
     hints::Hints,
     own_log::{OwnLog, RunStart},
     recovery::RecoveryState,
@@ -48,6 +49,7 @@ pub(super) struct Value {
     announcements: Vec<(usize, Debt)>,
     overflowed: BTreeSet<NodeId>,
     merged: BTreeMap<NodeId, u64>,
+    dormant: Vec<Dormant>,
     pub(super) hints: Hints,
     pub(super) text: TextAsked,
     pub(super) recovery: RecoveryState,
@@ -81,6 +83,7 @@ impl StoredLedger {
             announcements: Vec::new(),
             overflowed: BTreeSet::new(),
             merged: BTreeMap::new(),
+            dormant: Vec::new(),
             hints: Hints::default(),
             text: TextAsked::default(),
             recovery: RecoveryState::default(),
@@ -110,6 +113,10 @@ impl StoredLedger {
 
     pub const fn archived(&self) -> &Archived {
         &self.value.archived
+    }
+
+    pub fn is_replay_node(&self, member: NodeId) -> bool {
+        self.value.recovery.is_replay_node(member)
     }
 
     /// Opens it for a new run of the node `me`. `rows` are the contents of the table.
@@ -147,6 +154,7 @@ impl StoredLedger {
             announcements: Announcements::restore(announcements.collect(), value.overflowed),
             stores: Stores::restore(stores),
             hints: value.hints,
+            dormant: value.dormant,
             answers: Answers::restore(value.merged),
             own: OwnLog::new(me, value.store, value.sequence, value.runs, run),
             recovery: value.recovery,
@@ -216,6 +224,7 @@ impl Ledger {
             announcements,
             overflowed: self.announcements.overflowed().clone(),
             merged: self.answers.merged().clone(),
+            dormant: self.dormant.clone(),
             hints: self.hints.clone(),
             text: self.text.clone(),
             recovery: self.recovery.clone(),

@@ -222,6 +222,7 @@ fn format_3() -> Fields {
         .field("the rows of one archive are merged", [1])
         .field("its node", archive().as_bytes())
         .field("its revision", varint(300))
+        .field("no dormant checkpoints", [0])
         .then(&rest())
         .field("no replay nodes", [0])
         .field("one archived range", [1])

@@ -46,7 +46,15 @@ impl World {
         match &mut input {
             Input::Slept { .. } if self.has_flaw(Flaw::NeverSleeps) => return None,
             Input::Open(setup) if self.has_flaw(Flaw::ForgetsCheckpoints) => {
-                self.edit_ledger(index, setup, |ledger| ledger.retain(|_| false));
+                self.edit_ledger(index, setup, |ledger| {
+                    let run = ledger.run();
+                    *ledger = StoredLedger::new(ledger.store()).open(
+                        [].into(),
+                        self.node_id(index),
+                        run,
+                        self.wall(index),
+                    );
+                });
             }
             Input::Open(setup) if self.has_flaw(Flaw::AssumesDepartures) => {
                 self.edit_ledger(index, setup, |ledger| ledger.declare_lost(self.wall(index)));

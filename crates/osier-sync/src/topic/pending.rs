@@ -29,8 +29,6 @@ pub(super) struct Pending {
     wait: Option<Wait>,
     /// The deadline for which the timer is set.
     timer: Option<Instant>,
-    /// Whether the stored ledger lacks news that an application has been shown.
-    pub(super) is_unsaved: bool,
 }
 
 impl Pending {
@@ -204,7 +202,8 @@ impl Topic {
 
     fn confirm(&mut self, range: RangeInclusive<Seq>) {
         if self.ledger.mark_archived(range) && self.timelines.is_any_open() {
-            self.pending.is_unsaved = true;
+            // A browser's reload is a crash, and must not make its messages pending again.
+            self.ledger_file.hurry();
         }
     }
 }

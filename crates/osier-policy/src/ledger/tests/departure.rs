@@ -184,3 +184,19 @@ fn the_end_of_a_recovery_closes_only_own_stores_and_excuses_no_entry() {
     assert_eq!(account(&ledger, ME), Account::Settled);
     assert_eq!(account(&ledger, A), Account::Open);
 }
+
+/// `CMP-224`.
+#[test]
+fn trusting_an_archive_again_brings_back_its_departure_and_its_announcement() {
+    let mut ledger = in_sync();
+    ledger.leave(id(A));
+    ledger.learn(&signed(B, 9, 200));
+    ledger.retain(|_| false);
+    let mut ledger = reloaded(&ledger);
+    assert!(!ledger.has_uncovered());
+
+    ledger.retain(|_| true);
+    ledger.learn(&signed(A, 5, 100));
+    assert_eq!(account(&ledger, A), Account::Settled);
+    assert_eq!(account(&ledger, B), Account::Ahead);
+}

@@ -468,7 +468,10 @@ fn the_joiner_reveals_the_loss(world: &mut World) {
     world.start(JOINER);
     world.run_for(120 * SEC);
     assert_eq!(completions(world, JOINER, 0), [0; 0]);
-    assert!(world.detail(OWNER, 0).expect("it runs").is_recovering);
+    let detail = world.detail(OWNER, 0).expect("it runs");
+    assert!(detail.is_recovering);
+    assert_eq!(detail.entries_before_loss, Some(4_101));
+    assert_eq!(detail.complete_until, None);
 }
 
 /// A copy that has grown beyond what it lost does not answer for it, and neither does an archive

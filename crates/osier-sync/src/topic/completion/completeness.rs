@@ -121,7 +121,7 @@ impl Topic {
             .has_everything()
             .then_some(self.completeness.complete_until);
         own.max(self.ledger.complete_until())
-            .filter(|time| *time > Timestamp::default())
+            .filter(|time| *time > Timestamp::default() && !self.ledger.has_lost_before(*time))
     }
 
     /// The archives that this node has no valid session with, and those that its voucher lists

@@ -50,8 +50,16 @@ pub(crate) struct LedgerFile {
     /// When it was last written in this run.
     saved: Option<Instant>,
     is_stale: bool,
+    /// Whether it lacks something that must not wait for the next regular write.
+    is_urgent: bool,
     /// When to decide whether to write it.
     due: Option<Instant>,
+}
+
+impl LedgerFile {
+    pub(crate) const fn hurry(&mut self) {
+        self.is_urgent = true;
+    }
 }
 
 impl Topic {
@@ -235,8 +243,7 @@ impl Topic {
         self.ledger_file.due = None;
         // If everything is covered, forgetting it only makes `since` earlier after a crash.
         let is_covered = !self.is_whole() || !self.ledger.has_uncovered();
-        // A browser's reload is a crash, and must not make its messages pending again.
-        let may_wait = is_covered && !self.pending.is_unsaved;
+        let may_wait = is_covered && !self.ledger_file.is_urgent;
         let next = self
             .ledger_file
             .saved
@@ -264,10 +271,10 @@ impl Topic {
 
     pub(crate) fn save_ledger(&mut self, cx: &mut Context<'_>) {
         cx.cancel(TopicTimer::SaveLedger);
-        self.pending.is_unsaved = false;
         self.ledger_file = LedgerFile {
             saved: Some(cx.now),
             is_stale: false,
+            is_urgent: false,
             due: None,
         };
         self.commit(Vec::new(), Origin::Ledger, cx);

@@ -1,7 +1,7 @@
 //! How far the history is proven, and the one step that would complete it (`CMP-44`, `CMP-210`).
 
 use osier_core::{Away, Completeness, NodeId, Role};
-use osier_policy::Account;
+use osier_policy::{Account, Lack};
 use osier_status::{CompletionDetail, NextStep, TopicPhase};
 
 use crate::{engine::Now, topic::Topic};
@@ -26,6 +26,11 @@ impl Topic {
         detail.away = away;
         detail.withheld_items = self.held.missing_text.items;
         detail.is_recovering = self.is_recovering();
+        if self.account(me) == Account::Ahead
+            && let Lack::Entries(entries) = self.ledger.lack(me)
+        {
+            detail.entries_before_loss = Some(entries);
+        }
         detail.has_duplicate = self.has_duplicate(now.at);
         detail.pending_entries = self.pending_entries(me);
         detail.next_step = self.next_step(me);

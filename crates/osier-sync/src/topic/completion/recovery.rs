@@ -149,10 +149,13 @@ impl Topic {
 
     /// An archive stores which members are replay nodes, to know that after a rollback.
     pub(crate) fn remember_role(&mut self, member: NodeId, role: Role, me: NodeId) {
-        if self.acts_as_archive(me) {
+        let is_replay_node = role == Role::Replay;
+        if self.acts_as_archive(me) && self.ledger.is_replay_node(member) != is_replay_node {
+            // A backup that has the member must have its role too.
+            self.ledger_file.hurry();
             let is_known = |node: &NodeId| self.peers.contains_key(node);
             self.ledger
-                .set_replay_node(member, role == Role::Replay, is_known);
+                .set_replay_node(member, is_replay_node, is_known);
         }
     }
 
