@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 
 use osier_core::{KnownPeer, NodeId, Note, Timestamp, TopicId};
-use osier_policy::StoredLedger;
 use osier_store::{Batch, Store};
 use serde::{Deserialize, Serialize};
 
@@ -33,14 +32,6 @@ impl Members {
     pub(super) fn of(store: &Store, topic: TopicId) -> Result<Self> {
         let mut known = store.known_peers(topic)?;
         known.retain(|peer| peer.reached > Timestamp::default());
-        // A restored node waits for everybody on this list, and must not wait for visitors (`STO-215`).
-        if let Some(ledger) = store
-            .ledger(topic)?
-            .as_deref()
-            .and_then(StoredLedger::decode)
-        {
-            known.retain(|peer| !ledger.is_replay_node(peer.node));
-        }
         known.sort_by_key(|peer| Reverse(peer.reached));
         known.truncate(MEMBERS_MAX);
         known.sort_by_key(|peer| peer.node);

@@ -90,7 +90,7 @@ impl Ledger {
     }
 
     pub fn is_replay_node(&self, member: NodeId) -> bool {
-        self.recovery.is_replay_node(member)
+        self.recovery.replay_nodes.contains(&member)
     }
 
     /// Remembers a member's role, and forgets those of the members that `is_known` rejects.
@@ -119,10 +119,6 @@ impl RecoveryState {
             declared,
             replay_nodes: BTreeSet::new(),
         }
-    }
-
-    pub(super) fn is_replay_node(&self, member: NodeId) -> bool {
-        self.replay_nodes.contains(&member)
     }
 
     /// Returns whether the declaration was dated in the future.

@@ -170,7 +170,7 @@ impl Ledger {
             point: self.own.point(),
             revision: self.vector.revision(),
             store: self.store(),
-            stores: self.store_covers(),
+            stores: self.unambiguous_store_covers(),
             rows: Vec::new(),
             earlier_runs: &[],
             other_copies: Vec::new(),

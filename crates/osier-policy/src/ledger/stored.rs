@@ -115,10 +115,6 @@ impl StoredLedger {
         &self.value.archived
     }
 
-    pub fn is_replay_node(&self, member: NodeId) -> bool {
-        self.value.recovery.is_replay_node(member)
-    }
-
     /// Opens it for a new run of the node `me`. `rows` are the contents of the table.
     pub fn open(
         self,

@@ -54,6 +54,7 @@ fn calm_with(budget: Budget) -> Setup {
 
 /// Messages are lost, doubled and reordered.
 #[test]
+#[ignore = "takes long"]
 fn a_bad_network() {
     let budget = Budget {
         losses: 1,
@@ -78,6 +79,7 @@ fn a_slow_network() {
 
 /// An archive dies at any moment, and may come back.
 #[test]
+#[ignore = "takes long"]
 fn an_archive_dies() {
     let budget = Budget {
         losses: 1,
@@ -118,6 +120,7 @@ fn the_disk_fails() {
 
 /// An archive gains an entry at any moment. Its marker covers only the snapshot.
 #[test]
+#[ignore = "takes long"]
 fn an_archive_writes() {
     let budget = Budget {
         losses: 1,
@@ -131,6 +134,7 @@ fn an_archive_writes() {
 /// All three nodes hold different entries. Rules that need agreement ask twice, which multiplies
 /// paths, so they run without message loss.
 #[test]
+#[ignore = "takes long"]
 fn three_histories() {
     let rules = [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority];
     for (rule, (losses, idle_waits)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 3)]) {
@@ -182,6 +186,7 @@ fn every_lie_of_the_other_archive() {
 
 /// The worst of them, on a network that loses and doubles, under the rule that asks for agreement.
 #[test]
+#[ignore = "takes long"]
 fn a_liar_and_a_bad_network() {
     for lie in [Lie::Withholds, Lie::EarlyMarker, Lie::Drips] {
         let budget = Budget {

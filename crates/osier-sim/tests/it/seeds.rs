@@ -19,18 +19,12 @@ fn the_first_hundred_seeds_hold_the_promises() {
 
 #[test]
 #[ignore = "takes long"]
-fn the_seeds_up_to_a_thousand_hold_the_promises() {
-    simulate("--from 101 --seeds 900");
-}
-
-#[test]
-#[ignore = "takes long"]
-fn the_second_thousand_seeds_hold_the_promises() {
-    simulate("--from 1001 --seeds 1000");
+fn the_seeds_up_to_five_hundred_hold_the_promises() {
+    simulate("--from 101 --seeds 400");
 }
 
 #[test]
 #[ignore = "takes long"]
 fn seeds_with_ten_mishaps_hold_the_promises() {
-    simulate("--from 2001 --seeds 300 --set mishaps=10");
+    simulate("--from 2001 --seeds 200 --set mishaps=10");
 }

@@ -3,6 +3,8 @@
 //! Nodes of 0.2.0 verify checkpoints and pass them on, so the form has no room for new fields. A
 //! run travels as a cover whose store id ends in the run's number. Its first half says what it is.
 
+use std::sync::Arc;
+
 use osier_core::{
     Cover, Point, RunId, RunRow, Sequel, StoreId, Timestamp, Version, limit::CHECKPOINT_COVERS_MAX,
 };
@@ -127,6 +129,9 @@ pub(in crate::ledger) fn read(heard: Heard) -> Statement {
 impl Ledger {
     /// What the covers of an earlier release say of runs. They name only a store and a version, so
     /// each counts only if exactly one point is known to have had that version.
+    ///
+    /// That release can mistake a copy that has grown further for the point. So its word is not
+    /// taken where such a copy is known.
     pub(in crate::ledger) fn rows_of_covers(&self, statement: &Statement) -> Vec<RunRow> {
         if statement.revision.is_some() {
             return Vec::new();
@@ -135,15 +140,28 @@ impl Ledger {
         let mut rows = Vec::new();
         for cover in &statement.covers {
             let meant = known.iter().filter(|known| is_named_by(known, cover));
+            let has_rival = meant.clone().any(|meant| is_outgrown(meant, &known));
             let mut points: Vec<Point> = meant.map(|known| known.point).collect();
             points.dedup();
             match points[..] {
                 [point] if cover.sequel == Sequel::Lost => rows.push(RunRow::giving_up(point)),
-                [point] => rows.push(RunRow::holding(point)),
+                [point] if !has_rival => rows.push(RunRow::holding(point)),
                 _ => {}
             }
         }
         rows
+    }
+
+    /// 0.2.0 takes a cover to include all smaller versions of its store, so a store gets none while
+    /// such a version is owed.
+    pub(in crate::ledger) fn unambiguous_store_covers(&self) -> Vec<Cover> {
+        let mut covers = self.store_covers();
+        for owed in self.announcements.owed(&self.vector) {
+            covers.retain(|cover| {
+                (cover.node, cover.store) != owed.key() || cover.version < owed.checkpoint.version
+            });
+        }
+        covers
     }
 
     /// 0.2.0 keeps each copy of a store apart, and needs a cover of its own to give one up.
@@ -161,6 +179,15 @@ impl Ledger {
         }
         covers
     }
+}
+
+/// Whether its store has signed a greater version that does not list it.
+fn is_outgrown(statement: &Statement, known: &[Arc<Statement>]) -> bool {
+    known.iter().any(|other| {
+        other.key() == statement.key()
+            && other.checkpoint.version > statement.checkpoint.version
+            && !statement.is_settled_by(other.listed())
+    })
 }
 
 fn is_named_by(heard: &Heard, cover: &Cover) -> bool {

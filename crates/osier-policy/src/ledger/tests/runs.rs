@@ -141,3 +141,22 @@ fn the_cap_on_a_time_is_passed_on() {
     newcomer.cover(&heard);
     assert_eq!(newcomer.complete_until(), Some(at(100)));
 }
+
+/// `CMP-226`: 0.2.0 would conclude from a cover of the copy that it holds the lost announcement,
+/// and would then say so.
+#[test]
+fn a_grown_copy_does_not_settle_an_announcement_by_way_of_an_earlier_release() {
+    let (mut owner, mut archive) = after_a_lost_announcement();
+    let lost = archive.ledger.uncovered().remove(0);
+    owner.write_in_runs(5);
+    archive.drain(&owner.sign());
+    let covers = archive.ledger.covers(true);
+    let store = lost.checkpoint.store;
+    assert!(covers.iter().all(|cover| cover.store != store));
+
+    let mistaken = signed_with(B, 6, 100, |checkpoint| {
+        checkpoint.covers = vec![report::cover_of(&lost, Sequel::Left)];
+    });
+    drain(&mut archive.ledger, &mistaken);
+    assert_eq!(archive.ledger.account(id(A), true), Account::Ahead);
+}

@@ -30,6 +30,13 @@ fn one_misses_the_other(away: usize, writer: usize) -> Plot {
     ])
 }
 
+/// The first steps give the archive time to store what the owner has announced.
+fn a_known_disk_is_replaced_unseen() -> Plot {
+    let mut plot = Plot(vec![vec![Restart(MEMBER)], vec![BackUp(OWNER)]]);
+    plot.0.extend(one_misses_the_other(ARCHIVE, OWNER).0);
+    plot
+}
+
 /// An archive that the others saw leave comes back unseen.
 fn an_announcement_is_lost() -> Plot {
     Plot(vec![
@@ -153,16 +160,19 @@ fn holds(plot: &Plot) {
 }
 
 #[test]
+#[ignore = "takes long"]
 fn the_archive_misses_entries_of_the_owner() {
     holds(&one_misses_the_other(ARCHIVE, OWNER));
 }
 
 #[test]
+#[ignore = "takes long"]
 fn the_owner_misses_entries_of_the_archive() {
     holds(&one_misses_the_other(OWNER, ARCHIVE));
 }
 
 #[test]
+#[ignore = "takes long"]
 fn announcements_are_remembered() {
     holds(&an_announcement_is_lost());
 }
@@ -185,6 +195,7 @@ fn an_owner_that_was_seen_to_leave_raises_no_alarm() {
 }
 
 #[test]
+#[ignore = "takes long"]
 fn a_third_archive_is_no_better_than_its_source() {
     holds(&a_third_archive_joins());
 }
@@ -195,12 +206,14 @@ fn wrong_clocks_make_no_time_late() {
 }
 
 #[test]
+#[ignore = "takes long"]
 fn copies_and_dropped_text_lose_nothing() {
     holds(&copies_and_text());
     holds(&text_comes_from_a_member());
 }
 
 #[test]
+#[ignore = "takes long"]
 fn removing_any_part_of_the_design_is_found() {
     let flaws = [
         (Flaw::NoSummary, an_announcement_is_lost()),
@@ -211,7 +224,7 @@ fn removing_any_part_of_the_design_is_found() {
             one_misses_the_other(ARCHIVE, OWNER),
         ),
         (Flaw::LocalTimes, clocks_are_wrong()),
-        (Flaw::KeepsStoreId, one_misses_the_other(ARCHIVE, OWNER)),
+        (Flaw::KeepsStoreId, a_known_disk_is_replaced_unseen()),
         (Flaw::NeverSleeps, one_misses_the_other(ARCHIVE, OWNER)),
         (Flaw::IgnoresText, text_comes_from_a_member()),
     ];

@@ -20,8 +20,10 @@ fn islands_of_gossip_are_joined_by_an_audit() {
         start_all(&mut world);
         world.run_for(10 * SEC);
         world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
-        // The archives first make sure that the other has not left the topic.
+        // The archives first make sure that the other has not left the topic, and that session
+        // introduces the islands to each other again.
         world.run_for(5 * SEC);
+        world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
         world.publish(writer, 0, 3);
         world.run_for(2 * SEC);
         let there = if writer == 1 { 5 } else { 2 };
@@ -91,8 +93,10 @@ fn replayed_gossip_does_not_suppress_audits() {
     world.publish(0, 0, 3);
     for _ in 0..20 {
         world.replay_gossip(&[3, 4, 5]);
-        // The archives first make sure that the other has not left the topic.
+        // The archives first make sure that the other has not left the topic, and that session
+        // introduces the islands to each other again.
         world.run_for(5 * SEC);
+        world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
         world.run_for(15 * SEC);
     }
     no_violation(&world);

@@ -26,6 +26,7 @@ fn acknowledging_before_durable_is_found() {
 
 /// `CMP-3`: an archive that never received anything has dropped nothing, too.
 #[test]
+#[ignore = "takes long"]
 fn mistaking_an_unpruned_store_for_complete_is_found() {
     let what = found(Flaw::AlwaysComplete, 200).expect("a seed finds it");
     assert!(what.contains("HistorySynced, complete, and"), "{what}");

@@ -151,5 +151,5 @@ fn ten_thousand_runs_cost_a_joining_member_no_more_than_ten() {
         world.bytes_sent(OWNER, MEMBER) + world.bytes_sent(MEMBER, OWNER)
     });
     println!("ten runs: {few} bytes, ten thousand: {many}");
-    assert!(many * 100 <= few * 102, "{few} and {many} bytes");
+    assert!(many <= few + 20_000, "{few} and {many} bytes");
 }

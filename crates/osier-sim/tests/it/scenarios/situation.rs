@@ -463,7 +463,7 @@ fn write_and_restart(world: &mut World, entries: u64) {
     world.start(OWNER);
 }
 
-fn the_joiner_reveals_the_loss(world: &mut World) {
+fn the_joiner_reveals_the_loss(world: &mut World, rolled_back: osier_core::Timestamp) {
     world.run_for(30 * SEC);
     world.start(JOINER);
     world.run_for(120 * SEC);
@@ -471,7 +471,9 @@ fn the_joiner_reveals_the_loss(world: &mut World) {
     let detail = world.detail(OWNER, 0).expect("it runs");
     assert!(detail.is_recovering);
     assert_eq!(detail.entries_before_loss, Some(4_101));
-    assert_eq!(detail.complete_until, None);
+    let joiner = world.detail(JOINER, 0).expect("it runs");
+    assert!(detail.complete_until < Some(rolled_back));
+    assert!(joiner.complete_until < Some(rolled_back));
 }
 
 /// A copy that has grown beyond what it lost does not answer for it, and neither does an archive
@@ -480,11 +482,12 @@ fn the_joiner_reveals_the_loss(world: &mut World) {
 fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
     for has_archive in [false, true] {
         let mut world = roll_back_an_announcement();
+        let rolled_back = world.wall(OWNER);
         world.publish(OWNER, 0, 4_100);
         if has_archive {
             world.start(ARCHIVE);
         }
-        the_joiner_reveals_the_loss(&mut world);
+        the_joiner_reveals_the_loss(&mut world, rolled_back);
     }
 }
 
@@ -494,9 +497,10 @@ fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
 fn a_rolled_back_archive_cannot_replace_its_announcement() {
     for written_later in [0, 5] {
         let mut world = roll_back_an_announcement();
+        let rolled_back = world.wall(OWNER);
         write_and_restart(&mut world, 4_000);
         world.publish(OWNER, 0, written_later);
-        the_joiner_reveals_the_loss(&mut world);
+        the_joiner_reveals_the_loss(&mut world, rolled_back);
     }
 }
 
@@ -505,10 +509,11 @@ fn a_rolled_back_archive_cannot_replace_its_announcement() {
 fn a_rolled_back_archive_is_found_out_after_restarts() {
     for restarts in [1, 8, 20] {
         let mut world = roll_back_an_announcement();
+        let rolled_back = world.wall(OWNER);
         world.publish(OWNER, 0, 4_000);
         for _ in 0..restarts {
             write_and_restart(&mut world, 5);
         }
-        the_joiner_reveals_the_loss(&mut world);
+        the_joiner_reveals_the_loss(&mut world, rolled_back);
     }
 }

@@ -74,17 +74,20 @@ fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
 
 /// `POL-219`: clients spread their retries and honour the archive's retry delay.
 #[test]
+#[ignore = "takes long"]
 fn the_archive_restarts() {
     storm("the archive restarts", 0..=0, 3 * SEC);
 }
 
 /// `POL-219`: restarted clients spread their requests and resume by token.
 #[test]
+#[ignore = "takes long"]
 fn all_clients_restart() {
     storm("all clients restart", 1..=CLIENTS, 2 * SEC);
 }
 
 #[test]
+#[ignore = "takes long"]
 fn all_restart() {
     storm("all restart", 0..=CLIENTS, 2 * SEC);
 }

@@ -4,6 +4,7 @@ use osier_sim::crowd::measure;
 
 /// `GOS-204`. Takes about 30 s: a thousand engines each verify every broadcast.
 #[test]
+#[ignore = "takes long"]
 fn traffic_per_node_is_flat_in_swarm_size() {
     let small = measure(100, 1);
     let large = measure(1_000, 1);

@@ -216,12 +216,16 @@ impl Topic {
         }
     }
 
+    fn awaits_agreement(&self) -> bool {
+        matches!(self.rule, Rule::StrictMajority | Rule::Quorum { .. })
+            && !self.completion.is_synced()
+    }
+
     /// Whether the rule is waiting for a third provider only because another has drained in a
     /// different state than `state`. That third one may never finish (`POL-211`).
     fn awaits_agreement_with(&self, state: StateHash) -> bool {
         let mut peers = self.peers.iter();
-        matches!(self.rule, Rule::StrictMajority | Rule::Quorum { .. })
-            && !self.completion.is_synced()
+        self.awaits_agreement()
             && peers.any(|(node, peer)| {
                 let drained = peer.proof().map(|proof| proof.evidence.state());
                 drained.is_some_and(|other| other != state) && self.trusts(*node)
@@ -235,7 +239,26 @@ impl Topic {
         };
         if reason == ResyncReason::ClaimsMore {
             self.check_claim(node, cx);
-        } else if let Some((from, theirs)) = self.applies(reason, node, cx.me)
+        } else if reason == ResyncReason::Differs && self.awaits_agreement() {
+            self.probe_together(cx);
+        } else {
+            self.probe(node, reason, cx);
+        }
+        self.schedule_comparison(node, cx);
+    }
+
+    /// In a busy topic, providers agree only if their snapshots are taken at about the same time.
+    fn probe_together(&mut self, cx: &mut Context<'_>) {
+        let differing =
+            self.peers_where(|node, _| self.applies(ResyncReason::Differs, node, cx.me).is_some());
+        for node in differing {
+            self.probe(node, ResyncReason::Differs, cx);
+        }
+    }
+
+    /// Opens a session, if the reason still applies and its time has come.
+    fn probe(&mut self, node: NodeId, reason: ResyncReason, cx: &mut Context<'_>) {
+        if let Some((from, theirs)) = self.applies(reason, node, cx.me)
             && from <= cx.now
             && self.has_room_to_ask(node, cx.now)
         {
@@ -251,7 +274,6 @@ impl Topic {
             let verifies = peer.proof().is_some();
             self.open_session(node, verifies, cx);
         }
-        self.schedule_comparison(node, cx);
     }
 
     /// Speeds up watermarks and periodic comparisons after a change to the local history.
