@@ -144,9 +144,15 @@ impl Ledger {
         uncovered.into_iter().map(TipsToCheck).collect()
     }
 
-    /// Whether this node lacks entries that it had announced itself before `time`.
+    /// Whether entries from before `time` are missing, and no absence explains that: they were
+    /// announced by this node, or by another run of a node that is in reach.
     pub fn has_lost_before(&self, time: Timestamp) -> bool {
-        self.owes_before(self.own.node(), time)
+        let mut owed = self.announcements.owed(&self.vector);
+        owed.any(|owed| {
+            let is_present =
+                owed.node == self.own.node() || self.stores.of(owed.node).any(Store::is_in_reach);
+            is_present && owed.checkpoint.time < time && !self.stores.is_signer_in_reach(owed)
+        })
     }
 
     /// After a rollback, a node's later checkpoint is no proof for the time of the entries it lost.

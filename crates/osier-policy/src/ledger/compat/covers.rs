@@ -131,16 +131,23 @@ impl Ledger {
     /// each counts only if exactly one point is known to have had that version.
     ///
     /// That release can mistake a copy that has grown further for the point. So its word is not
-    /// taken where such a copy is known.
+    /// taken where such a copy is known, unless it has a cover of its own.
     pub(in crate::ledger) fn rows_of_covers(&self, statement: &Statement) -> Vec<RunRow> {
         if statement.revision.is_some() {
             return Vec::new();
         }
         let known = self.statements();
+        let mut unnamed = known.clone();
+        unnamed.retain(|known| {
+            !statement
+                .covers
+                .iter()
+                .any(|cover| is_named_by(known, cover))
+        });
         let mut rows = Vec::new();
         for cover in &statement.covers {
             let meant = known.iter().filter(|known| is_named_by(known, cover));
-            let has_rival = meant.clone().any(|meant| is_outgrown(meant, &known));
+            let has_rival = meant.clone().any(|meant| is_outgrown(meant, &unnamed));
             let mut points: Vec<Point> = meant.map(|known| known.point).collect();
             points.dedup();
             match points[..] {

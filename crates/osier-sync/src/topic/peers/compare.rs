@@ -239,41 +239,41 @@ impl Topic {
         };
         if reason == ResyncReason::ClaimsMore {
             self.check_claim(node, cx);
-        } else if reason == ResyncReason::Differs && self.awaits_agreement() {
-            self.probe_together(cx);
-        } else {
-            self.probe(node, reason, cx);
+        } else if let Some((from, _)) = self.applies(reason, node, cx.me)
+            && from <= cx.now
+            && self.has_room_to_ask(node, cx.now)
+        {
+            let mut asked = vec![node];
+            // In a busy topic, providers agree only if they take their snapshots together.
+            if reason == ResyncReason::Differs && self.awaits_agreement() {
+                asked.extend(self.peers_where(|other, _| other != node && self.trusts(other)));
+            }
+            for provider in asked {
+                self.probe(provider, reason, cx);
+            }
         }
         self.schedule_comparison(node, cx);
     }
 
-    /// In a busy topic, providers agree only if their snapshots are taken at about the same time.
-    fn probe_together(&mut self, cx: &mut Context<'_>) {
-        let differing =
-            self.peers_where(|node, _| self.applies(ResyncReason::Differs, node, cx.me).is_some());
-        for node in differing {
-            self.probe(node, ResyncReason::Differs, cx);
-        }
-    }
-
-    /// Opens a session, if the reason still applies and its time has come.
+    /// Opens a session if the reason applies.
     fn probe(&mut self, node: NodeId, reason: ResyncReason, cx: &mut Context<'_>) {
-        if let Some((from, theirs)) = self.applies(reason, node, cx.me)
-            && from <= cx.now
-            && self.has_room_to_ask(node, cx.now)
-        {
-            let at = cx.now;
-            let ours = self.held.summary.state;
-            if reason == ResyncReason::Stale {
-                self.comparisons.last_nudge = at;
-            }
-            let peer = self.peer_mut(node, at);
-            if !matches!(reason, ResyncReason::Refresh | ResyncReason::Replaced) {
-                peer.comparison.probe = Some(DivergenceProbe { at, theirs, ours });
-            }
-            let verifies = peer.proof().is_some();
-            self.open_session(node, verifies, cx);
+        let Some((_, theirs)) = self.applies(reason, node, cx.me) else {
+            return;
+        };
+        if !self.has_room_to_ask(node, cx.now) {
+            return;
         }
+        let at = cx.now;
+        let ours = self.held.summary.state;
+        if reason == ResyncReason::Stale {
+            self.comparisons.last_nudge = at;
+        }
+        let peer = self.peer_mut(node, at);
+        if !matches!(reason, ResyncReason::Refresh | ResyncReason::Replaced) {
+            peer.comparison.probe = Some(DivergenceProbe { at, theirs, ours });
+        }
+        let verifies = peer.proof().is_some();
+        self.open_session(node, verifies, cx);
     }
 
     /// Speeds up watermarks and periodic comparisons after a change to the local history.
