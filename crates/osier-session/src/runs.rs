@@ -138,14 +138,6 @@ impl Session for RunSession {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn work(&mut self, _now: Instant) -> bool {
-        false
-    }
-
-    fn has_work(&self) -> bool {
-        false
-    }
-
     fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
 
     fn stream_closed(&mut self, _now: Instant) {
@@ -176,10 +168,6 @@ impl Session for RunSession {
 
     fn has_output(&self) -> bool {
         !self.channel.is_empty()
-    }
-
-    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
-        None
     }
 
     fn wants_input(&self) -> bool {

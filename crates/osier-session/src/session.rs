@@ -23,9 +23,13 @@ pub trait Session {
     fn stream_moved(&mut self, bytes: Moved, now: Instant);
 
     /// Runs one slice of a long computation. Returns `false` if there was none.
-    fn work(&mut self, now: Instant) -> bool;
+    fn work(&mut self, _now: Instant) -> bool {
+        false
+    }
 
-    fn has_work(&self) -> bool;
+    fn has_work(&self) -> bool {
+        false
+    }
 
     /// Before [`Self::durable`], reports the entries whose authors lack write access (`ENT-211`).
     fn withheld(&mut self, entries: Vec<EntryHash>) {
@@ -56,7 +60,9 @@ pub trait Session {
     fn has_output(&self) -> bool;
 
     /// Builds the next bulk message. Returns `None` while [`Self::poll`] has a message to send.
-    fn poll_bulk(&mut self, now: Instant) -> Option<Message>;
+    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
+        None
+    }
 
     /// Whether the stream should be read: not while the disk is behind.
     fn wants_input(&self) -> bool;

@@ -232,14 +232,6 @@ impl Session for SliceSession {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn work(&mut self, _now: Instant) -> bool {
-        false
-    }
-
-    fn has_work(&self) -> bool {
-        false
-    }
-
     fn durable(&mut self, batch: u64, ok: bool, now: Instant) {
         self.channel.liveness.on_received(now);
         if !ok || self.is_over() {
@@ -288,10 +280,6 @@ impl Session for SliceSession {
 
     fn has_output(&self) -> bool {
         !self.channel.is_empty()
-    }
-
-    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
-        None
     }
 
     fn wants_input(&self) -> bool {

@@ -118,14 +118,6 @@ impl Session for ExcerptSession {
         }
     }
 
-    fn work(&mut self, _now: Instant) -> bool {
-        false
-    }
-
-    fn has_work(&self) -> bool {
-        false
-    }
-
     fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
 
     fn stream_closed(&mut self, _now: Instant) {
@@ -156,10 +148,6 @@ impl Session for ExcerptSession {
 
     fn has_output(&self) -> bool {
         !self.channel.is_empty()
-    }
-
-    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
-        None
     }
 
     fn wants_input(&self) -> bool {

@@ -234,14 +234,6 @@ impl Session for ExcerptProvider {
         self.channel.liveness.on_bytes(bytes, now);
     }
 
-    fn work(&mut self, _now: Instant) -> bool {
-        false
-    }
-
-    fn has_work(&self) -> bool {
-        false
-    }
-
     fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
 
     fn stream_closed(&mut self, _now: Instant) {
