@@ -59,22 +59,12 @@ impl Tool {
 
 /// The S3 server for the bucket tests: `weed` on the `PATH`, or else conda-forge's build.
 pub(crate) fn seaweedfs(workspace: &Workspace) -> Result<String> {
-    const VERSION: &str = "4.18";
-    let works = |program: &str| Cmd::program(program).args(["version"]).output().is_ok();
-    if works("weed") {
-        return Ok("weed".to_owned());
-    }
-    let prefix = workspace.cache.join(format!("tools/seaweedfs-{VERSION}"));
-    let binary = prefix.join("bin/weed").into_string();
-    if !works(&binary) {
-        if !has_micromamba() {
-            let why =
-                "it needs SeaweedFS, which Debian lacks; put `weed` or `micromamba` on the PATH";
-            bail!(Unavailable(why.to_owned()));
-        }
-        conda_install(&[format!("seaweedfs=={VERSION}")], &prefix)?;
-    }
-    Ok(binary)
+    let Some(weed) = from_path_or_conda(workspace, "weed", "version", ("seaweedfs", "4.18"))?
+    else {
+        let why = "it needs SeaweedFS, which Debian lacks; put `weed` or `micromamba` on the PATH";
+        bail!(Unavailable(why.to_owned()));
+    };
+    Ok(weed)
 }
 
 /// Microsoft's emulator of Azure's blob storage, from npm.
@@ -96,20 +86,33 @@ pub(crate) fn azurite(workspace: &Workspace) -> Result<String> {
 
 /// The linter for GitHub's workflows. It is written in Go, so Cargo cannot install it.
 pub(crate) fn actionlint(workspace: &Workspace) -> Result<Cmd> {
-    const VERSION: &str = "1.7.12";
-    let works = |program: &str| Cmd::program(program).args(["-version"]).output().is_ok();
-    if works("actionlint") {
-        return Ok(Cmd::program("actionlint"));
+    let package = ("actionlint", "1.7.12");
+    let Some(program) = from_path_or_conda(workspace, "actionlint", "-version", package)? else {
+        bail!("cannot check the workflows; put `actionlint` or `micromamba` on the PATH");
+    };
+    Ok(Cmd::program(program))
+}
+
+/// Finds a program, or installs its package. `None` if that would need micromamba, which is missing.
+fn from_path_or_conda(
+    workspace: &Workspace,
+    program: &str,
+    version_flag: &str,
+    (package, version): (&str, &str),
+) -> Result<Option<String>> {
+    let works = |program: &str| Cmd::program(program).args([version_flag]).output().is_ok();
+    if works(program) {
+        return Ok(Some(program.to_owned()));
     }
-    let prefix = workspace.cache.join(format!("tools/actionlint-{VERSION}"));
-    let binary = prefix.join("bin/actionlint");
-    if !works(binary.as_str()) {
+    let prefix = workspace.cache.join(format!("tools/{package}-{version}"));
+    let binary = prefix.join("bin").join(program).into_string();
+    if !works(&binary) {
         if !has_micromamba() {
-            bail!("cannot check the workflows; put `actionlint` or `micromamba` on the PATH");
+            return Ok(None);
         }
-        conda_install(&[format!("actionlint=={VERSION}")], &prefix)?;
+        conda_install(&[format!("{package}=={version}")], &prefix)?;
     }
-    Ok(Cmd::program(binary))
+    Ok(Some(binary))
 }
 
 pub(crate) fn has_micromamba() -> bool {
