@@ -375,7 +375,9 @@ async fn refusals_and_token_requirements_match_the_description() {
     for (method, path) in description.operations() {
         let open = description.operation(&method, &path)["security"] == json!([{}]);
         let request = path.replace("{t}", "lobby").replace("{file}", "app.js");
-        let (status, media, text) = send(&rig, &method, &request, Some("{}"), false);
+        // A body that the server never reads resets the connection, which cuts a long answer short.
+        let body = (method != "get").then_some("{}");
+        let (status, media, text) = send(&rig, &method, &request, body, false);
         assert_eq!(status == 401, !open, "{method} {path}: {status} {text}");
         description.check(&method, &path, status, &media, &text);
     }
