@@ -86,7 +86,7 @@ enum Task {
     Features,
     /// Lint the program for Windows and macOS
     Platforms,
-    /// Check spelling, links, scripts and dependencies (typos, lychee, shellcheck, cargo-deny)
+    /// Check spelling, links, scripts and dependencies (typos, lychee, shellcheck, actionlint, cargo-deny)
     Tidy,
     /// Check that the code covers every rule, case and vector file of the specs
     Spec,

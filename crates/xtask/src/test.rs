@@ -25,7 +25,7 @@ const END_TO_END_PER_CORE: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
-    /// `cargo test`: every test that needs nothing but Rust
+    /// `cargo test`: the quick tests that need nothing but Rust
     Quick,
     /// The tests of these tasks
     Xtask,
