@@ -86,6 +86,18 @@ impl OffloadSources {
         *self.lost.lock()
     }
 
+    /// Whether every copy is gone. All offloaded entries are lost then, even if nobody has asked
+    /// for one.
+    pub async fn has_vanished(&self) -> bool {
+        let lookups = self.lookups();
+        for lookup in &*lookups {
+            if !lookup.has_vanished().await {
+                return false;
+            }
+        }
+        !lookups.is_empty()
+    }
+
     /// Call it when [`Self::lost`] has left the log.
     pub fn forget_lost(&self) {
         *self.lost.lock() = None;

@@ -80,6 +80,25 @@ fn a_lost_segment_blocks_no_upload_and_ends_the_vouching() {
     owner.until_status(TOPIC, is_complete);
 }
 
+/// `TIE-2`: nothing reads an offloaded entry here.
+#[test]
+fn a_vanished_bucket_ends_the_vouching_until_it_is_back() {
+    let scratch = tempfile::tempdir().unwrap();
+    let bucket = scratch.path().join("bucket");
+    let elsewhere = scratch.path().join("elsewhere");
+    let owner = offloaded_to(&bucket);
+    fs::rename(&bucket, &elsewhere).unwrap();
+
+    let owner = Node::start_with(owner, &SETTINGS);
+    wait_until("it reports the loss", || {
+        owner.ok(&["status"]).contains("does not vouch")
+    });
+    owner.until_status(TOPIC, |status| status["status"]["complete"] == false);
+
+    fs::rename(&elsewhere, &bucket).unwrap();
+    owner.until_status(TOPIC, is_complete);
+}
+
 #[test]
 fn a_past_revocation_does_not_let_a_restored_node_shrink_its_bucket() {
     let scratch = tempfile::tempdir().unwrap();

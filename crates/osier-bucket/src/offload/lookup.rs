@@ -96,6 +96,17 @@ impl Lookup {
         Arc::ptr_eq(&self.copy.keys, &copy.keys)
     }
 
+    /// Whether the bucket answers, and has nothing in which an entry could be found.
+    pub(crate) async fn has_vanished(&self) -> bool {
+        if !self.manifest.is_missing().await {
+            return false;
+        }
+        match self.origin {
+            Origin::Foreign => true,
+            Origin::Own => self.unlisted().await.is_ok_and(|found| found.is_empty()),
+        }
+    }
+
     /// Sends no request, and is ready at its first poll.
     pub(crate) async fn cached(&self, key: &OrderKey) -> Found {
         let manifest = self.manifest.get()?;

@@ -172,13 +172,14 @@ impl Offloader {
             Ok((
                 view.summary().coverage,
                 is_held.map_err(ServiceError::read)?,
+                view.has_offloaded().map_err(ServiceError::read)?,
             ))
         };
-        let (coverage, is_held) = self.with_store(read).await?;
+        let (coverage, is_held, has_offloaded) = self.with_store(read).await?;
         if is_held == Some(false) {
             sources.forget_lost();
         }
-        let is_unreadable = is_held == Some(true);
+        let is_unreadable = is_held == Some(true) || has_offloaded && sources.has_vanished().await;
         let node = self.buckets.node().await?;
         node.set_unreadable(topic, is_unreadable).await?;
 

@@ -84,6 +84,18 @@ impl KnownManifest {
         self.reload_after(pause).await.map(drop)
     }
 
+    /// Whether the bucket says that it has no head. A head that was found is not asked for again.
+    pub(super) async fn is_missing(&self) -> bool {
+        let is_in_doubt = matches!(
+            &*self.last.lock().await,
+            None | Some((
+                _,
+                Err(BucketError::Missing(_) | BucketError::Unreachable(_))
+            ))
+        );
+        is_in_doubt && matches!(self.reload().await, Err(BucketError::Missing(_)))
+    }
+
     pub(crate) async fn reload(&self) -> Result<Arc<Manifest>> {
         self.reload_after(RELOAD_AFTER).await
     }
