@@ -59,8 +59,9 @@ impl<'a, P: Proof> Candidate<'a, P> {
     pub(crate) fn coverage(&self) -> Option<Coverage> {
         let proof = self.proof()?;
         match proof.coverage() {
-            Coverage::Complete if self.is_archive() => {
-                self.is_complete.then_some(Coverage::Complete)
+            // What it lacks may be recent, so a client with a floor is no better off.
+            coverage if self.is_archive() && !proof.has_pruned() => {
+                self.is_complete.then_some(coverage)
             }
             Coverage::Complete => Some(Coverage::From {
                 floor: OrderKey::MIN,
@@ -108,7 +109,15 @@ pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
 fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
     let has_drained = |node| {
         facts.providers.get(node).is_some_and(|unseen| {
-            let is_whole = |proof: &P| *proof.completeness() != Completeness::Partial;
+            let is_whole = |proof: &P| match proof.completeness() {
+                Completeness::Partial => false,
+                // It has lost entries, and a client with a floor has no account that shows whether
+                // those are here.
+                Completeness::Outdated { unseen, .. } if unseen.is_empty() => {
+                    proof.coverage().is_complete()
+                }
+                Completeness::Outdated { .. } | Completeness::Complete { .. } => true,
+            };
             unseen.account == Account::Settled && unseen.proof().is_some_and(is_whole)
         })
     };

@@ -14,6 +14,11 @@ pub trait Proof: Clone + Debug + Eq {
     /// How far back the snapshot reaches.
     fn coverage(&self) -> Coverage;
 
+    /// Whether the provider has dropped old entries. Otherwise a floor is only the client's.
+    fn has_pruned(&self) -> bool {
+        !self.coverage().is_complete()
+    }
+
     /// The hash over all tips of the snapshot.
     fn state(&self) -> StateHash;
 

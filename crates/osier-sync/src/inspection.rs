@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{SetSum, TopicId};
+use osier_core::{EntryHash, SetSum, TopicId};
 use osier_policy::TipsToCheck;
 use osier_session::{Lsn, Source, View, ViewError, stored_entry};
 
@@ -78,32 +78,75 @@ impl Inspection {
     }
 }
 
-/// Follows the links from a checkpoint's tips. It is held if they reach no gap, or if what they reach
-/// adds up to its sum. Its signer then had the same gaps.
+/// Follows the links from a checkpoint's tips. It is held if they reach no gap, or if some of what
+/// they reach adds up to its sum. Its signer then had those gaps too, and perhaps others.
 fn holds_chains(
     view: &dyn View,
     checkpoint: &TipsToCheck,
     budget: &mut u64,
 ) -> Result<bool, ViewError> {
-    let mut reached = BTreeSet::new();
+    let mut reached: BTreeSet<EntryHash> = checkpoint.tips().iter().copied().collect();
+    let mut stretches = Vec::new();
     let mut has_gap = false;
-    let mut waiting = checkpoint.tips().to_vec();
-    while let Some(hash) = waiting.pop() {
-        if reached.contains(&hash) {
-            continue;
-        }
-        if *budget == 0 {
-            return Ok(false);
-        }
-        *budget -= 1;
-        if let Some(entry) = stored_entry(view, &hash)? {
+    for tip in checkpoint.tips() {
+        let mut stretch = Stretch::new();
+        let mut next = stored_entry(view, tip)?.and_then(|entry| entry.header().prev());
+        while let Some(hash) = next.filter(|hash| !reached.contains(hash)) {
+            if !spend(budget) {
+                return Ok(false);
+            }
+            let Some(entry) = stored_entry(view, &hash)? else {
+                has_gap = true;
+                break;
+            };
             reached.insert(hash);
-            waiting.extend(entry.header().prev());
-        } else {
-            has_gap = true;
+            stretch.push(hash);
+            next = entry.header().prev();
+        }
+        stretches.push(stretch);
+    }
+    if !has_gap {
+        return Ok(true);
+    }
+    let mut surplus: SetSum = reached.into_iter().collect();
+    if surplus.count() < checkpoint.set().count() {
+        return Ok(false);
+    }
+    surplus.subtract(&checkpoint.set());
+    // Few gaps are the likeliest and the cheapest to try.
+    let mut gaps = 0..=stretches.len();
+    Ok(gaps.any(|gaps| fills_gaps(surplus, &stretches, gaps, budget)))
+}
+
+/// The entries between a tip and the next tip or gap below it, newest first.
+type Stretch = Vec<EntryHash>;
+
+/// Whether `surplus` consists of the old ends of at most `gaps` stretches. Those entries have filled
+/// gaps since the checkpoint was signed. The depth of the recursion is at most the number of tips.
+fn fills_gaps(surplus: SetSum, stretches: &[Stretch], gaps: usize, budget: &mut u64) -> bool {
+    if gaps == 0 || surplus.is_empty() {
+        return surplus == SetSum::EMPTY;
+    }
+    for (index, stretch) in stretches.iter().enumerate() {
+        let mut rest = surplus;
+        for hash in stretch.iter().rev() {
+            if rest.is_empty() || !spend(budget) {
+                break;
+            }
+            rest.remove(hash);
+            if fills_gaps(rest, &stretches[index + 1..], gaps - 1, budget) {
+                return true;
+            }
         }
     }
-    Ok(!has_gap || reached.into_iter().collect::<SetSum>() == checkpoint.set())
+    false
+}
+
+/// Takes one step from the budget, if there is one left.
+const fn spend(budget: &mut u64) -> bool {
+    let has_any = *budget > 0;
+    *budget = budget.saturating_sub(1);
+    has_any
 }
 
 /// Whether some chain lacks an entry. A tip then does not prove that its predecessors are held.

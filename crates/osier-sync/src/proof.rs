@@ -76,6 +76,10 @@ impl Proof for Drained {
         self.evidence.coverage()
     }
 
+    fn has_pruned(&self) -> bool {
+        self.evidence.has_provider_pruned()
+    }
+
     fn state(&self) -> StateHash {
         self.evidence.state()
     }

@@ -47,6 +47,16 @@ impl Ledger {
         self.note(Change::Standing);
     }
 
+    /// Records that this node has stopped using a store id. It has seen that store go away, like
+    /// any archive that meets it under both ids (`POL-205`).
+    pub fn leave_own(&mut self, id: StoreId) {
+        let key = (self.own.node(), id);
+        self.stores.end(&Presence::Left, |store| {
+            store.newest.key() == key && !store.has_ended()
+        });
+        self.note(Change::Standing);
+    }
+
     /// Gives up all that is owed, and whatever the stores that are out of reach may hold.
     pub fn declare_lost(&mut self, now: Timestamp) {
         self.recovery.recovery = None;

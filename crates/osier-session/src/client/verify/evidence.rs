@@ -50,6 +50,7 @@ pub struct Evidence {
     session: SessionId,
     mode: Mode,
     coverage: Coverage,
+    has_provider_pruned: bool,
     set: SetSum,
     state: StateHash,
     own_state: StateHash,
@@ -79,6 +80,7 @@ impl Evidence {
                 None => marker.covers.coverage,
                 Some(Window { floor, .. }) => Coverage::From { floor },
             },
+            has_provider_pruned: !marker.covers.coverage.is_complete(),
             set: marker.covers.set,
             state: marker.covers.state,
             own_state,
@@ -119,6 +121,10 @@ impl Evidence {
     /// The provider's coverage, narrowed to the window if one was compared.
     pub fn coverage(&self) -> Coverage {
         self.coverage
+    }
+
+    pub fn has_provider_pruned(&self) -> bool {
+        self.has_provider_pruned
     }
 
     /// Entries that the provider's snapshot held.

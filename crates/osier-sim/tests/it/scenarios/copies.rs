@@ -129,3 +129,91 @@ fn a_gap_that_the_lost_run_had_too_raises_no_alarm() {
     assert_eq!(world.state(0, 0).unwrap().entries, 7);
     assert_eq!(phase(&world, 0), Some(TopicPhase::Synced));
 }
+
+/// `CMP-207`: of three gaps that the lost run had, two have been filled since.
+#[test]
+fn gaps_that_were_filled_after_the_lost_run_raise_no_alarm() {
+    let mut world = joined_through(&[0], vec![NodeSpec::archive(), NodeSpec::peer()]);
+    start_all(&mut world);
+    let mut author = Chain::in_topic(10_000, world.topic(0));
+    let chain: Vec<_> = (0..8).map(|_| author.next(b"hello")).collect();
+    world.run_for(20 * SEC);
+    world.act(&Action::BackUp { node: 0 });
+    world.deliver(0, [1, 3, 6, 7].map(|at| chain[at].clone()));
+    world.run_for(20 * SEC);
+    world.stop(0);
+    world.roll_back(0);
+    world.deliver(1, [2, 4, 5].map(|at| chain[at].clone()));
+    world.run_for(SEC);
+    world.start(0);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    assert_eq!(world.state(0, 0).unwrap().entries, 7);
+    assert_eq!(phase(&world, 0), Some(TopicPhase::Synced));
+}
+
+/// `CMP-222`: both find out from a member, and meet each other only with their new stores.
+#[test]
+fn two_archives_that_were_rolled_back_do_not_wait_for_each_other() {
+    let specs = vec![
+        NodeSpec::archive().trusting(1, 100, Role::Archive),
+        NodeSpec::archive(),
+        NodeSpec::peer().trusting(1, 100, Role::Archive),
+    ];
+    let mut world = joined_through(&[0, 1, 2], specs);
+    start_all(&mut world);
+    world.run_for(20 * SEC);
+    for node in [0, 1] {
+        world.act(&Action::BackUp { node });
+    }
+    world.publish(2, 0, 5);
+    world.run_for(20 * SEC);
+    for node in [0, 1] {
+        world.crash(node);
+        world.roll_back(node);
+    }
+    world.partition(&[0], &[1]);
+    world.start(0);
+    world.start(1);
+    world.run_for(30 * SEC);
+    world.reconnect(&[0], &[1]);
+    world.run_for(120 * SEC);
+    no_violation(&world);
+    for node in 0..3 {
+        assert_eq!(phase(&world, node), Some(TopicPhase::Synced), "n{node}");
+    }
+}
+
+/// `POL-208`: the lost entries lie above the floor of node 2.
+#[test]
+fn an_archive_that_has_lost_entries_confirms_nothing_to_a_replay_node() {
+    let specs = vec![
+        NodeSpec::archive(),
+        NodeSpec::replay(5),
+        NodeSpec::replay(5),
+    ];
+    let mut world = joined_through(&[0], specs);
+    let write = |world: &mut World| {
+        for _ in 0..100 {
+            world.publish(0, 0, 1);
+            world.run_for(SEC);
+        }
+    };
+    start_all(&mut world);
+    write(&mut world);
+    world.stop(2);
+    world.act(&Action::BackUp { node: 0 });
+    write(&mut world);
+    world.stop(0);
+    world.roll_back(0);
+    world.start(0);
+    world.run_for(30 * SEC);
+    world.start(2);
+    world.run_for(30 * SEC);
+    assert_eq!(phase(&world, 2), Some(TopicPhase::Failed));
+
+    world.declare_complete(0, 0);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, 2), Some(TopicPhase::Synced));
+}

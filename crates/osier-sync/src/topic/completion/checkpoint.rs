@@ -3,8 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{
-    Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Role, Sequel, Signed,
-    Timestamp,
+    Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Sequel, Signed, Timestamp,
 };
 use osier_policy::Heard;
 use osier_session::{Checkpoints, Gossip, limit::CHECKPOINTS_PASSED_ON_MAX};
@@ -104,7 +103,9 @@ impl Topic {
             tips: self.tips.list(self.held.last),
             currency: currency(completeness),
             complete_until,
-            covers: self.ledger.covers(self.signs_as_archive(secret.node_id())),
+            covers: self
+                .ledger
+                .covers(self.answers_as_archive(secret.node_id())),
         };
         Signed::sign(secret, &checkpoint)
     }
@@ -117,10 +118,6 @@ impl Topic {
             time: now.wall,
             runs: self.ledger.runs_to_upload(),
         }
-    }
-
-    fn signs_as_archive(&self, me: NodeId) -> bool {
-        self.role == Role::Archive || self.is_archive(me)
     }
 
     /// Called when the ledger has begun another run without a restart.
@@ -160,7 +157,7 @@ impl Topic {
     /// (`GOS-205`).
     pub(crate) fn gossip_checkpoint(&mut self, cx: &mut Context<'_>) {
         // What a node holds while it is still filling up is of no use to others.
-        if !self.signs_as_archive(cx.me) || !self.has_everything() || self.neighbors() == 0 {
+        if !self.answers_as_archive(cx.me) || !self.has_everything() || self.neighbors() == 0 {
             return;
         }
         let completeness = self.completeness_for(NodeId::NOBODY, cx.me, cx.now);

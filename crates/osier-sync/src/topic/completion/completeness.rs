@@ -56,6 +56,11 @@ impl Topic {
         }
     }
 
+    /// Whether this node is an archive, or is taken for one whatever its role.
+    pub(crate) fn answers_as_archive(&self, me: NodeId) -> bool {
+        self.role == Role::Archive || self.is_archive(me)
+    }
+
     fn has_lost_entries(&self) -> bool {
         self.is_recovering() || self.own_bucket.is_ahead
     }

@@ -74,9 +74,13 @@ impl Topic {
         if !self.is_whole() {
             return Account::Settled;
         }
+        self.ledger.account(node, self.is_drained(node))
+    }
+
+    /// Whether a session with a node is valid evidence.
+    pub(crate) fn is_drained(&self, node: NodeId) -> bool {
         let peer = self.peers.get(&node);
-        let is_drained = peer.is_some_and(|peer| peer.is_connected() && peer.proof().is_some());
-        self.ledger.account(node, is_drained)
+        peer.is_some_and(|peer| peer.is_connected() && peer.proof().is_some())
     }
 
     /// The archives that have announced entries which are not held. This node may be among them.

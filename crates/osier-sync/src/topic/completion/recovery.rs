@@ -75,11 +75,15 @@ impl Topic {
     /// Handles a checkpoint that this node's key has signed.
     pub(crate) fn on_own_checkpoint(&mut self, heard: &Heard, cx: &mut Context<'_>) {
         let checkpoint = &heard.checkpoint;
-        // Peers echo the checkpoints of the current run, which show nothing new.
+        let is_this_store = checkpoint.store == self.ledger.store();
+        // Peers echo the checkpoints of the current run. They show no loss, but one from before a
+        // renewal can be the old store's last, which this node must list as having left.
         if checkpoint.run == self.ledger.run().run {
+            if !is_this_store && self.answers_as_archive(cx.me) {
+                self.ledger.learn_own(heard);
+            }
             return;
         }
-        let is_this_store = checkpoint.store == self.ledger.store();
         // The runs that this disk remembers stayed at or below `earlier_sequence`. A greater number
         // comes from a run that the disk has no record of: one that was rolled back, ran from a
         // copy, or crashed before it could store its ledger.
@@ -103,8 +107,11 @@ impl Topic {
             self.begin_recovery(cx);
         }
         // The ledger then counts what the earlier store announced as missing until it is held.
-        if self.acts_as_archive(cx.me) || self.is_archive(cx.me) {
+        if self.answers_as_archive(cx.me) {
             self.ledger.learn_own(heard);
+            if is_this_store {
+                self.ledger.leave_own(checkpoint.store);
+            }
         }
     }
 
@@ -222,8 +229,9 @@ impl Topic {
     fn has_recovered_alone(&self, me: NodeId) -> bool {
         let others = self.peers_where(|node, _| self.is_archive(node));
         let can_decide = if self.acts_as_archive(me) {
-            let is_settled = |node: &NodeId| self.account(*node) == Account::Settled;
-            self.has_everything() && self.has_read_own_bucket(me) && others.iter().all(is_settled)
+            self.has_everything()
+                && self.has_read_own_bucket(me)
+                && others.iter().all(|node| self.has_nothing_to_return(*node))
         } else {
             // Without an archive, nobody could declare it complete.
             others.is_empty()
@@ -231,9 +239,19 @@ impl Topic {
         can_decide && self.account(me) != Account::Ahead && self.unmet().is_empty()
     }
 
+    /// An archive that has drained has returned all it can, even if its own earlier store is not
+    /// accounted for. Two archives that recover together would otherwise wait for each other.
+    fn has_nothing_to_return(&self, archive: NodeId) -> bool {
+        match self.account(archive) {
+            Account::Settled => true,
+            Account::Open => self.is_drained(archive),
+            Account::Ahead => false,
+        }
+    }
+
     pub(crate) fn is_only_archive(&self, me: NodeId) -> bool {
         let others = self.peers_where(|node, _| self.is_archive(node));
-        others.is_empty() && (self.acts_as_archive(me) || self.is_archive(me))
+        others.is_empty() && self.answers_as_archive(me)
     }
 
     /// The plan asks untrusted members only as a last resort, but a recovery needs them all.

@@ -128,7 +128,7 @@ impl Topic {
 
     /// An archive must be able to answer for the others when they are gone.
     fn keeps_all_runs(&self, me: NodeId) -> bool {
-        self.is_whole() && (self.acts_as_archive(me) || self.is_archive(me))
+        self.is_whole() && self.answers_as_archive(me)
     }
 
     fn request_runs(&mut self, archive: NodeId, cx: &mut Context<'_>) -> Request {
