@@ -57,14 +57,21 @@ pub(super) fn choose(
     let shown = hello.token.as_ref();
     let opened = shown.and_then(|token| seal.open(token));
     let mut point = opened.filter(|point| is_serviceable(point, view, topic));
+    if let Some(opened) = &mut point {
+        // The client may have received more by gossip since.
+        let moved = advance(opened, view, theirs.set.count())?;
+        if let Some(moved) = moved.filter(|moved| moved.prefix == theirs.set) {
+            *opened = moved;
+        }
+        if opened.prefix == theirs.set && is_of_another_copy(opened, view)? {
+            point = None;
+        }
+    }
     let mut chosen = Chosen {
         plan: Plan::Ranges,
         window: None,
         token_unserviceable: shown.is_some() && point.is_none(),
     };
-    if let Some(opened) = &mut point {
-        advance_point(opened, view, &theirs.set)?;
-    }
     if let Some(plan) = without_comparing(&ours, &theirs, point.as_ref()) {
         chosen.plan = plan;
         return Ok(chosen);
@@ -92,24 +99,35 @@ fn is_serviceable(point: &ResumePoint, view: &dyn View, topic: TopicId) -> bool 
         && point.lsn <= now.last
 }
 
-/// Advances `point` past the entries that the client has since received by gossip, if a bounded
-/// scan finds a log prefix that equals the client's set.
-fn advance_point(
-    point: &mut ResumePoint,
+/// A store that was rolled back can have other entries before the same position. If the rest of
+/// the log is too long to check, the session fails at its end, and leaves a token that is near it.
+fn is_of_another_copy(point: &ResumePoint, view: &dyn View) -> Result<bool, ViewError> {
+    let ours = view.summary().set;
+    if point.prefix.count() > ours.count() {
+        return Ok(true);
+    }
+    let end = advance(point, view, ours.count())?;
+    Ok(end.is_some_and(|end| end.prefix != ours))
+}
+
+/// Moves `point` along the log until its prefix has `count` entries, or the log ends. `None` if that
+/// is not within a bounded scan.
+fn advance(
+    point: &ResumePoint,
     view: &dyn View,
-    theirs: &SetSum,
-) -> Result<(), ViewError> {
-    let Some(mut ahead) = theirs.count().checked_sub(point.prefix.count()) else {
-        return Ok(());
+    count: u64,
+) -> Result<Option<ResumePoint>, ViewError> {
+    let Some(mut ahead) = count.checked_sub(point.prefix.count()) else {
+        return Ok(None);
     };
     if ahead > RESUME_SCAN_MAX {
-        return Ok(());
+        return Ok(None);
     }
     let mut moved = *point;
     let mut bytes = 0;
     while ahead > 0 {
         if bytes > RESUME_SCAN_BYTES_MAX {
-            return Ok(());
+            return Ok(None);
         }
         let max = usize::try_from(ahead).unwrap_or(usize::MAX);
         let page = view.log(moved.lsn, max, BATCH_BYTES_TARGET)?;
@@ -125,10 +143,7 @@ fn advance_point(
             break;
         }
     }
-    if moved.prefix == *theirs {
-        *point = moved;
-    }
-    Ok(())
+    Ok(Some(moved))
 }
 
 fn without_comparing(

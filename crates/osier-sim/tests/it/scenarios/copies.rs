@@ -217,3 +217,28 @@ fn an_archive_that_has_lost_entries_confirms_nothing_to_a_replay_node() {
     no_violation(&world);
     assert_eq!(phase(&world, 2), Some(TopicPhase::Synced));
 }
+
+/// `CMP-20`: the member's token names a position that the copy has filled with other entries.
+#[test]
+fn a_token_from_before_a_rollback_is_not_taken_for_a_damaged_store() {
+    let mut world = joined_through(&[0], vec![NodeSpec::archive(), NodeSpec::peer()]);
+    world.start(0);
+    world.run_for(SEC);
+    world.act(&Action::BackUp { node: 0 });
+    take_from_many_authors(&mut world, 0, 10_000, 0);
+    world.run_for(SEC);
+    world.start(1);
+    world.run_for(10 * SEC);
+    world.stop(1);
+    world.stop(0);
+    world.roll_back(0);
+    world.start(0);
+    take_from_many_authors(&mut world, 0, 20_000, 5);
+    world.run_for(10 * SEC);
+    world.start(1);
+    world.run_for(8 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, 1), Some(TopicPhase::Synced));
+    let events = format!("{:?}", world.events(1, 0));
+    assert!(!events.contains("StoreError"), "{events}");
+}
