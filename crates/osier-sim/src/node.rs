@@ -140,6 +140,12 @@ pub(crate) struct Sleep {
 }
 
 impl Running {
+    /// The sessions that it serves, without the requests that have limits of their own.
+    pub(crate) fn served_sessions(&self) -> usize {
+        let is_served = |transport: &&Transport| transport.end != CLIENT && transport.has_started;
+        self.sessions.values().filter(is_served).count()
+    }
+
     pub(crate) fn client_sessions(&self) -> usize {
         self.sessions
             .values()
@@ -160,6 +166,8 @@ pub(crate) struct Transport {
     /// Whether bytes arrived that were not yet reported as progress.
     pub(crate) bytes_read: bool,
     pub(crate) input_closed: bool,
+    /// Requests for excerpts or runs never report a start.
+    pub(crate) has_started: bool,
     pub(crate) liar: Option<Liar>,
     pub(crate) transcript: Transcript,
     pub(crate) timer: Timer,

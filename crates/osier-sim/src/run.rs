@@ -249,6 +249,8 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     world.run_for(2 * SEC);
     // The last commands may still be waiting for the disk, or for a recovery.
     world.run_while(12 * SEC, |world| world.is_answering(core));
+    // What they have written has yet to spread.
+    converge(world, &cores);
     world.run_while(CONVERGED_WITHIN, |world| {
         world.unproven_timeline().is_some()
     });

@@ -45,7 +45,7 @@ impl World {
         }
         for (index, node) in self.nodes.iter().enumerate() {
             let Some(up) = &node.up else { continue };
-            let served = up.sessions.len() - up.client_sessions();
+            let served = up.served_sessions();
             let asked = up.client_sessions() + up.driver.dials.len();
             let asked_max = 64 * node.spec.topics.len();
             if served > osier_sync::limit::SESSIONS_SERVED_MAX || asked > asked_max {

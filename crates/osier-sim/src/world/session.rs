@@ -72,6 +72,7 @@ impl World {
             decoder,
             bytes_read: false,
             input_closed: false,
+            has_started: false,
             liar: lie.map(|lie| Liar::new(lie, node.secret.clone())),
             transcript: Transcript {
                 request,
@@ -121,6 +122,7 @@ impl World {
                     {
                         self.snapshot_announced(index, *session);
                     }
+                    transport.has_started |= matches!(event, SessionEvent::Started { .. });
                     self.check_session_end(index, &transport, &event);
                     self.push_input(index, Input::Session { key, event });
                 }
