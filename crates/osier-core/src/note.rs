@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
+    StoreId,
     id::NodeId,
     run::RunId,
     time::Timestamp,
@@ -20,6 +21,8 @@ pub struct TopicNotes {
     pub runs: BTreeMap<RunId, RunRecord>,
     /// Whether the store was restored or found damaged since the ledger was written (`STO-22`).
     pub has_lost_entries: bool,
+    /// The id that the last restore has chosen for the ledgers that begin after it (`STO-212`).
+    pub restored_id: Option<StoreId>,
 }
 
 /// An update that replaces the previous record.

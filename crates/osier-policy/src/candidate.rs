@@ -58,11 +58,11 @@ impl<'a, P: Proof> Candidate<'a, P> {
     /// everything, so only an archive yields `Complete`. An incomplete archive yields `None`.
     pub(crate) fn coverage(&self) -> Option<Coverage> {
         let proof = self.proof()?;
+        // What an archive lacks may be recent, so a client with a floor is no better off.
+        if self.is_archive() && !proof.has_pruned() {
+            return self.is_complete.then_some(proof.coverage());
+        }
         match proof.coverage() {
-            // What it lacks may be recent, so a client with a floor is no better off.
-            coverage if self.is_archive() && !proof.has_pruned() => {
-                self.is_complete.then_some(coverage)
-            }
             Coverage::Complete => Some(Coverage::From {
                 floor: OrderKey::MIN,
             }),

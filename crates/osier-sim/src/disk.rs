@@ -111,7 +111,8 @@ impl Storage {
         self.image = backup;
         (self.store, self.index) = open(&self.image, id, self.indexing);
         if records_loss {
-            self.record_loss();
+            let marked = self.store.mark_restored(id);
+            marked.expect("memory can be written");
         }
         true
     }

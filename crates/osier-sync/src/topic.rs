@@ -196,9 +196,8 @@ impl Topic {
             run: random.next_u64(),
             position: setup.point.last.get(),
         };
-        let stored = stored
-            .flatten()
-            .unwrap_or_else(|| StoredLedger::new(setup.point.store));
+        let store = setup.notes.restored_id.unwrap_or(setup.point.store);
+        let stored = stored.flatten().unwrap_or_else(|| StoredLedger::new(store));
         let ledger = stored.open(setup.notes.runs, me, run, now.wall);
         let mut own = OwnChain::new(keys.topic(), setup.own_tip);
         for head in setup.heads.iter().filter(|head| head.author != me) {

@@ -117,7 +117,7 @@ fn write(txn: &ReadTransaction, projections: &[Arc<dyn Projection>], file: File)
             rows += projection.back_up(txn, target)?;
         }
         // The backup may be put in place by hand, bypassing `restore` (`STO-22`).
-        note::clear_all_completeness(target)?;
+        note::mark_as_copy(target)?;
         if format::wal_position(txn)?.is_some() {
             format::set_wal_position(target, None)?;
             rows -= 1;

@@ -103,7 +103,7 @@ fn copy(from: &Path, part: &Path) -> Result<u64> {
             // A store that has lost its write-ahead log is a backup as of its last flush.
             format::set_wal_position(txn, None)?;
             // The backup lacks everything written after it (`STO-22`).
-            note::clear_all_completeness(txn)
+            note::mark_as_copy(txn)
         })
     })?;
     Ok(fs::metadata(part)?.len())

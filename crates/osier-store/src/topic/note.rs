@@ -3,13 +3,17 @@
 //! Completeness cannot be derived from the stored entries. A joined, restored or copied topic is
 //! incomplete until a session proves otherwise.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher, RandomState},
+};
 
 use osier_core::{
-    CompletenessRecord, KnownPeer, NodeId, Note, RunId, RunRecord, Timestamp, TopicId, TopicNotes,
+    CompletenessRecord, KnownPeer, NodeId, Note, RunId, RunRecord, StoreId, Timestamp, TopicId,
+    TopicNotes,
 };
 use osier_session::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
-use redb::{ReadableTable, WriteTransaction};
+use redb::ReadableTable;
 
 use crate::{
     error::{Cause, Result, StoreError},
@@ -28,6 +32,9 @@ pub const KNOWN_PEERS_MAX: usize = 512;
 
 /// A row of `meta`.
 const P2P_PORT: &str = "p2p port";
+
+/// A row of `meta`: [`TopicNotes::restored_id`].
+const RESTORED_ID: &str = "restored id";
 
 impl Store {
     /// A topic's completeness record, ledger and known peers.
@@ -68,6 +75,12 @@ impl Store {
         })
     }
 
+    /// Leaves the same marks as a restore.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn mark_restored(&self, id: StoreId) -> Result<(), StoreError> {
+        self.write("restore", |txn| mark_restored(&mut txn.tables, id))
+    }
+
     /// Marks topics as incomplete because entries may have been lost.
     pub fn lose_completeness(&self, of: &BTreeSet<TopicId>) -> Result<(), StoreError> {
         if of.is_empty() {
@@ -86,7 +99,10 @@ impl Store {
 
 pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let row = tables.completeness.get(&key::topic(no))?;
+    let restored = tables.meta.get(RESTORED_ID)?;
+    let restored = restored.map(|row| codec::decode(RESTORED_ID, row.value()));
     Ok(TopicNotes {
+        restored_id: restored.transpose()?.map(StoreId::from_bytes),
         completeness: row.map(|row| decode(*row.value())).transpose()?,
         peers: tables.known_peer.rows(no, decode_peer)?,
         ledger: read_ledger(tables, no)?,
@@ -144,11 +160,22 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
     Ok(())
 }
 
+/// Marks a backup, or a store that is being restored.
+pub(crate) fn mark_as_copy(txn: &redb::WriteTransaction) -> Result<()> {
+    // A store id need not be secret, so the random keys of a hash map will do.
+    let [high, low] = [0, 1].map(|half| u128::from(RandomState::new().hash_one(half)));
+    let id = StoreId::from_bytes((high << 64 | low).to_be_bytes());
+    mark_restored(&mut Tables::open(txn)?, id)
+}
+
 /// Marks every topic incomplete. A copy of a store lacks whatever was written after it.
-pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<()> {
-    let mut tables = Tables::open(txn)?;
+///
+/// It may also lack whole topics. If those are joined again, they must not answer for the store that
+/// had them, so they get `id`.
+fn mark_restored(tables: &mut Tables<'_>, id: StoreId) -> Result<()> {
+    tables.meta.insert(RESTORED_ID, id.as_bytes().as_slice())?;
     for (_, no) in tables.numbers()? {
-        record_loss(&mut tables, no)?;
+        record_loss(tables, no)?;
     }
     Ok(())
 }

@@ -242,3 +242,23 @@ fn a_token_from_before_a_rollback_is_not_taken_for_a_damaged_store() {
     let events = format!("{:?}", world.events(1, 0));
     assert!(!events.contains("StoreError"), "{events}");
 }
+
+/// `STO-212`: the archive took entries while the owner was off, and its backup lacks the topic.
+#[test]
+fn a_backup_from_before_the_join_does_not_answer_for_the_lost_store() {
+    let owner = NodeSpec::archive().trusting(1, 100, Role::Archive);
+    let mut world = joined_through(&[0], vec![owner, NodeSpec::archive()]);
+    world.act(&Action::BackUp { node: 1 });
+    start_all(&mut world);
+    world.publish(0, 0, 3);
+    world.run_for(20 * SEC);
+    world.stop(0);
+    world.publish(1, 0, 3);
+    world.run_for(5 * SEC);
+    world.stop(1);
+    world.restore(1);
+    start_all(&mut world);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, 0), Some(TopicPhase::Failed));
+}
