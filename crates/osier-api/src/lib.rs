@@ -98,7 +98,7 @@ pub struct ErrorBody {
     pub error: String,
     /// What to do next; may be empty.
     pub hint: String,
-    /// Set for the errors that a program may want to tell apart: `recovering` and `start_over`.
+    /// Set for the errors that a program may want to tell apart: `recovering`, `outbox_full` and `start_over`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub code: Option<String>,
@@ -107,6 +107,8 @@ pub struct ErrorBody {
 impl ErrorBody {
     /// The code of a write that was refused because it might fork this node's chain.
     pub const RECOVERING: &str = "recovering";
+    /// The code of a write that a replay node has no room to keep until an archive has it.
+    pub const OUTBOX_FULL: &str = "outbox_full";
     /// The code of a resume point that belongs to a log which this node no longer has.
     pub const START_OVER: &str = "start_over";
     /// The code of a write that a browser's storage quota has no room for.

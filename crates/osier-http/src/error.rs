@@ -63,6 +63,11 @@ impl From<osier::Error> for ApiError {
         };
         let code = if error.is_recovering() {
             Some(ErrorBody::RECOVERING)
+        } else if let osier::Error::Node(osier::NodeError::Command(
+            osier::CommandError::OutboxFull,
+        )) = error
+        {
+            Some(ErrorBody::OUTBOX_FULL)
         } else {
             error.must_start_over().then_some(ErrorBody::START_OVER)
         };

@@ -48,6 +48,16 @@ impl Archived {
         pending
     }
 
+    /// The first pending position at or after `from`.
+    pub fn first_pending(&self, from: Seq) -> Seq {
+        for (first, last) in &self.ranges {
+            if (*first..=*last).contains(&from.get()) {
+                return Seq::new(last.saturating_add(1)).unwrap_or(from);
+            }
+        }
+        from
+    }
+
     /// Returns whether anything was added.
     pub(crate) fn insert(&mut self, range: RangeInclusive<Seq>) -> bool {
         if self.pending_in(range.clone()) == 0 {

@@ -352,6 +352,7 @@ mod tests {
                 summary: Summary::empty(),
                 last: Lsn::START,
                 holes: self.steps,
+                missing_text: osier_session::MissingText::default(),
             })
         }
     }

@@ -196,8 +196,7 @@ impl StoreWriter {
         let pruned = self
             .store
             .prune(commit.topic, self.now_ms(), unreplicated)?;
-        committed.summary = pruned.summary;
-        committed.hole_count = pruned.holes;
+        note_prune(committed, &pruned);
         Ok(())
     }
 
@@ -224,8 +223,7 @@ impl StoreWriter {
             return Ok(());
         }
         let pruned = self.store.prune_step(topic, self.now_ms(), unreplicated)?;
-        committed.summary = pruned.summary;
-        committed.hole_count = pruned.holes;
+        note_prune(committed, &pruned);
         if !pruned.done {
             self.pruning.insert(topic, unreplicated);
         }
@@ -249,6 +247,7 @@ impl StoreWriter {
                 summary: step.summary,
                 last: step.last,
                 holes: step.holes,
+                missing_text: step.missing_text,
             }),
             Err(error) => {
                 tracing::warn!(?topic, %error, "cannot prune");
@@ -260,6 +259,13 @@ impl StoreWriter {
     fn now_ms(&self) -> u64 {
         self.clock.now().wall.as_millis()
     }
+}
+
+/// A commit reports the state after the prune that followed it.
+const fn note_prune(committed: &mut CommittedTopic, pruned: &osier_store::PruneReport) {
+    committed.summary = pruned.summary;
+    committed.hole_count = pruned.holes;
+    committed.missing_text = Some(pruned.missing_text);
 }
 
 fn batch_of(commits: &[Commit]) -> Batch {

@@ -168,6 +168,12 @@ fn load(
 ) -> Result<TopicSetup, NodeError> {
     let ticket = topic_ticket(record)?;
     let topic = ticket.topic();
+    // Earlier releases left the floor when a replay node took another role, and so may a crash.
+    if record.retention == Retention::All
+        && let Err(error) = store.lift_floor(topic)
+    {
+        tracing::warn!(?topic, %error, "cannot accept older history until the next start");
+    }
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
     let control = store.control(topic).map_err(failed("reading grants"))?;
     let access = AccessList::read(control.iter().map(ControlRow::parts));

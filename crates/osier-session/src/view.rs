@@ -1,6 +1,6 @@
 //! The read-only store interface that sessions use.
 
-use osier_core::{EntryHash, Head, NodeId, OrderKey, Seq, StoreId, TopicId, WireEntry};
+use osier_core::{Entry, EntryHash, Head, NodeId, OrderKey, Seq, StoreId, TopicId, WireEntry};
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
 
@@ -144,6 +144,21 @@ pub trait View: Send {
 
     /// The owner's control entries below `floor`, in chain order (`SES-209`).
     fn control_below(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
+        Ok(Vec::new())
+    }
+
+    /// Whether a retraction in the log removes the items of this entry, which need not be stored.
+    fn is_retracted(&self, _entry: &Entry) -> Result<bool, ViewError> {
+        Ok(false)
+    }
+
+    /// The retractions below `floor` that remove one of `tips`, or a message that is not below it
+    /// (`SES-209`).
+    fn retractions_below(
+        &self,
+        _floor: &OrderKey,
+        _tips: &[EntryHash],
+    ) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }
 

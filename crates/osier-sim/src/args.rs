@@ -99,5 +99,9 @@ fn assignment(text: &str) -> Result<(String, u64), String> {
         return Err(format!("no such parameter: {name}; there are: {names}"));
     }
     let value = value.parse().map_err(|error| format!("{error}"))?;
+    let flaws = <osier_sim::Flaw as strum::IntoEnumIterator>::iter().count() as u64;
+    if name == "canary" && value > flaws {
+        return Err(format!("no such canary: {value}; the last is {flaws}"));
+    }
     Ok((name.to_owned(), value))
 }

@@ -150,6 +150,7 @@ knobs! {
     outsiders: 0,
     /// Times that an application opens a timeline, or scrolls back in it.
     timelines: 0,
+    retractions: 0,
     /// A deliberate [`crate::Flaw`] for testing the checkers, never drawn.
     canary: 0,
 }
@@ -172,6 +173,7 @@ impl Knobs {
         }
         if rng.chance(30) {
             knobs.timelines = rng.range(2, 12);
+            knobs.retractions = rng.range(0, 6);
         }
         knobs
     }

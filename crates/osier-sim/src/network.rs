@@ -129,6 +129,16 @@ impl Network {
         self.passes(one, other) && self.passes(other, one)
     }
 
+    /// Whether the link is up and stalled in neither direction.
+    pub(crate) fn is_working(&self, one: NodeIndex, other: NodeIndex, now: Time) -> bool {
+        let is_clear = |ends| {
+            self.links
+                .get(ends)
+                .is_none_or(|link| link.clogged_until <= now)
+        };
+        self.connects(one, other) && [(one, other), (other, one)].iter().all(is_clear)
+    }
+
     pub(crate) fn passes(&self, from: NodeIndex, to: NodeIndex) -> bool {
         self.links
             .get(&(from, to))

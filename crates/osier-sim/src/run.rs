@@ -257,6 +257,20 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     if let Some(what) = world.unproven_timeline() {
         world.fail(what);
     }
+    let unerased = |world: &World| cores.iter().find_map(|core| world.unerased(core));
+    for _ in 0..CONVERGED_WITHIN / SEC {
+        if world.violation().is_some() || unerased(world).is_none() {
+            break;
+        }
+        world.run_for(SEC);
+    }
+    if let Some(what) = unerased(world) {
+        world.fail(what);
+    }
+    // Long enough for a window that is out of date to be noticed.
+    if world.knobs.timelines > 0 {
+        world.run_for(7 * SEC);
+    }
     let left_pending = |world: &World| cores.iter().find_map(|core| world.left_pending(core));
     world.run_while(CONVERGED_WITHIN, |world| left_pending(world).is_some());
     if let Some(what) = left_pending(world) {

@@ -36,6 +36,11 @@ pub enum Action {
         topic: usize,
         size: u32,
     },
+    Retract {
+        node: NodeIndex,
+        topic: usize,
+        choice: usize,
+    },
     Start {
         node: NodeIndex,
     },
@@ -160,6 +165,14 @@ pub(crate) fn plan_timelines(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)
             node: rng.index(usize::try_from(knobs.nodes).expect("few nodes")),
             topic: rng.index(usize::try_from(knobs.topics).expect("few topics")),
             size: *rng.pick(&[1, 3, 10, 50]),
+        };
+        plan.push((rng.below(knobs.fault_s * SEC), action));
+    }
+    for _ in 0..knobs.retractions {
+        let action = Action::Retract {
+            node: rng.index(usize::try_from(knobs.nodes).expect("few nodes")),
+            topic: rng.index(usize::try_from(knobs.topics).expect("few topics")),
+            choice: *rng.pick(&[0, 0, 1, 5, 30]),
         };
         plan.push((rng.below(knobs.fault_s * SEC), action));
     }

@@ -33,6 +33,8 @@ mod pending;
 mod probe;
 mod receive;
 mod relay;
+mod retraction;
+mod screen;
 mod send;
 mod session;
 mod swarm;

@@ -92,4 +92,7 @@ pub enum CommandError {
     /// The disk or the store failed in another way.
     #[error("could not write to the disk: {0}")]
     Disk(String),
+    /// A replay node has no room for more entries that wait for an archive (`STO-225`).
+    #[error("this node has no room for more messages that no archive has yet")]
+    OutboxFull,
 }

@@ -10,9 +10,7 @@
 //! | `step` | one step of that pass: confirms the bucket's copies, and writes stubs or recalls entries |
 //! | `stub` | the row that stands for an offloaded entry |
 //! | `storage` | reading offloaded entries back |
-//! | `lift_floor` | lets a topic that has pruned accept its older history again |
 
-mod lift_floor;
 pub(crate) mod step;
 pub(crate) mod storage;
 pub(crate) mod stub;

@@ -1,24 +1,24 @@
 //! Retention for *rings*, topics that keep only recent history (`STO-12`).
 //!
 //! Everything at or above the *floor* is kept. Below it only tips and control entries are, so a
-//! ring and an archive that are in sync have the same state hash. The floor never falls: to keep
-//! more, leave the topic and join again. A ring with a bucket offloads instead (`TIE-1`).
+//! ring and an archive that are in sync have the same state hash. The floor never falls, but
+//! `lift_floor` removes it from a topic that is to keep more. A ring with a bucket
+//! offloads instead (`TIE-1`).
 //!
 //! `floor` chooses the floor, this module prunes up to it, and `admit` enforces it on commits.
 
 mod admit;
 mod floor;
+mod lift_floor;
 
 use std::collections::{BTreeSet, btree_map::Entry};
 
 use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
-use osier_session::{Lsn, Summary};
+use osier_session::{Lsn, MissingText, Summary};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::admit::link_or_reject;
-pub use self::floor::{
-    FUTURE_SLACK_MS, UNREPLICATED_EXTRA_MAX, UNREPLICATED_KEPT_MAX, Unreplicated,
-};
+pub use self::floor::{FUTURE_SLACK_MS, Unreplicated};
 use crate::{
     commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
@@ -50,6 +50,18 @@ pub enum Retention {
     },
 }
 
+impl Retention {
+    /// Whether it may keep entries that `other` has pruned.
+    pub const fn keeps_more_than(self, other: Self) -> bool {
+        match (self, other) {
+            (_, Self::All) => false,
+            (Self::Newest { entries: new }, Self::Newest { entries: old })
+            | (Self::Within { ms: new }, Self::Within { ms: old }) => new > old,
+            _ => true,
+        }
+    }
+}
+
 /// The result of a prune, and the topic's state after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PruneReport {
@@ -61,6 +73,8 @@ pub struct PruneReport {
     pub summary: Summary,
     /// The number of holes.
     pub holes: u64,
+    /// The text that is still missing.
+    pub missing_text: MissingText,
     /// The last LSN assigned.
     pub last: Lsn,
     /// Whether nothing is left to prune.
@@ -68,7 +82,7 @@ pub struct PruneReport {
 }
 
 impl Store {
-    /// Applies the topic's retention, sparing a bounded number of unreplicated entries (`STO-225`).
+    /// Applies the topic's retention, sparing unreplicated entries (`STO-225`).
     /// Existing snapshots are unaffected.
     pub fn prune(
         &self,
@@ -111,6 +125,7 @@ impl Store {
                 floor: stats.floor,
                 summary: stats.summary(),
                 holes: stats.holes,
+                missing_text: topic.tables.missing_text(no)?,
                 last: stats.last,
                 done,
             })

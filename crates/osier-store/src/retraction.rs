@@ -7,9 +7,11 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | this one | the work of a commit |
+//! | `below_floor` | the records that a replay node would skip although it keeps their targets |
 //! | `due` | what a commit has to leave for later: offloaded targets, and old bytes in pages |
 //! | `search` | finds the records that an older release has stored |
 
+mod below_floor;
 mod due;
 mod search;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
+use osier_core::{Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
 use osier_reconcile::Storage;
 use osier_session::{
     LogPage, LogRow, Lsn, MissingText, RowPage, StorePoint, Summary, View, ViewError,
@@ -270,6 +270,22 @@ impl View for Snapshot {
                 }
             }
             Ok(below)
+        })
+    }
+
+    fn is_retracted(&self, entry: &Entry) -> Result<bool, ViewError> {
+        view("reading retractions", || {
+            self.tables.is_retracted(self.no, entry)
+        })
+    }
+
+    fn retractions_below(
+        &self,
+        floor: &OrderKey,
+        tips: &[EntryHash],
+    ) -> Result<Vec<EntryHash>, ViewError> {
+        view("reading retractions", || {
+            self.tables.retractions_below(self.no, floor, tips)
         })
     }
 

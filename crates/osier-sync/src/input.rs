@@ -263,6 +263,7 @@ pub struct PruneReport {
     /// The end of the log as of the preceding commit.
     pub last: Lsn,
     pub holes: u64,
+    pub missing_text: MissingText,
 }
 
 /// A failed commit. None of it was acknowledged.

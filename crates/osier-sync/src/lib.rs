@@ -63,5 +63,8 @@ pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
-pub use timeline::{Messages, TimelineId, TimelineState, TimelineVerdict, Wanted, horizon};
+pub use timeline::{
+    Composer, Composition, Message, Messages, News, Removal, TimelineId, TimelineState,
+    TimelineVerdict, Unproven, Wanted, horizon,
+};
 pub use trickle::Trickle;

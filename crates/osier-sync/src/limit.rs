@@ -277,6 +277,9 @@ pub const EXCERPT_REFRESH_GAP: Duration = Duration::from_secs(1);
 /// The longest such time, for an archive that is not complete itself.
 pub const EXCERPT_REFRESH_GAP_MAX: Duration = Duration::from_secs(8);
 
+/// Messages on one side of a timeline's place. Beyond it, a new one pushes the farthest out.
+pub const TIMELINE_MESSAGES_MAX: u32 = 10_000;
+
 /// The messages of one timeline, in memory. At this size the timeline takes no further page.
 pub const TIMELINE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -299,3 +302,11 @@ pub const PENDING_ASKED_EVERY: Duration = PERIODIC_MIN;
 /// The latest own entries that are looked for among an archive's tips. Earlier ones need a session,
 /// or an equal watermark.
 pub const OWN_ENTRIES_RECOGNISED_MAX: usize = 32;
+
+/// A replay node's own entries that wait for an archive, beyond its size. Further writes are refused
+/// until an archive is in reach. In a topic without archives, the oldest are pruned instead.
+pub const OUTBOX_ENTRIES_MAX: u64 = 4_096;
+
+/// How far a replay node exceeds its size to spare its own entries, in a topic without archives. If
+/// it would take more, none is spared.
+pub const UNREPLICATED_EXTRA_MAX: u64 = 65_536;

@@ -2,6 +2,12 @@
 //!
 //! A timeline's messages come from two places: the store, which the engine never reads, and the
 //! excerpts that it has fetched. The engine says in which range the two together are proven whole.
+//! A [`Composer`] then chooses what the application sees. It reads the store, so it runs outside the
+//! engine.
+
+mod compose;
+pub(crate) mod message;
+mod stored;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,6 +16,10 @@ use osier_policy::Archived;
 use osier_session::{Anchor, Mark, MarkRange};
 use osier_status::DegradedReason;
 
+pub use self::{
+    compose::{Composer, Composition, News},
+    message::{Message, Removal, Unproven},
+};
 use crate::limit::TIMELINE_CLOCK_TOLERANCE;
 
 /// The driver's id for an open timeline.

@@ -277,7 +277,9 @@ impl Error {
             | Self::Node(
                 NodeError::Stopped
                 | NodeError::TooManyWatchers(_)
-                | NodeError::Command(CommandError::Overloaded | CommandError::Recovering),
+                | NodeError::Command(
+                    CommandError::Overloaded | CommandError::Recovering | CommandError::OutboxFull,
+                ),
             ) => Fault::Busy,
             _ => Fault::Local,
         }

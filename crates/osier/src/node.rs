@@ -13,7 +13,8 @@ use osier_runtime::{
     Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, mark_relays,
     mark_space, random_bytes, space_role, topic_rule, uses_relays,
 };
-use osier_store::{Store, TopicRecord};
+use osier_session::Source;
+use osier_store::{Retention, Store, TopicRecord};
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
@@ -229,7 +230,8 @@ impl Osier {
     }
 
     /// Joins a topic in a role, or changes a known topic's role and addresses. Changing to
-    /// [`Role::Replay`] deletes all but the newest entries, unless the topic has a bucket.
+    /// [`Role::Replay`] deletes all but the newest entries, unless the topic has a bucket. A node
+    /// that is to keep more than before fetches it, and is not synced until it has.
     ///
     /// # Errors
     /// If the store cannot be written.
@@ -285,15 +287,19 @@ impl Osier {
             node.close(id).await?;
         }
         let mut saved = Ok(());
-        if running.is_none() || known.is_some_and(|known| known.role == Role::Replay) {
+        let before = known.map_or(Retention::All, |known| known.retention);
+        if running.is_none() || before != Retention::All {
             let store = self.inner.store()?;
             let record = record.clone();
             let save = move || {
-                store
-                    .set_topic(id, &record)
-                    .and_then(|()| store.lift_floor(id))
+                store.set_topic(id, &record)?;
+                // With a bucket, it offloads what it used to prune (`TIE-206`).
+                if record.retention.keeps_more_than(before) || store.offloads(id) {
+                    store.lift_floor(id)?;
+                }
+                Ok(())
             };
-            saved = blocking(move || Ok(save()?)).await;
+            saved = blocking(save).await;
         }
         if let Some(node) = running {
             node.open(record).await?;

@@ -5,11 +5,9 @@
 //! | `window` | which messages an application asks for |
 //! | `update` | what it gets: messages and their status |
 //! | `task` | follows the engine and the log, and publishes each change |
-//! | `stored` | the window's part of the local store |
-//! | `compose` | puts stored and fetched messages together |
+//!
+//! Which messages are shown is decided by [`Composer`](osier_sync::Composer), which the simulator runs too.
 
-mod compose;
-mod stored;
 mod task;
 mod update;
 mod window;
@@ -18,12 +16,13 @@ use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{Entry, EntryHash, Verified};
 use osier_session::stored_entry;
+pub use osier_sync::{Message, Removal, Unproven};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use self::{task::Task, window::Request};
 pub use self::{
-    update::{Message, Removal, TimelineStatus, TimelineUpdate, Unproven},
+    update::{TimelineStatus, TimelineUpdate},
     window::{Place, TIMELINE_MESSAGES_MAX, Window},
 };
 use crate::{

@@ -127,8 +127,8 @@ impl ProviderSession {
         total == self.ours.set
     }
 
-    /// Plans the tips and control records that the client needs but that lie below the window
-    /// (`SES-209`).
+    /// Plans the tips, control records and retractions that the client needs but that lie below the
+    /// window (`SES-209`).
     fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), Fault> {
         let Some(window) = self.window else {
             return Ok(());
@@ -166,6 +166,11 @@ impl ProviderSession {
             if is_wanted && !window::contains(Some(&window.floor), &entry.order_key()) {
                 low.insert(record);
             }
+        }
+        // Heads do not show which of these the client has seen, since it stores none of them.
+        if !self.theirs.coverage.is_complete() {
+            let tips: Vec<EntryHash> = held.union(&seen).map(|head| head.hash).collect();
+            low.extend(self.view.retractions_below(&window.floor, &tips)?);
         }
         let mut queue = SendQueue::default();
         queue.plan(low.into_iter().collect(), &*self.view)?;

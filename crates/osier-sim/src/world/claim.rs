@@ -117,6 +117,11 @@ impl World {
             if is_own_choice || !was_held || self.has_text(node, topic, hash) {
                 continue;
             }
+            // This node may have a retraction that the archive has yet to get.
+            let retractors = self.nodes[node].storage.store.retractors(topic, *hash);
+            if !retractors.expect("memory can be read").is_empty() {
+                continue;
+            }
             for (archive, since) in &claim.archives {
                 if since.is_none()
                     && self.checks.truth.had((*archive, topic), hash, began)

@@ -81,6 +81,7 @@ impl World {
                 .prune(report.topic, wall, unreplicated)
                 .expect("memory is written");
             report.summary = pruned.summary;
+            report.missing_text = Some(pruned.missing_text);
             report.holes = node.storage.view(report.topic).hole_count();
             self.checks.pruned(index, report.topic, &pruned.summary);
         }

@@ -90,6 +90,7 @@ impl World {
             }
             Output::Emit { topic, upto, event } => {
                 trace!(self, index, "-> {event:?} upto {}", upto.get());
+                self.tell_screens(index, topic, &event);
                 if let SyncEvent::HistorySynced(synced) = &event {
                     self.check_status(index, topic, synced.coverage);
                     self.check_complete(index, topic, upto, synced);

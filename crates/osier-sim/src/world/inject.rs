@@ -39,6 +39,11 @@ impl World {
             } => self.change_access(topic, author_index, change),
             Action::Hostile { author, to } => self.hostile(author, to),
             Action::ReadTimeline { node, topic, size } => self.read_timeline(node, topic, size),
+            Action::Retract {
+                node,
+                topic,
+                choice,
+            } => self.retract_any(node, topic, choice),
             Action::Start { node } if !self.is_up(node) => self.start(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {
                 self.restart_in(node, span);

@@ -14,6 +14,7 @@ impl World {
     /// Runs after every event.
     pub(super) fn probe(&mut self) {
         self.checks.overdue(self.now);
+        self.probe_screens();
         if self.event_count.is_multiple_of(64) {
             self.probe_memory();
             self.probe_complete_until();

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use osier_core::{Away, EntryHash, TopicId};
 use osier_session::{Anchor, Mark, MarkRange};
-use osier_sync::{Input, TimelineId, TimelineState, TimelineVerdict, Wanted};
+use osier_sync::{Composer, Input, TimelineId, TimelineState, TimelineVerdict, Wanted};
 
-use super::World;
+use super::{World, screen::Screen};
 use crate::{
     check::property::{About, Claim},
     clock::Time,
@@ -19,11 +19,11 @@ use crate::{
 /// An application's timeline. It ends when its node stops.
 #[derive(Debug)]
 pub(super) struct Reader {
-    node: NodeIndex,
-    epoch: Epoch,
-    topic: TopicId,
-    wanted: Wanted,
-    state: Option<TimelineState>,
+    pub(super) node: NodeIndex,
+    pub(super) epoch: Epoch,
+    pub(super) topic: TopicId,
+    pub(super) state: Option<TimelineState>,
+    pub(super) screen: Screen,
 }
 
 impl World {
@@ -36,16 +36,18 @@ impl World {
         size: u32,
     ) -> TimelineId {
         let id = TimelineId(self.readers.len() as u64);
+        let wanted = Wanted {
+            anchor,
+            older: size,
+            newer: size,
+            grown: 0,
+        };
+        let composer = Composer::new(self.node_id(node), self.topics[topic].owner(), wanted);
         let reader = Reader {
             node,
             epoch: self.nodes[node].epoch,
             topic: self.topics[topic].topic(),
-            wanted: Wanted {
-                anchor,
-                older: size,
-                newer: size,
-                grown: 0,
-            },
+            screen: Screen::new(composer),
             state: None,
         };
         self.readers.insert(id, reader);
@@ -55,12 +57,13 @@ impl World {
 
     pub fn scroll_back(&mut self, timeline: TimelineId, count: u32) {
         let reader = self.readers.get_mut(&timeline).expect("it was opened");
-        reader.wanted.older += count;
+        let wanted = &mut reader.screen.composer.wanted;
+        wanted.older += count;
         let node = reader.node;
         let input = Input::Timeline {
             topic: reader.topic,
             timeline,
-            wanted: Some(reader.wanted),
+            wanted: Some(*wanted),
         };
         self.push_input(node, input);
         self.settle();

@@ -201,7 +201,6 @@ fn a_replay_node_that_gains_a_bucket_can_take_its_history_back() {
     batch.keep_note(topic(), osier_core::Note::Completeness(everything));
     store.commit(&batch).unwrap();
     store.prune(topic(), u64::MAX, None).unwrap();
-    store.lift_floor(topic()).unwrap();
     assert_ne!(summary().coverage, Coverage::Complete);
 
     MemoryBucket::of(&store);

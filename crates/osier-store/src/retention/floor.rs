@@ -20,15 +20,7 @@ pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
 /// otherwise pruned whole, so a burst cannot fill the disk.
 const NEWEST_STRETCH_MAX: u64 = 2;
 
-/// Only the latest unreplicated entries are spared, so a ring that never meets an archive cannot
-/// fill its disk.
-pub const UNREPLICATED_KEPT_MAX: usize = 4_096;
-
-/// Extra entries that a ring keeps to spare unreplicated ones, which may be far behind in a busy
-/// topic. If it would take more, none is spared.
-pub const UNREPLICATED_EXTRA_MAX: u64 = 65_536;
-
-/// This node's entries that no other node is known to have.
+/// This node's entries that it must not prune yet. The engine limits them (`STO-225`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Unreplicated {
     /// This node.
@@ -55,12 +47,8 @@ pub(super) fn target(
     };
     if let Some(unreplicated) = unreplicated {
         // Everything at or above the floor is kept, so sparing one old entry also spares all newer
-        // ones. That is why the extra entries are counted.
-        let oldest_ms = oldest_unreplicated(topic, unreplicated)?.min(floor_ms);
-        let extra = count_before(topic, floor_ms)?.saturating_sub(count_before(topic, oldest_ms)?);
-        if extra <= UNREPLICATED_EXTRA_MAX {
-            floor_ms = oldest_ms;
-        }
+        // ones.
+        floor_ms = floor_ms.min(oldest_unreplicated(topic, unreplicated)?);
     }
     Ok(Some(start_of(floor_ms)))
 }
@@ -97,7 +85,7 @@ fn oldest_unreplicated(topic: &TopicTxn<'_, '_>, unreplicated: Unreplicated) -> 
     let mut oldest_ms = u64::MAX;
     if let Some(head) = tables.head(no, &unreplicated.author)? {
         let chain = tables.chain(no, head.number, unreplicated.from.get()..=u64::MAX)?;
-        for row in chain.rev().take(UNREPLICATED_KEPT_MAX) {
+        for row in chain {
             let key = tables.order_key_at(no, row?.1)?;
             if Some(key) >= topic.stats.floor {
                 oldest_ms = oldest_ms.min(key.time.as_millis());

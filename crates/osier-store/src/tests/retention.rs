@@ -11,8 +11,7 @@ use proptest::prelude::*;
 
 use super::history::{chain, deal, honest, steps, write};
 use crate::{
-    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, UNREPLICATED_KEPT_MAX,
-    Unreplicated, schema::key,
+    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, Unreplicated, schema::key,
 };
 
 const ID: StoreId = StoreId::from_bytes([6; 16]);
@@ -237,11 +236,10 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
     clean(&store);
 }
 
-/// `STO-225`: an isolated ring keeps a bounded number of its own entries.
+/// `STO-225`.
 #[test]
-fn unreplicated_entries_are_kept_only_up_to_a_bound() {
-    let over = 500;
-    let me = chain(1, topic(), UNREPLICATED_KEPT_MAX + over);
+fn all_unreplicated_entries_are_kept() {
+    let me = chain(1, topic(), 4_500);
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &me);
     let author = me[0].signer();
@@ -249,7 +247,7 @@ fn unreplicated_entries_are_kept_only_up_to_a_bound() {
     let now = me[me.len() - 1].header().time().as_millis();
     let unreplicated = Some(Unreplicated { author, from });
     store.prune(topic(), now, unreplicated).unwrap();
-    assert_eq!(held(&store, &me).len(), UNREPLICATED_KEPT_MAX);
+    assert_eq!(held(&store, &me).len(), me.len());
 }
 
 /// `STO-222`: a ring keeps both tips of a fork under any batching.

@@ -275,6 +275,7 @@ impl Topic {
     /// Applies a pruning report, unless it dates from before the topic was reopened.
     pub(super) fn pruned(&mut self, report: &PruneReport) {
         if self.held.last == report.last {
+            self.held.missing_text = report.missing_text;
             self.set_store_state(report.summary, report.holes);
         }
     }

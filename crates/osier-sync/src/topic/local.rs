@@ -27,6 +27,8 @@ impl Topic {
             cx.reply(command, Err(CommandError::MayNotWrite(why)));
         } else if write.entries.is_empty() {
             cx.reply(command, Ok(Reply::Published(Vec::new())));
+        } else if self.is_outbox_full() {
+            cx.reply(command, Err(CommandError::OutboxFull));
         } else if let Err(error) = self.own.queue(write) {
             cx.reply(command, Err(error));
         } else {

@@ -89,6 +89,7 @@ fn coverage_follows_pruning_after_a_commit() {
     let floor = Chain::new(1).next(b"x").order_key();
     let coverage = Coverage::From { floor };
     let mut report = PruneReport {
+        missing_text: osier_session::MissingText::default(),
         topic: harness.topic,
         summary: Summary {
             coverage,

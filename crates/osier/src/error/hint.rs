@@ -42,6 +42,9 @@ impl Error {
             Self::Node(NodeError::Command(CommandError::Recovering)) => {
                 "keep the node online until it has its entries back"
             }
+            Self::Node(NodeError::Command(CommandError::OutboxFull)) => {
+                "write again when an archive of the topic is connected, or join it again as a peer"
+            }
             Self::EntryOutOfReach(_) => "try again when an archive of the topic is connected",
             Self::Stopped => "start it again",
             Self::FeatureMissing { .. } => "use a build with that feature, which is on by default",

@@ -125,7 +125,7 @@ fn of_command(error: &CommandError) -> ErrorKind {
         CommandError::UnknownTopic(_) => ErrorKind::NotFound,
         CommandError::MayNotWrite(_) => ErrorKind::NotPermitted,
         CommandError::Invalid(_) => ErrorKind::InvalidInput,
-        CommandError::Overloaded => ErrorKind::LimitReached,
+        CommandError::Overloaded | CommandError::OutboxFull => ErrorKind::LimitReached,
         CommandError::Recovering => ErrorKind::Recovering,
         CommandError::DiskFull(_) => ErrorKind::DiskFull,
         CommandError::Disk(_) => ErrorKind::Storage,

@@ -7,25 +7,24 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use osier_core::NodeId;
+use osier_core::{NodeId, TopicId};
 use osier_runtime::{EventStream, TimelineFeed, wall_clock};
 use osier_session::{Anchor, Lsn, stored_mark};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
-use osier_sync::{Archived, Wanted};
+use osier_sync::{Archived, Composer, News, Wanted};
 use osier_task::sleep;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
     Unread,
-    compose::{Composer, News},
     update::{TimelineStatus, TimelineUpdate},
     window::Request,
 };
 use crate::{
     error::{Error, Result},
     node::Inner,
-    page::blocking,
+    page::{self, blocking},
     topic::Topic,
 };
 
@@ -40,6 +39,7 @@ pub(super) struct Task {
     node: Weak<Inner>,
     /// `None` while offline.
     engine: Option<(TimelineFeed, EventStream)>,
+    topic: TopicId,
     me: NodeId,
     /// This node's own messages that are not pending.
     archived: Archived,
@@ -80,10 +80,11 @@ impl Task {
             Some(_) => Archived::default(),
             None => topic.stored_archived().await?,
         };
-        let composer = Composer::new(topic.id(), topic.owner(), wanted);
+        let composer = Composer::new(topic.inner.id(), topic.owner(), wanted);
         Ok(Self {
             node: Arc::downgrade(&topic.inner),
             engine,
+            topic: topic.id(),
             me: topic.inner.id(),
             archived,
             requests,
@@ -182,9 +183,13 @@ impl Task {
         drop(node);
         let news = std::mem::take(&mut self.news);
         let composer = Arc::clone(&self.composer);
+        let topic = self.topic;
         let compose = move || {
-            let mut composer = composer.lock();
-            composer.compose(&store, state.as_ref(), &news, wall_clock())
+            let view = page::view(&store, topic)?;
+            let composed = composer
+                .lock()
+                .compose(&*view, state.as_ref(), &news, wall_clock());
+            composed.map_err(Error::read)
         };
         let mut composition = blocking(compose).await?;
         for message in composition.messages.iter_mut().chain(&mut composition.live) {

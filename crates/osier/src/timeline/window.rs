@@ -9,9 +9,9 @@ use osier_status::CommandError;
 
 use crate::error::{Error, Result};
 
-/// The most messages on one side of a timeline's place. Every update carries all of them. To go
-/// further, open another timeline around the last one.
-pub const TIMELINE_MESSAGES_MAX: u32 = 10_000;
+/// The most messages on one side of a timeline's place: 10,000. Every update carries all of them. To
+/// go further, open another timeline around the last one.
+pub const TIMELINE_MESSAGES_MAX: u32 = osier_sync::limit::TIMELINE_MESSAGES_MAX;
 
 /// The messages with which a [`Timeline`](crate::Timeline) starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

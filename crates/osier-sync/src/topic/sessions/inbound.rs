@@ -239,7 +239,7 @@ impl Topic {
                 self.retry_at(session.client, cx.now, cx);
             }
             if session.keeps_all {
-                self.own.mark_replicated(session.own);
+                self.mark_replicated(session.client, session.own);
             }
         } else if self
             .peers

@@ -1,8 +1,8 @@
 //! Leads a replay node through the sessions that spare it a long download (`SES-30`).
 
-use osier_core::{NodeId, Role, Seq};
+use osier_core::{NodeId, Role};
 use osier_policy::Outcome;
-use osier_session::{Keep, LightNext, LightStep, SurveyRequest, limit::SURVEY_OWN_ENTRIES_MAX};
+use osier_session::{Keep, LightNext, LightStep, SurveyRequest};
 
 use crate::{
     context::Context,
@@ -29,13 +29,10 @@ impl Topic {
     }
 
     fn survey(&self, cx: &Context<'_>) -> Option<LightStep> {
-        // The store spares only the latest own entries, so the earlier ones need no answer.
-        let last = self.own.last().map_or(0, Seq::get);
-        let spared = Seq::new(last.saturating_sub(SURVEY_OWN_ENTRIES_MAX as u64 - 1));
         Some(LightStep::Survey(SurveyRequest {
             keep: self.light_keep(cx.me)?,
             now: cx.wall,
-            unreplicated: self.own.unreplicated().max(spared.unwrap_or(Seq::FIRST)),
+            unreplicated: self.outbox_start(),
         }))
     }
 
@@ -49,8 +46,7 @@ impl Topic {
         let step = match next {
             LightNext::Survey => self.survey(cx),
             LightNext::Fetch { floor, replicated } => {
-                self.own
-                    .mark_replicated(replicated.min(self.last_own(cx.me)));
+                self.mark_replicated(provider, replicated.min(self.last_own(cx.me)));
                 Some(LightStep::Fetch { floor })
             }
             LightNext::Ordinary => None,

@@ -199,8 +199,9 @@ impl Topic {
     ) {
         // The provider never prunes and needed no upload, so it holds every local entry that
         // existed when the session began (`STO-12`).
-        if session.granted().is_some_and(|granted| granted.keeps_all) && evidence.surplus() == 0 {
-            self.own.mark_replicated(session.own);
+        let keeps_all = session.granted().is_some_and(|granted| granted.keeps_all);
+        if keeps_all && evidence.surplus() == 0 {
+            self.mark_replicated(node, session.own);
         }
         self.confirm_by_session(node, session, &evidence, cx);
         // In other modes batches carry tokens. A session that stored nothing is not worth a write.
@@ -233,7 +234,14 @@ impl Topic {
         // A snapshot from before the latest sign of loss proves nothing (`CMP-216`), and neither
         // does one whose provider has yet to be asked for missing text. The plan asks it again.
         if Some(session.opened) < last_loss || needs_text {
-            return peer.reset_outcome();
+            peer.reset_outcome();
+            // Another session like this one would achieve nothing either.
+            let has_advanced = has_skipped || proof.evidence.text_asked() > session.text_after;
+            if needs_text && !has_advanced {
+                let at = peer.backoff.failed(cx.now, None, cx.random_u64());
+                self.retry_at(node, at, cx);
+            }
+            return;
         }
         if session.is_quiet {
             let comparison = &mut peer.comparison;

@@ -1,5 +1,4 @@
-//! Lets a replay node that pruned before it had a bucket accept its older history again
-//! (`TIE-206`).
+//! Lets a topic that has pruned accept its older history again (`STO-226`).
 
 use std::collections::BTreeSet;
 
@@ -7,13 +6,13 @@ use bytes::Bytes;
 use osier_core::TopicId;
 use osier_session::Lsn;
 
-use super::stub::Stub;
 use crate::{
     acl::revoke::rebuild_author,
     commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
     index::{frontier_tree, hole, hole::Missing},
     log,
+    offload::stub::Stub,
     schema::{
         ReadTables, key,
         key::TopicNo,
@@ -29,13 +28,11 @@ const DOING: &str = "remove a topic's floor in";
 const STEP_HEADERS: usize = 16_384;
 
 impl Store {
-    /// Removes the floor of a topic that has a bucket, as if the pruned entries had never arrived.
-    /// Leaves any other topic unchanged. The topic must not be syncing.
+    /// Removes a topic's floor, as if the pruned entries had never arrived. The topic must not be
+    /// syncing.
     pub fn lift_floor(&self, topic: TopicId) -> Result<(), StoreError> {
-        let Some((no, _)) = self.sweep(topic)? else {
-            return Ok(());
-        };
-        let floor = self.read_topic(DOING, topic, |tables, no| Ok(tables.stats(no)?.floor))?;
+        let (no, floor) =
+            self.read_topic(DOING, topic, |tables, no| Ok((no, tables.stats(no)?.floor)))?;
         if floor.is_none() {
             return Ok(());
         }

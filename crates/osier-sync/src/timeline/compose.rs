@@ -2,46 +2,41 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp, TopicId};
+use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp};
 use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_mark};
-use osier_store::Store;
-use osier_sync::{Messages, TimelineState, TimelineVerdict, Wanted, horizon};
 
 use super::{
+    Messages, TimelineState, TimelineVerdict, Wanted, horizon,
+    message::{Message, Removal, Unproven},
     stored::{NEW_ENTRIES_MAX, Stored, read_log, stored_message},
-    update::{Message, Removal, Unproven},
-    window::TIMELINE_MESSAGES_MAX,
 };
-use crate::{
-    error::{Error, Result},
-    page,
-};
+use crate::limit::TIMELINE_MESSAGES_MAX;
 
 /// What has happened since the last composition.
 #[derive(Debug, Default)]
-pub(super) struct News {
+pub struct News {
     /// The ranges of the log that arrived live, each as (after, up to).
-    pub(super) live: Vec<(Lsn, Lsn)>,
+    pub live: Vec<(Lsn, Lsn)>,
     /// Whether entries may have left the store by a revocation.
-    pub(super) has_removals: bool,
+    pub has_removals: bool,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Composition {
-    pub(super) messages: Vec<Message>,
-    pub(super) live: Vec<Message>,
-    pub(super) place: Option<Mark>,
-    pub(super) unproven: Option<Unproven>,
-    pub(super) away: Vec<Away>,
-    pub(super) has_older: bool,
-    pub(super) has_newer: bool,
+pub struct Composition {
+    pub messages: Vec<Message>,
+    pub live: Vec<Message>,
+    pub place: Option<Mark>,
+    pub unproven: Option<Unproven>,
+    pub away: Vec<Away>,
+    pub has_older: bool,
+    pub has_newer: bool,
 }
 
 #[derive(Debug)]
-pub(super) struct Composer {
-    topic: TopicId,
+pub struct Composer {
+    me: NodeId,
     owner: NodeId,
-    pub(super) wanted: Wanted,
+    pub wanted: Wanted,
     /// Where the anchor stands, once it is known. Never set for the newest messages.
     place: Option<Mark>,
     stored: Option<Stored>,
@@ -55,9 +50,9 @@ pub(super) struct Composer {
 }
 
 impl Composer {
-    pub(super) fn new(topic: TopicId, owner: NodeId, wanted: Wanted) -> Self {
+    pub fn new(me: NodeId, owner: NodeId, wanted: Wanted) -> Self {
         Self {
-            topic,
+            me,
             owner,
             wanted,
             place: None,
@@ -69,27 +64,26 @@ impl Composer {
         }
     }
 
-    /// `state` must have been taken before this call, so that the snapshot holds all that it relies
+    /// `state` must have been taken before `view`, so that the snapshot holds all that it relies
     /// on. Without one the node is offline. Blocks on the disk.
-    pub(super) fn compose(
+    pub fn compose(
         &mut self,
-        store: &Store,
+        view: &dyn View,
         state: Option<&TimelineState>,
         news: &News,
         wall: Timestamp,
-    ) -> Result<Composition> {
-        let view = &*page::view(store, self.topic)?;
+    ) -> Result<Composition, ViewError> {
         let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
         let horizon = horizon(wall, clock_lag);
         let mut composition = Composition {
-            live: self.read_live(view, news, horizon).map_err(Error::read)?,
+            live: self.read_live(view, news, horizon)?,
             ..Composition::default()
         };
         if let Some(state) = state.filter(|state| state.excerpts != self.excerpts) {
-            self.adopt(store, &state.excerpts)?;
+            self.adopt(view, &state.excerpts)?;
         }
         let bounds = self.judge(state, &mut composition);
-        composition.place = self.find_place(view).map_err(Error::read)?;
+        composition.place = self.find_place(view)?;
         let anchor = match (self.wanted.anchor, composition.place) {
             (None, _) => horizon,
             (Some(_), Some(place)) => {
@@ -102,7 +96,7 @@ impl Composer {
                 return Ok(composition);
             }
         };
-        let stored = self.read_store(store, view, anchor, news)?;
+        let stored = self.read_store(view, anchor, news)?;
         self.select(&stored, anchor, bounds, &mut composition);
         self.stored = Some(stored);
         for message in composition.messages.iter_mut().chain(&mut composition.live) {
@@ -144,7 +138,7 @@ impl Composer {
         Ok(live)
     }
 
-    fn adopt(&mut self, store: &Store, excerpts: &[Messages]) -> Result<()> {
+    fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {
         let mut earlier = std::mem::take(&mut self.fetched);
         for (mark, entry) in excerpts.iter().flat_map(|excerpt| excerpt.iter()) {
             // Excerpts come from trusted providers only.
@@ -154,7 +148,7 @@ impl Composer {
                 if known.removed == Some(Removal::Retracted) {
                     self.fetched.insert(*mark, known);
                 }
-            } else if store.is_retracted(entry)? {
+            } else if view.is_retracted(entry)? {
                 self.fetched.entry(*mark).and_modify(Message::retract);
             }
         }
@@ -208,15 +202,14 @@ impl Composer {
     /// Brings the stored messages up to date, and applies the new retractions to all copies.
     fn read_store(
         &mut self,
-        store: &Store,
         view: &dyn View,
         anchor: Mark,
         news: &News,
-    ) -> Result<Stored> {
+    ) -> Result<Stored, ViewError> {
         let known = self.stored.take();
         let known = known.filter(|known| !news.has_removals && known.can_follow(view, anchor));
         let mut stored = if let Some(mut stored) = known {
-            for record in stored.follow(view).map_err(Error::read)? {
+            for record in stored.follow(view)? {
                 let Some(target) = Retraction::of(&record).map(|found| found.target()) else {
                     continue;
                 };
@@ -232,7 +225,7 @@ impl Composer {
         } else {
             // The log was skipped, and any retractions in it.
             for message in self.fetched.values_mut() {
-                if message.removed.is_none() && store.is_retracted(&message.entry)? {
+                if message.removed.is_none() && view.is_retracted(&message.entry)? {
                     message.retract();
                 }
             }
@@ -240,7 +233,7 @@ impl Composer {
         };
         let (older, newer) = self.wanted.sides();
         let sides = (older as usize, newer as usize);
-        stored.resize(view, anchor, sides).map_err(Error::read)?;
+        stored.resize(view, anchor, sides)?;
         Ok(stored)
     }
 

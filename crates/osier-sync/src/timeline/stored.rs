@@ -8,10 +8,12 @@ use osier_core::{Entry, Retraction, SignedEntry, Verified};
 use osier_session::{
     Lsn, Mark, MarkRange, Selection, View, ViewError, is_message, messages_before, messages_from,
 };
-use osier_sync::limit::TIMELINE_BYTES_MAX;
 
-use super::update::Message;
-use crate::page::PAGE_BYTES_MAX;
+use super::message::Message;
+use crate::limit::TIMELINE_BYTES_MAX;
+
+/// The log is read in pages of this size, so that memory stays bounded.
+const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// New entries that are read one by one. After more, reading the window again is cheaper.
 pub(super) const NEW_ENTRIES_MAX: u64 = 1024;

@@ -1,0 +1,50 @@
+//! Retracts messages, and checks that their text leaves every node (`RET-5`).
+
+use osier_core::{EntryHash, Kind, Retraction};
+use osier_session::Lsn;
+
+use super::World;
+use crate::{check::liveness::Core, disk::read_log, event::NodeIndex};
+
+impl World {
+    pub fn retract(&mut self, node: NodeIndex, topic: usize, target: EntryHash) {
+        let record = Retraction::new(target).to_bytes();
+        self.write(node, topic, Kind::RETRACTION, vec![vec![record.into()]]);
+    }
+
+    /// Retracts one of the stored messages that the node may retract, counting from the latest.
+    pub(super) fn retract_any(&mut self, node: NodeIndex, topic: usize, choice: usize) {
+        if !self.is_awake(node) {
+            return;
+        }
+        let owner = self.topics[topic].owner();
+        let mut log = read_log(&*self.view(node, topic), Lsn::START);
+        log.retain(|_, entry| {
+            entry.header().kind() == Kind::APPLICATION
+                && Retraction::applies(self.node_id(node), owner, entry.header())
+        });
+        if let Some(target) = log.values().nth_back(choice % log.len().max(1)) {
+            self.retract(node, topic, target.hash());
+        }
+    }
+
+    /// Says which node has text that is retracted at an archive which it trusts.
+    pub(crate) fn unerased(&self, core: &Core) -> Option<String> {
+        for node in &core.nodes {
+            let mut log = read_log(&*self.view(*node, core.topic), Lsn::START);
+            log.retain(|_, entry| entry.has_all_text());
+            let mut archives = self.archives_trusted_by(*node, core.topic);
+            archives.retain(|archive| core.nodes.contains(archive));
+            for archive in archives {
+                let view = self.view(archive, core.topic);
+                for entry in log.values() {
+                    if view.is_retracted(entry).expect("memory can be read") {
+                        let hash = entry.hash();
+                        return Some(format!("n{node} keeps {hash:?}, retracted at n{archive}"));
+                    }
+                }
+            }
+        }
+        None
+    }
+}

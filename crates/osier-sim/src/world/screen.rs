@@ -1,0 +1,192 @@
+//! What applications see of their timelines, compared with the archives' disks (`TML-12`).
+//!
+//! A proven window shows what the archives have: the same messages, and the same retractions. A
+//! difference may last for five seconds of a working link.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, TopicId};
+use osier_session::{Lsn, Mark, is_message, stored_entry};
+use osier_status::{EntryPhase, SyncEvent};
+use osier_sync::{Composer, Composition, News, TimelineId, TimelineVerdict, horizon};
+
+use super::{World, timeline::Reader};
+use crate::{
+    clock::{SEC, Time},
+    disk::read_log,
+    event::NodeIndex,
+};
+
+const FRESH_WITHIN: Time = 5 * SEC;
+
+/// Each look reads the archives' whole logs.
+const LOOK_EVERY: Time = SEC;
+
+#[derive(Debug)]
+pub(super) struct Screen {
+    pub(super) composer: Composer,
+    news: News,
+    next_look: Time,
+    /// When each was first seen.
+    differences: BTreeMap<Difference, Time>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Difference {
+    LacksMessageOf(NodeIndex, EntryHash),
+    ShowsTextRetractedAt(NodeIndex, EntryHash),
+    ShowsWhatNoProviderHas(EntryHash),
+}
+
+impl Screen {
+    pub(super) fn new(composer: Composer) -> Self {
+        Self {
+            composer,
+            news: News::default(),
+            next_look: 0,
+            differences: BTreeMap::new(),
+        }
+    }
+}
+
+impl World {
+    /// What the application of a timeline sees now.
+    pub fn screen(&mut self, id: TimelineId) -> Composition {
+        let wall = self.wall(self.readers[&id].node);
+        let reader = self.readers.get_mut(&id).expect("it was opened");
+        let view = self.nodes[reader.node].storage.view(reader.topic);
+        let news = std::mem::take(&mut reader.screen.news);
+        let composer = &mut reader.screen.composer;
+        let wanted = composer.wanted;
+        let composed = composer.compose(&*view, reader.state.as_ref(), &news, wall);
+        if composer.wanted != wanted {
+            self.scroll_back(id, 0);
+        }
+        composed.expect("memory can be read")
+    }
+
+    pub(super) fn tell_screens(&mut self, node: NodeIndex, topic: TopicId, event: &SyncEvent) {
+        let readers = self.readers.values_mut();
+        for reader in readers.filter(|reader| (reader.node, reader.topic) == (node, topic)) {
+            let news = &mut reader.screen.news;
+            match event {
+                SyncEvent::Appended { from, upto, phase } if *phase == EntryPhase::Live => {
+                    news.live.push((Lsn::new(from.get() - 1), *upto));
+                }
+                SyncEvent::Withdrawn { .. } => news.has_removals = true,
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn probe_screens(&mut self) {
+        for id in self.readers.keys().copied().collect::<Vec<_>>() {
+            let reader = &self.readers[&id];
+            let node = reader.node;
+            let Some(archives) = self.archives_in_reach(reader) else {
+                self.screen_mut(id).differences.clear();
+                continue;
+            };
+            let now = self.now;
+            if now < reader.screen.next_look {
+                continue;
+            }
+            let shown = self.screen(id);
+            let found = self.differences(&self.readers[&id], &shown, &archives);
+            let screen = self.screen_mut(id);
+            screen.next_look = now + LOOK_EVERY;
+            screen.differences.retain(|known, _| found.contains(known));
+            for difference in found {
+                let since = *screen.differences.entry(difference).or_insert(now);
+                if now - since > FRESH_WITHIN {
+                    return self.fail(format!("n{node}: {id:?} stays proven: {difference:?}"));
+                }
+            }
+        }
+    }
+
+    fn screen_mut(&mut self, id: TimelineId) -> &mut Screen {
+        &mut self.readers.get_mut(&id).expect("it was opened").screen
+    }
+
+    /// The archives on whose word a window is proven. `None` if it is not, or if one of them lies or
+    /// cannot send now. A complete topic has its own checks.
+    fn archives_in_reach(&self, reader: &Reader) -> Option<Vec<NodeIndex>> {
+        let TimelineVerdict::Proven {
+            away,
+            began: Some(_),
+            ..
+        } = &reader.state.as_ref()?.verdict
+        else {
+            return None;
+        };
+        if !self.is_current(reader.node, reader.epoch) || !self.is_awake(reader.node) {
+            return None;
+        }
+        let mut archives = self.archives_in(&self.topic_state(reader.node, reader.topic)?, away);
+        archives.retain(|(_, away_since)| away_since.is_none());
+        let archives: Vec<NodeIndex> = archives.into_iter().map(|(archive, _)| archive).collect();
+        let can_send = |archive: &NodeIndex| {
+            self.is_awake(*archive)
+                && !self.checks.is_liar(*archive)
+                && self.network.is_working(*archive, reader.node, self.now)
+        };
+        archives.iter().all(can_send).then_some(archives)
+    }
+
+    fn differences(
+        &self,
+        reader: &Reader,
+        shown: &Composition,
+        archives: &[NodeIndex],
+    ) -> BTreeSet<Difference> {
+        let mut found = BTreeSet::new();
+        let lag = reader.state.as_ref().map(|state| state.clock_lag);
+        let horizon = horizon(self.wall(reader.node), lag.unwrap_or_default());
+        let first = shown.messages.first().map(|message| message.mark);
+        let last = shown.messages.last().map(|message| message.mark);
+        for archive in archives {
+            let view = self.nodes[*archive].storage.view(reader.topic);
+            for entry in read_log(&*view, Lsn::START).values() {
+                let mark = Mark::of(entry);
+                let is_in_window = (!shown.has_older || first.is_some_and(|first| first <= mark))
+                    && (!shown.has_newer || Some(mark) <= last);
+                if !is_message(entry) || !is_in_window {
+                    continue;
+                }
+                let is_retracted = view.is_retracted(entry).expect("memory can be read");
+                match shown.messages.iter().find(|message| message.mark == mark) {
+                    Some(message) if is_retracted && message.removed.is_none() => {
+                        found.insert(Difference::ShowsTextRetractedAt(*archive, entry.hash()));
+                    }
+                    // No node shows a placeholder that is dated in the future (`TML-9`).
+                    None if entry.has_all_text() || mark < horizon => {
+                        found.insert(Difference::LacksMessageOf(*archive, entry.hash()));
+                    }
+                    _ => {}
+                }
+            }
+        }
+        for message in &shown.messages {
+            let is_own = message.author() == self.node_id(reader.node);
+            if !is_own && !self.has_any_provider(reader, &message.hash()) {
+                found.insert(Difference::ShowsWhatNoProviderHas(message.hash()));
+            }
+        }
+        found
+    }
+
+    fn has_any_provider(&self, reader: &Reader, hash: &EntryHash) -> bool {
+        let state = self.topic_state(reader.node, reader.topic).into_iter();
+        let providers = state.flat_map(|state| state.providers);
+        let trusted = providers.filter(|provider| provider.trusted);
+        trusted
+            .filter_map(|provider| self.index_of(provider.node))
+            .any(|provider| {
+                let view = self.nodes[provider].storage.view(reader.topic);
+                stored_entry(&*view, hash)
+                    .expect("memory can be read")
+                    .is_some()
+            })
+    }
+}

@@ -1,0 +1,105 @@
+//! The messages that a timeline shows, and why it may not be proven. The crate `osier` exports these.
+
+use osier_core::{DropReason, Entry, EntryHash, Item, Kind, NodeId, SignedEntry, Verified};
+use osier_session::Mark;
+use osier_status::DegradedReason;
+
+/// An entry that is meant to be shown: application data or Nostr events.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Message {
+    /// The entry, with its author, time and items.
+    pub entry: Verified<Entry>,
+    /// Its place in the timeline.
+    pub mark: Mark,
+    /// Why none of its items has any bytes, if that is so.
+    pub removed: Option<Removal>,
+    /// Whether it is dated more than two minutes ahead of the clock.
+    pub is_future: bool,
+    /// Whether this node wrote it, and no trusted archive is known to have stored it.
+    pub is_pending: bool,
+}
+
+/// Why a message has no content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Removal {
+    /// Its author or the topic's owner has retracted it.
+    Retracted,
+    /// A Nostr relay has erased its events.
+    Dropped(DropReason),
+    /// It arrived without its content, and nothing here explains why.
+    Withheld,
+}
+
+/// Why a window is not proven.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unproven {
+    /// The node is waiting for these providers. If there are none, it is waiting for an archive to
+    /// connect, or for the whole history.
+    Waiting(Vec<NodeId>),
+    /// No provider could prove it, for these reasons. The node keeps trying.
+    Failed(Vec<(NodeId, DegradedReason)>),
+    /// The topic's rule asks for agreement, and the providers hold different histories.
+    Diverged,
+    /// The window's place is the hash of no message of this topic.
+    NoSuchMessage,
+    /// The node was opened offline.
+    Offline,
+}
+
+impl Message {
+    /// `is_explained` says that the reason beside a dropped item can be believed.
+    pub(super) fn new(entry: Verified<Entry>, is_explained: bool) -> Self {
+        let items = entry.items();
+        let has_content = items.iter().any(|item| item.bytes().is_some());
+        let reason = items.iter().find_map(Item::reason).filter(|_| is_explained);
+        let removal = match (entry.header().kind(), reason) {
+            (_, None) => Removal::Withheld,
+            // Nothing else deletes application data.
+            (Kind::APPLICATION, Some(DropReason::Deleted)) => Removal::Retracted,
+            (_, Some(reason)) => Removal::Dropped(reason),
+        };
+        Self {
+            mark: Mark::of(&entry),
+            removed: (!has_content).then_some(removal),
+            is_future: false,
+            is_pending: false,
+            entry,
+        }
+    }
+
+    /// Drops the content of a copy that was made before its retraction arrived.
+    pub(super) fn retract(&mut self) {
+        self.entry = retracted(&self.entry);
+        self.removed = Some(Removal::Retracted);
+    }
+
+    /// The hash of its entry.
+    pub fn hash(&self) -> EntryHash {
+        self.entry.hash()
+    }
+
+    /// The node that wrote it.
+    pub fn author(&self) -> NodeId {
+        self.entry.signer()
+    }
+
+    /// Its first item, if that is here and is UTF-8.
+    pub fn text(&self) -> Option<&str> {
+        str::from_utf8(self.entry.items().first()?.bytes()?).ok()
+    }
+}
+
+/// An entry as a store holds it after its retraction (`RET-3`).
+pub(crate) fn retracted(entry: &Entry) -> Verified<Entry> {
+    let numbers = (0..=u16::MAX).take(entry.items().len());
+    let gone = numbers
+        .map(|number| (number, DropReason::Deleted))
+        .collect();
+    let parsed = SignedEntry::parse(entry.to_wire_without(&gone));
+    parsed
+        .expect("dropping items keeps an entry valid")
+        .trust_stored()
+}
