@@ -53,6 +53,8 @@ pub enum Domain {
     Excerpt,
     /// A signed list of runs in a bucket.
     RunList,
+    /// The signed end of a log, for subscribers.
+    LogEnd,
 }
 
 impl Domain {
@@ -83,6 +85,7 @@ impl Domain {
             Self::CheckpointV2 => "osier checkpoint v2",
             Self::Excerpt => "osier excerpt v1",
             Self::RunList => "osier runs v1",
+            Self::LogEnd => "osier log end v1",
         }
     }
 

@@ -5,7 +5,7 @@
 //! announces 1,000 entries and then dies, this node must not report "complete" with 100, even after
 //! a restart.
 //!
-//! A checkpoint names a [`Point`](osier_core::Point), and a [`VersionVector`] says which points are
+//! A checkpoint names a [`Point`], and a [`VersionVector`] says which points are
 //! held. Nothing has to notice that a store was copied or rolled back: the run that it lost is in
 //! nobody's vector (`CMP-208`).
 //!
@@ -42,7 +42,9 @@ mod text;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use osier_core::{NodeId, RunRow, Seq, SetSum, StateHash, StoreId, Timestamp, VersionVector};
+use osier_core::{
+    NodeId, Point, RunRow, Seq, SetSum, StateHash, StoreId, Timestamp, VersionVector,
+};
 
 use self::{
     announcements::Announcements, answers::Answers, dormant::Dormant, hints::Hints,
@@ -141,6 +143,13 @@ impl Ledger {
             self.stores.prove(&statement);
         }
         self.conclude();
+    }
+
+    /// Records that this node holds an archive's log up to a point.
+    pub fn cover_point(&mut self, point: Point) {
+        if self.merge([RunRow::holding(point)]) {
+            self.conclude();
+        }
     }
 
     /// Covers the checkpoints that describe exactly this history. Returns whether there were any.

@@ -324,6 +324,9 @@ impl Driver {
             Output::CancelSession { key, reason } => {
                 self.send_to_session(key, SessionCommand::Cancel(reason));
             }
+            Output::AdvanceSubscriber { key, to } => {
+                self.send_to_session(key, SessionCommand::Advance(Box::new(to)));
+            }
             Output::JoinGossip {
                 topic,
                 swarm,

@@ -88,8 +88,9 @@ pub(crate) const DOWNLOADS_MAX: usize = 4;
 /// How often a waiting download tells the engine that it has not stalled.
 pub(crate) const DOWNLOAD_QUEUED_EVERY: Duration = Duration::from_secs(5);
 
-/// Concurrent sessions per connection. At the limit, the peer waits.
-pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 64;
+/// Streams per connection: 64 for sessions and excerpts, and those of subscriptions. At the limit,
+/// the peer waits.
+pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 192;
 
 /// Gossip streams that a peer may keep open. At the limit it blocks, and closes the connection
 /// after [`GOSSIP_WRITE_TIMEOUT`].
@@ -250,3 +251,6 @@ const _: () = assert!(KEEP_ALIVE.as_secs() * 2 <= CONNECTION_IDLE.as_secs());
 const _: () = assert!(HEARTBEAT_EVERY.as_millis() < KEEP_ALIVE.as_millis());
 const _: () =
     assert!(HEARTBEAT_EVERY.as_millis() * SILENT_BEATS_MAX as u128 > CONNECTION_IDLE.as_millis());
+const _: () = assert!(
+    STREAMS_PER_CONNECTION_MAX as usize == 64 + osier_sync::limit::SUBSCRIPTIONS_PER_PEER_MAX
+);

@@ -33,6 +33,7 @@
 //! | `slice` | a client that fetches only part of the history |
 //! | `light` | how a replay node fetches only what it keeps |
 //! | `excerpt` | a few messages with a marker of their own, for a timeline |
+//! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
@@ -64,6 +65,7 @@ mod provider;
 mod runs;
 mod session;
 mod slice;
+mod subscription;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -107,9 +109,13 @@ pub use provider::{ProviderConfig, ProviderSession};
 pub use runs::RunSession;
 pub use session::Session;
 pub use slice::{SliceSession, Span};
+pub use subscription::{
+    Advance, Appended, LogEnd, LogPrefix, SubscriptionClient, SubscriptionProvider, Update,
+};
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{
     WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS,
+    WIRE_VERSION_SUBSCRIPTION,
 };
 pub use view::{
     LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,

@@ -229,3 +229,10 @@ const _: () = assert!(
 /// The latest own entries that a replay node looks up one by one, to see which a provider with holes
 /// has (`CMP-219`). Earlier ones stay pending until a provider without holes is drained.
 pub const OWN_ENTRIES_CONFIRMED_MAX: usize = 4_096;
+
+/// Entries in one update of a subscription. A subscriber that is further behind fetches its ranges
+/// again, which costs less.
+pub const UPDATE_ENTRIES_MAX: u32 = 1024;
+
+/// The same in bytes, with room for the largest entry. The provider holds them until they are sent.
+pub const UPDATE_BYTES_MAX: usize = 2 * 1024 * 1024;

@@ -13,8 +13,10 @@ use crate::{
     excerpt::{ExcerptMarker, Extent},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
+    subscription::Update,
     token::Token,
-    version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS},
+    version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION},
+    view::Lsn,
 };
 
 /// A message on a session's stream. Each variant names its sender.
@@ -62,6 +64,10 @@ pub enum Message {
     RunQuery(RunQuery),
     /// Provider: how far it holds them.
     Runs(Vec<RunRow>),
+    /// Subscriber: the log position after which it wants all entries.
+    Subscribe(Lsn),
+    /// Provider: where its log ends now.
+    Update(Update),
 }
 
 /// A client's request (`SES-2`).
@@ -103,6 +109,16 @@ impl Hello {
     /// The same for a [`RunQuery`] (`SES-33`).
     pub fn asks_for_runs(&self) -> bool {
         self.versions == [WIRE_VERSION_RUNS]
+    }
+
+    /// The same for a subscription (`TML-13`).
+    pub fn asks_for_subscription(&self) -> bool {
+        self.versions == [WIRE_VERSION_SUBSCRIPTION]
+    }
+
+    /// Whether it asks for none of those.
+    pub fn asks_for_session(&self) -> bool {
+        !self.asks_for_excerpt() && !self.asks_for_runs() && !self.asks_for_subscription()
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
     message::{HelloAck, Message, Mode, RefuseReason, Summary, Verdict},
     peer_address::PeerAddress,
     slice::Span,
+    subscription::Appended,
     token::Token,
 };
 
@@ -33,6 +34,8 @@ pub enum SessionOutput {
     Peers(Vec<PeerAddress>),
     /// The peer's checkpoints. At most once, after `Started`.
     Checkpoints(Checkpoints),
+    /// The next part of the log that a subscription follows.
+    Appended(Box<Appended>),
     /// Emitted once. Uploads may remain, so keep driving the session until `is_over`.
     ClientEnded(ClientEnd),
     /// Emitted once.
@@ -95,6 +98,8 @@ pub enum ClientEnd {
     Excerpted(Box<Excerpt>),
     /// The normal end of a [`crate::RunSession`].
     Runs(Vec<RunRow>),
+    /// The log that a subscription follows has changed by more than the entries that arrived.
+    LogChanged,
     /// Not granted.
     Refused {
         reason: RefuseReason,
@@ -144,6 +149,7 @@ impl ClientEnd {
             | Self::Light(_)
             | Self::Excerpted(_)
             | Self::Runs(_)
+            | Self::LogChanged
             | Self::Refused { .. } => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
@@ -163,7 +169,7 @@ pub enum ProviderEnd {
         sent: u64,
         received: u64,
     },
-    /// An excerpt, or the rows of runs, were sent.
+    /// An excerpt, or the rows of runs, were sent, or a subscriber has left.
     Answered,
     /// Cancelled locally.
     Failed(FailureReason),

@@ -320,6 +320,8 @@ impl ProviderSession {
             | Message::ExcerptEnd(_)
             | Message::RunQuery(_)
             | Message::Runs(_)
+            | Message::Subscribe(_)
+            | Message::Update(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

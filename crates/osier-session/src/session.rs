@@ -4,6 +4,7 @@ use osier_core::{EntryHash, Instant};
 
 use crate::{
     fault::Fault, liveness::Moved, marker::FailureReason, message::Message, output::SessionOutput,
+    subscription::Advance,
 };
 
 /// A session state machine, client or provider. The driver must:
@@ -35,6 +36,9 @@ pub trait Session {
     fn withheld(&mut self, entries: Vec<EntryHash>) {
         let _ = entries;
     }
+
+    /// Tells the provider of a subscription where the log ends now.
+    fn advance(&mut self, _to: Advance) {}
 
     /// Reports whether an `Ingest` batch was stored.
     fn durable(&mut self, batch: u64, ok: bool, now: Instant);

@@ -8,6 +8,7 @@ use crate::{
     heads::{Tails, chain_page},
     limit::{BATCH_BYTES_TARGET, BATCH_ENTRIES_MAX, PLAN_SORT_MAX},
     marker::Streamed,
+    message::Entries,
     view::{Lsn, View, ViewError},
 };
 
@@ -160,6 +161,23 @@ pub(crate) fn damaged(hash: &EntryHash) -> ViewError {
         doing: "reading an entry that the index names",
         cause: format!("entry {hash} is not there: run `osier check`"),
     }
+}
+
+/// Takes the next batch from entries that are in memory.
+pub(crate) fn take_batch(entries: &mut VecDeque<WireEntry>) -> Option<Entries> {
+    let mut batch = vec![entries.pop_front()?];
+    let mut bytes = batch[0].size();
+    while batch.len() < BATCH_ENTRIES_MAX
+        && let Some(entry) =
+            entries.pop_front_if(|entry| bytes + entry.size() <= BATCH_BYTES_TARGET)
+    {
+        bytes += entry.size();
+        batch.push(entry);
+    }
+    Some(Entries {
+        entries: batch,
+        token: None,
+    })
 }
 
 #[cfg(test)]

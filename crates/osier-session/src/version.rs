@@ -7,6 +7,10 @@
 //! | 3 | `Checkpoints` (`SES-23`) |
 //! | 4 | excerpts (`TML-2`), which is all that this version is offered for |
 //! | 5 | the request for runs (`SES-33`), likewise |
+//! | 6 | subscriptions (`TML-13`), likewise |
+
+/// The version of a subscription.
+pub const WIRE_VERSION_SUBSCRIPTION: u16 = 6;
 
 /// The version of a request for runs.
 pub const WIRE_VERSION_RUNS: u16 = 5;

@@ -115,6 +115,10 @@ impl Driver {
                 let command = SessionCommand::Cancel(reason);
                 return self.handle_session(key, SessionInput::Command(command), now);
             }
+            Output::AdvanceSubscriber { key, to } => {
+                let command = SessionCommand::Advance(Box::new(to));
+                return self.handle_session(key, SessionInput::Command(command), now);
+            }
             Output::OpenSession(ref open) => _ = self.dials.insert(open.key),
             Output::RefuseSession { ask, .. } => {
                 self.requests.remove(&ask).expect("decided only once");

@@ -63,6 +63,13 @@ impl Context<'_> {
         self.schedule.cancel((self.topic, timer));
     }
 
+    /// Cancels a session, whose end is then not reported.
+    pub(crate) fn abandon_session(&mut self, key: SessionKey) {
+        self.routes.forget_session(key);
+        let reason = osier_session::FailureReason::Cancelled;
+        self.push(Output::CancelSession { key, reason });
+    }
+
     pub(crate) fn next_batch(&mut self) -> BatchId {
         self.routes.next_batch(self.topic)
     }

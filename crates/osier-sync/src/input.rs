@@ -7,8 +7,8 @@ use osier_core::{
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_session::{
-    Checkpoints, ClientEnd, Hello, Keep, Lsn, MissingText, Mode, PeerAddress, ProviderEnd,
-    ReadEvent, StorePoint, Summary, Token,
+    Appended, Checkpoints, ClientEnd, Hello, Keep, Lsn, MissingText, Mode, PeerAddress,
+    ProviderEnd, ReadEvent, StorePoint, Summary, Token,
 };
 use osier_status::CommandError;
 
@@ -208,6 +208,8 @@ pub enum SessionEvent {
     /// Other members that the peer knows.
     Peers(Vec<PeerAddress>),
     Checkpoints(Checkpoints),
+    /// The next part of the log that a subscription follows.
+    Appended(Box<Appended>),
     /// A session that this node opened has ended.
     ClientEnded(ClientEnd),
     /// A session that this node granted has ended.

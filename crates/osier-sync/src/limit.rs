@@ -277,6 +277,25 @@ pub const EXCERPT_REFRESH_GAP: Duration = Duration::from_secs(1);
 /// The longest such time, for an archive that is not complete itself.
 pub const EXCERPT_REFRESH_GAP_MAX: Duration = Duration::from_secs(8);
 
+/// Subscriptions that this node serves, each of which takes a task and a stream. A further
+/// subscriber is refused, and asks for excerpts again instead.
+pub const SUBSCRIPTIONS_SERVED_MAX: usize = 32_768;
+
+/// The same for one peer. The rest of a connection's streams are left for sessions and excerpts.
+pub const SUBSCRIPTIONS_PER_PEER_MAX: usize = 128;
+
+/// The shortest time between two updates. Each costs a snapshot and a packet for every subscriber,
+/// so the entries of a burst share one.
+pub const UPDATE_GAP: Duration = Duration::from_millis(20);
+
+/// How long a window stays proven once a change is known to be missing from it. The promise is 5 s
+/// (`TML-12`), and the news of the change takes some of that.
+pub const STALE_PROOF_MAX: Duration = Duration::from_secs(3);
+
+/// Entries of a subscription that a timeline holds without showing them. With more, it fetches its
+/// range again.
+pub const TIMELINE_SURPLUS_MAX: usize = 4_096;
+
 /// Messages on one side of a timeline's place. Beyond it, a new one pushes the farthest out.
 pub const TIMELINE_MESSAGES_MAX: u32 = 10_000;
 

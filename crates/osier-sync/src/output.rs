@@ -9,8 +9,8 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_session::{
-    BucketReader, Checkpoints, Extent, FailureReason, Hello, LightStep, Lsn, PeerAddress, ReadGoal,
-    Refuse, RefuseReason, Source, Span, TextRequest, Token,
+    Advance, BucketReader, Checkpoints, Extent, FailureReason, Hello, LightStep, LogPrefix, Lsn,
+    PeerAddress, ReadGoal, Refuse, RefuseReason, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -46,6 +46,11 @@ pub enum Output {
     CancelSession {
         key: SessionKey,
         reason: FailureReason,
+    },
+    /// Tell the session that serves a subscriber where the log ends now.
+    AdvanceSubscriber {
+        key: SessionKey,
+        to: Advance,
     },
     JoinGossip {
         topic: TopicId,
@@ -160,6 +165,8 @@ pub struct OpenSession {
     pub excerpt: Option<Box<Extent>>,
     /// Only ask about these runs.
     pub runs: Option<Box<RunQuery>>,
+    /// Only follow the log from the end of this prefix, and store nothing.
+    pub subscription: Option<Box<LogPrefix>>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
 }

@@ -27,6 +27,10 @@ pub(crate) enum Side {
     RunClient,
     /// It answers a request for an excerpt or for runs.
     Responder,
+    /// It follows the peer's log.
+    Subscriber,
+    /// The peer follows its log.
+    Publisher,
 }
 
 #[derive(Debug, Default)]

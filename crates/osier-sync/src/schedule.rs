@@ -26,6 +26,8 @@ pub(crate) enum TopicTimer {
     Inspect,
     /// A request for runs is due.
     Runs,
+    /// The subscribers may be sent their next update.
+    Subscribers,
     /// The deadline of the look at this node's own bucket.
     OwnBucket,
     /// Writes have waited long enough for a recovery.

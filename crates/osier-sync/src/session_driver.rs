@@ -8,9 +8,10 @@ use std::{fmt, sync::Arc};
 
 use osier_core::{EntryHash, Instant, NodeId, NodeSecret};
 use osier_session::{
-    ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault, FrameError,
-    Hello, Message, Moved, ProviderConfig, ProviderSession, Refuse, RunSession, Session,
-    SessionOutput, SliceSession, Source, TokenSeal,
+    Advance, ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault,
+    FrameError, Hello, Message, Moved, ProviderConfig, ProviderSession, Refuse, RunSession,
+    Session, SessionOutput, SliceSession, Source, SubscriptionClient, SubscriptionProvider,
+    TokenSeal,
 };
 
 use crate::{
@@ -32,6 +33,10 @@ impl SessionDriver {
     pub fn accept(config: ProviderConfig, hello: Hello, now: Instant) -> Result<Self, Refuse> {
         if hello.asks_for_runs() {
             return Ok(Self(Box::new(RunSession::accept(config, &hello, now)?)));
+        }
+        if hello.asks_for_subscription() {
+            let machine = SubscriptionProvider::accept(config, &hello, now)?;
+            return Ok(Self(Box::new(machine)));
         }
         if hello.asks_for_excerpt() {
             let machine = ExcerptProvider::accept(config, &hello, now)?;
@@ -56,6 +61,7 @@ impl SessionDriver {
                 self.0.durable(batch, ok, now);
             }
             SessionInput::Command(SessionCommand::Cancel(reason)) => self.0.cancel(reason, now),
+            SessionInput::Command(SessionCommand::Advance(to)) => self.0.advance(*to),
             SessionInput::Tick => self.0.on_time(now),
             SessionInput::Work => _ = self.0.work(now),
         }
@@ -82,6 +88,7 @@ impl SessionDriver {
             }
             SessionOutput::Peers(peers) => SessionEvent::Peers(peers),
             SessionOutput::Checkpoints(checkpoints) => SessionEvent::Checkpoints(checkpoints),
+            SessionOutput::Appended(appended) => SessionEvent::Appended(appended),
             SessionOutput::ClientEnded(end) => SessionEvent::ClientEnded(end),
             SessionOutput::ProviderEnded(end) => SessionEvent::ProviderEnded(end),
         };
@@ -133,7 +140,7 @@ pub enum SessionInput {
     Work,
 }
 
-/// The payload of [`crate::Output::SessionDurable`] or [`crate::Output::CancelSession`].
+/// The payload of an [`Output`](crate::Output) for a running session.
 #[derive(Debug, Clone)]
 pub enum SessionCommand {
     Durable {
@@ -142,6 +149,7 @@ pub enum SessionCommand {
         withheld: Vec<EntryHash>,
     },
     Cancel(FailureReason),
+    Advance(Box<Advance>),
 }
 
 #[derive(Debug)]
@@ -196,6 +204,10 @@ impl OpenSession {
         };
         if let Some(query) = self.runs {
             let machine = RunSession::ask(config, *query, now);
+            return Ok(SessionDriver(Box::new(machine)));
+        }
+        if let Some(prefix) = self.subscription {
+            let machine = SubscriptionClient::new(config, *prefix, now);
             return Ok(SessionDriver(Box::new(machine)));
         }
         if let Some(extent) = self.excerpt {

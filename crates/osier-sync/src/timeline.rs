@@ -57,6 +57,9 @@ pub struct TimelineState {
     pub verdict: TimelineVerdict,
     /// The last excerpt of each trusted provider, even if it proves nothing any more.
     pub excerpts: Vec<Messages>,
+    /// Whether it is proven, and subscriptions keep the excerpts current. They then have every
+    /// message that counts, apart from this node's own latest ones.
+    pub is_subscribed: bool,
     /// How far the archives' clocks are ahead of this node's, in whole minutes.
     pub clock_lag: Duration,
     /// This node's own messages that are not pending.

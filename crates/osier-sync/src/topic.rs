@@ -47,7 +47,7 @@ use self::{
     live::Live,
     peers::{compare::Comparisons, peer::Peer},
     pending::Pending,
-    sessions::{inbound::InboundSession, split::Split},
+    sessions::{inbound::InboundSession, split::Split, subscribers::Subscribers},
     timeline::Timelines,
 };
 use crate::{
@@ -113,6 +113,7 @@ pub(crate) struct Topic {
     /// Each client's checkpoint that counts as covered once a commit has been reported.
     awaited_covers: BTreeMap<NodeId, (BatchId, Arc<Heard>)>,
     split: Option<Split>,
+    subscribers: Subscribers,
     timelines: Timelines,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
@@ -230,6 +231,7 @@ impl Topic {
             inbound: BTreeMap::new(),
             awaited_covers: BTreeMap::new(),
             split: None,
+            subscribers: Subscribers::default(),
             timelines: Timelines::default(),
             batches: BTreeMap::new(),
             held: StoreState {
@@ -287,7 +289,9 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
             TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
             // What these wait for runs after every event, so they only have to cause one.
-            TopicEvent::Timer(TopicTimer::Inspect | TopicTimer::Timelines) => {}
+            TopicEvent::Timer(
+                TopicTimer::Inspect | TopicTimer::Timelines | TopicTimer::Subscribers,
+            ) => {}
             TopicEvent::Timer(TopicTimer::Pending) => self.pending_due(),
             TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
             TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
@@ -304,6 +308,7 @@ impl Topic {
         }
         self.ask_about_pending(has_news, cx);
         self.evaluate_timelines(cx);
+        self.advance_subscribers(cx);
         self.store_ledger(cx);
     }
 
@@ -361,7 +366,7 @@ impl Topic {
             } => self.set_timeline(timeline, wanted, cx),
             Input::SessionRequested {
                 ask, peer, hello, ..
-            } if hello.asks_for_excerpt() || hello.asks_for_runs() => {
+            } if !hello.asks_for_session() => {
                 self.on_question(ask, peer, &hello, cx);
             }
             Input::SessionRequested {

@@ -116,9 +116,10 @@ impl Offloader {
             .buckets
             .problems
             .health(PART, Some(topic), "offloading");
-        match moved.and(reviewed) {
+        let has_offloaded = matches!(reviewed, Ok(true));
+        match moved.and(reviewed.map(drop)) {
             Ok(()) | Err(ServiceError::Stopped | ServiceError::UnknownTopic(_)) => health.succeed(),
-            Err(error) if sources.is_unusable() => health.warn(format_args!(
+            Err(error) if sources.is_unusable() && !has_offloaded => health.warn(format_args!(
                 "the bucket has never been readable, so older entries are pruned: {error}"
             )),
             Err(error) => health.fail(format_args!(
@@ -163,8 +164,8 @@ impl Offloader {
         Ok(())
     }
 
-    /// Reports what a replay node cannot repair by itself.
-    async fn review(&self, topic: TopicId, sources: &OffloadSources) -> Result<()> {
+    /// Reports what a replay node cannot repair by itself. Returns whether it has offloaded anything.
+    async fn review(&self, topic: TopicId, sources: &OffloadSources) -> Result<bool> {
         let lost = sources.lost();
         let read = move |store: Store| {
             let view = store.snapshot(topic)?;
@@ -201,7 +202,7 @@ impl Offloader {
             ),
             _ => clock.succeed(),
         }
-        Ok(())
+        Ok(has_offloaded)
     }
 
     /// Holds the store for one call only. A shutdown waits for it, to leave the data directory free.

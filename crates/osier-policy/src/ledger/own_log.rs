@@ -36,6 +36,11 @@ impl Ledger {
         self.own.current
     }
 
+    /// The end of this node's log.
+    pub fn point(&self) -> Point {
+        self.own.point()
+    }
+
     pub const fn sequence(&self) -> u64 {
         self.own.sequence
     }

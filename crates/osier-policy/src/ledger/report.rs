@@ -98,6 +98,11 @@ impl Ledger {
         signed.fold(hinted, u64::max)
     }
 
+    /// The last checkpoint of the store that a node has now, as far as is known.
+    pub fn latest(&self, node: NodeId) -> Option<&Checkpoint> {
+        Some(&self.stores.latest(node)?.checkpoint)
+    }
+
     /// Until when this node is proven to have all that a node took. `None` if it knows no store.
     pub fn since(&self, node: NodeId) -> Option<Timestamp> {
         let since = self.stores.unreplaced(node).map(Store::proven_time).min()?;

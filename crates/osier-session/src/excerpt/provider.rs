@@ -16,16 +16,14 @@ use super::{
 use crate::{
     channel::Channel,
     fault::Fault,
-    limit::{
-        BATCH_BYTES_TARGET, BATCH_ENTRIES_MAX, EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX,
-        EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES,
-    },
+    limit::{EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX, EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES},
     liveness::Moved,
     marker::FailureReason,
-    message::{Entries, Hello, Message, Refuse, RefuseReason},
+    message::{Hello, Message, Refuse, RefuseReason},
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::Session,
+    transfer::take_batch,
     version::{STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT},
     view::{View, ViewError},
 };
@@ -205,22 +203,6 @@ fn without_items(entry: &Entry) -> WireEntry {
     )
 }
 
-fn next_batch(entries: &mut VecDeque<WireEntry>) -> Option<Entries> {
-    let mut batch = vec![entries.pop_front()?];
-    let mut bytes = batch[0].size();
-    while batch.len() < BATCH_ENTRIES_MAX
-        && let Some(entry) =
-            entries.pop_front_if(|entry| bytes + entry.size() <= BATCH_BYTES_TARGET)
-    {
-        bytes += entry.size();
-        batch.push(entry);
-    }
-    Some(Entries {
-        entries: batch,
-        token: None,
-    })
-}
-
 impl Session for ExcerptProvider {
     fn handle(&mut self, message: Message, now: Instant) {
         self.channel.liveness.on_message(false, now);
@@ -283,7 +265,7 @@ impl Session for ExcerptProvider {
             return None;
         }
         self.channel.liveness.on_message(false, now);
-        if let Some(batch) = next_batch(entries) {
+        if let Some(batch) = take_batch(entries) {
             return Some(Message::Entries(batch));
         }
         let signed = Signed::sign(&self.config.me, &**marker);

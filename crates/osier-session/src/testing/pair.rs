@@ -366,6 +366,7 @@ impl Pair {
 
     fn client_output(&mut self, output: SessionOutput) {
         match output {
+            SessionOutput::Appended(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToProvider, message),
             SessionOutput::Started(started) => self.started.push(started),
             SessionOutput::Progress { received, expected } => {
@@ -411,6 +412,7 @@ impl Pair {
 
     fn provider_output(&mut self, output: SessionOutput) {
         match output {
+            SessionOutput::Appended(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToClient, message),
             SessionOutput::Started(_) | SessionOutput::Progress { .. } => {}
             SessionOutput::Ingest(ingest) => {

@@ -11,6 +11,7 @@ mod gossip;
 mod marker;
 mod message;
 mod runs;
+mod subscription;
 #[path = "../../../osier-core/tests/it/vectors/support.rs"]
 #[expect(dead_code, reason = "shared: not every file of vectors uses all of it")]
 mod support;

@@ -75,7 +75,9 @@ impl World {
                 self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));
                 self.close_end(ask.0, PROVIDER);
             }
-            Output::SessionDurable { .. } | Output::CancelSession { .. } => {
+            Output::SessionDurable { .. }
+            | Output::CancelSession { .. }
+            | Output::AdvanceSubscriber { .. } => {
                 unreachable!("the driver routes session commands")
             }
             Output::JoinGossip {

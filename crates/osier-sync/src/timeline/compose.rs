@@ -1,6 +1,6 @@
 //! Puts a timeline's stored and fetched messages together, and says what is proven of the result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp};
 use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_mark};
@@ -47,6 +47,10 @@ pub struct Composer {
     proven: Option<MarkRange>,
     /// The range that the last composition showed.
     shown: Option<MarkRange>,
+    /// The messages that it showed.
+    shown_marks: BTreeSet<Mark>,
+    /// As [`TimelineState::is_subscribed`], in the last state.
+    is_subscribed: bool,
 }
 
 impl Composer {
@@ -61,6 +65,8 @@ impl Composer {
             fetched: BTreeMap::new(),
             proven: None,
             shown: None,
+            shown_marks: BTreeSet::new(),
+            is_subscribed: false,
         }
     }
 
@@ -76,12 +82,15 @@ impl Composer {
         let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
         let horizon = horizon(wall, clock_lag);
         let mut composition = Composition {
-            live: self.read_live(view, news, horizon)?,
+            live: read_live(view, news)?,
             ..Composition::default()
         };
         if let Some(state) = state.filter(|state| state.excerpts != self.excerpts) {
             self.adopt(view, &state.excerpts)?;
         }
+        let is_subscribed = state.is_some_and(|state| state.is_subscribed);
+        let was_subscribed = std::mem::replace(&mut self.is_subscribed, is_subscribed);
+        self.grow(&composition.live, was_subscribed && is_subscribed, horizon);
         let bounds = self.judge(state, &mut composition);
         composition.place = self.find_place(view)?;
         let anchor = match (self.wanted.anchor, composition.place) {
@@ -102,40 +111,46 @@ impl Composer {
         for message in composition.messages.iter_mut().chain(&mut composition.live) {
             message.is_future = message.mark >= horizon;
         }
+        // Such a placeholder would stay below every new message until its date arrives (`TML-9`).
+        if self.wanted.anchor.is_none() {
+            let messages = &mut composition.messages;
+            messages.retain(|message| !message.is_future || message.removed.is_none());
+        }
         Ok(composition)
     }
 
-    /// Reads the messages that arrived live, and makes room for those that continue the window.
-    fn read_live(
-        &mut self,
-        view: &dyn View,
-        news: &News,
-        horizon: Mark,
-    ) -> Result<Vec<Message>, ViewError> {
-        let mut live = Vec::new();
-        let oldest = Lsn::new(view.point().last.get().saturating_sub(NEW_ENTRIES_MAX));
-        for (after, upto) in &news.live {
-            read_log(view, oldest.max(*after), *upto, |entry| {
-                if is_message(&entry) {
-                    live.push(stored_message(view, entry)?);
-                }
-                Ok(())
-            })?;
+    /// Makes room for the new messages that continue the window. Each may come by gossip and by
+    /// subscription, in either order.
+    fn grow(&mut self, live: &[Message], with_fetched: bool, horizon: Mark) {
+        let Some(shown) = self.shown else {
+            return;
+        };
+        let live = live.iter().filter(|message| self.shows_stored(message));
+        let mut arrived: BTreeSet<Mark> = live.map(|message| message.mark).collect();
+        if with_fetched {
+            arrived.extend(self.fetched.keys());
         }
-        for message in &live {
+        for mark in arrived.difference(&self.shown_marks) {
             let is_on_growing_side = match self.place {
-                Some(place) => message.mark >= place,
-                None => message.mark < horizon,
+                Some(place) => *mark >= place,
+                None => *mark < horizon,
             };
-            let is_shown = self
-                .shown
-                .is_some_and(|shown| shown.contains(&message.mark));
             let (older, newer) = self.wanted.sides();
-            if is_on_growing_side && is_shown && older.max(newer) < TIMELINE_MESSAGES_MAX {
+            if is_on_growing_side
+                && shown.contains(mark)
+                && older.max(newer) < TIMELINE_MESSAGES_MAX
+            {
                 self.wanted.grown += 1;
             }
         }
-        Ok(live)
+    }
+
+    /// The archives decide which messages count, because this node may lack the chains and records
+    /// that it takes (`TML-12`).
+    fn shows_stored(&self, message: &Message) -> bool {
+        !self.is_subscribed
+            || message.author() == self.me
+            || self.fetched.contains_key(&message.mark)
     }
 
     fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {
@@ -245,8 +260,12 @@ impl Composer {
         bounds: MarkRange,
         composition: &mut Composition,
     ) {
-        let mut range = bounds.intersection(stored.range);
+        let mut range = bounds;
+        if !self.is_subscribed {
+            range = range.intersection(stored.range);
+        }
         let mut all = stored.messages.clone();
+        all.retain(|_, message| self.shows_stored(message));
         for message in self.fetched.values() {
             merge(&mut all, message.clone());
         }
@@ -266,9 +285,25 @@ impl Composer {
         let is_open = composition.unproven.is_some();
         composition.has_older = range.from.is_some() || is_open;
         composition.has_newer = range.until.is_some() || (is_open && self.place.is_some());
+        self.shown_marks = messages.iter().map(|message| message.mark).collect();
         composition.messages = messages;
         self.shown = Some(range);
     }
+}
+
+/// Reads the messages that arrived live.
+fn read_live(view: &dyn View, news: &News) -> Result<Vec<Message>, ViewError> {
+    let mut live = Vec::new();
+    let oldest = Lsn::new(view.point().last.get().saturating_sub(NEW_ENTRIES_MAX));
+    for (after, upto) in &news.live {
+        read_log(view, oldest.max(*after), *upto, |entry| {
+            if is_message(&entry) {
+                live.push(stored_message(view, entry)?);
+            }
+            Ok(())
+        })?;
+    }
+    Ok(live)
 }
 
 /// Keeps the better of two copies. One that was removed for a reason beats one with content: a

@@ -7,7 +7,7 @@ use std::{collections::VecDeque, ops::RangeInclusive};
 
 use osier_core::{Completeness, Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
 use osier_policy::{Archived, Heard, Outcome};
-use osier_session::{Evidence, Lsn, Summary};
+use osier_session::{Appended, Evidence, Lsn, Summary};
 
 use super::{
     Topic,
@@ -147,6 +147,21 @@ impl Topic {
         let mut listed = recent.filter(|(_, hash)| tips.contains(hash));
         if let Some((seq, _)) = listed.next_back().copied() {
             self.confirm(seq..=seq);
+        }
+    }
+
+    /// Handles the entries that a provider has appended to its log.
+    pub(super) fn confirm_by_subscription(&mut self, node: NodeId, appended: &Appended) {
+        // A node that is trusted as an archive, but prunes, confirms nothing.
+        let latest = self.ledger.latest(node);
+        if latest.is_none_or(|latest| latest.currency == Currency::Partial) {
+            return;
+        }
+        for entry in &appended.entries {
+            let seq = entry.header().seq();
+            if self.pending.recent.contains(&(seq, entry.hash())) {
+                self.confirm(seq..=seq);
+            }
         }
     }
 

@@ -7,7 +7,8 @@
 //! | `split` | how other members help with a long download |
 //! | `light` | how a replay node fetches only what it keeps |
 //! | `inbound` | whether to serve a request, and what a served session proves |
-//! | `respond` | whether to answer a request for an excerpt or for runs |
+//! | `respond` | whether to answer a request for an excerpt, for runs or for a subscription |
+//! | `subscribers` | when to tell subscribers that the log has grown |
 
 pub(crate) mod inbound;
 mod light;
@@ -15,3 +16,4 @@ pub(crate) mod outbound;
 mod respond;
 pub(crate) mod result;
 pub(crate) mod split;
+pub(crate) mod subscribers;

@@ -4,12 +4,16 @@
 //!
 //! | module | what it decides |
 //! | --- | --- |
+//! | `evidence` | which messages one provider has in a range |
+//! | `subscribe` | how that stays true |
 //! | `inquiry` | what one provider has proved for one timeline, and what to ask it next |
 //! | `ask` | whom to ask, and what an answer means |
 //! | `verdict` | whether the answers satisfy the topic's rule |
 
 mod ask;
+mod evidence;
 mod inquiry;
+mod subscribe;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +22,11 @@ use osier_core::{Duration, Instant, NodeId};
 use osier_policy::no_provider_at;
 use osier_session::MarkRange;
 
-use self::inquiry::Inquiry;
+use self::{
+    evidence::{Evidence, Upkeep},
+    inquiry::Inquiry,
+    subscribe::Subscription,
+};
 use super::Topic;
 use crate::{
     context::Context,
@@ -35,6 +43,9 @@ pub(super) struct Timelines {
     open: BTreeMap<TimelineId, Timeline>,
     /// The connected providers whose release has no excerpts.
     older_releases: BTreeSet<NodeId>,
+    /// The connected providers whose release has excerpts, but no subscriptions.
+    without_subscriptions: BTreeSet<NodeId>,
+    subscriptions: BTreeMap<NodeId, Subscription>,
     /// The connected providers that have sent their records of grants.
     consulted: BTreeSet<NodeId>,
     /// The providers whose first session has waited for an excerpt. That happens only once, so
@@ -85,8 +96,9 @@ impl Topic {
         // A provider that comes back may have been upgraded, or have new grants.
         self.timelines.older_releases.retain(is_connected);
         self.timelines.consulted.retain(is_connected);
+        self.timelines.without_subscriptions.retain(is_connected);
         if self.timelines.open.is_empty() {
-            return;
+            return self.timelines.end_unused_subscriptions(cx);
         }
         let mut open = std::mem::take(&mut self.timelines.open);
         let mut deadlines = vec![no_provider_at(self.completion.waiting_since)];
@@ -99,6 +111,7 @@ impl Topic {
                 deadlines.push(no_provider_at(timeline.unproven_since));
             }
             deadlines.extend(timeline.inquiries.values().filter_map(Inquiry::deadline));
+            deadlines.extend(timeline.evidence().filter_map(Evidence::expires_at));
             if timeline.reported.as_ref() != Some(&state) {
                 timeline.reported = Some(state.clone());
                 let timeline = *id;
@@ -106,6 +119,9 @@ impl Topic {
             }
         }
         self.timelines.open = open;
+        self.timelines.end_unused_subscriptions(cx);
+        let subscriptions = self.timelines.subscriptions.values();
+        deadlines.extend(subscriptions.filter_map(Subscription::overdue_at));
         if let Some(at) = deadlines.into_iter().filter(|at| *at > cx.now).min() {
             cx.wake_at(TopicTimer::Timelines, at);
         }
@@ -133,13 +149,27 @@ impl Topic {
             self.ask_for_excerpts(timeline, &verdict, horizon, cx);
             verdict
         };
+        let is_subscribed = matches!(verdict, TimelineVerdict::Proven { began: Some(_), .. })
+            && self.is_subscribed(timeline);
+        // What a provider had when it went away may have been revoked or retracted since.
         let inquiries = timeline.inquiries.values();
+        let shown = inquiries.filter(|inquiry| !is_subscribed || inquiry.evidence.is_some());
         TimelineState {
             verdict,
-            excerpts: inquiries.filter_map(Inquiry::messages).collect(),
+            is_subscribed,
+            excerpts: shown.filter_map(Inquiry::messages).collect(),
             clock_lag,
             archived: self.archived(cx.me),
         }
+    }
+
+    /// Whether no provider of a timeline leaves it to the store to supply new messages.
+    fn is_subscribed(&self, timeline: &Timeline) -> bool {
+        let mut older_releases = self.timelines.older_releases.iter();
+        !older_releases.any(|node| self.trusts(*node))
+            && timeline
+                .evidence()
+                .all(|evidence| evidence.upkeep != Upkeep::Polled)
     }
 
     /// If this node's clock is behind, every recent message looks as if it came from the future. The
@@ -172,6 +202,11 @@ impl Timelines {
 }
 
 impl Timeline {
+    fn evidence(&self) -> impl Iterator<Item = &Evidence> {
+        let inquiries = self.inquiries.values();
+        inquiries.filter_map(|inquiry| inquiry.evidence.as_ref())
+    }
+
     fn cancel_requests(&mut self, cx: &mut Context<'_>) {
         for inquiry in self.inquiries.values_mut() {
             inquiry.cancel_request(cx);

@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 25] = [
+const DOMAINS: [Domain; 26] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -55,6 +55,7 @@ const DOMAINS: [Domain; 25] = [
     Domain::CheckpointV2,
     Domain::Excerpt,
     Domain::RunList,
+    Domain::LogEnd,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

@@ -23,6 +23,7 @@ fn message_vectors_hold() {
     let mut vectors = good();
     vectors.extend(excerpt::messages());
     vectors.extend(super::runs::messages());
+    vectors.extend(super::subscription::messages());
     let names: Vec<String> = vectors.iter().map(name_of).collect();
     let kinds: std::collections::BTreeSet<&str> = names
         .iter()

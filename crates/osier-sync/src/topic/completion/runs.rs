@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use osier_core::{Instant, NodeId, RequestId, RunList, RunQuery, Signed};
 use osier_policy::{Backoff, Doubt, Heard};
-use osier_session::{ClientEnd, FailureReason};
+use osier_session::ClientEnd;
 
 use crate::{
     context::Context,
@@ -99,9 +99,7 @@ impl Topic {
             }
         }
         for Request { key, .. } in before.into_values().filter_map(|gone| gone.request) {
-            cx.routes.forget_session(key);
-            let reason = FailureReason::Cancelled;
-            cx.push(Output::CancelSession { key, reason });
+            cx.abandon_session(key);
         }
         let questions = self.run_questions.0.values();
         if let Some(at) = questions.filter_map(|open| open.next_request()).min() {

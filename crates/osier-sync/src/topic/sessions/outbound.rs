@@ -166,6 +166,7 @@ impl Topic {
             light,
             excerpt: None,
             runs: None,
+            subscription: None,
             checkpoints: Some(checkpoints),
             text,
         }));
@@ -193,6 +194,7 @@ impl Topic {
             light: None,
             excerpt: None,
             runs: None,
+            subscription: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
         }
@@ -213,7 +215,12 @@ impl Topic {
             _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
             _ if side == Side::ExcerptClient => self.on_excerpt_event((peer, key), event, cx),
             _ if side == Side::RunClient => self.on_runs_event((peer, key), event, cx),
-            _ if side == Side::Responder => self.on_responder_event((peer, key), event, cx),
+            _ if side == Side::Subscriber => self.on_subscription_event(peer, event, cx),
+            _ if matches!(side, Side::Responder | Side::Publisher) => {
+                self.on_responder_event((peer, key), event, cx);
+            }
+            // Only a subscription reports this.
+            SessionEvent::Appended(_) => {}
             SessionEvent::Ingest {
                 batch,
                 entries,

@@ -343,9 +343,10 @@ impl From<ClientEnd> for SessionResult {
                 Self::Lost("the connection closed before the marker arrived".to_owned())
             }
             ClientEnd::Light(_) => Self::Continued,
-            ClientEnd::Sliced { .. } | ClientEnd::Excerpted(_) | ClientEnd::Runs(_) => {
-                Self::Redundant
-            }
+            ClientEnd::Sliced { .. }
+            | ClientEnd::Excerpted(_)
+            | ClientEnd::Runs(_)
+            | ClientEnd::LogChanged => Self::Redundant,
             ClientEnd::Silent => Self::Silent,
         }
     }

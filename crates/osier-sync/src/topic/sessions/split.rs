@@ -185,33 +185,18 @@ impl Topic {
     }
 
     fn open_slice(&mut self, helper: NodeId, spans: Vec<Span>, cx: &mut Context<'_>) {
-        let peer = self.peer_mut(helper, cx.now);
-        peer.has_helped = true;
-        let addresses = peer.addresses.clone();
+        self.peer_mut(helper, cx.now).has_helped = true;
         if self.stopping {
             return;
         }
-        let Some(split) = &mut self.split else {
+        let Some(mut split) = self.split.take() else {
             return;
         };
         let key = cx.next_session(helper, Side::Slice);
         let request = RequestId::from_bytes(cx.random_bytes());
         cx.push(Output::OpenSession(OpenSession {
-            key,
-            topic: cx.topic,
-            keys: self.keys.clone(),
-            provider: helper,
-            addresses,
-            request,
-            role: self.role,
-            token: None,
-            peers: Vec::new(),
             slice: Some(spans.clone()),
-            light: None,
-            excerpt: None,
-            runs: None,
-            checkpoints: None,
-            text: osier_session::TextRequest::default(),
+            ..self.bare_request(key, helper, request)
         }));
         split.asked.insert(helper);
         split.slices.insert(
@@ -223,6 +208,7 @@ impl Topic {
                 stored: 0,
             },
         );
+        self.split = Some(split);
     }
 
     pub(crate) fn on_slice_event(

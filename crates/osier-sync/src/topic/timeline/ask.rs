@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use osier_core::{Duration, NodeId, RequestId, Timestamp};
 use osier_policy::{CutReason, Outcome, Phase};
-use osier_session::{ClientEnd, Excerpt, Extent, Mark, RefuseReason};
+use osier_session::{ClientEnd, Excerpt, Extent, LogPrefix, Mark, RefuseReason};
 use osier_status::DegradedReason;
 
 use super::{
     Timeline,
-    inquiry::{Evidence, Inquiry, Purpose, Request},
+    evidence::{Evidence, Upkeep},
+    inquiry::{Inquiry, Purpose, Request},
 };
 use crate::{
     context::Context,
@@ -18,7 +19,7 @@ use crate::{
     output::{OpenSession, Output},
     routes::Side,
     schedule::TopicTimer,
-    timeline::TimelineVerdict,
+    timeline::{TimelineVerdict, Wanted},
     topic::{Topic, sessions::result::SessionResult},
 };
 
@@ -40,10 +41,16 @@ impl Topic {
             if (inquiry.request.as_ref()).is_some_and(|request| is_void(request.began)) {
                 inquiry.cancel_request(cx);
             }
-            if (inquiry.evidence.as_ref()).is_some_and(|evidence| {
-                is_void(evidence.began) || evidence.is_overtaken(&wanted, horizon, floor)
-            }) {
-                inquiry.expire();
+            if let Some(evidence) = &mut inquiry.evidence {
+                if self.is_stale(*node, evidence, &wanted) {
+                    evidence.stale_since.get_or_insert(cx.now);
+                }
+                if is_void(evidence.began)
+                    || evidence.expires_at().is_some_and(|at| at <= cx.now)
+                    || evidence.is_overtaken(&wanted, horizon, floor)
+                {
+                    inquiry.expire();
+                }
             }
             inquiry.time_out(cx);
             if !is_connected {
@@ -84,7 +91,7 @@ impl Topic {
         for node in self.nodes_to_ask(timeline) {
             let inquiry = timeline.inquiries.entry(node).or_default();
             let evidence = inquiry.evidence.as_ref();
-            let is_stale = is_stuck || evidence.is_some_and(|held| self.is_stale(node, held));
+            let is_stale = is_stuck || evidence.is_some_and(|held| held.stale_since.is_some());
             let next = inquiry.next_request(&timeline.wanted, horizon, is_stale, cx.now);
             let Some((purpose, extent)) = next else {
                 continue;
@@ -101,6 +108,7 @@ impl Topic {
                 began: cx.now,
                 last_progress: cx.now,
                 checkpoint: None,
+                overtaking: Vec::new(),
             });
         }
     }
@@ -126,11 +134,24 @@ impl Topic {
         nodes
     }
 
-    /// Whether the provider may have messages that neither gossip nor a session is about to bring.
-    fn is_stale(&self, node: NodeId, evidence: &Evidence) -> bool {
-        let has_grown = self.ledger.announced(node) > evidence.summary.set.count();
-        Some(evidence.began) < self.completion.last_loss.max(self.timelines.revoked_at)
-            || (has_grown && !self.completion.is_synced())
+    /// Whether the range must be fetched again.
+    fn is_stale(&self, node: NodeId, evidence: &Evidence, wanted: &Wanted) -> bool {
+        match evidence.upkeep {
+            // The message that the anchor names may be among the new entries.
+            Upkeep::Subscribed if evidence.range.is_none() => {
+                let end = evidence.followed_to.as_ref();
+                end.is_some_and(|end| end.summary != evidence.summary)
+            }
+            Upkeep::Subscribed => evidence.has_outgrown(wanted),
+            Upkeep::Interrupted => true,
+            Upkeep::Polled => {
+                let known = [evidence.checkpoint.checkpoint.set, evidence.summary.set];
+                let latest = self.ledger.latest(node);
+                latest.is_some_and(|latest| !known.contains(&latest.set))
+                    || Some(evidence.began)
+                        < self.completion.last_loss.max(self.timelines.revoked_at)
+            }
+        }
     }
 
     fn request_excerpt(
@@ -273,7 +294,14 @@ impl Topic {
                 cx,
             );
         };
-        inquiry.accept(request, excerpt, checkpoint, cx.now);
+        if request.purpose == Purpose::Start {
+            let start = LogPrefix::from(&checkpoint.checkpoint);
+            let upkeep = self.subscribe(node, start, excerpt, cx);
+            inquiry.replace_evidence(Evidence::new(request, excerpt, checkpoint, upkeep));
+        } else {
+            inquiry.extend_evidence(request.purpose, excerpt, &checkpoint);
+        }
+        inquiry.answered(request, self.ticket.owner(), cx.now);
         // An archive that stays incomplete is asked less and less often.
         if request.purpose == Purpose::Start && !excerpt.marker().completeness.is_complete() {
             let paced = inquiry.backoff.failed(cx.now, None, cx.random_u64());

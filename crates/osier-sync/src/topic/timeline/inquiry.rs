@@ -2,17 +2,19 @@
 
 use std::sync::Arc;
 
-use osier_core::{Duration, Instant, Timestamp};
+use osier_core::{Duration, Entry, Instant, NodeId, Timestamp, Verified};
 use osier_policy::{Backoff, Heard, Outcome, Phase, silent_at};
-use osier_session::{Anchor, Excerpt, Extent, FailureReason, Mark, MarkRange, Summary};
+use osier_session::{Anchor, Appended, Excerpt, Extent, Mark};
 use osier_status::DegradedReason;
 
-use super::verdict::RangeProof;
+use super::{
+    evidence::{Evidence, Upkeep},
+    verdict::RangeProof,
+};
 use crate::{
     context::Context,
     input::SessionKey,
-    limit::{EXCERPT_REFRESH_GAP, TIMELINE_BYTES_MAX},
-    output::Output,
+    limit::{EXCERPT_REFRESH_GAP, TIMELINE_BYTES_MAX, TIMELINE_SURPLUS_MAX},
     timeline::{Messages, Wanted},
 };
 
@@ -29,23 +31,6 @@ pub(super) struct Inquiry {
     pub(super) backoff: Backoff,
 }
 
-/// One excerpt, or several that adjoin.
-#[derive(Debug)]
-pub(super) struct Evidence {
-    /// When the first of them was requested. It says nothing of entries that came later.
-    pub(super) began: Instant,
-    /// Signed before the first snapshot was taken.
-    pub(super) checkpoint: Arc<Heard>,
-    pub(super) summary: Summary,
-    pub(super) proof: RangeProof,
-    /// `None` if the provider lacks the message that the anchor names.
-    pub(super) range: Option<MarkRange>,
-    messages: Messages,
-    bytes: usize,
-    /// Entries that came after the first snapshot are taken to be dated later than this.
-    reaches: Timestamp,
-}
-
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) key: SessionKey,
@@ -56,6 +41,8 @@ pub(super) struct Request {
     pub(super) began: Instant,
     pub(super) last_progress: Instant,
     pub(super) checkpoint: Option<Arc<Heard>>,
+    /// What the subscription has brought meanwhile. The answer's snapshot may be older than that.
+    pub(super) overtaking: Vec<Verified<Entry>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,27 +105,48 @@ impl Inquiry {
         evidence.continuation(wanted, horizon).or(repeat)
     }
 
-    /// Takes in the answer to `request`.
-    pub(super) fn accept(
-        &mut self,
-        request: &Request,
-        excerpt: &Excerpt,
-        checkpoint: Arc<Heard>,
-        now: Instant,
-    ) {
+    /// Takes in an update of the subscription. Returns `false` if there is no room for more.
+    pub(super) fn follow(&mut self, appended: &Appended, owner: NodeId) -> bool {
+        if let Some(evidence) = &mut self.evidence
+            && evidence.upkeep == Upkeep::Subscribed
+        {
+            evidence.append(&appended.entries, owner);
+            evidence.followed_to = Some(appended.end);
+        }
+        let Some(Request { overtaking, .. }) = &mut self.request else {
+            return true;
+        };
+        overtaking.extend_from_slice(&appended.entries);
+        let bytes: usize = overtaking.iter().map(|entry| entry.size()).sum();
+        overtaking.len() <= TIMELINE_SURPLUS_MAX && bytes <= TIMELINE_BYTES_MAX
+    }
+
+    pub(super) fn replace_evidence(&mut self, evidence: Evidence) {
+        self.evidence = Some(evidence);
+        self.expired = None;
+    }
+
+    /// Ends a request whose answer is part of the evidence now.
+    pub(super) fn answered(&mut self, request: &Request, owner: NodeId, now: Instant) {
         self.failure = None;
         self.repeat_at = now.after(EXCERPT_REFRESH_GAP);
-        if request.purpose == Purpose::Start {
-            self.evidence = Some(Evidence::new(request, excerpt, checkpoint));
-            self.expired = None;
-            return;
+        if let Some(evidence) = &mut self.evidence {
+            evidence.append(&request.overtaking, owner);
         }
+    }
+
+    pub(super) fn extend_evidence(
+        &mut self,
+        purpose: Purpose,
+        excerpt: &Excerpt,
+        checkpoint: &Heard,
+    ) {
         let Some(evidence) = &mut self.evidence else {
             return;
         };
         // Two runs of a provider need not have the same store.
         if checkpoint.checkpoint.run == evidence.checkpoint.checkpoint.run {
-            evidence.extend(request.purpose, excerpt);
+            evidence.extend(purpose, excerpt);
         } else {
             self.expire();
         }
@@ -176,95 +184,7 @@ impl Inquiry {
 
     pub(super) fn cancel_request(&mut self, cx: &mut Context<'_>) {
         if let Some(Request { key, .. }) = self.request.take() {
-            cx.routes.forget_session(key);
-            let reason = FailureReason::Cancelled;
-            cx.push(Output::CancelSession { key, reason });
-        }
-    }
-}
-
-impl Evidence {
-    fn new(request: &Request, excerpt: &Excerpt, checkpoint: Arc<Heard>) -> Self {
-        let marker = excerpt.marker();
-        let messages = excerpt.messages();
-        let newest = messages.range(..request.horizon).next_back();
-        let newest = newest.map(|(mark, _)| mark.time()).unwrap_or_default();
-        let signed = checkpoint.checkpoint.time.min(checkpoint.at);
-        Self {
-            began: request.began,
-            checkpoint,
-            summary: marker.summary,
-            proof: RangeProof {
-                session: marker.session,
-                coverage: marker.summary.coverage,
-                state: marker.summary.state,
-                completeness: marker.completeness.clone(),
-            },
-            range: marker.range,
-            bytes: messages.values().map(|entry| entry.size()).sum(),
-            // With the floor among them, wrong clocks cannot make it expire as soon as it arrives.
-            reaches: newest.max(signed).max(request.floor),
-            messages: Arc::new(messages.clone()),
-        }
-    }
-
-    fn extend(&mut self, purpose: Purpose, excerpt: &Excerpt) {
-        let marker = excerpt.marker();
-        if let (Some(range), Some(added)) = (&mut self.range, marker.range) {
-            match purpose {
-                Purpose::Older => range.from = added.from,
-                Purpose::Newer | Purpose::Start => range.until = added.until,
-            }
-        }
-        // The whole is only as well proven as its weakest part.
-        if !marker.completeness.is_complete() {
-            self.proof.completeness = marker.completeness.clone();
-        }
-        let messages = Arc::make_mut(&mut self.messages);
-        for (mark, entry) in excerpt.messages() {
-            self.bytes += entry.size();
-            messages.insert(*mark, entry.clone());
-        }
-    }
-
-    /// Whether the timeline may have missed something that came after this evidence.
-    pub(super) fn is_overtaken(&self, wanted: &Wanted, horizon: Mark, floor: Timestamp) -> bool {
-        // It relies on the store for later messages and retractions, and the store has pruned some
-        // of those. The floor can rise to one millisecond past the newest entry (`STO-221`).
-        let is_pruned = floor.as_millis() > self.reaches.as_millis().saturating_add(1);
-        let until = self.range.and_then(|range| range.until);
-        let ends_in_the_past = until.is_some_and(|until| until < horizon);
-        is_pruned || (wanted.anchor.is_none() && ends_in_the_past)
-    }
-
-    /// The request that continues it, if it has fewer messages than are wanted.
-    fn continuation(&self, wanted: &Wanted, horizon: Mark) -> Option<(Purpose, Extent)> {
-        let range = self.range.filter(|_| self.bytes < TIMELINE_BYTES_MAX)?;
-        let anchor = match wanted.anchor {
-            None => horizon,
-            Some(Anchor::At(mark)) => mark,
-            Some(Anchor::Message(hash)) => {
-                let mut messages = self.messages.iter();
-                *messages.find(|(_, entry)| entry.hash() == hash)?.0
-            }
-        };
-        let newer_held = self.messages.range(anchor..).count();
-        let older_held = self.messages.len() - newer_held;
-        let missing = |wanted: u32, held: usize| {
-            wanted.saturating_sub(u32::try_from(held).unwrap_or(u32::MAX))
-        };
-        let extent = |mark, older, newer| Extent {
-            anchor: Anchor::At(mark),
-            older,
-            newer,
-            with_grants: false,
-        };
-        let older = missing(wanted.older, older_held);
-        let newer = missing(wanted.newer, newer_held);
-        match (range.from, range.until) {
-            (Some(from), _) if older > 0 => Some((Purpose::Older, extent(from, older, 0))),
-            (_, Some(until)) if newer > 0 => Some((Purpose::Newer, extent(until, 0, newer))),
-            _ => None,
+            cx.abandon_session(key);
         }
     }
 }

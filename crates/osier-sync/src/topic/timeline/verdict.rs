@@ -11,7 +11,7 @@ use osier_policy::{
     Account, Contiguous, Facts, Heard, Ledger, LocalFacts, Outcome, Proof, ProviderFacts,
     ProviderWait, Reason, Rule, Verdict, Voucher, no_provider_at, verdict,
 };
-use osier_session::{Anchor, Mark, MarkRange, Summary};
+use osier_session::{Anchor, LogEnd, Mark, MarkRange, Summary};
 use osier_status::{DegradedReason, TopicPhase};
 
 use super::Timeline;
@@ -51,6 +51,7 @@ struct Answer<'a> {
     checkpoint: &'a Heard,
     /// Its snapshot, which may be later than its checkpoint.
     summary: Option<Summary>,
+    followed_to: Option<LogEnd>,
     range: Option<MarkRange>,
     began: Instant,
 }
@@ -81,7 +82,9 @@ impl Topic {
         let mut answers = BTreeMap::new();
         let mut outcomes = BTreeMap::new();
         for node in self.timeline_providers() {
-            if let Some(answer) = self.answer_of(node, timeline, horizon) {
+            if let Some(answer) = self.answer_of(node, timeline, horizon)
+                && !self.timelines.is_overdue(node, cx.now)
+            {
                 outcomes.insert(node, Outcome::Drained(answer.proof.clone()));
                 answers.insert(node, answer);
             } else {
@@ -153,6 +156,7 @@ impl Topic {
             proof: evidence.proof.clone(),
             checkpoint: &evidence.checkpoint,
             summary: Some(evidence.summary),
+            followed_to: evidence.followed_to,
             range: evidence.range,
             began: evidence.began,
         })
@@ -201,6 +205,7 @@ impl Topic {
             },
             checkpoint: &presented.heard,
             summary: None,
+            followed_to: None,
             began: drained.began,
             range: Some(MarkRange { from, until: None }),
         })
@@ -212,7 +217,11 @@ impl Topic {
         for (node, answer) in answers.iter().filter(|(node, _)| self.is_archive(**node)) {
             ledger.meet(answer.checkpoint);
             ledger.cover(answer.checkpoint);
-            if let Some(summary) = answer.summary {
+            if let Some(end) = &answer.followed_to {
+                ledger.cover_point(end.point);
+            }
+            let latest = answer.followed_to.map(|end| end.summary);
+            for summary in answer.summary.into_iter().chain(latest) {
                 ledger.cover_state(summary.set, summary.state);
                 ledger.cover_hint(*node, summary.set.count());
             }

@@ -1,0 +1,180 @@
+//! The messages of a range as one provider has them: its excerpts, and what it has appended since.
+
+use std::sync::Arc;
+
+use osier_core::{Entry, Instant, NodeId, Retraction, Timestamp, Verified};
+use osier_policy::Heard;
+use osier_session::{Anchor, Excerpt, Extent, LogEnd, Mark, MarkRange, Summary, is_message};
+
+use super::{
+    inquiry::{Purpose, Request},
+    verdict::RangeProof,
+};
+use crate::{
+    limit::{STALE_PROOF_MAX, TIMELINE_BYTES_MAX, TIMELINE_SURPLUS_MAX},
+    timeline::{Messages, Wanted, message::retracted},
+};
+
+/// One excerpt, or several that adjoin.
+#[derive(Debug)]
+pub(super) struct Evidence {
+    /// When the first of them was requested.
+    pub(super) began: Instant,
+    /// Signed before the first snapshot was taken.
+    pub(super) checkpoint: Arc<Heard>,
+    pub(super) summary: Summary,
+    pub(super) proof: RangeProof,
+    /// `None` if the provider lacks the message that the anchor names.
+    pub(super) range: Option<MarkRange>,
+    pub(super) messages: Messages,
+    pub(super) upkeep: Upkeep,
+    /// How far the subscription has brought it.
+    pub(super) followed_to: Option<LogEnd>,
+    /// Since when it is known that it must be fetched again.
+    pub(super) stale_since: Option<Instant>,
+    bytes: usize,
+    /// Entries that came after the first snapshot are taken to be dated later than this.
+    reaches: Timestamp,
+}
+
+/// How evidence learns what has changed at its provider.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Upkeep {
+    Subscribed,
+    /// Its subscription has ended, so it must be fetched again.
+    Interrupted,
+    /// The provider offers no subscription. It is asked again when it announces a change, and until
+    /// then the store supplies what gossip brings.
+    Polled,
+}
+
+impl Evidence {
+    pub(super) fn new(
+        request: &Request,
+        excerpt: &Excerpt,
+        checkpoint: Arc<Heard>,
+        upkeep: Upkeep,
+    ) -> Self {
+        let marker = excerpt.marker();
+        let messages = excerpt.messages();
+        let newest = messages.range(..request.horizon).next_back();
+        let newest = newest.map(|(mark, _)| mark.time()).unwrap_or_default();
+        let signed = checkpoint.checkpoint.time.min(checkpoint.at);
+        Self {
+            began: request.began,
+            checkpoint,
+            upkeep,
+            followed_to: None,
+            stale_since: None,
+            summary: marker.summary,
+            proof: RangeProof {
+                session: marker.session,
+                coverage: marker.summary.coverage,
+                state: marker.summary.state,
+                completeness: marker.completeness.clone(),
+            },
+            range: marker.range,
+            bytes: messages.values().map(|entry| entry.size()).sum(),
+            // With the floor among them, wrong clocks cannot make it expire as soon as it arrives.
+            reaches: newest.max(signed).max(request.floor),
+            messages: Arc::new(messages.clone()),
+        }
+    }
+
+    pub(super) fn extend(&mut self, purpose: Purpose, excerpt: &Excerpt) {
+        let marker = excerpt.marker();
+        if let (Some(range), Some(added)) = (&mut self.range, marker.range) {
+            match purpose {
+                Purpose::Older => range.from = added.from,
+                Purpose::Newer | Purpose::Start => range.until = added.until,
+            }
+        }
+        // The whole is only as well proven as its weakest part.
+        if !marker.completeness.is_complete() {
+            self.proof.completeness = marker.completeness.clone();
+        }
+        let messages = Arc::make_mut(&mut self.messages);
+        for (mark, entry) in excerpt.messages() {
+            self.bytes += entry.size();
+            messages.insert(*mark, entry.clone());
+        }
+    }
+
+    /// Takes in entries of the subscription. It does no harm if an excerpt had them already.
+    pub(super) fn append(&mut self, entries: &[Verified<Entry>], owner: NodeId) {
+        for entry in entries.iter().filter(|entry| is_message(entry)) {
+            let mark = Mark::of(entry);
+            let is_in_range = self.range.is_some_and(|range| range.contains(&mark));
+            if is_in_range && !self.messages.contains_key(&mark) {
+                self.bytes += entry.size();
+                Arc::make_mut(&mut self.messages).insert(mark, entry.clone());
+            }
+        }
+        for record in entries {
+            let Some(target) = Retraction::of(record).map(|found| found.target()) else {
+                continue;
+            };
+            let found = self.messages.values().find(|entry| entry.hash() == target);
+            if let Some(entry) = found
+                && Retraction::applies(record.signer(), owner, entry.header())
+            {
+                let entry = retracted(entry);
+                Arc::make_mut(&mut self.messages).insert(Mark::of(&entry), entry);
+            }
+        }
+    }
+
+    /// Whether the subscription has added so much that a new excerpt would be far smaller.
+    pub(super) fn has_outgrown(&self, wanted: &Wanted) -> bool {
+        let (older, newer) = wanted.sides();
+        self.messages.len() > older as usize + newer as usize + TIMELINE_SURPLUS_MAX
+            || self.bytes > 2 * TIMELINE_BYTES_MAX
+    }
+
+    /// When it stops counting, unless it has been replaced by then.
+    pub(super) fn expires_at(&self) -> Option<Instant> {
+        Some(self.stale_since?.after(STALE_PROOF_MAX))
+    }
+
+    /// Whether the timeline may have missed something that came after this evidence.
+    pub(super) fn is_overtaken(&self, wanted: &Wanted, horizon: Mark, floor: Timestamp) -> bool {
+        // It relies on the store for later messages and retractions, and the store has pruned some
+        // of those. The floor can rise to one millisecond past the newest entry (`STO-221`).
+        let is_pruned = self.upkeep == Upkeep::Polled
+            && floor.as_millis() > self.reaches.as_millis().saturating_add(1);
+        let until = self.range.and_then(|range| range.until);
+        let ends_in_the_past = until.is_some_and(|until| until < horizon);
+        is_pruned || (wanted.anchor.is_none() && ends_in_the_past)
+    }
+
+    /// The request that continues it, if it has fewer messages than are wanted.
+    pub(super) fn continuation(&self, wanted: &Wanted, horizon: Mark) -> Option<(Purpose, Extent)> {
+        let range = self.range.filter(|_| self.bytes < TIMELINE_BYTES_MAX)?;
+        let anchor = match wanted.anchor {
+            None => horizon,
+            Some(Anchor::At(mark)) => mark,
+            Some(Anchor::Message(hash)) => {
+                let mut messages = self.messages.iter();
+                *messages.find(|(_, entry)| entry.hash() == hash)?.0
+            }
+        };
+        let newer_held = self.messages.range(anchor..).count();
+        let older_held = self.messages.len() - newer_held;
+        let missing = |wanted: u32, held: usize| {
+            wanted.saturating_sub(u32::try_from(held).unwrap_or(u32::MAX))
+        };
+        let extent = |mark, older, newer| Extent {
+            anchor: Anchor::At(mark),
+            older,
+            newer,
+            with_grants: false,
+        };
+        let older = missing(wanted.older, older_held);
+        let newer = missing(wanted.newer, newer_held);
+        match (range.from, range.until) {
+            (Some(from), _) if older > 0 => Some((Purpose::Older, extent(from, older, 0))),
+            (_, Some(until)) if newer > 0 => Some((Purpose::Newer, extent(until, 0, newer))),
+            _ => None,
+        }
+    }
+}
