@@ -5,6 +5,7 @@ mod bucket;
 mod data_directory;
 mod kept;
 mod offered;
+mod replay;
 mod space;
 mod upgrade;
 

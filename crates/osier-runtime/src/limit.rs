@@ -63,8 +63,8 @@ pub(crate) const WATCHERS_PER_TOPIC_MAX: usize = 1024;
 pub(crate) const EPHEMERAL_WAITING_MAX: usize = 1024;
 
 /// Inbound connections per IPv4 address or IPv6 /64, which many nodes may share behind a NAT.
-/// Further ones are refused before the handshake.
-pub(crate) const CONNECTIONS_PER_ADDRESS_MAX: usize = 256;
+/// A member takes two. Further ones are refused before the handshake.
+pub(crate) const CONNECTIONS_PER_ADDRESS_MAX: usize = 512;
 
 /// Total inbound connections. Further ones are refused before the handshake.
 pub(crate) const CONNECTIONS_ACCEPTED_MAX: usize = 4096;
@@ -102,6 +102,13 @@ pub(crate) const GOSSIP_STREAMS_KEPT_MAX: usize = 512;
 
 /// QUIC receive window per connection: six full stream windows.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
+
+/// How long packets may wait in the buffers of a path before a connection sends fewer. Every request
+/// beside a download waits that long too. Most routers drop packets sooner, which leaves it to Cubic.
+pub(crate) const QUEUE_DELAY_MAX: Duration = Duration::from_millis(300);
+
+/// The window below which delay alone reduces nothing, since other traffic may be causing it.
+pub(crate) const DELAYED_WINDOW_BYTES_MIN: u64 = 32 * 1024;
 
 /// Concurrent streams until an inbound peer proves that it shares a topic. Further ones wait.
 pub(crate) const UNPROVEN_STREAMS_MAX: u32 = 8;

@@ -3,6 +3,7 @@
 //! | module | what it holds |
 //! | --- | --- |
 //! | `endpoint`, `transport` | binding iroh's endpoint; dialling and QUIC limits |
+//! | `congestion` | how much a connection may have in flight |
 //! | `address`, `local_network`, `own` | the addresses of peers, and those that this node advertises |
 //! | `relays` | which iroh relays this node contacts |
 //! | `accept`, `connection`, `heartbeat` | inbound admission, the connection pool, keep-alives |
@@ -15,6 +16,7 @@ mod accept;
 mod address;
 mod backlog;
 mod bucket;
+mod congestion;
 mod connection;
 mod context;
 mod dial;

@@ -11,6 +11,7 @@ mod mode;
 mod random;
 mod replay_node;
 mod runs;
+mod subscription;
 mod table;
 mod text;
 mod version;

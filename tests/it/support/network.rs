@@ -167,6 +167,13 @@ impl Network {
         count.expect("nft lists the counter")
     }
 
+    /// Slows down what this network sends to a home.
+    pub(crate) fn limit_link(&self, device: &str, rate: &str) {
+        let queue =
+            format!("tc qdisc add dev {device} root tbf rate {rate} burst 16k latency 200ms");
+        self.run(&["/bin/sh", "-c", &queue]);
+    }
+
     pub(crate) fn ip(&self, words: &str) {
         self.run(&["/bin/sh", "-c", &format!("ip {words}")]);
     }

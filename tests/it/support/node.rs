@@ -262,6 +262,16 @@ impl Node {
 
     /// Like `get`, with any status.
     pub(crate) fn ask(&self, path: &str) -> (u16, String) {
+        let mut answer = String::new();
+        self.request(path)
+            .read_to_string(&mut answer)
+            .expect("it closes");
+        let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+        (head[9..12].parse().expect("a status"), body.to_owned())
+    }
+
+    /// Sends a GET request to the local API, and leaves the answer to be read.
+    pub(crate) fn request(&self, path: &str) -> TcpStream {
         let token = fs::read_to_string(self.data().join("api.token"));
         let token = token.expect("a running node has one");
         let api = self.api();
@@ -273,10 +283,7 @@ impl Node {
         let mut stream = TcpStream::connect(api).expect("the API listens");
         stream.set_read_timeout(Some(PATIENCE)).expect("not zero");
         stream.write_all(request.as_bytes()).expect("it reads");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("it closes");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-        (head[9..12].parse().expect("a status"), body.to_owned())
+        stream
     }
 
     /// A topic's state from the local API, which answers much sooner than a command.

@@ -71,6 +71,40 @@ fn nodes_behind_separate_nats_sync_through_the_relay_of_a_third() {
     assert_eq!(internet.packets_between_homes(), 0);
 }
 
+/// The download alone would take over two minutes.
+#[test]
+#[ignore = "needs root"]
+fn a_download_through_the_relay_does_not_block_a_page_of_another_topic() {
+    let internet = Network::new();
+    let (_router, home) = internet.home_behind_nat(1);
+    internet.publish_tcp_only("203.0.113.9", 7777);
+    let settings = [
+        SERVE,
+        ("OSIER_DISCOVERY_RELAY_LISTEN", "0.0.0.0:7777"),
+        ("OSIER_DISCOVERY_RELAY_URL", "http://203.0.113.9:7777/"),
+    ];
+    let server = Node::start_of_with(&internet.everywhere(), Folder::new(), &settings);
+    let chat = server.new_topic("chat");
+    server.publish_lines("chat", &lines("hello", 300));
+    let files = server.new_topic("files");
+    server.publish_lines("files", &lines(&"a".repeat(20_000), 1_000));
+    let small = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+    let member = Node::start_of_with(&home.everywhere(), Folder::new(), &small);
+    member.ok(&["topic", "join", &chat, "--role", "replay", "--use-relay"]);
+    member.until_status("chat", |status| status["phase"] == "synced");
+
+    internet.limit_link("home1", "1mbit");
+    member.ok(&["topic", "join", &files, "--use-relay"]);
+    member.until_status("files", |status| status["entries"].as_u64() > Some(80));
+    let asked = std::time::Instant::now();
+    assert_eq!(
+        member.ok(&["log", "chat", "--tail", "50"]).lines().count(),
+        50
+    );
+    println!("the page took {:?}", asked.elapsed());
+    assert!(member.status("files")["entries"].as_u64() < Some(1_000));
+}
+
 #[test]
 fn a_node_that_serves_no_relay_opens_no_new_route() {
     let node = Node::start();

@@ -1,6 +1,9 @@
 //! A replay node's partial history never counts as complete, and it downloads only that part.
 
-use crate::support::node::{Folder, Node, lines};
+use crate::support::{
+    fails,
+    node::{Folder, Node, arg, is_complete, lines, reaches},
+};
 
 /// What the replay node keeps.
 const KEPT: u32 = 100;
@@ -83,4 +86,71 @@ fn a_replay_node_downloads_only_what_it_keeps() {
     has_caught_up(&replay);
     let taken = entries_taken(&replay);
     assert!((KEPT..4 * KEPT).contains(&taken), "{taken} of 5,000");
+}
+
+fn replay_node(ticket: &str) -> Node {
+    let replay = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "100")]);
+    replay.join_as(ticket, "replay");
+    replay.watch("news").until_synced();
+    replay
+}
+
+/// `STO-227`.
+#[test]
+fn a_replay_node_that_is_to_keep_more_fetches_it() {
+    let archive = Node::start();
+    let ticket = archive.new_topic("news");
+    archive.publish_lines("news", &lines("old", 600));
+    for role in ["peer", "archive", "replay"] {
+        let node = replay_node(&ticket);
+        assert!(node.status("news")["entries"].as_u64() < Some(600));
+        let node = Node::start_with(node.stop(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "1000")]);
+        node.join_as(&ticket, role);
+        node.until_status("news", is_complete);
+        assert_eq!(node.ok(&["log", "news"]).lines().count(), 600, "{role}");
+        node.ok(&["check"]);
+    }
+}
+
+/// `STO-225`.
+#[test]
+fn a_full_outbox_refuses_writes_and_loses_none() {
+    let archive = Node::start();
+    let replay = replay_node(&archive.new_topic("news"));
+    let gone = archive.id();
+    let folder = archive.stop();
+    replay.until_status("news", |status| !reaches(status, &gone));
+    for _ in 0..7 {
+        replay.publish_lines("news", &lines("own", 599));
+    }
+    for _ in 0..3 {
+        replay.ok(&["publish", "news", "--text", "there is room"]);
+    }
+    let (_, said) = fails(&replay.data(), &["publish", "news", "--text", "one more"]);
+    assert!(said.contains("that no archive has yet"), "{said}");
+
+    let archive = Node::start_in(folder);
+    archive.until_status("news", |status| status["entries"] == 4_196);
+    replay.until_status("news", |status| status["phase"] == "synced");
+    replay.ok(&["publish", "news", "--text", "one more"]);
+}
+
+/// `SES-30`: an import puts just over twice the node's size into its last two milliseconds.
+#[test]
+#[ignore = "takes long"]
+fn a_survey_that_falls_short_does_not_end_in_the_whole_download() {
+    let archive = Node::start();
+    let ticket = archive.new_topic("news");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text: Vec<_> = (1..=50_000)
+        .map(|n| format!("{n} {}", "x".repeat(290)))
+        .collect();
+    std::fs::write(&file, text.join("\n")).unwrap();
+    archive.ok(&["import", "news", &arg(file.path()), "--plain"]);
+
+    let replay = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "1000")]);
+    replay.join_as(&ticket, "replay");
+    replay.until_status("news", |status| status["phase"] == "synced");
+    let taken = entries_taken(&replay);
+    assert!(taken < 5_000, "{taken} of 50,000");
 }

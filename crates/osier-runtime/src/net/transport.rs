@@ -22,7 +22,7 @@ use osier_core::TopicId;
 use osier_sync::Input;
 use osier_task::{sleep, timeout};
 
-use super::{Relays, SYNC_ALPN};
+use super::{Relays, SYNC_ALPN, congestion::DelayLimitedCubic};
 use crate::limit::{
     CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_TIMEOUT, GOSSIP_STREAMS_PER_CONNECTION_MAX,
     KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
@@ -87,6 +87,7 @@ pub(super) fn accepted() -> QuicTransportConfig {
 fn base() -> QuicTransportConfigBuilder {
     let idle = IdleTimeout::try_from(CONNECTION_IDLE).expect("ten seconds fit");
     QuicTransportConfig::builder()
+        .congestion_controller_factory(Arc::new(DelayLimitedCubic))
         .keep_alive_interval(KEEP_ALIVE)
         .max_idle_timeout(Some(idle))
 }

@@ -20,9 +20,11 @@ impl World {
 
     fn has_lost_announced_entries(&self, core: &Core) -> bool {
         let topic = self.topic(core.topic);
+        let nodes = core.nodes.iter();
+        let views: Vec<_> = nodes.map(|node| self.view(*node, core.topic)).collect();
         self.ever_announced(topic).any(|hash| {
-            let mut nodes = core.nodes.iter();
-            !nodes.any(|node| self.checks.has(*node, topic, hash))
+            let mut views = views.iter();
+            !views.any(|view| view.holds(hash).expect("memory can be read"))
         })
     }
 

@@ -135,6 +135,8 @@ impl Checks {
                 .filter(|(hash, key)| *key >= floor && held(hash));
             let lost = kept.find(|(hash, _)| !view.holds(hash).expect("memory can be read"));
             let lost = lost.map(|(hash, _)| *hash);
+            // A disk that was restored brings its own floor.
+            holdings.floor = holdings.floor.or(view.summary().coverage.floor());
             for (lsn, entry) in read_log(&*view, holdings.last) {
                 holdings.last = lsn;
                 let hash = entry.hash();

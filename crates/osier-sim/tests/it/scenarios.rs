@@ -28,6 +28,7 @@ mod slow;
 mod split;
 mod stays_synced;
 mod storm;
+mod subscription;
 mod support;
 mod swarm;
 mod timeline;

@@ -115,7 +115,11 @@ impl Topic {
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
         // The disk must know which run has written each entry (`CMP-221`).
-        let begins_run = !entries.is_empty() && !self.ledger.is_run_stored();
+        // And a complete store that knows an archive but has no ledger would pass for one of 0.1.0.
+        let is_archive =
+            |note: &Note| matches!(note, Note::Peer(peer) if self.is_archive(peer.node));
+        let names_archive = self.completeness.has_everything && notes.iter().any(is_archive);
+        let begins_run = (!entries.is_empty() || names_archive) && !self.ledger.is_run_stored();
         let mut ledger = None;
         if begins_run || matches!(origin, Origin::Ledger) {
             let (ledger_notes, write) = self.ledger.to_notes();

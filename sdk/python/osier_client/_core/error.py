@@ -6,6 +6,7 @@ class OsierError(Exception):
 
     `code` names the errors that an app can act on, and is otherwise None:
 
+    - "outbox_full": too many writes wait for an archive.
     - "recovering": a write was held back.
     - "start_over": a resume point is from before a restore.
     - "no_list": a space's list of topics could not be fetched.

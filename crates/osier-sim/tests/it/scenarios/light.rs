@@ -154,3 +154,15 @@ fn a_light_node_gets_the_grants_and_the_tips() {
     let received = catch_up(&mut world);
     assert!(received <= RECEIVED_MAX, "{received}");
 }
+
+/// `CMP-209`: the node fetches an entry without its text, and prunes it at once.
+#[test]
+fn pruning_an_entry_without_text_starts_no_loop_of_sessions() {
+    let mut world = archive_and_light_node();
+    write(&mut world, 0, KEPT + 40);
+    world.drop_text(0, 0);
+    world.start(LIGHT);
+    world.run_for(10 * SEC);
+    assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
+    assert!(sessions_begun(&world, LIGHT, 0) <= 2);
+}

@@ -96,3 +96,20 @@ fn a_replay_node_that_has_not_pruned_yet_is_not_a_replica() {
     reaches(&mut world, 0, 130, 120 * SEC);
     no_violation(&world);
 }
+
+/// `STO-225`: a peer has not undertaken to keep them.
+#[test]
+fn a_peer_does_not_stand_in_for_an_absent_archive() {
+    let replay_node = NodeSpec::replay(6).trusting(2, 200, Role::Peer);
+    let mut world = world(vec![NodeSpec::archive(), replay_node, NodeSpec::peer()]);
+    super::support::start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.stop(0);
+    write(&mut world, 1, 20);
+    world.run_for(200 * SEC);
+    write(&mut world, 1, 1);
+    assert_eq!(entries(&world, 2), 42);
+    world.stop(2);
+    world.start(0);
+    reaches(&mut world, 0, 42, 120 * SEC);
+}

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, num::NonZeroU32};
 
 use osier_core::Role;
-use osier_session::{Anchor, Mark};
+use osier_session::Mark;
 use osier_sim::{Lie, MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
 use osier_sync::{Rule, TimelineId, TimelineVerdict};
@@ -93,40 +93,6 @@ fn a_light_node_fetches_each_page_once() {
     assert_eq!(fetched(&world, timeline).len(), 140);
     assert!(world.entries_sent(0, 1) - before <= 120);
     assert!(entries(&world, 1) <= 20);
-}
-
-/// `TML-8`: what came after the excerpt has left the store too, so the excerpt is fetched again.
-#[test]
-fn a_light_node_that_prunes_past_its_excerpt_asks_again() {
-    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(5)]);
-    start_all(&mut world);
-    write_slowly(&mut world, 0, 60);
-    world.run_for(5 * SEC);
-    let timeline = world.open_timeline(1, 0, None, 30);
-    becomes_proven(&mut world, timeline, SEC);
-    let first = fetched(&world, timeline);
-    write_slowly(&mut world, 0, 60);
-    world.run_for(SEC);
-    assert!(is_proven(&world, timeline));
-    assert!(fetched(&world, timeline).is_disjoint(&first));
-    no_violation(&world);
-}
-
-/// `TML-8`: a retraction of an old message may have been among the entries that were pruned.
-#[test]
-fn an_old_page_is_fetched_again_too() {
-    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(5)]);
-    start_all(&mut world);
-    let start = Anchor::At(Mark::at(world.wall(0)));
-    write_slowly(&mut world, 0, 60);
-    world.run_for(5 * SEC);
-    let timeline = world.open_timeline(1, 0, Some(start), 10);
-    becomes_proven(&mut world, timeline, SEC);
-    let first = verdict(&world, timeline).clone();
-    write_slowly(&mut world, 0, 60);
-    world.run_for(SEC);
-    assert!(is_proven(&world, timeline));
-    assert_ne!(*verdict(&world, timeline), first, "it began later");
 }
 
 /// `TML-6`.

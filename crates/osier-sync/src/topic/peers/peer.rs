@@ -67,6 +67,8 @@ pub(crate) struct Peer {
     pub(crate) may_be_ahead: bool,
     /// Whether it was asked for a slice since we last served it.
     pub(crate) has_helped: bool,
+    /// How often the present sync with it has repeated its survey (`SES-30`).
+    pub(crate) surveys_repeated: u8,
     /// Whether it is a gossip neighbour.
     pub(crate) neighbor: bool,
     pub(crate) link: SessionLink,
@@ -100,6 +102,7 @@ impl Peer {
             presented: None,
             may_be_ahead: false,
             has_helped: false,
+            surveys_repeated: 0,
             neighbor: false,
             link: SessionLink::Untried,
             outcome: Outcome::Unasked,

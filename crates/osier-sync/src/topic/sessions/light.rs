@@ -7,6 +7,7 @@ use osier_session::{Keep, LightNext, LightStep, SurveyRequest};
 use crate::{
     context::Context,
     input::SessionKey,
+    limit::SURVEYS_REPEATED_MAX,
     topic::{Topic, peers::claim::Claim, sessions::result::SessionResult},
 };
 
@@ -22,15 +23,35 @@ impl Topic {
     pub(crate) fn first_light_step(&self, cx: &Context<'_>) -> Option<LightStep> {
         if self.held.summary.set.is_empty() {
             // An ordinary session would stream the whole log right after the handshake.
-            self.survey(cx)
+            self.survey(1, cx)
         } else {
             self.light_keep(cx.me).map(LightStep::Guarded)
         }
     }
 
-    fn survey(&self, cx: &Context<'_>) -> Option<LightStep> {
+    /// Follows a fetch that has brought too little for the store to take a floor, because a survey's
+    /// counts are estimates. An ordinary session would now download everything.
+    fn wider_survey(&mut self, provider: NodeId, cx: &Context<'_>) -> Option<LightStep> {
+        let own_floor = self.held.summary.coverage.floor();
+        let peer = self.peers.get_mut(&provider)?;
+        let repeats = std::mem::take(&mut peer.surveys_repeated) + 1;
+        let LightStep::Fetch { floor } = peer.session.as_ref()?.light? else {
+            return None;
+        };
+        if own_floor >= Some(floor) || repeats > SURVEYS_REPEATED_MAX {
+            return None;
+        }
+        peer.surveys_repeated = repeats;
+        self.survey(1 << repeats, cx)
+    }
+
+    /// Looks for `factor` times what this node keeps.
+    fn survey(&self, factor: u64, cx: &Context<'_>) -> Option<LightStep> {
+        let mut keep = self.light_keep(cx.me)?;
+        let (Keep::Newest { entries: size } | Keep::Within { ms: size }) = &mut keep;
+        *size = size.saturating_mul(factor);
         Some(LightStep::Survey(SurveyRequest {
-            keep: self.light_keep(cx.me)?,
+            keep,
             now: cx.wall,
             unreplicated: self.outbox_start(),
         }))
@@ -44,12 +65,12 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let step = match next {
-            LightNext::Survey => self.survey(cx),
+            LightNext::Survey => self.survey(1, cx),
             LightNext::Fetch { floor, replicated } => {
                 self.mark_replicated(provider, replicated.min(self.last_own(cx.me)));
                 Some(LightStep::Fetch { floor })
             }
-            LightNext::Ordinary => None,
+            LightNext::Ordinary => self.wider_survey(provider, cx),
         };
         // A fetch leaves holes at its lower end. The next session examines them, and a resync of
         // their own would only void its evidence.
