@@ -97,8 +97,8 @@ pub(crate) struct Checks {
     /// Entries that a revocation removed on at least one node.
     withdrawn: BTreeSet<EntryHash>,
     holdings: BTreeMap<(NodeIndex, TopicId), Holdings>,
-    /// Entries that a node was given without some of their text.
-    textless: BTreeSet<(NodeIndex, EntryHash)>,
+    /// Entries that a node was given without some of their text, or whose text it has dropped.
+    pub(crate) textless: BTreeSet<(NodeIndex, EntryHash)>,
     disks: Vec<u32>,
     snapshots: BTreeMap<SessionId, LogPrefix>,
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,

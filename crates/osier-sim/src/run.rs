@@ -279,6 +279,8 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     if let Some(what) = world.relay_mismatch(core) {
         world.fail(what);
     }
+    // The owner's changes of access can be planned for as late as this.
+    world.run_while(CONVERGED_WITHIN, |world| world.is_answering(core));
     if let Some(what) = cores.iter().find_map(|core| world.unfinished(core)) {
         world.fail(what);
     }

@@ -58,7 +58,7 @@ pub struct TimelineState {
     /// The last excerpt of each trusted provider, even if it proves nothing any more.
     pub excerpts: Vec<Messages>,
     /// Whether it is proven, and subscriptions keep the excerpts current. They then have every
-    /// message that counts, apart from this node's own latest ones.
+    /// message that counts, apart from this node's pending ones.
     pub is_subscribed: bool,
     /// How far the archives' clocks are ahead of this node's, in whole minutes.
     pub clock_lag: Duration,

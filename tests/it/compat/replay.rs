@@ -53,14 +53,15 @@ fn a_released_replay_node_erases_a_tip_whose_retraction_it_skips() {
     let archive = Node::start();
     let ticket = archive.new_topic("news");
     let author = Node::joined(&release, &ticket, "peer");
-    let hash = author.ok(&["publish", "news", "--text", "secret"]);
+    let published = author.ok(&["publish", "news", "--text", "secret"]);
+    let hash = published.split_whitespace().next_back().unwrap();
     archive.until_status("news", |status| status["entries"] == 1);
     author.stop();
     let replay = replay_node(&release, &ticket);
     assert!(replay.ok(&["log", "news"]).contains("secret"));
     let folder = replay.stop();
 
-    archive.ok(&["retract", "news", hash.trim()]);
+    archive.ok(&["retract", "news", hash]);
     archive.publish_lines("news", &lines("later", 1_000));
     let replay = Node::start_of(&release, folder);
     replay.until_status("news", |status| status["phase"] == "synced");

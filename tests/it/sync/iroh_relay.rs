@@ -96,12 +96,10 @@ fn a_download_through_the_relay_does_not_block_a_page_of_another_topic() {
     internet.limit_link("home1", "1mbit");
     member.ok(&["topic", "join", &files, "--use-relay"]);
     member.until_status("files", |status| status["entries"].as_u64() > Some(80));
-    let asked = std::time::Instant::now();
     assert_eq!(
         member.ok(&["log", "chat", "--tail", "50"]).lines().count(),
         50
     );
-    println!("the page took {:?}", asked.elapsed());
     assert!(member.status("files")["entries"].as_u64() < Some(1_000));
 }
 

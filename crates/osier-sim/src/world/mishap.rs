@@ -197,6 +197,8 @@ impl World {
             return None;
         }
         self.dropped_text.insert((index, entry.hash()));
+        // The quarantine does not remember who has dropped it.
+        self.checks.textless.insert((index, entry.hash()));
         Some(entry.hash())
     }
 }

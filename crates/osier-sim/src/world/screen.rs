@@ -169,7 +169,13 @@ impl World {
         }
         for message in &shown.messages {
             let is_own = message.author() == self.node_id(reader.node);
-            if !is_own && !self.has_any_provider(reader, &message.hash()) {
+            let seq = message.entry.header().seq();
+            let is_archived = reader
+                .state
+                .iter()
+                .any(|state| state.archived.contains(seq));
+            let is_pending = is_own && !is_archived;
+            if !is_pending && !self.has_any_provider(reader, &message.hash()) {
                 found.insert(Difference::ShowsWhatNoProviderHas(message.hash()));
             }
         }

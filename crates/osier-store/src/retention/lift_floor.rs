@@ -1,4 +1,4 @@
-//! Lets a topic that has pruned accept its older history again (`STO-226`).
+//! Lets a topic that has pruned accept its older history again (`STO-227`).
 
 use std::collections::BTreeSet;
 

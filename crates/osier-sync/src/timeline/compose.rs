@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp};
+use osier_policy::Archived;
 use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_mark};
 
 use super::{
@@ -51,6 +52,7 @@ pub struct Composer {
     shown_marks: BTreeSet<Mark>,
     /// As [`TimelineState::is_subscribed`], in the last state.
     is_subscribed: bool,
+    archived: Archived,
 }
 
 impl Composer {
@@ -67,6 +69,7 @@ impl Composer {
             shown: None,
             shown_marks: BTreeSet::new(),
             is_subscribed: false,
+            archived: Archived::default(),
         }
     }
 
@@ -87,6 +90,9 @@ impl Composer {
         };
         if let Some(state) = state.filter(|state| state.excerpts != self.excerpts) {
             self.adopt(view, &state.excerpts)?;
+        }
+        if let Some(state) = state {
+            self.archived.clone_from(&state.archived);
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
         let was_subscribed = std::mem::replace(&mut self.is_subscribed, is_subscribed);
@@ -148,9 +154,9 @@ impl Composer {
     /// The archives decide which messages count, because this node may lack the chains and records
     /// that it takes (`TML-12`).
     fn shows_stored(&self, message: &Message) -> bool {
-        !self.is_subscribed
-            || message.author() == self.me
-            || self.fetched.contains_key(&message.mark)
+        let seq = message.entry.header().seq();
+        let is_pending = message.author() == self.me && !self.archived.contains(seq);
+        !self.is_subscribed || is_pending || self.fetched.contains_key(&message.mark)
     }
 
     fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {

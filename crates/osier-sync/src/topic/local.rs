@@ -11,7 +11,7 @@
 //! relay still delivers it to its local clients, as a single relay would.
 
 use bytes::Bytes;
-use osier_core::{Entry, EntryHash, Kind, Verified};
+use osier_core::{Entry, EntryHash, Kind, Retraction, Verified};
 use osier_session::{Gossip, limit::EPHEMERAL_BYTES_MAX};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause, PassedOn};
 
@@ -27,7 +27,8 @@ impl Topic {
             cx.reply(command, Err(CommandError::MayNotWrite(why)));
         } else if write.entries.is_empty() {
             cx.reply(command, Ok(Reply::Published(Vec::new())));
-        } else if self.is_outbox_full() {
+        } else if Retraction::is_retractable(write.kind) && self.is_outbox_full() {
+            // Only messages are refused, so that one which waits can still be retracted.
             cx.reply(command, Err(CommandError::OutboxFull));
         } else if let Err(error) = self.own.queue(write) {
             cx.reply(command, Err(error));

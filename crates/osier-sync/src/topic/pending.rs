@@ -5,7 +5,7 @@
 
 use std::{collections::VecDeque, ops::RangeInclusive};
 
-use osier_core::{Completeness, Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
+use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
 use osier_policy::{Archived, Heard, Outcome};
 use osier_session::{Appended, Evidence, Lsn, Summary};
 
@@ -139,7 +139,7 @@ impl Topic {
     /// lack its predecessors.
     pub(super) fn confirm_by_tips(&mut self, heard: &Heard) {
         // A node that prunes is partial.
-        if heard.checkpoint.currency == Currency::Partial {
+        if heard.checkpoint.currency == Currency::Partial || !self.keeps_entries(heard.node) {
             return;
         }
         let tips = &heard.checkpoint.tips.hashes;
@@ -152,9 +152,7 @@ impl Topic {
 
     /// Handles the entries that a provider has appended to its log.
     pub(super) fn confirm_by_subscription(&mut self, node: NodeId, appended: &Appended) {
-        // A node that is trusted as an archive, but prunes, confirms nothing.
-        let latest = self.ledger.latest(node);
-        if latest.is_none_or(|latest| latest.currency == Currency::Partial) {
+        if !self.keeps_entries(node) {
             return;
         }
         for entry in &appended.entries {
@@ -169,7 +167,7 @@ impl Topic {
     pub(super) fn confirm_by_summary(&mut self, node: NodeId, theirs: &Summary, me: NodeId) {
         // A replay node's state hash can be equal although the archive lacks the start of a chain.
         let are_whole = self.is_whole() && theirs.coverage.is_complete();
-        if are_whole && self.is_archive(node) && agree(&self.held.summary, theirs) {
+        if are_whole && self.keeps_entries(node) && agree(&self.held.summary, theirs) {
             self.confirm_upto(self.last_allowed_own(me), me);
         }
     }
@@ -181,7 +179,7 @@ impl Topic {
         evidence: &Evidence,
         cx: &Context<'_>,
     ) {
-        if !self.is_archive(node) || self.archives_own_entries(cx.me) {
+        if !self.keeps_entries(node) || self.archives_own_entries(cx.me) {
             return;
         }
         // The session's uploads get the same time to show up in a checkpoint as gossip does.
@@ -299,14 +297,11 @@ impl Topic {
         // Under some rules an archive is never asked. It must not duplicate a running download.
         let is_idle = self.peers.values().all(|peer| !peer.is_answering());
         let is_useful = |peer: &Peer| match &peer.outcome {
-            // A node that is trusted as an archive, but prunes, confirms nothing.
-            Outcome::Drained(proof) => {
-                peer.claimed_role != Role::Replay || proof.completeness != Completeness::Partial
-            }
+            Outcome::Drained(_) => true,
             Outcome::Unasked => is_idle && !self.completion.is_behind(),
             _ => false,
         };
-        let archives = self.peers_where(|node, peer| self.is_archive(node) && is_useful(peer));
+        let archives = self.peers_where(|node, peer| self.keeps_entries(node) && is_useful(peer));
         archives
             .into_iter()
             .filter(|node| self.has_room_to_ask(*node, now))

@@ -17,7 +17,7 @@ pub(crate) fn keeps_all(role: Role, summary: &Summary) -> bool {
 impl Topic {
     /// Records that a session has shown a node that never prunes to hold the chain up to `upto`.
     pub(super) fn mark_replicated(&mut self, node: NodeId, upto: Option<Seq>) {
-        if self.is_archive(node) || !self.awaits_archive() {
+        if self.keeps_entries(node) || !self.awaits_archive() {
             self.own.mark_replicated(upto);
         }
     }
@@ -61,21 +61,28 @@ impl Topic {
         // An archive in reach may have them already, and be about to say so.
         let is_receiving = |node, peer: &Peer| {
             let is_answering = peer.proof().is_some() || peer.reported_outcome().is_open();
-            self.is_archive(node) && peer.is_reached() && is_answering
+            self.keeps_entries(node) && peer.is_reached() && is_answering
         };
         waiting >= OUTBOX_ENTRIES_MAX
             && self.awaits_archive()
             && self.peers_where(is_receiving).is_empty()
     }
 
-    /// Whether the topic has an archive to wait for. An owner that prunes is one only in name.
+    /// Whether the topic has an archive to wait for.
     fn awaits_archive(&self) -> bool {
-        self.peers.iter().any(|(node, peer)| {
-            let presented = peer.presented.as_ref();
-            let is_partial = presented
-                .is_some_and(|presented| presented.heard.checkpoint.currency == Currency::Partial);
-            self.is_archive(*node) && !(peer.claimed_role == Role::Replay && is_partial)
-        })
+        self.peers.keys().any(|node| self.keeps_entries(*node))
+    }
+
+    /// Whether a node is an archive in more than name. A replay node prunes sooner or later, unless it
+    /// has a bucket to offload to.
+    pub(super) fn keeps_entries(&self, node: NodeId) -> bool {
+        let Some(peer) = self.peers.get(&node).filter(|_| self.is_archive(node)) else {
+            return false;
+        };
+        let presented = peer.presented.as_ref();
+        let is_partial = presented
+            .is_some_and(|presented| presented.heard.checkpoint.currency == Currency::Partial);
+        peer.claimed_role != Role::Replay || !self.buckets.is_empty() && !is_partial
     }
 
     /// How many entries this node holds beyond its size.

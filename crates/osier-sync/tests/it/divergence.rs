@@ -2,11 +2,13 @@
 
 use osier_core::{NodeId, Role, testing::Chain};
 use osier_policy::Rule;
-use osier_session::{Gossip, Lsn, Mode, Summary, Watermark, testing::PairConfig};
+use osier_session::{
+    ClientEnd, Gossip, Lsn, Mode, RefuseReason, Summary, Watermark, testing::PairConfig,
+};
 use osier_status::TopicPhase;
-use osier_sync::Input;
+use osier_sync::{Input, SessionEvent};
 
-use crate::harness::{Harness, node};
+use crate::harness::{Harness, empty_watermark, node};
 
 /// Two archives under the majority rule, after a divergence probe. The owner has an entry that the
 /// other archive and this node lack.
@@ -107,4 +109,21 @@ fn a_returning_stranger_is_asked_once_trusted() {
         .map(|(node, _)| node)
         .collect();
     assert!(asked.contains(&peer), "{asked:?}");
+}
+
+#[test]
+fn a_recheck_that_was_superseded_is_repeated() {
+    let mut harness = disputed();
+    harness.receive_gossip(1, empty_watermark());
+    harness.advance(3_000);
+    let [(_, key)] = harness.take_opened()[..] else {
+        panic!("it asks the owner again");
+    };
+    let event = SessionEvent::ClientEnded(ClientEnd::Refused {
+        reason: RefuseReason::Superseded,
+        retry_after_ms: 500,
+    });
+    harness.input(Input::Session { key, event });
+    harness.advance(4_000);
+    assert_eq!(harness.count_opened(), 1);
 }

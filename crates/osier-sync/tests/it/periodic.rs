@@ -2,6 +2,7 @@
 
 use osier_core::{Entry, NodeId, Role, Verified, testing::Chain};
 use osier_session::{Mode, testing::PairConfig};
+use osier_status::TopicPhase;
 use osier_sync::Input;
 
 use crate::harness::{Harness, empty_watermark, node};
@@ -107,4 +108,23 @@ fn periodic_comparisons_include_a_neighbor_without_a_connection() {
     harness.input(Input::PeerLost { peer });
     run_for(&mut harness, &[], 10);
     assert!(!run_for(&mut harness, &[], 2 * 60 * 60).is_empty());
+}
+
+/// `POL-202`: the archive restarts between the opening of a comparison and its answer.
+#[test]
+fn a_comparison_does_not_revive_evidence_from_before_an_absence() {
+    let mut harness = Harness::open(2, 1, Role::Peer);
+    run_for(&mut harness, &[], 6);
+    let opened = (0..100).find_map(|_| {
+        harness.advance(1_000);
+        harness.take_opened().pop()
+    });
+    let (peer, key) = opened.unwrap();
+    assert_eq!(harness.phase(), TopicPhase::Synced);
+    harness.input(Input::PeerLost { peer });
+    harness.start_session(key, Mode::Heads);
+    assert_ne!(harness.phase(), TopicPhase::Synced);
+    harness.drain_session(key, &[]);
+    run_for(&mut harness, &[], 6);
+    assert_eq!(harness.phase(), TopicPhase::Synced);
 }

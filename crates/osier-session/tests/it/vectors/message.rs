@@ -29,7 +29,7 @@ fn message_vectors_hold() {
         .iter()
         .map(|name| name.split(',').next().unwrap_or_default())
         .collect();
-    assert_eq!(kinds.len(), 21, "every variant has a vector");
+    assert_eq!(kinds.len(), 23, "every variant has a vector");
     vectors.extend(bad());
     file.list("messages", vectors, &judge);
     file.list("frames", frames(), &judge_frame);

@@ -124,7 +124,7 @@ fn a_long_burst_costs_few_sessions() {
 }
 
 #[test]
-fn a_short_burst_costs_one_session_and_leaves_the_topic_synced() {
+fn a_short_burst_costs_no_session_and_leaves_the_topic_synced() {
     let mut world = archive_and(NodeSpec::replay(8));
     world.open_timeline(1, 0, None, 5);
     world.run_for(SEC);
@@ -132,7 +132,11 @@ fn a_short_burst_costs_one_session_and_leaves_the_topic_synced() {
     world.publish(1, 0, 3);
     clears(&mut world, 1, 2 * SEC);
     world.run_for(10 * SEC);
-    assert_eq!(sessions_begun(&world, 1, start), 1);
+    assert_eq!(
+        sessions_begun(&world, 1, start),
+        0,
+        "the subscription confirms it"
+    );
     let mut events = world.events(1, 0).into_iter();
     assert!(!events.any(|(at, event)| at > start && matches!(event, SyncEvent::Behind { .. })));
 }

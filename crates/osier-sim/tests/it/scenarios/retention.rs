@@ -113,3 +113,18 @@ fn a_peer_does_not_stand_in_for_an_absent_archive() {
     world.start(0);
     reaches(&mut world, 0, 42, 120 * SEC);
 }
+
+/// `CMP-219`: the owner has pruned nothing yet when it gets the first entries.
+#[test]
+fn an_owner_that_will_prune_does_not_stand_in_for_an_absent_archive() {
+    let member = NodeSpec::replay(6).trusting(2, 100, Role::Archive);
+    let mut world = world(vec![NodeSpec::replay(50), member, NodeSpec::archive()]);
+    world.start(0);
+    world.start(1);
+    write(&mut world, 1, 20);
+    world.run_for(200 * SEC);
+    write(&mut world, 1, 40);
+    no_violation(&world);
+    assert_eq!(world.pending(1, 0), Some(120));
+    assert_eq!(entries(&world, 1), 120);
+}

@@ -25,7 +25,11 @@ impl Topic {
         let is_running = !self.stopping;
         let peer = self.peer_mut(node, cx.now);
         let was_reached = peer.is_reached();
+        let was_connected = peer.is_connected();
         edit(peer);
+        if !was_connected && peer.is_connected() {
+            peer.stop_verifying(cx.now);
+        }
         if peer.is_reached() == was_reached || !is_running {
             return;
         }

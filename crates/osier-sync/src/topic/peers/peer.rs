@@ -207,6 +207,22 @@ impl Peer {
         }
     }
 
+    /// Called when the peer returns. A session that has outlasted its absence must not keep the
+    /// evidence from before it alive (`POL-202`).
+    pub(crate) fn stop_verifying(&mut self, now: Instant) {
+        if self.proof().is_some()
+            && let Some(session) = &mut self.session
+        {
+            session.verifies = false;
+            session.is_quiet = false;
+            self.outcome = Outcome::Streaming {
+                since: now,
+                last_progress: now,
+                phase: Phase::Hello,
+            };
+        }
+    }
+
     /// Whether it has said that it does not know the topic.
     pub(crate) const fn has_left_topic(&self) -> bool {
         matches!(

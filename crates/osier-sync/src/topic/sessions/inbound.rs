@@ -133,6 +133,7 @@ impl Topic {
         self.inbound.insert(key, session);
         let peer = self.peer_mut(client, cx.now);
         peer.has_helped = false;
+        peer.claimed_role = hello.role;
         // The request disproves an earlier "unreachable" or "unknown topic".
         let is_outdated = match peer.outcome {
             Outcome::Lost | Outcome::Unasked => peer.link != SessionLink::Up,

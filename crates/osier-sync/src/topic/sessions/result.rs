@@ -178,6 +178,10 @@ impl Topic {
                 }
         );
         if peer.proof().is_some() && is_postponed {
+            // It has compared nothing, so the same difference is worth another session.
+            if retry_at.is_some() {
+                peer.comparison.probe = None;
+            }
             return None;
         }
         peer.outcome = outcome;
