@@ -152,6 +152,7 @@ pub struct World {
     pub(crate) overlay: Overlay,
     pub(crate) disks: Vec<DiskState>,
     buckets: BTreeMap<NodeIndex, Bucket>,
+    stalled_downloads: Vec<(NodeIndex, Epoch, SessionKey)>,
     /// The events of suspended nodes. A suspension may end earlier than planned.
     parked: BTreeMap<NodeIndex, Vec<Event>>,
     pub(crate) rng: Rngs,
@@ -208,6 +209,7 @@ impl World {
             pending_reports: pending::PendingReports::default(),
             disks: Vec::new(),
             parked: BTreeMap::new(),
+            stalled_downloads: Vec::new(),
             buckets: BTreeMap::new(),
             rng: Rngs {
                 node: rng(RngStream::Node),

@@ -142,6 +142,13 @@ pub struct ControlRecord {
     pub control: Control,
 }
 
+impl ControlRecord {
+    /// Whether it grants or revokes `node`.
+    pub(crate) fn is_about(&self, node: NodeId) -> bool {
+        self.control.leave().is_some_and(|(named, _)| named == node)
+    }
+}
+
 /// Dial a provider, if necessary, and open a session as its client.
 #[derive(Debug, Clone)]
 pub struct OpenSession {

@@ -69,13 +69,18 @@ impl Departures {
 
     /// A node stops or sleeps.
     pub(crate) fn looks_away(&mut self, node: NodeIndex, now: Time) {
+        self.stops_witnessing(node, now);
+        for knowledge in self.knowledge_of(node) {
+            knowledge.is_watching = false;
+        }
+    }
+
+    /// A node will not notice the disks that have only just gone.
+    pub(crate) fn stops_witnessing(&mut self, node: NodeIndex, now: Time) {
         for disk in &mut self.replaced_disks {
             if now < disk.at + NOTICED_WITHIN {
                 disk.witnesses.retain(|witness| *witness != node);
             }
-        }
-        for knowledge in self.knowledge_of(node) {
-            knowledge.is_watching = false;
         }
     }
 

@@ -8,10 +8,10 @@ use osier_sync::{BucketStatement, Input, ReadBucket, SessionEvent, SessionKey};
 
 use super::{NodeEvent, World, lifecycle::keep_record};
 use crate::{
-    bucket::{Bucket, Download, Upload},
+    bucket::{Bucket, Damage, Download, Upload},
     clock::{MS, SEC, Time},
     disk::read_log,
-    event::NodeIndex,
+    event::{Epoch, NodeIndex},
 };
 
 /// The duration of one request.
@@ -74,8 +74,15 @@ impl World {
         self.checks.uploaded(self.now, index, node.id, topic, time);
     }
 
+    /// A download that has stalled stays so after its bucket is repaired.
     pub(crate) fn has_damaged_bucket(&self) -> bool {
-        self.buckets.values().any(|bucket| bucket.damage.is_some())
+        let is_waiting = |(index, epoch, key): &(NodeIndex, Epoch, SessionKey)| {
+            let up = self.nodes[*index].up.as_ref();
+            self.is_current(*index, *epoch)
+                && up.is_some_and(|up| up.driver.readers.contains_key(key))
+        };
+        self.stalled_downloads.iter().any(is_waiting)
+            || self.buckets.values().any(|bucket| bucket.damage.is_some())
     }
 
     fn is_bucket_ahead(&self, index: NodeIndex, view: &dyn View) -> bool {
@@ -164,6 +171,11 @@ impl World {
         writer: NodeIndex,
     ) {
         let secret = self.nodes[writer].secret.clone();
+        let damage = self.buckets.get(&writer).and_then(|bucket| bucket.damage);
+        if damage == Some(Damage::Stalls) {
+            self.stalled_downloads
+                .push((index, self.nodes[index].epoch, key));
+        }
         let Some(reader) = self.nodes[index].running().driver.readers.get_mut(&key) else {
             return;
         };

@@ -113,6 +113,8 @@ impl World {
     /// Does what a real node does when it looks at its clocks. They showed `before` the last time.
     pub(super) fn notice_sleep(&mut self, index: NodeIndex, before: Now) {
         if self.is_awake(index) && has_slept(before, self.nodes[index].clock.read(self.now)) {
+            // No node can tell a clock that was set forward from a suspension (`POL-205`).
+            self.checks.departures.stops_witnessing(index, self.now);
             let entropy = self.rng.node.bytes();
             self.push_input(index, Input::Slept { entropy });
         }
@@ -149,7 +151,13 @@ impl World {
         let seed = self.rng.disk.bits();
         if self.nodes[index].storage.swap_with_backup(seed) {
             trace!(self, index, "is rolled back");
-            self.checks.wiped(index);
+            // A copy that was restored, and never started, is still a restored disk.
+            let notes = self.nodes[index].storage.store.notes(self.topic(0));
+            if notes.expect("memory can be read").has_lost_entries {
+                self.disk_replaced(index);
+            } else {
+                self.checks.wiped(index);
+            }
         }
     }
 

@@ -28,3 +28,9 @@ fn the_seeds_up_to_five_hundred_hold_the_promises() {
 fn seeds_with_ten_mishaps_hold_the_promises() {
     simulate("--from 2001 --seeds 200 --set mishaps=10");
 }
+
+/// A subscription brought the node's own grant before its store had released the entries.
+#[test]
+fn entries_that_leave_the_quarantine_during_a_session_stay_pending() {
+    simulate("--from 991300003642 --seeds 1");
+}

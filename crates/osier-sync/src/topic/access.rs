@@ -84,15 +84,24 @@ impl Topic {
         records.collect()
     }
 
+    /// Applies the records among entries that the store has yet to get. Those about this node wait
+    /// for it, because they change which of its own entries the log has.
+    pub(super) fn apply_unstored_control(
+        &mut self,
+        entries: &[Verified<Entry>],
+        cx: &mut Context<'_>,
+    ) {
+        let mut records = self.control_records(entries);
+        records.retain(|record| !record.is_about(cx.me));
+        self.apply_control(records, cx);
+    }
+
     /// Applies grants and revocations, which also affect running sessions (`POL-202`).
     pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
             let is_revocation = matches!(record.control, Control::Revoke { .. });
-            let is_about_me = record
-                .control
-                .leave()
-                .is_some_and(|(node, _)| node == cx.me);
+            let is_about_me = record.is_about(cx.me);
             if self.access.note(record.seq, record.hash, record.control) {
                 changed = true;
                 if is_about_me {

@@ -277,8 +277,7 @@ impl Topic {
     ) {
         // The owner has signed these, and their order of arrival does not matter (`ENT-208`). The
         // store gets them with the rest of the history.
-        let records = self.control_records(excerpt.controls());
-        self.apply_control(records, cx);
+        self.apply_unstored_control(excerpt.controls(), cx);
         self.timelines.consulted.insert(node);
         if !self.timeline_providers().contains(&node) {
             // Nothing shows that the authors of its messages may write.

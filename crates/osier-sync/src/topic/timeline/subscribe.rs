@@ -106,8 +106,7 @@ impl Topic {
         }
         self.confirm_by_subscription(node, appended);
         // A new archive must be asked too, however late the store gets its grant.
-        let records = self.control_records(&appended.entries);
-        self.apply_control(records, cx);
+        self.apply_unstored_control(&appended.entries, cx);
     }
 }
 
