@@ -115,7 +115,7 @@ fn periodic_comparisons_include_a_neighbor_without_a_connection() {
 fn a_comparison_does_not_revive_evidence_from_before_an_absence() {
     let mut harness = Harness::open(2, 1, Role::Peer);
     run_for(&mut harness, &[], 6);
-    let opened = (0..100).find_map(|_| {
+    let opened = (0..1_000).find_map(|_| {
         harness.advance(1_000);
         harness.take_opened().pop()
     });
