@@ -53,6 +53,8 @@ pub struct Composer {
     /// As [`TimelineState::is_subscribed`], in the last state.
     is_subscribed: bool,
     archived: Archived,
+    /// Live messages that gossip has brought before the subscription, and that are not shown yet.
+    early: Vec<Message>,
 }
 
 impl Composer {
@@ -70,6 +72,7 @@ impl Composer {
             shown_marks: BTreeSet::new(),
             is_subscribed: false,
             archived: Archived::default(),
+            early: Vec::new(),
         }
     }
 
@@ -96,6 +99,7 @@ impl Composer {
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
         let was_subscribed = std::mem::replace(&mut self.is_subscribed, is_subscribed);
+        self.hold_back_early(view, &mut composition.live)?;
         self.grow(&composition.live, was_subscribed && is_subscribed, horizon);
         let bounds = self.judge(state, &mut composition);
         composition.place = self.find_place(view)?;
@@ -123,6 +127,33 @@ impl Composer {
             messages.retain(|message| !message.is_future || message.removed.is_none());
         }
         Ok(composition)
+    }
+
+    /// Announces a live message together with the window that shows it.
+    fn hold_back_early(
+        &mut self,
+        view: &dyn View,
+        live: &mut Vec<Message>,
+    ) -> Result<(), ViewError> {
+        let mut all = std::mem::take(&mut self.early);
+        all.append(live);
+        for mut message in all {
+            let is_in_window = self
+                .shown
+                .is_some_and(|shown| shown.contains(&message.mark));
+            if is_in_window
+                && !self.shows_stored(&message)
+                && (self.early.len() as u64) < NEW_ENTRIES_MAX
+            {
+                self.early.push(message);
+                continue;
+            }
+            if view.is_retracted(&message.entry)? {
+                message.retract();
+            }
+            live.push(message);
+        }
+        Ok(())
     }
 
     /// Makes room for the new messages that continue the window. Each may come by gossip and by
