@@ -1,7 +1,9 @@
 //! `osier-bindgen MODULE DIR` does what `wasm-bindgen --target web` does. That program takes several
-//! times as long to compile.
+//! times as long to compile. It then reorders the module for a smaller download.
 
-use std::env;
+mod order;
+
+use std::{env, fs, path::Path};
 
 use anyhow::{Result, bail};
 use wasm_bindgen_cli_support::Bindgen;
@@ -17,5 +19,7 @@ fn main() -> Result<()> {
         .typescript(true)
         .remove_name_section(true)
         .remove_producers_section(true)
-        .generate(dir)
+        .generate(dir)?;
+    let path = Path::new(dir).join("osier_web_bg.wasm");
+    Ok(fs::write(&path, order::sort_functions(&fs::read(&path)?)?)?)
 }
