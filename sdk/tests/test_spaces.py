@@ -116,3 +116,19 @@ def test_an_ephemeral_item_arrives_and_is_not_stored(start: Start, content: str 
     raw = content.encode() if isinstance(content, str) else content
     assert received.result() == {"type": "ephemeral", "text": text, "bytes": raw}
     assert topic.info()["entries"] == 0
+
+
+def test_a_light_member_shows_and_writes_and_keeps_one_topic_whole(start: Start) -> None:
+    club = start("owner").create_space("club")
+    general = club.create_topic("general")
+    general.publish("hello")
+    rules = club.create_topic("rules")
+    member = start("member")
+    server = member.join_space(club.ticket(), role="light")
+    member.join_topic(rules.ticket(), role="peer")
+    until_complete(server, 2)
+    assert [bool(topic.info().get("light")) for topic in server.topics()] == [True, False]
+    assert shown(server.topic("general").messages()) == ["hello"]
+    server.topic("general").publish("hello back")
+    with general.timeline() as timeline:
+        until_shown(timeline, ["hello", "hello back"])

@@ -5,6 +5,7 @@ pub(crate) mod complete;
 pub(crate) mod false_alarm;
 pub(crate) mod iroh_relay;
 pub(crate) mod kill;
+pub(crate) mod light;
 pub(crate) mod local_network;
 pub(crate) mod members;
 pub(crate) mod outage;

@@ -87,6 +87,9 @@ pub struct TopicContext {
     pub space: Option<TopicId>,
     /// The absent archives that this node has granted, each with the topic or space to revoke it in.
     pub revocable: Vec<(NodeId, TopicId)>,
+    pub is_light: bool,
+    /// False if a light node works as a replay node.
+    pub is_cache: bool,
     pub detail: CompletionDetail,
     pub relays: osier::internal::RelayUse,
 }
@@ -118,6 +121,8 @@ impl TopicContext {
             topic: topic.id(),
             owner: topic.owner(),
             may_give_up,
+            is_cache: topic.is_cache().unwrap_or(false),
+            is_light: topic.is_light().unwrap_or(false),
             space: space.as_ref().map(osier::Space::id),
             revocable,
             detail,

@@ -22,6 +22,9 @@ pub struct Space {
     #[serde(default = "peer")]
     #[schema(required)]
     pub role: Role,
+    /// Whether this node has joined as a light node. `role` is then `replay`.
+    #[serde(default)]
+    pub light: bool,
     /// Whether the space's grants apply to its topics.
     #[serde(default)]
     #[schema(required)]
@@ -105,7 +108,7 @@ pub enum Shortfall {
 pub struct AddSpace {
     pub name: Option<String>,
     pub ticket: Option<String>,
-    /// With `ticket`: `archive`, `replay` or `peer`. When left out, a known space keeps its role, and
+    /// With `ticket`: `archive`, `replay`, `peer` or `light`. When left out, a known space keeps its role, and
     /// a new one gets `peer`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
@@ -227,6 +230,7 @@ impl Space {
             id: hex(space.id()),
             name: space.name().to_owned(),
             role: space.role()?.into(),
+            light: space.control().is_light()?,
             shares_grants: space.shares_grants()?,
             foreign_topics,
             state: SpaceState::new(&state, &completion),

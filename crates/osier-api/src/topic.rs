@@ -19,6 +19,12 @@ pub struct Topic {
     /// Whether this node may write, according to the grants it has seen.
     pub may_write: bool,
     pub role: Role,
+    /// Whether this node has joined as a light node. `role` is then `replay`.
+    #[serde(default)]
+    pub light: bool,
+    /// How many light nodes get their entries from this node now.
+    #[serde(default)]
+    pub light_members: u64,
     /// When its history counts as complete, as `POST /v1/topics/{t}/rule` takes it.
     pub rule: String,
     pub phase: Phase,
@@ -94,6 +100,8 @@ impl Topic {
             writing: info.writing.into(),
             may_write: info.may_write,
             role: info.role.into(),
+            light: context.is_light,
+            light_members: context.detail.light_members,
             rule: info.rule.to_string(),
             phase: state.map_or(Phase::Offline, |state| state.phase.into()),
             why: (!status.complete).then(|| status.text.clone()),
@@ -162,6 +170,17 @@ pub enum Role {
     Replay,
     /// Keeps what it sees; nobody relies on it unless it is trusted.
     Peer,
+}
+
+impl Role {
+    /// The name under which a node has joined.
+    pub fn joined_as(self, is_light: bool) -> String {
+        if is_light {
+            "light".to_owned()
+        } else {
+            self.to_string()
+        }
+    }
 }
 
 impl From<osier::Role> for Role {
@@ -340,7 +359,7 @@ pub struct AddTopic {
     /// With a name: who may write, `open` or `granted`; `open` when left out. It cannot be changed.
     pub writing: Option<String>,
     pub ticket: Option<String>,
-    /// With a ticket: `archive`, `replay` or `peer`. Default: the current role, or `peer`.
+    /// With a ticket: `archive`, `replay`, `peer` or `light`. Default: the current role, or `peer`.
     pub role: Option<String>,
     /// With a ticket: required to turn an archive into a replay node.
     pub delete_history: Option<bool>,

@@ -64,6 +64,7 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
     };
     let config = ProviderConfig {
         runs: None,
+        records: Vec::new(),
         upload_max: None,
         checkpoints: None,
         seal: TokenSeal::new(&provider_key),

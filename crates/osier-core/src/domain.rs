@@ -55,6 +55,14 @@ pub enum Domain {
     RunList,
     /// The signed end of a log, for subscribers.
     LogEnd,
+    /// The digest of a range of a light node's cache.
+    CacheDigest,
+    /// The signed marker of a refresh.
+    Refresh,
+    /// The signed receipt for a light node's entries.
+    Receipt,
+    /// The order in which a light node prefers its archives.
+    Home,
 }
 
 impl Domain {
@@ -86,6 +94,10 @@ impl Domain {
             Self::Excerpt => "osier excerpt v1",
             Self::RunList => "osier runs v1",
             Self::LogEnd => "osier log end v1",
+            Self::CacheDigest => "osier 2026 cache digest v1",
+            Self::Refresh => "osier refresh v1",
+            Self::Receipt => "osier receipt v1",
+            Self::Home => "osier 2026 home v1",
         }
     }
 

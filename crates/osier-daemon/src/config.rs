@@ -16,7 +16,7 @@ use std::{
     path::PathBuf,
 };
 
-use osier::Role;
+use osier::internal::JoinRole;
 use osier_relay::nostr_limit as limit;
 use serde::{Deserialize, Deserializer, de::Error};
 
@@ -65,7 +65,8 @@ pub struct Config {
     pub api_origins: Vec<String>,
     #[serde(deserialize_with = "optional_address")]
     pub listen_relay: Option<SocketAddr>,
-    pub role: Role,
+    #[serde(deserialize_with = "role")]
+    pub role: JoinRole,
     pub log: String,
     pub discovery: Discovery,
     pub bucket: BucketConfig,
@@ -82,8 +83,13 @@ pub struct Config {
 #[serde(deny_unknown_fields)]
 pub struct Limits {
     pub replay_entries: NonZeroU64,
+    pub cache_bytes: NonZeroU64,
     pub request_bytes_max: usize,
     pub streams_max: NonZeroUsize,
+}
+
+fn role<'de, D: Deserializer<'de>>(from: D) -> std::result::Result<JoinRole, D::Error> {
+    String::deserialize(from)?.parse().map_err(Error::custom)
 }
 
 impl Config {

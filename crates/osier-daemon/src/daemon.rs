@@ -195,6 +195,7 @@ async fn open(
         .port_mapping(config.discovery.port_mapping)
         .advice(advice::FOR_BUCKETS)
         .buckets(config.bucket.settings())
+        .cache_bytes(config.limits.cache_bytes.get())
         .replay_entries(config.limits.replay_entries.get());
     if config.discovery.mdns != Mdns::Auto {
         builder = builder.mdns(config.discovery.mdns == Mdns::On);

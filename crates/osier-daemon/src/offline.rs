@@ -57,6 +57,7 @@ fn builder(config: &Config, bridge: &Bridge) -> Builder {
         .data_dir(&config.data_dir)
         .advice(advice::FOR_BUCKETS)
         .buckets(config.bucket.settings())
+        .cache_bytes(config.limits.cache_bytes.get())
         .replay_entries(config.limits.replay_entries.get())
         .projection(bridge.projection())
         .isolated()

@@ -82,7 +82,9 @@ fn for_bucket(error: &BucketError) -> &'static str {
             "mount its drive again, and uploads continue; if it is gone for good, \
              `osier archive TOPIC URL` starts a new copy"
         }
-        BucketError::Incomplete => "let it sync first; `osier status` says what it waits for",
+        BucketError::Incomplete => {
+            "let it sync first, in the role archive or peer; `osier status` says what it waits for"
+        }
         BucketError::Ahead(_) => {
             "a running node fetches it from the bucket; `osier status` shows how far it is"
         }

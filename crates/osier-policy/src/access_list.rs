@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Control, EntryHash, Manifest, NodeId, Seq, Ticket};
+use osier_core::{Control, EntryHash, Manifest, NodeId, Role, Seq, Ticket};
 
 use crate::{
     limit,
@@ -24,11 +24,15 @@ pub enum Access {
 pub struct AccessList {
     /// The latest record for each node; `None` is a revocation.
     standings: BTreeMap<NodeId, (Position, Option<Standing>)>,
+    /// The best role in which each node was ever granted as a provider.
+    providers: BTreeMap<NodeId, Role>,
     /// The last entry that each node's latest revocation allows.
     cuts: BTreeMap<NodeId, (Position, Option<Seq>)>,
     /// The latest record for each writer; `None` is a withdrawal.
     buckets: BTreeMap<NodeId, (Position, Option<String>)>,
     manifest: Option<(Position, Manifest)>,
+    /// The record that makes a space share its grants.
+    grants_shared: Option<Position>,
 }
 
 impl AccessList {
@@ -49,6 +53,7 @@ impl AccessList {
         match control {
             Control::Grant { node, rank, role } => {
                 let rank = Rank::new(rank);
+                self.note_provider(node, Standing { rank, role });
                 keep_latest(
                     &mut self.standings,
                     node,
@@ -65,8 +70,48 @@ impl AccessList {
             }
             Control::Space(manifest) => self.set_manifest(position, manifest),
             // Members apply the copies. Only the owner acts on this record.
-            Control::GrantsShared => false,
+            Control::GrantsShared => {
+                self.grants_shared = self.grants_shared.max(Some(position));
+                false
+            }
         }
+    }
+
+    fn note_provider(&mut self, node: NodeId, standing: Standing) {
+        if standing != Standing::WRITER {
+            let best = self.providers.entry(node).or_insert(standing.role);
+            *best = standing.role.min(*best);
+        }
+        if self.providers.len() > limit::ACCESS_LIST_MAX {
+            self.providers.pop_last();
+        }
+    }
+
+    /// The latest record about each node that was ever granted as a provider, archives first. Those
+    /// about mere writers are left out: there may be thousands, and they decide no proof.
+    pub fn provider_records(&self) -> Vec<EntryHash> {
+        let mut providers: Vec<_> = self.providers.iter().collect();
+        providers.sort_by_key(|(_, role)| **role);
+        providers
+            .into_iter()
+            .filter_map(|(node, _)| self.record_about(*node))
+            .collect()
+    }
+
+    /// The records that a light node needs: those, its own, and those of buckets and a space (`LGT-6`).
+    pub fn records_for(&self, node: NodeId) -> Vec<EntryHash> {
+        let mut records = self.provider_records();
+        records.extend(self.record_about(node));
+        records.extend(self.buckets.values().map(|((_, hash), _)| *hash));
+        records.extend(self.manifest.as_ref().map(|((_, hash), _)| *hash));
+        records.extend(self.grants_shared.map(|(_, hash)| hash));
+        records.sort_unstable();
+        records.dedup();
+        records
+    }
+
+    fn record_about(&self, node: NodeId) -> Option<EntryHash> {
+        self.standings.get(&node).map(|((_, hash), _)| *hash)
     }
 
     fn set_manifest(&mut self, position: Position, manifest: Manifest) -> bool {
@@ -163,6 +208,24 @@ mod tests {
     fn revoke(node: u64) -> Control {
         let node = secret(node).node_id();
         Control::Revoke { node, last: None }
+    }
+
+    #[test]
+    fn a_light_node_needs_the_latest_records_of_providers_and_its_own() {
+        let writer = |node| Control::Grant {
+            node: secret(node).node_id(),
+            rank: Control::WRITER_RANK,
+            role: Role::Peer,
+        };
+        let list = list(&[
+            (1, 1, grant(2, 5)),
+            (2, 2, writer(3)),
+            (3, 3, writer(4)),
+            (4, 4, revoke(2)),
+        ]);
+        let hash = |byte| EntryHash::from_bytes([byte; 32]);
+        assert_eq!(list.provider_records(), [hash(4)]);
+        assert_eq!(list.records_for(secret(3).node_id()), [hash(2), hash(4)]);
     }
 
     fn space(version: u64, name: &str) -> Control {

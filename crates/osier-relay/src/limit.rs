@@ -306,8 +306,8 @@ pub const MIRROR_BATCH_DELAY: Duration = Duration::from_millis(50);
 /// larger one ends the sender's connection.
 pub const IROH_MESSAGE_BYTES_MAX: usize = iroh_relay::MAX_PACKET_SIZE;
 
-/// What every iroh client costs in memory while it is idle. It holds one batch of QUIC packets.
-pub const IROH_READ_BUFFER_BYTES: usize = 16 * 1024;
+/// What every iroh client costs in memory while it is idle. It grows for a larger message.
+pub const IROH_READ_BUFFER_BYTES: usize = 4 * 1024;
 
 /// A smaller message of an iroh client counts as this much bandwidth, since it takes as much work.
 pub const IROH_MESSAGE_COST_BYTES_MIN: usize = 128;
@@ -328,6 +328,10 @@ pub const IROH_WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the start waits for the node to connect to its own iroh relay.
 pub const IROH_OWN_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Packets that wait for the serving node. All its members acknowledge a message at the same moment,
+/// and a further packet is dropped.
+pub const IROH_OWN_PACKETS_WAITING_MAX: usize = 4_096;
 
 /// Parsed node ids. Beyond this, the least recently used is parsed again.
 pub const IROH_KEYS_CACHED_MAX: usize = 4_096;

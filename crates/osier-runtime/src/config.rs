@@ -4,6 +4,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use osier_core::{NodeId, NodeSecret};
 
+/// Enough for the newest thousand messages of 50 channels, and far below a browser's quota.
+pub const CACHE_BYTES_DEFAULT: u64 = 32 * 1024 * 1024;
+
 #[derive(Debug, Clone)]
 pub struct NodeConfig {
     pub secret: NodeSecret,
@@ -16,6 +19,8 @@ pub struct NodeConfig {
     pub is_isolated: bool,
     /// Whether its store may be deleted without notice, as a browser's may.
     pub is_evictable: bool,
+    /// The bytes of entries that all caches of a light node share.
+    pub cache_bytes: u64,
 }
 
 impl NodeConfig {
@@ -28,6 +33,7 @@ impl NodeConfig {
             discovery: Discovery::default(),
             is_isolated: false,
             is_evictable: false,
+            cache_bytes: CACHE_BYTES_DEFAULT,
         }
     }
 
@@ -58,6 +64,12 @@ impl NodeConfig {
     #[must_use]
     pub fn evictable(mut self, is_evictable: bool) -> Self {
         self.is_evictable = is_evictable;
+        self
+    }
+
+    #[must_use]
+    pub fn cache_bytes(mut self, bytes: u64) -> Self {
+        self.cache_bytes = bytes;
         self
     }
 

@@ -167,7 +167,7 @@ impl Queue {
 
 impl QueueState {
     fn take_merge(&mut self) -> Vec<Commit> {
-        let mut merge = Vec::new();
+        let mut merge: Vec<Commit> = Vec::new();
         let mut entries = 0;
         let mut size = 0;
         while let Some(next) = self.commits.front() {
@@ -175,7 +175,12 @@ impl QueueState {
             size += bytes(next);
             let full = entries > MERGE_ENTRIES_MAX || size > MERGE_BYTES_MAX;
             // A commit is atomic, so one that exceeds the limits by itself is still taken whole.
-            if full && !merge.is_empty() {
+            let stands_alone = merge
+                .first()
+                .into_iter()
+                .chain([next])
+                .any(|commit| commit.cache.is_some());
+            if (full || stands_alone) && !merge.is_empty() {
                 break;
             }
             self.bytes -= bytes(next);
@@ -289,6 +294,8 @@ mod tests {
         let mut chain = Chain::new(batch);
         Commit {
             prunes: false,
+            spared: None,
+            cache: None,
             batch: BatchId(batch),
             topic: osier_core::testing::topic(),
             entries: (0..entries).map(|_| chain.next(b"x")).collect(),

@@ -9,7 +9,7 @@ use std::{
 };
 
 use osier_core::TopicId;
-use osier_session::{FailureReason, ProviderEnd};
+use osier_session::{FailureReason, Notice, ProviderEnd};
 use osier_status::{CommandError, CompletionDetail, TopicState};
 use osier_sync::{
     AdmitSession, AskId, CommandId, Engine, Input, Inspection, Now, OpenSession, Output,
@@ -276,7 +276,9 @@ impl Driver {
     }
 
     fn session(&mut self, key: SessionKey, mut event: SessionEvent) {
-        if let SessionEvent::Peers(peers) = &mut event {
+        if let SessionEvent::Peers(peers) | SessionEvent::Notice(Notice::Members(peers)) =
+            &mut event
+        {
             // These addresses are second-hand. They are filtered here, before the engine can store,
             // share or dial them.
             retain_dialable(peers, is_local(&self.connections.endpoint().addr()));
@@ -325,8 +327,9 @@ impl Driver {
                 self.send_to_session(key, SessionCommand::Cancel(reason));
             }
             Output::AdvanceSubscriber { key, to } => {
-                self.send_to_session(key, SessionCommand::Advance(Box::new(to)));
+                self.send_to_session(key, SessionCommand::Advance(to));
             }
+            Output::Notify { key, notice } => self.notify(key, notice),
             Output::JoinGossip {
                 topic,
                 swarm,
@@ -391,6 +394,14 @@ impl Driver {
             let event = SessionEvent::ProviderEnded(ProviderEnd::Lost);
             self.engine
                 .handle(self.awake_at, Input::Session { key, event });
+        }
+    }
+
+    /// A burst of ephemeral items must not fill the session's queue, so the excess is dropped.
+    fn notify(&mut self, key: SessionKey, notice: Box<Notice>) {
+        let room = self.sessions.get(&key).map_or(0, mpsc::Sender::capacity);
+        if room > SESSION_COMMANDS_MAX / 2 || !matches!(*notice, Notice::Ephemeral { .. }) {
+            self.send_to_session(key, SessionCommand::Notify(notice));
         }
     }
 

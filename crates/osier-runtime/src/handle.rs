@@ -12,7 +12,7 @@ use bytes::Bytes;
 use osier_core::{
     Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, RunSnapshot, Signed, TopicId,
 };
-use osier_session::{BucketMarker, StorePoint, View};
+use osier_session::{BucketMarker, Demand, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
 use osier_sync::{BucketStatement, CommandId, Input, Rank, Reply, Rule, TopicSetup, Wanted};
@@ -304,6 +304,16 @@ impl Node {
             return Ok(());
         }
         self.apply(Input::TextLost { topic, missing }).await
+    }
+
+    /// Tells a light node what the application reads. Returns once that is cached, or out of reach.
+    pub async fn raise_demand(&self, topic: TopicId, demand: Demand) -> Result<(), NodeError> {
+        let raise = |command| Input::Demand {
+            command,
+            topic,
+            demand,
+        };
+        self.request(raise).await.map(|_| ())
     }
 
     /// Applies and saves a topic's completion rule.

@@ -39,7 +39,7 @@ mod topic;
 mod watch;
 
 pub use clock::wall_clock;
-pub use config::{Discovery, NodeConfig, OwnRelay};
+pub use config::{CACHE_BYTES_DEFAULT, Discovery, NodeConfig, OwnRelay};
 pub use entropy::{new_secret, random_bytes};
 pub use ephemeral::EphemeralStream;
 pub use error::NodeError;

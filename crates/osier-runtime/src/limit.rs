@@ -90,7 +90,7 @@ pub(crate) const DOWNLOAD_QUEUED_EVERY: Duration = Duration::from_secs(5);
 
 /// Streams per connection: 64 for sessions and excerpts, and those of subscriptions. At the limit,
 /// the peer waits.
-pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 192;
+pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 576;
 
 /// Gossip streams that a peer may keep open. At the limit it blocks, and closes the connection
 /// after [`GOSSIP_WRITE_TIMEOUT`].
@@ -261,3 +261,12 @@ const _: () =
 const _: () = assert!(
     STREAMS_PER_CONNECTION_MAX as usize == 64 + osier_sync::limit::SUBSCRIPTIONS_PER_PEER_MAX
 );
+
+/// Frames that together are no larger than this are written at once, so that they share a packet.
+pub(crate) const PACKET_BYTES: usize = 1_200;
+
+/// Peers that are sent something without a pause: an eighth of iroh's queue for relays.
+pub(crate) const BURST_SENDS_MAX: u32 = 32;
+
+/// The pause after such a burst. A message reaches a thousand members in about 0.2 s.
+pub(crate) const BURST_PAUSE: Duration = Duration::from_millis(4);

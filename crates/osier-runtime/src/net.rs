@@ -9,6 +9,7 @@
 //! | `accept`, `connection`, `heartbeat` | inbound admission, the connection pool, keep-alives |
 //! | `dial`, `session`, `stream` | starting a session, running it, and framing its messages |
 //! | `bucket` | a read of a bucket, which is reported like a session |
+//! | `pacer` | spreading out what goes to many peers at once |
 //! | `backlog` | slowing downloads while offloading lags |
 //! | `reporter`, `context` | the way back to the driver, and the state that tasks share |
 
@@ -25,6 +26,7 @@ mod heartbeat;
 #[cfg(feature = "mdns")]
 mod local_network;
 mod own;
+mod pacer;
 mod relays;
 mod reporter;
 mod session;

@@ -62,7 +62,7 @@ pub(crate) async fn run_to_end(
     acceptor.abort();
     if ran.is_ok() {
         end_sessions(&mut driver, &mut queues).await;
-        driver.connections.close_all(CloseCode::Cancelled);
+        driver.connections.close_all(CloseCode::Cancelled).await;
         drain_disk(&mut driver, &mut queues).await;
     } else {
         // The engine may be inconsistent after a panic, so it gets no more input.

@@ -91,6 +91,7 @@ pub(crate) async fn start(
         secret: config.secret,
         seed,
         is_evictable: config.is_evictable,
+        cache_bytes: config.cache_bytes,
     };
     let watchers = Watchers::new(Arc::clone(&counters));
     let queues = DriverQueues {

@@ -271,6 +271,12 @@ const fn note_prune(committed: &mut CommittedTopic, pruned: &osier_store::PruneR
 fn batch_of(commits: &[Commit]) -> Batch {
     let mut batch = Batch::new();
     for commit in commits {
+        if let Some(edit) = &commit.cache {
+            batch.edit_cache(commit.topic, edit.clone());
+        }
+        if let Some(me) = commit.spared {
+            batch.spare_author(commit.topic, me);
+        }
         batch.extend(commit.entries.iter().cloned());
         if let Some((provider, token)) = &commit.token {
             batch.keep_token(commit.topic, *provider, token.clone());
@@ -317,6 +323,8 @@ mod tests {
     fn commit(batch: u64, entries: Vec<osier_core::Verified<osier_core::Entry>>) -> Commit {
         Commit {
             prunes: false,
+            spared: None,
+            cache: None,
             batch: BatchId(batch),
             topic: topic(),
             entries,

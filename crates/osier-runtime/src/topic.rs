@@ -5,9 +5,9 @@ use std::{collections::BTreeSet, sync::Arc};
 use osier_core::{
     Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
 };
-use osier_session::{BucketMarker, View, ViewError};
+use osier_session::{BucketMarker, Source, View, ViewError};
 use osier_store::{ControlRow, Retention, Snapshot, Store, StoreError, TopicRecord, TrustRow};
-use osier_sync::{AccessList, Rank, Rule, TopicSetup};
+use osier_sync::{AccessList, LightSetup, Rank, Rule, TopicSetup};
 
 use crate::{clock::Clock, error::NodeError, net::BucketSource};
 
@@ -174,6 +174,8 @@ fn load(
     {
         tracing::warn!(?topic, %error, "cannot accept older history until the next start");
     }
+    let light =
+        light_setup(store, me, topic, record).map_err(failed("reading a topic's settings"))?;
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
     let control = store.control(topic).map_err(failed("reading grants"))?;
     let access = AccessList::read(control.iter().map(ControlRow::parts));
@@ -195,6 +197,7 @@ fn load(
         own_bucket: buckets.and_then(|buckets| buckets.destination(topic, record.role)),
         role: record.role,
         keep: crate::store_writer::keep(record.retention),
+        light,
         rule: topic_rule(record)?,
         trust: trust.into_iter().map(trust_entry).collect(),
         tokens,
@@ -210,6 +213,24 @@ fn load(
         forks: store.forks(topic).map_err(failed("reading forks"))?,
         ticket,
     })
+}
+
+/// Also turns the cache of a topic that has taken another role into a replica.
+fn light_setup(
+    store: &Store,
+    me: NodeId,
+    topic: TopicId,
+    record: &TopicRecord,
+) -> Result<Option<LightSetup>, StoreError> {
+    match store.settings(topic)?.and_then(|settings| settings.light) {
+        Some(demand) if record.role == Role::Replay && !store.offloads(topic) => {
+            Ok(Some(LightSetup {
+                demand,
+                is_cache: store.is_cache(topic)?,
+            }))
+        }
+        _ => store.end_cache(topic, me).map(|()| None),
+    }
 }
 
 pub(crate) fn bucket_marker(

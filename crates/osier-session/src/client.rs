@@ -9,13 +9,13 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `receive` | handling the provider's messages, and finding the difference |
-//! | `light` | the steps of a replay node that is far behind |
+//! | `replay` | the steps of a replay node that is far behind |
 //! | `upload` | sending the entries that the provider lacks |
 //! | `text` | asking for the text of entries that are stored without it |
 //! | `verify` | checking the marker, which yields [`Evidence`] |
 
-mod light;
 mod receive;
+mod replay;
 mod text;
 mod upload;
 mod verify;
@@ -38,16 +38,16 @@ use crate::{
     checkpoints::Checkpoints,
     fault::{Fault, Incompatible, Violation},
     intake::Intake,
-    light::{LightNext, LightStep, Survey},
     liveness::Moved,
     marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
     output::{ClientEnd, SessionOutput},
     peer_address::PeerAddress,
     proof,
+    replay::{ReplayNext, ReplayStep, Survey},
     session::Session,
     token::Token,
-    version::SUPPORTED,
+    version::{SUPPORTED, WIRE_VERSION_SURVEY},
     view::{Source, View, ViewError},
     window,
 };
@@ -94,7 +94,7 @@ impl ClientConfig {
 
     /// Checks the provider's version and its proof of membership (`SES-2`).
     pub(crate) fn check_ack(&self, ack: &HelloAck) -> Result<(), Fault> {
-        if !SUPPORTED.contains(&ack.version) {
+        if !SUPPORTED.contains(&ack.version) && ack.version != WIRE_VERSION_SURVEY {
             return Err(Incompatible::WireVersion(ack.version).into());
         }
         let proven = proof::holds(
@@ -129,7 +129,7 @@ pub struct ClientSession {
     view: Box<dyn View>,
     /// The summary in `Hello`. It is the snapshot's, except in some steps of a replay node.
     stated: Summary,
-    light: Option<LightStep>,
+    replay: Option<ReplayStep>,
     survey: Option<Box<Survey>>,
     state: ClientState,
     channel: Channel,
@@ -206,22 +206,25 @@ impl ClientSession {
     /// Like [`Self::new`], for a node that may keep only recent history (`SES-30`).
     pub fn with_step(
         config: ClientConfig,
-        light: Option<LightStep>,
+        replay: Option<ReplayStep>,
         now: Instant,
     ) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
-        let stated = light.map_or(view.summary(), |step| step.stated(view.summary()));
-        let hello = config.hello(stated);
+        let stated = replay.map_or(view.summary(), |step| step.stated(view.summary()));
+        let mut hello = config.request(stated);
+        if matches!(replay, Some(ReplayStep::Survey(_))) {
+            hello.versions.insert(0, WIRE_VERSION_SURVEY);
+        }
         let mut session = Self {
             config,
             view,
             stated,
-            light,
+            replay,
             survey: None,
             state: ClientState::Asked,
             channel: Channel::new(now),
         };
-        session.channel.send(hello, now);
+        session.channel.send(Message::Hello(hello), now);
         Ok(session)
     }
 
@@ -277,7 +280,7 @@ impl ClientSession {
     }
 
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
-        if self.on_light_message(&message, now)? {
+        if self.on_replay_message(&message, now)? {
             return Ok(());
         }
         let name = message.name();
@@ -369,7 +372,7 @@ impl ClientSession {
     /// Checks the parked marker, if any, and acts on the result.
     fn advance(&mut self, now: Instant) {
         if self.has_fetched() {
-            return self.conclude(Verdict::Cut, ClientEnd::Light(LightNext::Ordinary), now);
+            return self.conclude(Verdict::Cut, ClientEnd::Replay(ReplayNext::Ordinary), now);
         }
         let ClientState::Granted(granted) = &mut self.state else {
             return;

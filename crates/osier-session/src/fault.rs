@@ -116,6 +116,10 @@ pub enum Violation {
     ReceivedSession,
     #[error("the excerpt is not the one that was requested")]
     ExcerptRange,
+    #[error("a refresh has too many ranges or wanted entries, or ranges out of order")]
+    RefreshForm,
+    #[error("an ephemeral item is too large")]
+    NoticeForm,
 }
 
 impl Violation {
@@ -144,6 +148,8 @@ impl Violation {
             | Self::MarkerRequest => "CMP-6",
             Self::MarkerSnapshot | Self::MarkerContent => "CMP-7",
             Self::MarkerTwice | Self::ReceivedSession => "CMP-8",
+            Self::RefreshForm => "LGT-5",
+            Self::NoticeForm => "LGT-10",
             Self::ExcerptRange => "TML-6",
             Self::PeersForm => "SES-21",
             Self::CheckpointsForm => "SES-23",

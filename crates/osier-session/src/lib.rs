@@ -31,9 +31,10 @@
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `slice` | a client that fetches only part of the history |
-//! | `light` | how a replay node fetches only what it keeps |
+//! | `replay` | how a replay node fetches only what it keeps |
 //! | `excerpt` | a few messages with a marker of their own, for a timeline |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
+//! | `refresh` | checking and filling a light node's cache, and taking its writes |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
@@ -52,7 +53,6 @@ mod frame;
 mod gossip;
 mod heads;
 mod intake;
-mod light;
 pub mod limit;
 mod liveness;
 mod marker;
@@ -62,10 +62,13 @@ mod output;
 mod peer_address;
 mod proof;
 mod provider;
+mod refresh;
+mod replay;
 mod runs;
 mod session;
 mod slice;
 mod subscription;
+mod successors;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -91,7 +94,6 @@ pub use excerpt::{
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
 pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
-pub use light::{Keep, LightNext, LightStep, SurveyRequest};
 pub use liveness::Moved;
 pub use marker::{
     FailureReason, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Streamed, Vouched,
@@ -106,16 +108,22 @@ pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Start
 pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
+pub use refresh::{
+    CacheEdit, CacheGoal, CacheSize, Demand, Digest, Receipt, Refresh, RefreshClient,
+    RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, cache_coverage,
+};
+pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use runs::RunSession;
 pub use session::Session;
 pub use slice::{SliceSession, Span};
 pub use subscription::{
-    Advance, Appended, LogEnd, LogPrefix, SubscriptionClient, SubscriptionProvider, Update,
+    Advance, Appended, Interest, Listing, LogEnd, LogPrefix, Notice, SubscriptionClient,
+    SubscriptionProvider, Update,
 };
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{
-    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS,
-    WIRE_VERSION_SUBSCRIPTION,
+    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_REFRESH,
+    WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
 };
 pub use view::{
     LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,

@@ -2,6 +2,8 @@
 
 use osier_core::Duration;
 
+use crate::refresh::CacheSize;
+
 /// Fits the largest entry plus its batch's fields.
 pub const FRAME_BYTES_MAX: usize = 2 * 1024 * 1024;
 
@@ -156,7 +158,7 @@ pub const CHECKPOINTS_PASSED_ON_MAX: usize = 2 * osier_core::limit::CHECKPOINT_C
 
 /// A replay node skips a part of a download only if that saves this many entries. The two extra
 /// sessions cost about as many bytes.
-pub const LIGHT_SAVING_MIN: u64 = 64;
+pub const SURVEY_SAVING_MIN: u64 = 64;
 
 /// Entries that a replay node fetches only to prune them, which gives it a floor. Tips and control
 /// records cannot be pruned, so one would not do.
@@ -236,3 +238,33 @@ pub const UPDATE_ENTRIES_MAX: u32 = 1024;
 
 /// The same in bytes, with room for the largest entry. The provider holds them until they are sent.
 pub const UPDATE_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+/// The same for a topic that a light node does not show. Its refresh then leaves large messages out.
+pub const UNSHOWN_UPDATE_BYTES_MAX: usize = 64 * 1024;
+
+/// The largest cache of one topic. A request for more gets this much.
+pub const CACHE_SIZE_MAX: CacheSize = CacheSize {
+    entries: 8_192,
+    bytes: 16 * 1024 * 1024,
+};
+
+/// What a client takes in one refresh: the largest cache, and room for the records beside it. More is
+/// the provider's fault.
+pub const REFRESH_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// The ranges into which a cache is divided. Each costs 22 bytes of every refresh, and one that
+/// differs is sent whole.
+pub const CACHE_RANGES_MAX: usize = 8;
+
+/// The fewest entries that are worth a range of their own.
+pub const CACHE_RANGE_ENTRIES_MIN: usize = 25;
+
+/// Entries whose missing text one refresh asks for, oldest first.
+pub const TEXT_WANTED_MAX: usize = 16;
+
+/// Entries per batch of a light node. A receipt that rejects them all must fit an envelope.
+pub const DELIVERY_ENTRIES_MAX: usize = 512;
+
+/// Notices that wait for room on a subscription's stream. A further ephemeral item is dropped, and any
+/// other notice replaces the last of its kind.
+pub const NOTICES_WAITING_MAX: usize = 64;

@@ -13,9 +13,12 @@ use crate::{
     excerpt::{ExcerptMarker, Extent},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
-    subscription::Update,
+    refresh::{Receipt, Refresh, RefreshMarker},
+    subscription::{Listing, Notice, Update},
     token::Token,
-    version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION},
+    version::{
+        WIRE_VERSION_EXCERPT, WIRE_VERSION_REFRESH, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+    },
     view::Lsn,
 };
 
@@ -68,6 +71,16 @@ pub enum Message {
     Subscribe(Lsn),
     /// Provider: where its log ends now.
     Update(Update),
+    /// Provider: the same, with only the hashes of the entries.
+    Listing(Listing),
+    /// Both, in a light node's subscription.
+    Notice(Notice),
+    /// Light node: what its cache holds, and should hold.
+    Refresh(Box<Refresh>),
+    /// Provider: its answer.
+    RefreshMarker(Signed<RefreshMarker>),
+    /// Provider: it has stored a light node's batch.
+    Receipt(Signed<Receipt>),
 }
 
 /// A client's request (`SES-2`).
@@ -116,9 +129,17 @@ impl Hello {
         self.versions == [WIRE_VERSION_SUBSCRIPTION]
     }
 
+    /// The same for a refresh or a delivery (`LGT-5`).
+    pub fn asks_for_refresh(&self) -> bool {
+        self.versions == [WIRE_VERSION_REFRESH]
+    }
+
     /// Whether it asks for none of those.
     pub fn asks_for_session(&self) -> bool {
-        !self.asks_for_excerpt() && !self.asks_for_runs() && !self.asks_for_subscription()
+        !self.asks_for_excerpt()
+            && !self.asks_for_runs()
+            && !self.asks_for_subscription()
+            && !self.asks_for_refresh()
     }
 }
 

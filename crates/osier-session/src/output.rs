@@ -1,18 +1,19 @@
 //! The outputs of a session, including the ways in which it can end.
 
-use osier_core::{Entry, Role, RunRow, SessionId, StateHash, Verified};
+use osier_core::{Entry, Role, RunRow, Seq, SessionId, StateHash, Verified};
 
 use crate::{
     checkpoints::Checkpoints,
     client::Evidence,
     excerpt::Excerpt,
     fault::{CloseCode, Fault},
-    light::LightNext,
     marker::FailureReason,
     message::{HelloAck, Message, Mode, RefuseReason, Summary, Verdict},
     peer_address::PeerAddress,
+    refresh::Refreshed,
+    replay::ReplayNext,
     slice::Span,
-    subscription::Appended,
+    subscription::{Appended, Notice},
     token::Token,
 };
 
@@ -36,6 +37,11 @@ pub enum SessionOutput {
     Checkpoints(Checkpoints),
     /// The next part of the log that a subscription follows.
     Appended(Box<Appended>),
+    Notice(Notice),
+    /// Store this, and answer with `durable`.
+    Refreshed(Box<Refreshed>),
+    /// The provider has signed for this node's entries at these positions.
+    Archived(Vec<Seq>),
     /// Emitted once. Uploads may remain, so keep driving the session until `is_over`.
     ClientEnded(ClientEnd),
     /// Emitted once.
@@ -93,13 +99,15 @@ pub enum ClientEnd {
         missing: Vec<Span>,
     },
     /// A replay node's session has made way for the next step (`SES-30`).
-    Light(LightNext),
+    Replay(ReplayNext),
     /// The normal end of a [`crate::ExcerptSession`].
     Excerpted(Box<Excerpt>),
     /// The normal end of a [`crate::RunSession`].
     Runs(Vec<RunRow>),
     /// The log that a subscription follows has changed by more than the entries that arrived.
     LogChanged,
+    /// The normal end of a light node's delivery.
+    Delivered,
     /// Not granted.
     Refused {
         reason: RefuseReason,
@@ -146,10 +154,11 @@ impl ClientEnd {
             Self::Drained(_)
             | Self::Cut { .. }
             | Self::Sliced { .. }
-            | Self::Light(_)
+            | Self::Replay(_)
             | Self::Excerpted(_)
             | Self::Runs(_)
             | Self::LogChanged
+            | Self::Delivered
             | Self::Refused { .. } => CloseCode::Done,
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),

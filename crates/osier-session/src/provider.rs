@@ -73,11 +73,25 @@ pub struct ProviderConfig {
     pub checkpoints: Option<Checkpoints>,
     /// For a request for runs: the vector as it was when the checkpoint was signed.
     pub runs: Option<VersionVector>,
+    /// The control entries that the client of an excerpt or a refresh needs.
+    pub records: Vec<EntryHash>,
     /// The session fails as overloaded if the client has more entries to upload (`SES-32`).
     pub upload_max: Option<u64>,
 }
 
 impl ProviderConfig {
+    /// Returns the refusal for a client that does not know the topic's secret.
+    pub(crate) fn require_proof(&self, hello: &Hello) -> Result<(), Refuse> {
+        if self.is_proven_by(hello) {
+            return Ok(());
+        }
+        Err(Refuse {
+            request: hello.request,
+            reason: RefuseReason::UnknownTopic,
+            retry_after_ms: 0,
+        })
+    }
+
     /// Whether the client knows the topic's secret (`SES-2`).
     pub(crate) fn is_proven_by(&self, hello: &Hello) -> bool {
         self.keys.topic() == self.topic
@@ -322,6 +336,11 @@ impl ProviderSession {
             | Message::Runs(_)
             | Message::Subscribe(_)
             | Message::Update(_)
+            | Message::Listing(_)
+            | Message::Notice(_)
+            | Message::Refresh(_)
+            | Message::RefreshMarker(_)
+            | Message::Receipt(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

@@ -1,10 +1,16 @@
 //! The interface between a session and its driver.
 
+use std::sync::Arc;
+
 use osier_core::{EntryHash, Instant};
 
 use crate::{
-    fault::Fault, liveness::Moved, marker::FailureReason, message::Message, output::SessionOutput,
-    subscription::Advance,
+    fault::Fault,
+    liveness::Moved,
+    marker::FailureReason,
+    message::Message,
+    output::SessionOutput,
+    subscription::{Advance, Notice},
 };
 
 /// A session state machine, client or provider. The driver must:
@@ -38,7 +44,16 @@ pub trait Session {
     }
 
     /// Tells the provider of a subscription where the log ends now.
-    fn advance(&mut self, _to: Advance) {}
+    fn advance(&mut self, _to: Arc<Advance>) {}
+
+    /// Sends a notice to the other side of a subscription.
+    fn notify(&mut self, _notice: Notice) {}
+
+    /// Whether its next steps may read the disk or compute for long. Moving to a thread where that is
+    /// allowed costs more than passing on one small update.
+    fn may_block(&self) -> bool {
+        true
+    }
 
     /// Reports whether an `Ingest` batch was stored.
     fn durable(&mut self, batch: u64, ok: bool, now: Instant);

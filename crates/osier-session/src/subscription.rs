@@ -13,14 +13,22 @@
 //! again.
 
 mod client;
+mod notice;
 mod provider;
 
+use std::sync::{Arc, OnceLock};
+
 use osier_core::{
-    Checkpoint, Domain, Entry, Payload, Point, SetSum, Signed, StoreId, TopicId, Verified,
+    Checkpoint, Domain, Entry, EntryHash, Payload, Point, SetSum, Signed, StoreId, TopicId,
+    Verified, WireEntry,
 };
 use serde::{Deserialize, Serialize};
 
-pub use self::{client::SubscriptionClient, provider::SubscriptionProvider};
+pub use self::{
+    client::SubscriptionClient,
+    notice::{Interest, Notice},
+    provider::SubscriptionProvider,
+};
 use crate::{message::Summary, view::Lsn};
 
 /// Where an archive's log ends. It names no subscriber, so one signature serves them all. The field
@@ -47,11 +55,36 @@ pub struct Update {
     pub entries: u32,
 }
 
-/// Tells a [`SubscriptionProvider`] that the log has reached `position`.
-#[derive(Debug, Clone)]
-pub struct Advance {
-    pub position: Lsn,
+/// An update for a light node that gets the entries from another archive (`LGT-10`). The field order
+/// is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listing {
     pub end: Signed<LogEnd>,
+    pub hashes: Vec<EntryHash>,
+}
+
+/// Tells the [`SubscriptionProvider`]s of a topic that the log has reached `position`.
+#[derive(Debug)]
+pub struct Advance {
+    position: Lsn,
+    end: Signed<LogEnd>,
+    /// A position and the entries after it. The first subscriber reads them for all that are as far.
+    read: OnceLock<(Lsn, Vec<WireEntry>)>,
+}
+
+impl Advance {
+    pub fn new(position: Lsn, end: Signed<LogEnd>) -> Arc<Self> {
+        Arc::new(Self {
+            position,
+            end,
+            read: OnceLock::new(),
+        })
+    }
+
+    fn read_after(&self, after: Lsn) -> Option<&[WireEntry]> {
+        let (from, entries) = self.read.get()?;
+        (*from == after).then_some(entries)
+    }
 }
 
 /// The part of an archive's log that a subscriber has accounted for.
@@ -97,4 +130,6 @@ impl From<&LogEnd> for LogPrefix {
 pub struct Appended {
     pub entries: Vec<Verified<Entry>>,
     pub end: LogEnd,
+    /// Whether they were only listed, and the cache has them all.
+    pub is_cached: bool,
 }

@@ -8,6 +8,14 @@
 //! | 4 | excerpts (`TML-2`), which is all that this version is offered for |
 //! | 5 | the request for runs (`SES-33`), likewise |
 //! | 6 | subscriptions (`TML-13`), likewise |
+//! | 7 | refreshes and deliveries (`LGT-5`), likewise |
+//! | 8 | a fetch brings any number of tips (`SES-209`); only surveys offer it |
+
+/// A survey is a session of version 3. This number only asks what a fetch would bring.
+pub(crate) const WIRE_VERSION_SURVEY: u16 = 8;
+
+/// The version of a light node's refresh or delivery.
+pub const WIRE_VERSION_REFRESH: u16 = 7;
 
 /// The version of a subscription.
 pub const WIRE_VERSION_SUBSCRIPTION: u16 = 6;
@@ -38,5 +46,5 @@ pub(crate) fn choose(offered: &[u16]) -> Option<u16> {
     offered
         .iter()
         .copied()
-        .find(|version| SUPPORTED.contains(version))
+        .find(|version| SUPPORTED.contains(version) || *version == WIRE_VERSION_SURVEY)
 }

@@ -8,9 +8,11 @@
 //! | `promise`, `resync`, `marker` | the events and session outcomes that a node reports |
 //! | `property`, `departure`, `history`, `checkpoint` | "complete" is true of what the disks hold |
 //! | `liveness`, `agreement`, `exemption` | the nodes converge on the same entries |
+//! | `cache` | what a light node keeps and drops |
 //! | `false_alarm` | they need no person for that, unless something is lost |
 
 mod agreement;
+mod cache;
 mod checkpoint;
 mod departure;
 mod exemption;
@@ -100,6 +102,8 @@ pub(crate) struct Checks {
     /// Entries that a node was given without some of their text, or whose text it has dropped.
     pub(crate) textless: BTreeSet<(NodeIndex, EntryHash)>,
     disks: Vec<u32>,
+    /// The stores that are a light node's cache.
+    caches: BTreeSet<(NodeIndex, TopicId)>,
     snapshots: BTreeMap<SessionId, LogPrefix>,
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,
     acknowledged: BTreeMap<(NodeIndex, TopicId), BTreeSet<EntryHash>>,

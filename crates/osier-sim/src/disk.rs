@@ -58,7 +58,11 @@ impl WriteQueue {
         if !self.writing.is_empty() || self.waiting.is_empty() {
             return false;
         }
-        let merge = self.waiting.len().min(MERGE_MAX);
+        let mergeable = self
+            .waiting
+            .iter()
+            .take_while(|commit| commit.cache.is_none());
+        let merge = mergeable.take(MERGE_MAX).count().max(1);
         self.writing.extend(self.waiting.drain(..merge));
         true
     }
@@ -165,6 +169,12 @@ impl Storage {
     pub(crate) fn write(&mut self, commits: &[Commit]) -> Outcomes {
         let mut batch = Batch::new();
         for commit in commits {
+            if let Some(edit) = &commit.cache {
+                batch.edit_cache(commit.topic, edit.clone());
+            }
+            if let Some(me) = commit.spared {
+                batch.spare_author(commit.topic, me);
+            }
             batch.extend(commit.entries.iter().cloned());
             if let Some((provider, token)) = &commit.token {
                 batch.keep_token(commit.topic, *provider, token.clone());

@@ -46,6 +46,7 @@ impl Driver {
             secret: secret.clone(),
             seed,
             is_evictable: false,
+            cache_bytes: 32 * 1024 * 1024,
         };
         Self {
             engine: Engine::new(config, now),
@@ -116,7 +117,11 @@ impl Driver {
                 return self.handle_session(key, SessionInput::Command(command), now);
             }
             Output::AdvanceSubscriber { key, to } => {
-                let command = SessionCommand::Advance(Box::new(to));
+                let command = SessionCommand::Advance(to);
+                return self.handle_session(key, SessionInput::Command(command), now);
+            }
+            Output::Notify { key, notice } => {
+                let command = SessionCommand::Notify(notice);
                 return self.handle_session(key, SessionInput::Command(command), now);
             }
             Output::OpenSession(ref open) => _ = self.dials.insert(open.key),
@@ -148,6 +153,12 @@ impl Driver {
     pub(crate) fn unreachable(&mut self, key: SessionKey) {
         let cause = "the dial failed".to_owned();
         self.abort(key, SessionEvent::Unreachable { cause });
+    }
+
+    /// What the engine should hear of the address of a client that it has admitted.
+    pub(crate) fn located(&self, grant: &AdmitSession, address: String) -> Option<Input> {
+        let (peer, _, hello) = self.requests.get(&grant.ask)?;
+        grant.located(hello, *peer, address)
     }
 
     /// Answers [`Output::AdmitSession`]. Returns whether the session started.

@@ -99,7 +99,9 @@ knobs! {
     late: 0,
     /// Nodes in the replay role.
     replays: 0,
-    /// Entries that a replay node keeps.
+    /// The last nodes are light nodes, as far as they are neither archives nor have a bucket.
+    lights: 0,
+    /// Entries that a replay node or a light node keeps.
     ring: 30,
     /// Including the owner.
     archives: 1,
@@ -175,7 +177,17 @@ impl Knobs {
             knobs.timelines = rng.range(2, 12);
             knobs.retractions = rng.range(0, 6);
         }
+        // The liars know how to lie only in sessions.
+        if knobs.liars == 0 && rng.chance(45) {
+            knobs.lights = rng.range(1, 3);
+        }
         knobs
+    }
+
+    /// The indexes of the light nodes.
+    pub(crate) fn light_nodes(&self) -> std::ops::Range<u64> {
+        let first = self.nodes.saturating_sub(self.lights);
+        first.max(self.archives).max(self.buckets).max(1)..self.nodes
     }
 
     pub(crate) fn bucket_writers(&self) -> usize {

@@ -91,6 +91,7 @@ impl MemoryNode {
         self.push_input(Input::Open(Box::new(TopicSetup {
             ticket: self.spec.ticket.clone(),
             role: self.spec.role,
+            light: None,
             keep: None,
             rule: self.spec.rule,
             trust: self.spec.trust.clone(),

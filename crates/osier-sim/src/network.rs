@@ -28,6 +28,8 @@ pub(crate) struct LinkFaults {
     pub(crate) cuts: u32,
     pub(crate) cut_at: Time,
     pub(crate) clogged_until: Time,
+    /// What a clog has caught stays delayed until then, even if the clog is lifted early.
+    pub(crate) delayed_until: Time,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -134,7 +136,7 @@ impl Network {
         let is_clear = |ends| {
             self.links
                 .get(ends)
-                .is_none_or(|link| link.clogged_until <= now)
+                .is_none_or(|link| link.clogged_until.max(link.delayed_until) <= now)
         };
         self.connects(one, other) && [(one, other), (other, one)].iter().all(is_clear)
     }
@@ -230,7 +232,9 @@ impl Network {
         }
         let from = stream.ends[1 - to_end].node;
         let to = stream.ends[to_end].node;
-        let clogged_until = self.links.entry((from, to)).or_default().clogged_until;
+        let link = self.links.entry((from, to)).or_default();
+        let clogged_until = link.clogged_until;
+        link.delayed_until = link.delayed_until.max(clogged_until);
         let bytes = match &chunk {
             Chunk::Bytes(bytes) => bytes.len(),
             Chunk::Fin => 1,

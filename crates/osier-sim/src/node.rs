@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use osier_core::{NodeId, NodeSecret, RequestId, Role, TopicId};
 use osier_policy::{Rank, Rule};
-use osier_session::{FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
+use osier_session::{Demand, FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
 use osier_sync::{Input, SessionKey};
 
 use crate::{
@@ -23,6 +23,8 @@ pub struct NodeSpec {
     pub role: Role,
     /// Entries to keep in the replay role.
     pub retained: u64,
+    /// Set for a light node, to what its application reads.
+    pub light: Option<Demand>,
     pub rule: Rule,
     pub trust: Vec<(NodeIndex, Rank, Role)>,
     /// Indexes of the topics to join.
@@ -40,6 +42,7 @@ impl NodeSpec {
         Self {
             role: Role::Peer,
             retained: 0,
+            light: None,
             rule: Rule::StorageFirst,
             trust: Vec::new(),
             topics: vec![0],
@@ -62,6 +65,13 @@ impl NodeSpec {
             role: Role::Replay,
             retained,
             ..Self::peer()
+        }
+    }
+
+    pub fn light(retained: u64) -> Self {
+        Self {
+            light: Some(Demand::Screens),
+            ..Self::replay(retained)
         }
     }
 

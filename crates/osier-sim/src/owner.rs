@@ -68,10 +68,11 @@ impl World {
             None => self.node_id(author_index),
             Some(author) => self.authors[author].id(),
         };
+        let is_light = self.knobs.light_nodes().contains(&(author_index as u64));
         let control = match change {
             AccessChange::Grant => Control::Grant {
                 node,
-                rank: 200,
+                rank: if is_light { Control::WRITER_RANK } else { 200 },
                 role: Role::Peer,
             },
             AccessChange::Revoke { back } => Control::Revoke {

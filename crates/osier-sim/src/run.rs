@@ -4,6 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use osier_core::Role;
 use osier_policy::Rule;
+use osier_session::Demand;
 
 use crate::{
     check::{
@@ -135,7 +136,9 @@ fn plan_outsiders(world: &mut World, knobs: &Knobs, first: NodeIndex) {
 fn role_of(node: u64, knobs: &Knobs) -> Role {
     if node < knobs.archives || node >= knobs.nodes {
         Role::Archive
-    } else if node >= knobs.nodes - knobs.replays.min(knobs.nodes - 1) {
+    } else if knobs.light_nodes().contains(&node)
+        || node >= knobs.nodes - knobs.replays.min(knobs.nodes - 1)
+    {
         Role::Replay
     } else {
         Role::Peer
@@ -149,6 +152,10 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
     let mut spec = NodeSpec {
         role: role_of(number, knobs),
         retained: knobs.ring,
+        light: knobs
+            .light_nodes()
+            .contains(&number)
+            .then_some(Demand::Screens),
         ..NodeSpec::peer()
     };
     if is_liar {
@@ -163,7 +170,11 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
     spec.topics = (0..usize::try_from(knobs.topics).expect("few topics")).collect();
     for other in 0..knobs.nodes + knobs.liars {
         let role = role_of(other, knobs);
-        if other == number || knobs.grants == 1 || role == Role::Peer && knobs.mutual == 0 {
+        if other == number
+            || knobs.light_nodes().contains(&other)
+            || knobs.grants == 1
+            || role == Role::Peer && knobs.mutual == 0
+        {
             continue;
         }
         let rank = 50 + u16::try_from(rng.below(100)).expect("small");
@@ -257,7 +268,11 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     if let Some(what) = world.unproven_timeline() {
         world.fail(what);
     }
-    let unerased = |world: &World| cores.iter().find_map(|core| world.unerased(core));
+    let unerased = |world: &World| {
+        cores
+            .iter()
+            .find_map(|core| world.unerased(core).or_else(|| world.wrong_cache(core)))
+    };
     for _ in 0..CONVERGED_WITHIN / SEC {
         if world.violation().is_some() || unerased(world).is_none() {
             break;
@@ -268,7 +283,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         world.fail(what);
     }
     // Long enough for a window that is out of date to be noticed.
-    if world.knobs.timelines > 0 {
+    if world.knobs.timelines > 0 || world.knobs.lights > 0 {
         world.run_for(7 * SEC);
     }
     let left_pending = |world: &World| cores.iter().find_map(|core| world.left_pending(core));

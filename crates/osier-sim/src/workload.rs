@@ -1,5 +1,6 @@
 //! Schedules the writes and faults of a run.
 
+use osier_session::Demand;
 use strum::IntoEnumIterator;
 
 use crate::{
@@ -35,6 +36,11 @@ pub enum Action {
         node: NodeIndex,
         topic: usize,
         size: u32,
+    },
+    /// The application of a light node begins to read entries.
+    Read {
+        node: NodeIndex,
+        demand: Demand,
     },
     Retract {
         node: NodeIndex,
@@ -176,7 +182,51 @@ pub(crate) fn plan_timelines(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)
         };
         plan.push((rng.below(knobs.fault_s * SEC), action));
     }
+    for node in knobs.light_nodes() {
+        plan.extend(plan_light(
+            usize::try_from(node).expect("few nodes"),
+            knobs,
+            rng,
+        ));
+    }
     plan
+}
+
+/// A light node shows a timeline and writes, while the owner writes enough to overflow its cache.
+fn plan_light(node: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let topic = 0;
+    let mut actions = vec![Action::Read {
+        node,
+        demand: *rng.pick(&[Demand::Screens, Demand::New, Demand::Recent]),
+    }];
+    for _ in 0..rng.range(1, 3) {
+        actions.extend([
+            Action::ReadTimeline {
+                node,
+                topic,
+                size: *rng.pick(&[3, 50]),
+            },
+            Action::Publish {
+                node,
+                topic,
+                entries: rng.range(1, 4),
+            },
+            Action::Publish {
+                node: 0,
+                topic,
+                entries: rng.range(1, knobs.ring),
+            },
+            Action::Retract {
+                node: *rng.pick(&[0, node]),
+                topic,
+                choice: rng.index(10),
+            },
+        ]);
+    }
+    actions
+        .into_iter()
+        .map(|action| (rng.below(knobs.fault_s * SEC), action))
+        .collect()
 }
 
 /// The owner is as exposed to faults as any other node.

@@ -24,6 +24,8 @@ pub struct CompletionDetail {
     /// How many of this node's own entries no trusted archive is known to have stored. Always 0 on
     /// a trusted archive.
     pub pending_entries: u64,
+    /// How many light nodes get their entries from this node now.
+    pub light_members: u64,
     /// What a person can do to make the history complete. `None` if it is, or if waiting will do.
     pub next_step: Option<NextStep>,
 }

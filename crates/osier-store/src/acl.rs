@@ -57,6 +57,29 @@ pub(crate) fn insert_permitted(
         let author = entry.header().author();
         authors.entry(author).or_default().entries.push(entry);
     }
+    apply(topic, owner, authors, &batch.entries, batch.spared)
+}
+
+/// Judges all stored entries by the records that are here, as if they had just arrived.
+pub(crate) fn enforce(
+    topic: &mut TopicTxn<'_, '_>,
+    owner: NodeId,
+    spared: Option<NodeId>,
+) -> Result<CommittedTopic> {
+    let mut authors: BTreeMap<NodeId, AuthorBatch<'_>> = BTreeMap::new();
+    for (author, _) in topic.tables.heads(topic.no)? {
+        authors.entry(author).or_default().access_changed = true;
+    }
+    apply(topic, owner, authors, &[], spared)
+}
+
+fn apply(
+    topic: &mut TopicTxn<'_, '_>,
+    owner: NodeId,
+    mut authors: BTreeMap<NodeId, AuthorBatch<'_>>,
+    entries: &[Verified<Entry>],
+    spared: Option<NodeId>,
+) -> Result<CommittedTopic> {
     // The owner may always write.
     authors.remove(&owner);
     let mut decision = AclDecision::default();
@@ -64,22 +87,22 @@ pub(crate) fn insert_permitted(
         decision.decide(topic, *id, batch)?;
     }
 
-    let removed = revoke::remove(topic, &decision.revoked)?;
+    let removed = revoke::remove(topic, &decision.revoked, spared)?;
     for entry in &decision.withheld {
-        quarantine::put(topic.tables, topic.no, entry)?;
+        quarantine::put(topic.tables, topic.no, entry, false)?;
     }
     for entry in &decision.released {
         quarantine::remove(topic.tables, topic.no, entry)?;
     }
     let withheld: BTreeSet<_> = decision.withheld.iter().map(|entry| entry.hash()).collect();
-    let mut permitted = batch.entries.clone();
+    let mut permitted = entries.to_vec();
     permitted.retain(|entry| !withheld.contains(&entry.hash()));
     permitted.extend(decision.released);
     let mut report = commit::insert(topic, &permitted)?;
 
     // Callers expect one outcome per batch entry, in batch order. The rest were released.
     let mut outcomes = std::mem::take(&mut report.entries).into_iter();
-    for hash in batch.entries.iter().map(|entry| entry.hash()) {
+    for hash in entries.iter().map(|entry| entry.hash()) {
         if withheld.contains(&hash) {
             report.entries.push((hash, InsertOutcome::Withheld));
         } else {
@@ -125,6 +148,12 @@ impl<'b> AclDecision<'b> {
         let tables = &*topic.tables;
         let Some(mut access) = access::read(tables, no, &id)? else {
             self.withheld.extend(&batch.entries);
+            // Only a former cache has entries without their author's grant.
+            if let Some(head) = tables.head(no, &id)? {
+                for row in tables.chain(no, head.number, 0..=u64::MAX)? {
+                    self.revoked.entry(id).or_default().push(row?.1);
+                }
+            }
             return Ok(());
         };
         // Only a control record can release quarantined entries.

@@ -24,7 +24,7 @@ use osier_session::{Lsn, range_item};
 
 use self::pending::Pending;
 use crate::{
-    acl,
+    acl, cache,
     commit::{
         batch::{Batch, Committed, CommittedTopic, TopicBatch},
         topic_txn::TopicTxn,
@@ -49,11 +49,12 @@ pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
         write_metadata(&mut txn.tables, no, part)?;
         // Control records alone can change the log: a grant releases quarantined entries, and a
         // revocation removes stored ones.
-        if part.entries.is_empty() && part.controls.is_empty() {
+        if part.entries.is_empty() && part.controls.is_empty() && part.cache.is_none() {
             continue;
         }
         let topic = &mut TopicTxn::open(txn, id, no)?;
         let report = match acl::owner(topic.tables, no)? {
+            _ if part.cache.is_some() || topic.tables.is_cache(no)? => cache::commit(topic, part)?,
             Some(owner) => acl::insert_permitted(topic, owner, part)?,
             None if part.entries.is_empty() => continue,
             None => insert(topic, &part.entries)?,

@@ -12,6 +12,7 @@
 //! | `index` | state derived from the log, and support for other crates' indexes |
 //! | `snapshot`, `lookup` | the read path |
 //! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
+//! | `cache` | a light node's topic, which lacks most entries |
 //! | `retraction` | removes the items of retracted messages |
 //! | `topic` | topic metadata: settings, tokens, trust, control records, notes |
 //! | `schema` | the tables and their encoding |
@@ -24,6 +25,7 @@
 //! history.
 
 mod acl;
+mod cache;
 mod commit;
 mod error;
 mod file;
@@ -84,6 +86,7 @@ pub use self::{
     topic::{
         control::{CONTROLS_KEPT_MAX, ControlRow},
         note::KNOWN_PEERS_MAX,
+        settings::TopicSettings,
         trust::TrustRow,
     },
     wal::write_behind::QueuedWrites,

@@ -33,7 +33,10 @@ impl<T: Transaction> TableSet<T> {
 
     pub(crate) fn stats(&self, no: TopicNo) -> Result<TopicStats> {
         let row = self.point.row(&key::topic(no))?;
-        Ok(row.unwrap_or_else(TopicStats::empty))
+        Ok(TopicStats {
+            cache_floor: self.cache_floor(no)?,
+            ..row.unwrap_or_else(TopicStats::empty)
+        })
     }
 
     /// Finds an entry in the log. Each colliding hash prefix costs one log read (`STO-2`).

@@ -79,7 +79,8 @@ impl Store {
     /// and those that still have stubs.
     pub fn offloading_topics(&self) -> Result<Vec<TopicId>, StoreError> {
         let topics = self.topics_where(|tables, no| {
-            Ok(retention(tables, no)? != Retention::All || has_stubs(tables, no)?)
+            let is_limited = retention(tables, no)? != Retention::All;
+            Ok(is_limited && !tables.is_light(no)? || has_stubs(tables, no)?)
         })?;
         Ok(topics.into_iter().map(|(topic, _)| topic).collect())
     }
@@ -145,6 +146,10 @@ impl Store {
     /// The topic's sweep, unless the topic has no use for one. Without one, a replay node prunes.
     pub(crate) fn sweep(&self, topic: TopicId) -> Result<Option<(TopicNo, Sweep)>, StoreError> {
         self.read_topic(DOING, topic, |tables, no| {
+            // Offloading would have it download the whole history.
+            if tables.is_light(no)? && !has_stubs(tables, no)? {
+                return Ok(None);
+            }
             let Offloader {
                 storage, sweeps, ..
             } = self.offloader();

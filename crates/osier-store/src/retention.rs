@@ -17,8 +17,8 @@ use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
 use osier_session::{Lsn, MissingText, Summary};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::admit::link_or_reject;
 pub use self::floor::{FUTURE_SLACK_MS, Unreplicated};
+pub(crate) use self::{admit::link_or_reject, lift_floor::lift_floor};
 use crate::{
     commit::topic_txn::TopicTxn,
     error::{Result, StoreError},

@@ -2,6 +2,7 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
+//! | `settings` | local settings beside the record |
 //! | `token` | resume tokens |
 //! | `trust` | the trust list |
 //! | `control` | the records of control entries |
@@ -9,6 +10,7 @@
 
 pub(crate) mod control;
 pub(crate) mod note;
+pub(crate) mod settings;
 pub(crate) mod token;
 pub(crate) mod trust;
 
@@ -64,7 +66,17 @@ impl Store {
     /// counts as joined, so its history is incomplete. Retention applies at the next
     /// [`Store::prune`].
     pub fn set_topic(&self, topic: TopicId, record: &TopicRecord) -> Result<(), StoreError> {
-        self.put_topic(topic, record, note::INCOMPLETE)
+        self.put_topic(topic, record, None, note::INCOMPLETE)
+    }
+
+    /// Like [`Store::set_topic`], with the topic's settings.
+    pub fn set_topic_with(
+        &self,
+        topic: TopicId,
+        record: &TopicRecord,
+        settings: settings::TopicSettings,
+    ) -> Result<(), StoreError> {
+        self.put_topic(topic, record, Some(settings), note::INCOMPLETE)
     }
 
     /// Like [`Store::set_topic`], for a topic created on this node, whose history is therefore
@@ -75,19 +87,23 @@ impl Store {
         record: &TopicRecord,
         now: Timestamp,
     ) -> Result<(), StoreError> {
-        self.put_topic(topic, record, CompletenessRecord::new(true, now))
+        self.put_topic(topic, record, None, CompletenessRecord::new(true, now))
     }
 
     fn put_topic(
         &self,
         topic: TopicId,
         record: &TopicRecord,
+        settings: Option<settings::TopicSettings>,
         initial: CompletenessRecord,
     ) -> Result<(), StoreError> {
         let bytes = encode_canonical(&(VERSION, record));
         self.write_records("keep a topic in", |WriteTxn { tables, .. }| {
             check_size("the topic's record", bytes.len(), TOPIC_RECORD_BYTES_MAX)?;
             let no = number_or_create(tables, &topic)?;
+            if let Some(settings) = settings {
+                settings::put(tables, no, settings)?;
+            }
             if tables.topic.insert(&key::topic(no), &*bytes)?.is_none() {
                 note::put(tables, no, &Note::Completeness(initial))?;
             }

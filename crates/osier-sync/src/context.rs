@@ -3,11 +3,13 @@
 use std::collections::VecDeque;
 
 use osier_core::{Duration, Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
+use osier_session::Notice;
 use osier_status::CommandError;
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
 use crate::{
+    budget::CacheBudget,
     input::{BatchId, CommandId, SessionKey},
     output::{Output, Reply},
     routes::{Route, Routes, Side},
@@ -24,6 +26,7 @@ pub(crate) struct Context<'a> {
     pub(crate) secret: &'a NodeSecret,
     pub(crate) keys: &'a mut KeyCache,
     pub(crate) routes: &'a mut Routes,
+    pub(crate) budget: &'a mut CacheBudget,
     pub(crate) schedule: &'a mut Schedule,
     pub(crate) random: &'a mut ChaCha20Rng,
     pub(crate) outbox: &'a mut VecDeque<Output>,
@@ -36,6 +39,13 @@ impl Context<'_> {
 
     pub(crate) fn reply(&mut self, command: CommandId, result: Result<Reply, CommandError>) {
         self.push(Output::Reply { command, result });
+    }
+
+    pub(crate) fn notify(&mut self, key: SessionKey, notice: Notice) {
+        self.push(Output::Notify {
+            key,
+            notice: Box::new(notice),
+        });
     }
 
     pub(crate) fn random_bytes<const N: usize>(&mut self) -> [u8; N] {

@@ -13,6 +13,7 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::{Rng, SeedableRng};
 
 use crate::{
+    budget::CacheBudget,
     context::Context,
     input::{BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
     output::{Output, Reply},
@@ -40,6 +41,8 @@ pub struct EngineConfig {
     pub seed: [u8; 32],
     /// Whether the store may be deleted without notice, as a browser's may.
     pub is_evictable: bool,
+    /// The bytes of entries that all caches of a light node share.
+    pub cache_bytes: u64,
 }
 
 /// The sans-I/O state machine that makes all of a node's sync decisions.
@@ -56,6 +59,7 @@ pub struct Engine {
     /// Local writes that were still being committed when their topic closed.
     orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
     routes: Routes,
+    budget: CacheBudget,
     schedule: Schedule,
     outbox: VecDeque<Output>,
     last: Instant,
@@ -83,6 +87,7 @@ impl Engine {
             topics: BTreeMap::new(),
             orphaned: BTreeMap::new(),
             routes: Routes::default(),
+            budget: CacheBudget::new(config.cache_bytes),
             schedule: Schedule::default(),
             outbox: VecDeque::new(),
             last: now.at,
@@ -173,6 +178,7 @@ impl Engine {
             secret: &self.secret,
             keys: &mut self.keys,
             routes: &mut self.routes,
+            budget: &mut self.budget,
             schedule: &mut self.schedule,
             random: &mut self.random,
             outbox: &mut self.outbox,
@@ -198,6 +204,7 @@ impl Engine {
             | Input::BucketAhead { topic, .. }
             | Input::Inspected { topic, .. }
             | Input::SetRule { topic, .. }
+            | Input::Demand { topic, .. }
             | Input::Timeline { topic, .. }
             | Input::Neighbor { topic, .. }
             | Input::Reached { topic, .. }
@@ -237,6 +244,7 @@ impl Engine {
             Input::Publish { command, topic, .. }
             | Input::PassOn { command, topic, .. }
             | Input::Trust { command, topic, .. }
+            | Input::Demand { command, topic, .. }
             | Input::DeclareRestored { command, topic }
             | Input::AllowWrites { command, topic }
             | Input::DeclareComplete { command, topic } => {
@@ -284,6 +292,7 @@ impl Engine {
             self.outbox.push_back(Output::CancelSession { key, reason });
         }
         self.schedule.cancel_topic(id);
+        self.budget.remove(id);
         self.outbox.push_back(Output::LeaveGossip { topic: id });
     }
 

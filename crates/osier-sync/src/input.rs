@@ -7,8 +7,8 @@ use osier_core::{
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_session::{
-    Appended, Checkpoints, ClientEnd, Hello, Keep, Lsn, MissingText, Mode, PeerAddress,
-    ProviderEnd, ReadEvent, StorePoint, Summary, Token,
+    Appended, Checkpoints, ClientEnd, Demand, Hello, Keep, Lsn, MissingText, Mode, Notice,
+    PeerAddress, ProviderEnd, ReadEvent, Refreshed, StorePoint, Summary, Token,
 };
 use osier_status::CommandError;
 
@@ -64,6 +64,12 @@ pub enum Input {
     },
     /// Choose the completion rule of a topic.
     SetRule { topic: TopicId, rule: Rule },
+    /// The application reads more of a topic. Answered once a light node has fetched that, or cannot.
+    Demand {
+        command: CommandId,
+        topic: TopicId,
+        demand: Demand,
+    },
     /// Opens or resizes a timeline. Answered by [`crate::Output::Timeline`] after every change.
     Timeline {
         topic: TopicId,
@@ -155,6 +161,8 @@ pub struct TopicSetup {
     pub role: Role,
     /// How much history the store keeps. `None` if it keeps everything.
     pub keep: Option<Keep>,
+    /// Set if this is to be a light node. Its role is then that of a replay node.
+    pub light: Option<LightSetup>,
     pub rule: Rule,
     /// The node's trust list. `None` marks a distrusted node.
     pub trust: Vec<(NodeId, Option<(Rank, Role)>)>,
@@ -176,6 +184,13 @@ pub struct TopicSetup {
     pub missing_text: MissingText,
     /// Where this node uploads the topic.
     pub own_bucket: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct LightSetup {
+    pub demand: Demand,
+    /// Whether the store has been turned into a cache already.
+    pub is_cache: bool,
 }
 
 #[derive(Debug)]
@@ -210,6 +225,13 @@ pub enum SessionEvent {
     Checkpoints(Checkpoints),
     /// The next part of the log that a subscription follows.
     Appended(Box<Appended>),
+    Notice(Notice),
+    /// Where a subscriber can be reached. Unlike a member that syncs, it is not remembered.
+    Located(String),
+    /// The result of a refresh, to be stored like an `Ingest`.
+    Refreshed(Box<Refreshed>),
+    /// The provider has signed for this node's entries at these positions.
+    Archived(Vec<Seq>),
     /// A session that this node opened has ended.
     ClientEnded(ClientEnd),
     /// A session that this node granted has ended.

@@ -21,6 +21,7 @@
 //! | `topic::completion` | the verdict, checkpoints, recovery, and what watchers are told |
 //! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove, for `topic::completion` |
 //! | `timeline`, `topic::timeline` | which range of messages is proven before the whole topic is |
+//! | `topic::light`, `budget` | a light node's cache and outbox |
 //! | `topic::bucket` | when to read a bucket, and what it proves |
 //! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
 //! | `reason` | the texts that explain an outcome to people |
@@ -30,6 +31,7 @@
 //! Deliberately absent: clocks, sockets, disks, threads, and any way for one topic to look at
 //! another.
 
+mod budget;
 mod context;
 mod engine;
 mod input;
@@ -53,7 +55,7 @@ mod unauthentic;
 
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
-    AskId, BatchId, CommandId, DiskError, Input, PruneReport, SessionEvent, SessionKey,
+    AskId, BatchId, CommandId, DiskError, Input, LightSetup, PruneReport, SessionEvent, SessionKey,
     TopicReport, TopicSetup,
 };
 pub use inspection::{Inspected, Inspection};

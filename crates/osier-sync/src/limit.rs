@@ -3,7 +3,10 @@
 use osier_core::{Duration, Rate};
 use osier_policy::NO_PROVIDER_AFTER;
 pub use osier_session::limit::GOSSIP_PAYLOAD_BYTES_MAX;
-use osier_session::limit::{PEER_STALLED, SESSION_AGE_MAX_MS};
+use osier_session::{
+    CacheSize,
+    limit::{PEER_STALLED, SESSION_AGE_MAX_MS},
+};
 
 /// Concurrent inbound sessions; each pins a snapshot and a stream window. Further requests are
 /// refused as overloaded.
@@ -282,7 +285,7 @@ pub const EXCERPT_REFRESH_GAP_MAX: Duration = Duration::from_secs(8);
 pub const SUBSCRIPTIONS_SERVED_MAX: usize = 32_768;
 
 /// The same for one peer. The rest of a connection's streams are left for sessions and excerpts.
-pub const SUBSCRIPTIONS_PER_PEER_MAX: usize = 128;
+pub const SUBSCRIPTIONS_PER_PEER_MAX: usize = CACHES_MAX + 64;
 
 /// The shortest time between two updates. Each costs a snapshot and a packet for every subscriber,
 /// so the entries of a burst share one.
@@ -333,3 +336,66 @@ pub const UNREPLICATED_EXTRA_MAX: u64 = 65_536;
 /// How often a replay node repeats a survey that chose too few entries, for twice as many each time.
 /// An ordinary session follows then, so a provider cannot keep it surveying.
 pub const SURVEYS_REPEATED_MAX: u8 = 3;
+
+/// Topics that a light node caches, each of which takes a subscription. Further ones are replicas.
+pub const CACHES_MAX: usize = 448;
+
+/// What is cached of a topic that is not small, while only timelines read it: the first screen.
+pub const CACHE_SCREEN: CacheSize = CacheSize {
+    entries: 50,
+    bytes: 64 * 1024,
+};
+
+/// The share of such a topic, whatever the budget. A thousand chat messages fit.
+pub const UNREAD_CACHE_BYTES_MAX: u64 = 640 * 1024;
+
+/// A topic with more control records is not small, because a join would grow with its members.
+pub const SMALL_TOPIC_CONTROLS_MAX: u64 = 64;
+
+/// The topics that only timelines read get one part in this many of the budget.
+pub const UNREAD_CACHES_SHARE: u64 = 4;
+
+/// A cache is trimmed when it has grown by one part in this many of its size.
+pub const CACHE_GROWTH_SHARE: u64 = 4;
+
+/// The delay of that refresh, plus up to 100% jitter.
+pub const CACHE_TRIMMED_AFTER: Duration = Duration::from_secs(3);
+
+/// Refreshes and deliveries that this node serves at once. Most end within a round trip, and hold a
+/// snapshot and one batch meanwhile. Further ones are refused as overloaded.
+pub const REFRESHES_SERVED_MAX: usize = 1_024;
+
+/// Dependencies of a light node's message. Each costs every member 32 bytes, and the entries that it
+/// names depend on the earlier ones in turn.
+pub const LIGHT_DEPS_MAX: usize = 2;
+
+/// Pending entries that a light node gossips to a new neighbour. Earlier ones wait for an archive.
+pub const OWN_ENTRIES_REPEATED_MAX: usize = 32;
+
+/// Entries of a light node's batch that an archive gossips. Sessions spread a larger one.
+pub const DELIVERED_GOSSIPED_MAX: usize = 64;
+
+/// How long an archive waits before it lists entries, so that a light node's home has sent them. An
+/// entry waits at most twice this, which leaves time to fetch it within 5 s (`TML-12`).
+pub const LISTING_DELAY: Duration = Duration::from_secs(1);
+
+/// How long after a change light nodes are sent a checkpoint. It costs as much as a message, and is
+/// of use only after a rollback.
+pub const SUBSCRIBER_CHECKPOINT_AFTER: Duration = Duration::from_secs(5);
+
+/// Tips in a checkpoint for light nodes. With more it lists none, so that it does not grow with the
+/// authors.
+pub const SHORT_CHECKPOINT_TIPS_MAX: usize = 8;
+
+/// Light nodes, and other members, that an archive names to a light node.
+pub const MEMBERS_INTRODUCED_MAX: usize = 4;
+
+/// The longest pause between dials, plus up to 100% jitter, while a timeline has no archive.
+pub const REDIAL_FOR_TIMELINE: Duration = Duration::from_millis(500);
+
+/// The same for a light node's other topics. They come later, so that an archive which has restarted
+/// serves the open screens first.
+pub const REDIAL_FOR_CACHE: Duration = Duration::from_secs(8);
+
+/// The delay with which a light node refuses to provide. It becomes a replica if it is granted.
+pub const LIGHT_RETRY_MS: u64 = 10_000;

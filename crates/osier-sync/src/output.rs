@@ -9,8 +9,9 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_session::{
-    Advance, BucketReader, Checkpoints, Extent, FailureReason, Hello, LightStep, LogPrefix, Lsn,
-    PeerAddress, ReadGoal, Refuse, RefuseReason, Source, Span, TextRequest, Token,
+    Advance, BucketReader, CacheEdit, Checkpoints, Extent, FailureReason, Hello, Interest,
+    LogPrefix, Lsn, Notice, PeerAddress, ReadGoal, RefreshOrder, Refuse, RefuseReason, ReplayStep,
+    Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -50,7 +51,12 @@ pub enum Output {
     /// Tell the session that serves a subscriber where the log ends now.
     AdvanceSubscriber {
         key: SessionKey,
-        to: Advance,
+        to: Arc<Advance>,
+    },
+    /// Send a notice to the other side of a subscription.
+    Notify {
+        key: SessionKey,
+        notice: Box<Notice>,
     },
     JoinGossip {
         topic: TopicId,
@@ -131,6 +137,10 @@ pub struct Commit {
     pub unreplicated: Option<(NodeId, Seq)>,
     /// Whether the store must prune all that it can before it reports this commit (`SES-30`).
     pub prunes: bool,
+    /// This node, if the commit may revoke its entries (`ENT-211`).
+    pub spared: Option<NodeId>,
+    /// A change to a light node's cache. Such a commit must not be merged with others.
+    pub cache: Option<CacheEdit>,
     pub notes: Vec<Note>,
 }
 
@@ -167,13 +177,15 @@ pub struct OpenSession {
     /// Fetch only these spans, without evidence.
     pub slice: Option<Vec<Span>>,
     /// The step, if this node fetches only what it keeps.
-    pub light: Option<LightStep>,
+    pub replay: Option<ReplayStep>,
     /// Fetch only these messages, and store nothing.
     pub excerpt: Option<Box<Extent>>,
     /// Only ask about these runs.
     pub runs: Option<Box<RunQuery>>,
     /// Only follow the log from the end of this prefix, and store nothing.
-    pub subscription: Option<Box<LogPrefix>>,
+    pub subscription: Option<Box<(LogPrefix, Option<Interest>)>>,
+    /// Refresh a light node's cache, or deliver its entries.
+    pub refresh: Option<Box<RefreshOrder>>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
 }
@@ -206,9 +218,12 @@ pub struct AdmitSession {
     pub session: SessionId,
     pub role: Role,
     pub completeness: Completeness,
-    pub checkpoints: Checkpoints,
+    /// A subscription begins without.
+    pub checkpoints: Option<Checkpoints>,
     /// Set if the client asks for runs.
     pub runs: Option<VersionVector>,
+    /// The control entries that the client of an excerpt or a refresh needs.
+    pub records: Vec<EntryHash>,
     /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
     /// The most entries that the client may upload.

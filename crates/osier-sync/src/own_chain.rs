@@ -52,6 +52,8 @@ pub(crate) struct OwnChain {
     in_flight: Option<InFlight>,
     /// The latest entry of each other author, most recent last.
     deps: VecDeque<Head>,
+    /// How many of them an entry names, unless it has Nostr events.
+    pub(crate) deps_max: usize,
 }
 
 impl OwnChain {
@@ -65,6 +67,7 @@ impl OwnChain {
             waiting,
             in_flight: None,
             deps,
+            deps_max: DEPS_TRACKED_MAX,
         }
     }
 
@@ -143,6 +146,13 @@ impl OwnChain {
         wall: Timestamp,
     ) -> Result<Signed, (CommandId, CommandError)> {
         let invalid = |cause: String| (write.command, CommandError::Invalid(cause));
+        let named = if write.kind == Kind::NOSTR {
+            DEPS_TRACKED_MAX
+        } else {
+            self.deps_max
+        };
+        let latest = self.deps.iter().skip(self.deps.len().saturating_sub(named));
+        let deps: Vec<EntryHash> = latest.map(|head| head.hash).collect();
         let mut last = *tip;
         let mut entries = Vec::with_capacity(write.entries.len());
         for items in write.entries {
@@ -161,7 +171,7 @@ impl OwnChain {
                 topic: self.topic,
                 seq,
                 prev: last.map(|(_, hash)| hash),
-                deps: self.deps.iter().map(|head| head.hash).collect(),
+                deps: deps.clone(),
                 time: wall,
                 kind: write.kind,
                 items,

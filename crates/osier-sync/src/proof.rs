@@ -12,6 +12,8 @@ pub(crate) struct Drained {
     pub(crate) began: Instant,
     pub(crate) ended: Instant,
     pub(crate) completeness: Completeness,
+    /// The marker's, or a later one that a light node has followed the provider to.
+    pub(crate) state: StateHash,
 }
 
 impl Drained {
@@ -23,6 +25,7 @@ impl Drained {
             evidence.completeness().clone()
         };
         Self {
+            state: evidence.state(),
             evidence,
             began,
             ended,
@@ -81,7 +84,7 @@ impl Proof for Drained {
     }
 
     fn state(&self) -> StateHash {
-        self.evidence.state()
+        self.state
     }
 
     fn completeness(&self) -> &Completeness {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{NodeId, TopicId};
+use osier_core::{Instant, NodeId, TopicId};
 
 use crate::input::{BatchId, SessionKey};
 
@@ -14,7 +14,7 @@ pub(crate) struct Route {
 }
 
 /// This node's side of a session.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Side {
     Client,
     Provider,
@@ -31,21 +31,44 @@ pub(crate) enum Side {
     Subscriber,
     /// The peer follows its log.
     Publisher,
+    /// It is a light node, and hands over its entries.
+    Delivery,
+    /// It serves a light node's refresh or delivery.
+    Refresher,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
+    /// The archives that a timeline is redialling, and until when other topics leave them to it.
+    screens_waiting: BTreeMap<NodeId, Instant>,
     last_session: u64,
     last_batch: u64,
     sessions: BTreeMap<SessionKey, Route>,
+    /// The sessions of each side, with one peer and with all. An archive has tens of thousands.
+    counts: BTreeMap<(Side, Option<NodeId>), usize>,
     batches: BTreeMap<BatchId, TopicId>,
 }
 
 impl Routes {
+    pub(crate) fn note_screen_waiting(&mut self, archive: NodeId, now: Instant) {
+        self.screens_waiting.retain(|_, until| *until > now);
+        self.screens_waiting
+            .insert(archive, now.after(crate::limit::REDIAL_FOR_CACHE));
+    }
+
+    pub(crate) fn is_screen_waiting(&self, archive: NodeId, now: Instant) -> bool {
+        self.screens_waiting
+            .get(&archive)
+            .is_some_and(|until| *until > now)
+    }
+
     pub(crate) fn next_session(&mut self, route: Route) -> SessionKey {
         self.last_session += 1;
         let key = SessionKey(self.last_session);
         self.sessions.insert(key, route);
+        for peer in [None, Some(route.peer)] {
+            *self.counts.entry((route.side, peer)).or_default() += 1;
+        }
         key
     }
 
@@ -54,7 +77,15 @@ impl Routes {
     }
 
     pub(crate) fn forget_session(&mut self, key: SessionKey) {
-        self.sessions.remove(&key);
+        let Some(route) = self.sessions.remove(&key) else {
+            return;
+        };
+        for peer in [None, Some(route.peer)] {
+            match self.count(route.side, peer) {
+                0 | 1 => self.counts.remove(&(route.side, peer)),
+                count => self.counts.insert((route.side, peer), count - 1),
+            };
+        }
     }
 
     /// Counts the inbound sessions of one client, or of all.
@@ -64,10 +95,7 @@ impl Routes {
 
     /// Counts the sessions in which this node has this side, with one peer or with all.
     pub(crate) fn count(&self, side: Side, peer: Option<NodeId>) -> usize {
-        self.sessions
-            .values()
-            .filter(|route| route.side == side && peer.is_none_or(|peer| route.peer == peer))
-            .count()
+        self.counts.get(&(side, peer)).copied().unwrap_or(0)
     }
 
     pub(crate) fn next_batch(&mut self, topic: TopicId) -> BatchId {
@@ -84,9 +112,14 @@ impl Routes {
 
     /// Removes a topic's sessions and returns them for cancellation.
     pub(crate) fn close(&mut self, topic: TopicId) -> Vec<SessionKey> {
-        let closed = self
+        let of_topic = self
             .sessions
-            .extract_if(.., |_, route| route.topic == topic);
-        closed.map(|(key, _)| key).collect()
+            .iter()
+            .filter(|(_, route)| route.topic == topic);
+        let closed: Vec<SessionKey> = of_topic.map(|(key, _)| *key).collect();
+        for key in &closed {
+            self.forget_session(*key);
+        }
+        closed
     }
 }

@@ -28,6 +28,10 @@ pub(crate) enum TopicTimer {
     Runs,
     /// The subscribers may be sent their next update.
     Subscribers,
+    /// A light node's cache has grown enough for a refresh.
+    Trim,
+    /// A light node's next delivery is due.
+    Delivery,
     /// The deadline of the look at this node's own bucket.
     OwnBucket,
     /// Writes have waited long enough for a recovery.

@@ -9,13 +9,13 @@ use std::{fmt, sync::Arc};
 use osier_core::{EntryHash, Instant, NodeId, NodeSecret};
 use osier_session::{
     Advance, ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault,
-    FrameError, Hello, Message, Moved, ProviderConfig, ProviderSession, Refuse, RunSession,
-    Session, SessionOutput, SliceSession, Source, SubscriptionClient, SubscriptionProvider,
-    TokenSeal,
+    FrameError, Hello, Message, Moved, Notice, ProviderConfig, ProviderSession, RefreshClient,
+    RefreshProvider, Refuse, RunSession, Session, SessionOutput, SliceSession, Source,
+    SubscriptionClient, SubscriptionProvider, TokenSeal,
 };
 
 use crate::{
-    input::SessionEvent,
+    input::{Input, SessionEvent},
     output::{AdmitSession, OpenSession},
 };
 
@@ -36,6 +36,10 @@ impl SessionDriver {
         }
         if hello.asks_for_subscription() {
             let machine = SubscriptionProvider::accept(config, &hello, now)?;
+            return Ok(Self(Box::new(machine)));
+        }
+        if hello.asks_for_refresh() {
+            let machine = RefreshProvider::accept(config, &hello, now)?;
             return Ok(Self(Box::new(machine)));
         }
         if hello.asks_for_excerpt() {
@@ -61,7 +65,8 @@ impl SessionDriver {
                 self.0.durable(batch, ok, now);
             }
             SessionInput::Command(SessionCommand::Cancel(reason)) => self.0.cancel(reason, now),
-            SessionInput::Command(SessionCommand::Advance(to)) => self.0.advance(*to),
+            SessionInput::Command(SessionCommand::Advance(to)) => self.0.advance(to),
+            SessionInput::Command(SessionCommand::Notify(notice)) => self.0.notify(*notice),
             SessionInput::Tick => self.0.on_time(now),
             SessionInput::Work => _ = self.0.work(now),
         }
@@ -89,6 +94,9 @@ impl SessionDriver {
             SessionOutput::Peers(peers) => SessionEvent::Peers(peers),
             SessionOutput::Checkpoints(checkpoints) => SessionEvent::Checkpoints(checkpoints),
             SessionOutput::Appended(appended) => SessionEvent::Appended(appended),
+            SessionOutput::Notice(notice) => SessionEvent::Notice(notice),
+            SessionOutput::Refreshed(refreshed) => SessionEvent::Refreshed(refreshed),
+            SessionOutput::Archived(positions) => SessionEvent::Archived(positions),
             SessionOutput::ClientEnded(end) => SessionEvent::ClientEnded(end),
             SessionOutput::ProviderEnded(end) => SessionEvent::ProviderEnded(end),
         };
@@ -149,7 +157,8 @@ pub enum SessionCommand {
         withheld: Vec<EntryHash>,
     },
     Cancel(FailureReason),
-    Advance(Box<Advance>),
+    Advance(Arc<Advance>),
+    Notify(Box<Notice>),
 }
 
 #[derive(Debug)]
@@ -186,7 +195,7 @@ impl OpenSession {
         now: Instant,
     ) -> Result<SessionDriver, Fault> {
         // A node that offloads to a bucket fetches everything (`SES-30`).
-        let light = self.light.filter(|_| !source.offloads(self.topic));
+        let replay = self.replay.filter(|_| !source.offloads(self.topic));
         let config = ClientConfig {
             me,
             provider: self.provider,
@@ -195,8 +204,8 @@ impl OpenSession {
             binding,
             request: self.request,
             role: self.role,
-            // With a token, the provider would stream its log before a light node can decline.
-            token: self.token.filter(|_| light.is_none()),
+            // With a token, the provider would stream its log before a replay node can decline.
+            token: self.token.filter(|_| replay.is_none()),
             source,
             peers: self.peers,
             checkpoints: self.checkpoints,
@@ -206,8 +215,12 @@ impl OpenSession {
             let machine = RunSession::ask(config, *query, now);
             return Ok(SessionDriver(Box::new(machine)));
         }
-        if let Some(prefix) = self.subscription {
-            let machine = SubscriptionClient::new(config, *prefix, now);
+        if let Some(order) = self.refresh {
+            let machine = RefreshClient::new(config, *order, now)?;
+            return Ok(SessionDriver(Box::new(machine)));
+        }
+        if let Some((prefix, interest)) = self.subscription.as_deref() {
+            let machine = SubscriptionClient::new(config, *prefix, *interest, now);
             return Ok(SessionDriver(Box::new(machine)));
         }
         if let Some(extent) = self.excerpt {
@@ -215,7 +228,7 @@ impl OpenSession {
             return Ok(SessionDriver(Box::new(machine)));
         }
         let Some(spans) = self.slice else {
-            let machine = ClientSession::with_step(config, light, now)?;
+            let machine = ClientSession::with_step(config, replay, now)?;
             return Ok(SessionDriver(Box::new(machine)));
         };
         let machine = SliceSession::new(config, spans, now)?;
@@ -224,6 +237,23 @@ impl OpenSession {
 }
 
 impl AdmitSession {
+    /// What the engine should hear of the client's address. Only a member that syncs is remembered,
+    /// dialled after a restart, and waited for in a recovery.
+    pub fn located(&self, hello: &Hello, peer: NodeId, address: String) -> Option<Input> {
+        if hello.asks_for_session() {
+            return Some(Input::Reached {
+                topic: self.topic,
+                peer,
+                address,
+            });
+        }
+        let event = SessionEvent::Located(address);
+        hello.asks_for_subscription().then_some(Input::Session {
+            key: self.key,
+            event,
+        })
+    }
+
     /// Configures the session that serves `client` on the connection with this channel `binding`.
     pub fn into_config(
         self,
@@ -242,8 +272,9 @@ impl AdmitSession {
             session: self.session,
             role: self.role,
             completeness: self.completeness,
-            checkpoints: Some(self.checkpoints),
+            checkpoints: self.checkpoints,
             runs: self.runs,
+            records: self.records,
             peers: self.peers,
             upload_max: self.upload_max.filter(|_| !source.offloads(self.topic)),
             source,

@@ -8,6 +8,7 @@ mod bucket;
 mod completion;
 mod gossip;
 mod ingest;
+mod light;
 mod live;
 mod local;
 pub(crate) mod peers;
@@ -44,6 +45,7 @@ use self::{
         runs::RunQuestions,
     },
     ingest::Batch,
+    light::Light,
     live::Live,
     peers::{compare::Comparisons, peer::Peer},
     pending::Pending,
@@ -54,7 +56,7 @@ use crate::{
     context::Context,
     engine::Now,
     input::{BatchId, Input, SessionKey, TopicSetup},
-    limit::PEERS_PER_TOPIC_MAX,
+    limit::{LIGHT_DEPS_MAX, PEERS_PER_TOPIC_MAX},
     output::Output,
     own_chain::{OwnChain, Write},
     schedule::TopicTimer,
@@ -96,6 +98,7 @@ pub(crate) struct Topic {
     ticket: Ticket,
     role: Role,
     keep: Option<Keep>,
+    light: Option<Box<Light>>,
     rule: Rule,
     trust: TrustList,
     access: AccessList,
@@ -113,7 +116,7 @@ pub(crate) struct Topic {
     /// Each client's checkpoint that counts as covered once a commit has been reported.
     awaited_covers: BTreeMap<NodeId, (BatchId, Arc<Heard>)>,
     split: Option<Split>,
-    subscribers: Subscribers,
+    subscribers: Box<Subscribers>,
     timelines: Timelines,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
@@ -170,6 +173,7 @@ impl Topic {
         now: Now,
         random: &mut ChaCha20Rng,
     ) -> Self {
+        let light = Light::new(&setup);
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
         let trust = TrustList::read(owner, setup.trust, &setup.access);
@@ -222,6 +226,7 @@ impl Topic {
             keys,
             role: setup.role,
             keep: setup.keep,
+            light,
             rule: setup.rule,
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),
@@ -231,7 +236,7 @@ impl Topic {
             inbound: BTreeMap::new(),
             awaited_covers: BTreeMap::new(),
             split: None,
-            subscribers: Subscribers::default(),
+            subscribers: Box::default(),
             timelines: Timelines::default(),
             batches: BTreeMap::new(),
             held: StoreState {
@@ -290,7 +295,11 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
             // What these wait for runs after every event, so they only have to cause one.
             TopicEvent::Timer(
-                TopicTimer::Inspect | TopicTimer::Timelines | TopicTimer::Subscribers,
+                TopicTimer::Inspect
+                | TopicTimer::Timelines
+                | TopicTimer::Subscribers
+                | TopicTimer::Trim
+                | TopicTimer::Delivery,
             ) => {}
             TopicEvent::Timer(TopicTimer::Pending) => self.pending_due(),
             TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
@@ -301,14 +310,16 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Bucket(writer)) => self.bucket_due(writer, cx),
         }
         self.inspect(cx);
+        self.settle_disagreement();
         let has_news = std::mem::take(&mut self.facts_changed);
-        if has_news && !self.stopping {
+        if has_news && !self.stopping && !self.is_becoming_replica(cx) {
             self.evaluate_completion(cx);
             self.release_writes(cx);
         }
         self.ask_about_pending(has_news, cx);
         self.evaluate_timelines(cx);
-        self.advance_subscribers(cx);
+        self.tend_light(cx);
+        self.advance_subscribers(has_news, cx);
         self.store_ledger(cx);
     }
 
@@ -346,6 +357,9 @@ impl Topic {
             Input::DeclareRestored { command, .. } => {
                 self.declare(command, Declaration::Restored, cx);
             }
+            Input::Demand {
+                command, demand, ..
+            } => self.raise_demand(command, demand, cx),
             Input::AllowWrites { command, .. } => self.allow_writes(command, cx),
             Input::BucketAhead { url, .. } => self.on_bucket_ahead(url, cx),
             Input::Inspected { found, .. } => self.on_inspected(found),
@@ -355,6 +369,7 @@ impl Topic {
                 self.rule = rule;
                 self.facts_changed = true;
             }
+            Input::Neighbor { .. } | Input::Gossip { .. } if !self.is_in_swarm() => {}
             Input::Neighbor { peer, up: true, .. } => self.neighbor_up(peer, cx),
             Input::Neighbor { peer, .. } => self.neighbor_down(peer, cx),
             Input::Reached { peer, address, .. } => self.reached_at(peer, address, cx),
@@ -397,6 +412,18 @@ impl Topic {
         self.pace_restart(cx);
         self.update_buckets(cx);
         self.check_own_bucket(cx);
+        if let Some(light) = &self.light {
+            cx.budget.add(cx.topic, light.demand());
+            self.own.deps_max = LIGHT_DEPS_MAX;
+            self.set_store_state(self.held.summary, self.held.holes);
+        } else {
+            self.join_swarm(cx);
+        }
+        let state = self.state(cx.me, cx.now);
+        self.emit(SyncEvent::State(Box::new(state)), cx);
+    }
+
+    fn join_swarm(&self, cx: &mut Context<'_>) {
         cx.push(Output::JoinGossip {
             topic: self.id(),
             swarm: self.keys.gossip_topic(),
@@ -404,8 +431,6 @@ impl Topic {
         });
         self.schedule_watermark(cx);
         self.schedule_periodic(cx);
-        let state = self.state(cx.me, cx.now);
-        self.emit(SyncEvent::State(Box::new(state)), cx);
     }
 
     fn stop(&mut self, cx: &mut Context<'_>) {
@@ -464,6 +489,8 @@ impl Topic {
     /// would prune its own writes at once, so it stamps them above its floor and its newest entry.
     fn stamp(&self, wall: Timestamp) -> Timestamp {
         let floor = match self.held.summary.coverage {
+            // A cache keeps its writes below its floor, which may lie in the future.
+            _ if self.is_light() => Timestamp::default(),
             Coverage::From { floor } => floor.time,
             Coverage::Complete if self.role == Role::Replay => Timestamp::default(),
             Coverage::Complete => return wall,

@@ -7,7 +7,7 @@ use axum::{
     http::{Request, Uri, header},
 };
 use js_sys::Promise;
-use osier::{Osier, Role};
+use osier::Osier;
 use osier_http::{ApiError, REQUEST_BYTES_MAX, Shared};
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
@@ -19,8 +19,8 @@ use web_sys::FileSystemSyncAccessHandle;
 
 use crate::{error, file::OpfsFile, log, reply::Reply};
 
-/// What a light node keeps of each topic: twenty screens to read offline, in a few hundred kilobytes.
-const LIGHT_ENTRIES: u64 = 1000;
+/// What a browser keeps in the role `replay`: twenty screens to read offline, in a few hundred kilobytes.
+const REPLAY_ENTRIES: u64 = 1000;
 
 /// Event streams of all tabs together, each of which buffers a page. Beyond it: status 503.
 const STREAMS_MAX: usize = 1024;
@@ -34,6 +34,7 @@ struct Settings {
     /// Relays to use besides those that tickets name.
     relays: Vec<String>,
     log: Option<String>,
+    cache_bytes: Option<u64>,
 }
 
 #[wasm_bindgen]
@@ -112,11 +113,14 @@ impl WebNode {
 }
 
 async fn start(file: OpfsFile, settings: Settings) -> osier::Result<Osier> {
-    let builder = Osier::builder()
-        .default_role(Role::Replay)
-        .replay_entries(LIGHT_ENTRIES)
+    let mut builder = Osier::builder()
+        .light_by_default()
+        .replay_entries(REPLAY_ENTRIES)
         .use_ticket_relays(true)
         .relays(settings.relays);
+    if let Some(bytes) = settings.cache_bytes {
+        builder = builder.cache_bytes(bytes);
+    }
     let osier = Box::pin(builder.open_sole(file, STORE_NAME)).await?;
     for space in osier.spaces()? {
         space.follow().await?;

@@ -4,7 +4,9 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use osier_bucket::service::{Advice, BucketSettings, Setup};
 use osier_core::{NodeSecret, Role};
-use osier_runtime::{Discovery, NodeConfig, OwnRelay, Problems, new_secret, random_bytes};
+use osier_runtime::{
+    CACHE_BYTES_DEFAULT, Discovery, NodeConfig, OwnRelay, Problems, new_secret, random_bytes,
+};
 use osier_session::StoreId;
 use osier_store::{Projection, SoleFile, Store, StoreOptions};
 
@@ -13,6 +15,7 @@ use crate::{
     feature,
     home::Home,
     key::NodeKey,
+    light::{self, JoinRole},
     node::{JoinDefaults, Osier, Storage},
     page, port,
 };
@@ -53,6 +56,7 @@ pub struct Builder {
     offline: bool,
     is_isolated: bool,
     defaults: JoinDefaults,
+    cache_bytes: u64,
 }
 
 impl Default for Builder {
@@ -69,8 +73,9 @@ impl Default for Builder {
             discovery: Discovery::default(),
             offline: false,
             is_isolated: false,
+            cache_bytes: CACHE_BYTES_DEFAULT,
             defaults: JoinDefaults {
-                role: Role::Peer,
+                role: JoinRole::Replica(Role::Peer),
                 replay_entries: REPLAY_ENTRIES,
             },
         }
@@ -218,7 +223,23 @@ impl Builder {
     #[must_use]
     #[doc(hidden)]
     pub fn default_role(mut self, role: Role) -> Self {
-        self.defaults.role = role;
+        self.defaults.role = JoinRole::Replica(role);
+        self
+    }
+
+    /// Joins as a light node where no role is named.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn light_by_default(mut self) -> Self {
+        self.defaults.role = JoinRole::Light;
+        self
+    }
+
+    /// How many bytes of entries to cache, in all the topics of [`Osier::join_light`] together. This
+    /// node's pending writes and the store's indexes come on top. Default: 32 MiB.
+    #[must_use]
+    pub fn cache_bytes(mut self, bytes: u64) -> Self {
+        self.cache_bytes = bytes;
         self
     }
 
@@ -329,6 +350,9 @@ impl Builder {
         let fresh = StoreId::from_bytes(random_bytes()?);
         let store = self.store.clone().open_sole(file, name, fresh)?;
         let secret = store.key_or(new_secret()?)?;
+        if self.defaults.role == JoinRole::Light {
+            light::migrate(&store)?;
+        }
         self.data_dir = PathBuf::new();
         let osier = self.assemble(Storage::SoleFile, secret, store);
         osier.inner.node().await?;
@@ -350,6 +374,7 @@ impl Builder {
             .announce(self.announce.clone())
             .discovery(self.discovery.clone())
             .isolated(self.is_isolated)
+            .cache_bytes(self.cache_bytes)
             .evictable(storage == Storage::SoleFile);
         Osier::new(storage, config, store, buckets, self.defaults)
     }

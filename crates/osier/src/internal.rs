@@ -10,3 +10,5 @@ pub use osier_session as session;
 pub use osier_store as store;
 pub use osier_sync::limit::{AWAKE_CHECK_EVERY, SLEEP_MIN};
 pub use redb;
+
+pub use crate::light::{JoinRole, JoinRoleTextInvalid};

@@ -112,6 +112,7 @@ mod home;
 pub mod internal;
 mod key;
 mod left;
+mod light;
 mod node;
 mod owner;
 mod page;

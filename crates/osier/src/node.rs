@@ -13,8 +13,8 @@ use osier_runtime::{
     Health, Node, NodeConfig, NodeError, NodeMetrics, Problem, Problems, create_topic, mark_relays,
     mark_space, random_bytes, space_role, topic_rule, uses_relays,
 };
-use osier_session::Source;
-use osier_store::{Retention, Store, TopicRecord};
+use osier_session::{Demand, Source};
+use osier_store::{Retention, Store, TopicRecord, TopicSettings};
 use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
@@ -22,6 +22,7 @@ use crate::{
     builder::Builder,
     error::{Error, Result},
     home::Home,
+    light::{JoinRole, LIGHT_ENTRIES},
     page::{self, blocking},
     record,
     resolve::LabelCache,
@@ -73,7 +74,7 @@ pub(crate) enum Storage {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct JoinDefaults {
     /// The role, if the application names none.
-    pub(crate) role: Role,
+    pub(crate) role: JoinRole,
     /// The entries that it keeps in the replay role.
     pub(crate) replay_entries: u64,
 }
@@ -81,7 +82,7 @@ pub(crate) struct JoinDefaults {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct JoinOptions {
     /// If `None`, a known topic keeps its role and a new one gets that of [`JoinDefaults`].
-    pub(crate) role: Option<Role>,
+    pub(crate) role: Option<JoinRole>,
     /// Makes the topic a space, whose listed topics get this role. If `None`, a known space stays one.
     pub(crate) space_role: Option<Role>,
     /// The topic is being created, so no history exists elsewhere.
@@ -92,7 +93,7 @@ pub(crate) struct JoinOptions {
 
 impl JoinOptions {
     pub(crate) const CREATE: Self = Self {
-        role: Some(Role::Archive),
+        role: Some(JoinRole::Replica(Role::Archive)),
         space_role: None,
         is_new: true,
         uses_relays: false,
@@ -236,11 +237,8 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written.
     pub async fn join_as(&self, ticket: &Ticket, role: Role) -> Result<Topic> {
-        let options = JoinOptions {
-            role: Some(role),
-            ..JoinOptions::default()
-        };
-        self.join_with(ticket, options).await
+        self.join_in(ticket, Some(JoinRole::Replica(role)), false)
+            .await
     }
 
     pub(crate) async fn join_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
@@ -262,8 +260,33 @@ impl Osier {
             let name = ticket.name().to_owned();
             return Err(Error::TooManyTopics { name });
         }
-        let record = self.record(ticket, options, known.as_ref())?;
+        let demand = self
+            .inner
+            .store()?
+            .settings(ticket.topic())?
+            .and_then(|settings| settings.light);
+        let known_role = known
+            .as_ref()
+            .map(|known| JoinRole::new(known.role, demand.is_some()));
+        let role = options
+            .role
+            .or(known_role)
+            .unwrap_or(self.inner.defaults.role);
+        let record = self.record(ticket, role, options, known.as_ref())?;
         let topic = Topic::new(&self.inner, &record)?;
+        // Every tab of a browser joins when it loads, which must not end the streams of the others.
+        if role == JoinRole::Light && known_role == Some(role) && known.as_ref() == Some(&record) {
+            return Ok(topic);
+        }
+        // The application of a former replica may have read all of it.
+        let first_demand = if known.is_some() {
+            Demand::Recent
+        } else {
+            Demand::Screens
+        };
+        let settings = TopicSettings {
+            light: (role == JoinRole::Light).then(|| demand.unwrap_or(first_demand)),
+        };
         if options.is_new {
             let store = self.inner.store()?;
             let record = record.clone();
@@ -275,7 +298,7 @@ impl Osier {
             let store = self.inner.store()?;
             let record = record.clone();
             let save = move || {
-                store.set_topic(id, &record)?;
+                store.set_topic_with(id, &record, settings)?;
                 Ok(store.lose_completeness(&[id].into())?)
             };
             blocking(save).await?;
@@ -288,11 +311,11 @@ impl Osier {
         }
         let mut saved = Ok(());
         let before = known.map_or(Retention::All, |known| known.retention);
-        if running.is_none() || before != Retention::All {
+        if running.is_none() || before != Retention::All || record.role == Role::Replay {
             let store = self.inner.store()?;
             let record = record.clone();
             let save = move || {
-                store.set_topic(id, &record)?;
+                store.set_topic_with(id, &record, settings)?;
                 // With a bucket, it offloads what it used to prune (`TIE-206`).
                 if record.retention.keeps_more_than(before) || store.offloads(id) {
                     store.lift_floor(id)?;
@@ -312,18 +335,18 @@ impl Osier {
     fn record(
         &self,
         ticket: &Ticket,
+        role: JoinRole,
         options: JoinOptions,
         known: Option<&TopicRecord>,
     ) -> Result<TopicRecord> {
-        let role = match (options.role, known) {
-            (Some(role), _) => role,
-            (None, Some(known)) => known.role,
-            (None, None) => self.inner.defaults.role,
+        let entries = match role {
+            JoinRole::Light => self.inner.defaults.replay_entries.min(LIGHT_ENTRIES),
+            JoinRole::Replica(_) => self.inner.defaults.replay_entries,
         };
         let rule = known
             .and_then(|known| topic_rule(known).ok())
             .unwrap_or_default();
-        let mut record = record::encode(ticket, role, rule, self.inner.defaults.replay_entries);
+        let mut record = record::encode(ticket, role.reported(), rule, entries);
         // A replay node keeps its size unless the role is asked for again.
         if options.role.is_none()
             && let Some(known) = known

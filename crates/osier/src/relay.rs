@@ -3,12 +3,7 @@
 use osier_core::{Role, Ticket};
 use osier_runtime::{Node, RelayUse};
 
-use crate::{
-    error::Result,
-    node::{JoinOptions, Osier},
-    space::Space,
-    topic::Topic,
-};
+use crate::{error::Result, light::JoinRole, node::Osier, space::Space, topic::Topic};
 
 impl Osier {
     /// Like [`Osier::join`], or like [`Osier::join_as`] with a role, and also uses the iroh relays
@@ -23,12 +18,8 @@ impl Osier {
     ///
     /// [`Builder::use_ticket_relays`]: crate::Builder::use_ticket_relays
     pub async fn join_using_relay(&self, ticket: &Ticket, role: Option<Role>) -> Result<Topic> {
-        let options = JoinOptions {
-            role,
-            uses_relays: true,
-            ..JoinOptions::default()
-        };
-        self.join_with(ticket, options).await
+        self.join_in(ticket, role.map(JoinRole::Replica), true)
+            .await
     }
 
     /// Like [`Osier::join_using_relay`], for a space. The relays serve all its topics.
@@ -40,12 +31,8 @@ impl Osier {
         ticket: &Ticket,
         role: Option<Role>,
     ) -> Result<Space> {
-        let options = JoinOptions {
-            role,
-            uses_relays: true,
-            ..JoinOptions::default()
-        };
-        self.join_space_with(ticket, options).await
+        self.join_space_in(ticket, role.map(JoinRole::Replica), true)
+            .await
     }
 
     /// Updates the problem of a home relay that fails. iroh is asked on demand, so a node whose

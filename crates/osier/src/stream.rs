@@ -5,6 +5,8 @@
 //! entries, which would then have to grow without a bound, hold up the node, or drop entries. As a
 //! result, backfill, live delivery and resuming share one path (`CMP-30`).
 
+mod delivered;
+
 use std::{
     collections::VecDeque,
     pin::Pin,
@@ -18,6 +20,7 @@ use osier_runtime::EventStream;
 use osier_session::Lsn;
 use osier_status::{CompletionDetail, EntryPhase, SyncEvent};
 
+pub(crate) use self::delivered::Delivered;
 use crate::{
     cursor::Cursor,
     error::{Error, Result},
@@ -56,6 +59,7 @@ impl Watch {
         cursor: Cursor,
         events: EventStream,
         entries: bool,
+        delivered: Option<Delivered>,
     ) -> Self {
         let from = cursor.position();
         let completion = Arc::clone(events.completion());
@@ -64,6 +68,7 @@ impl Watch {
             topic,
             events,
             entries,
+            delivered,
             at: from,
             read: from,
             upto: from,
@@ -147,6 +152,8 @@ struct Reader {
     topic: TopicId,
     events: EventStream,
     entries: bool,
+    /// Only on a light node.
+    delivered: Option<Delivered>,
     /// The last position delivered or skipped.
     at: Position,
     /// The last position read into `page`.
@@ -165,7 +172,15 @@ impl Reader {
     async fn next(&mut self) -> Option<(Position, Event)> {
         while !self.broken {
             if let Some(entry) = self.page.pop_front() {
-                return Some(self.deliver(entry));
+                let phase = self.phase(entry.0);
+                if self
+                    .delivered
+                    .as_mut()
+                    .is_none_or(|delivered| delivered.admit(entry.0, &entry.1, phase))
+                {
+                    return Some(self.deliver(entry));
+                }
+                continue;
             }
             if !self.entries {
                 self.read = self.upto;
@@ -181,6 +196,11 @@ impl Reader {
                     }
                 }
             } else if let Some(event) = self.waiting.take() {
+                if let (SyncEvent::Withdrawn { .. }, Some(delivered)) =
+                    (&event, &mut self.delivered)
+                {
+                    delivered.forget();
+                }
                 return Some((self.at, Event::Sync(event)));
             } else {
                 let (upto, event) = self.events.next().await?;

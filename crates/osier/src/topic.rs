@@ -1,6 +1,6 @@
 //! One topic of a node: write, read, follow, trust.
 
-use std::{cmp::Reverse, sync::Arc};
+use std::{cmp::Reverse, net::SocketAddr, sync::Arc};
 
 use bytes::Bytes;
 use osier_core::{
@@ -9,7 +9,7 @@ use osier_core::{
 };
 use osier_policy::{Rank, Rule, TrustList, TrustSource};
 use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
-use osier_session::{Lsn, View};
+use osier_session::{Demand, Lsn, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::TopicRecord;
 
@@ -19,7 +19,7 @@ use crate::{
     page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
-    stream::Watch,
+    stream::{Delivered, Watch},
 };
 
 /// A topic that this node has joined. The handle is cheap to clone.
@@ -173,7 +173,10 @@ impl Topic {
         peers.retain(|peer| is_archive(peer.node));
         peers.sort_by_key(|peer| Reverse(peer.reached));
         let mut addresses = Vec::new();
-        for peer in peers {
+        for mut peer in peers {
+            // A browser can use only a relay, and a ticket may have room for only one address.
+            peer.addresses
+                .sort_by_key(|address| address.parse::<SocketAddr>().is_ok());
             addresses.extend(
                 peer.addresses
                     .into_iter()
@@ -212,7 +215,14 @@ impl Topic {
         let (summary, point, holes, own_seq) = blocking(move || {
             let view = page::view(&store, id)?;
             let own_seq = page::last_of(&*view, me)?.map_or(0, |(seq, _)| seq.get());
-            Ok((view.summary(), view.point(), view.hole_count(), own_seq))
+            // The links of a cache lead below its floor.
+            let is_partial_cache = !view.summary().coverage.is_complete() && store.is_cache(id)?;
+            let holes = if is_partial_cache {
+                0
+            } else {
+                view.hole_count()
+            };
+            Ok((view.summary(), view.point(), holes, own_seq))
         })
         .await?;
         if let Some(state) = &mut state {
@@ -314,6 +324,7 @@ impl Topic {
     /// # Errors
     /// If the node is offline.
     pub async fn ephemeral(&self) -> Result<EphemeralStream> {
+        self.raise_demand(Demand::New).await?;
         let node = self.inner.running().ok_or(Error::Offline)?;
         Ok(node.ephemeral(self.id).await?)
     }
@@ -384,10 +395,32 @@ impl Topic {
     /// # Errors
     /// If the node is offline, the position is beyond the log, or there are too many watchers.
     pub async fn watch(&self, from: Position) -> Result<Watch> {
+        let demand = if from == Position::START {
+            Demand::Recent
+        } else {
+            Demand::New
+        };
+        self.raise_demand(demand).await?;
+        self.watch_stored(from).await
+    }
+
+    /// Like [`Topic::watch`], and leaves a light node's cache as it is.
+    pub(crate) async fn watch_stored(&self, from: Position) -> Result<Watch> {
         let node = self.inner.running().ok_or(Error::Offline)?;
+        let mut delivered = None;
+        if self.is_light()? {
+            delivered = Some(self.read(move |view| Delivered::before(view, from)).await?);
+        }
         let from = self.cursor(from).await?;
         let events = node.events(self.id).await?;
-        Ok(Watch::new(&self.inner, self.id, from, events, true))
+        Ok(Watch::new(
+            &self.inner,
+            self.id,
+            from,
+            events,
+            true,
+            delivered,
+        ))
     }
 
     /// Like [`Topic::watch`], without entries.
@@ -398,7 +431,7 @@ impl Topic {
         let node = self.inner.running().ok_or(Error::Offline)?;
         let end = self.cursor(self.before_last(0).await?).await?;
         let events = node.events(self.id).await?;
-        Ok(Watch::new(&self.inner, self.id, end, events, false))
+        Ok(Watch::new(&self.inner, self.id, end, events, false, None))
     }
 
     /// A position that at most `entries` entries follow.
@@ -406,6 +439,9 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub async fn before_last(&self, entries: u64) -> Result<Position> {
+        if entries > 0 {
+            self.raise_demand(Demand::Recent).await?;
+        }
         let last = self.read(|view| Ok(view.point().last.get())).await?;
         Ok(Position::new(Lsn::new(last.saturating_sub(entries))))
     }
@@ -416,6 +452,7 @@ impl Topic {
     /// # Errors
     /// If the node is offline, or there are too many watchers.
     pub async fn events(&self) -> Result<EventStream> {
+        self.raise_demand(Demand::New).await?;
         let node = self.inner.running().ok_or(Error::Offline)?;
         Ok(node.events(self.id).await?)
     }
@@ -455,6 +492,7 @@ impl Topic {
     /// # Errors
     /// If the cursor is beyond the log, or the store cannot be read.
     pub async fn page(&self, order: Order, limit: usize) -> Result<Page> {
+        self.raise_demand(Demand::Recent).await?;
         let log = LogReader::of(&self.inner, self.id)?;
         log.page(order, limit).await
     }

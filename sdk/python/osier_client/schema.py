@@ -603,6 +603,8 @@ class Topic(TypedDict):
     has_everything: NotRequired[bool | None]
     holes: int
     id: Hex
+    light: NotRequired[bool]
+    light_members: NotRequired[int]
     may_write: bool
     more_forks: NotRequired[int]
     name: str

@@ -14,6 +14,8 @@ export type Writing = Schemas["Writing"];
 
 /** A `writer` may write, but is not asked for history. */
 export type GrantRole = Role | "writer";
+/** A `light` node caches what its app shows. Its state has the `role` `replay`, and `light: true`. */
+export type JoinRole = Role | "light";
 
 /** Why a message has no content. */
 export type Removal = "retracted" | "deleted" | "vanished" | "replaced" | "expired" | "withheld";

@@ -1,4 +1,4 @@
-import type { Message, Role, Space, Status, Topic } from "./api.js";
+import type { JoinRole, Message, Space, Status, Topic } from "./api.js";
 import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
 import { awaitList, SpaceHandle } from "./space.js";
@@ -8,9 +8,9 @@ import { spacePath, type Transport, topicPath } from "./transport.js";
 export interface JoinOptions {
   /**
    * What this node keeps. By default it keeps its role. In what is new to it, it is a `peer`, or in
-   * a browser a light node (`replay`).
+   * a browser `light`.
    */
-  role?: Role;
+  role?: JoinRole;
   /** Uses the iroh relays that the ticket names, also after a restart. A browser always does. */
   useRelay?: boolean;
 }

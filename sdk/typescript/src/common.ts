@@ -4,6 +4,7 @@ export type {
   Entry,
   GrantRole,
   Item,
+  JoinRole,
   Message,
   Removal,
   Role,

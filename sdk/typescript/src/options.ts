@@ -22,6 +22,8 @@ export interface OpenOptions {
   name?: string;
   /** The URLs of iroh relays to use, beside those that tickets name. */
   relays?: string[];
+  /** How many bytes of messages to cache, in all `light` topics together. The default is 32 MiB. */
+  cacheBytes?: number;
   /** What the node writes to the browser's console. */
   log?: "off" | "error" | "warn" | "info";
   /** Called at once, and whenever the state changes. */

@@ -901,6 +901,13 @@ export interface components {
              */
             holes: number;
             id: components["schemas"]["Hex"];
+            /** @description Whether this node has joined as a light node. `role` is then `replay`. */
+            light?: boolean;
+            /**
+             * Format: int64
+             * @description How many light nodes get their entries from this node now.
+             */
+            light_members?: number;
             /** @description Whether this node may write, according to the grants it has seen. */
             may_write: boolean;
             /**

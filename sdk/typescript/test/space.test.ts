@@ -26,6 +26,22 @@ describe("spaces", LIMIT, () => {
     await next(joined.follow(), (event) => event.type === "state" && event.complete);
   });
 
+  test("a light member shows and writes, and keeps one topic whole", async (t) => {
+    const [owner, member] = await Promise.all([start(t), start(t)]);
+    const space = await owner.createSpace("guild");
+    const general = await space.createTopic("general");
+    await general.publish("hello");
+    const rules = await space.createTopic("rules");
+    const joined = await member.joinSpace(await space.ticket(), { role: "light" });
+    const whole = await member.joinTopic(await rules.ticket(), { role: "peer" });
+    assert.equal((await whole.info()).role, "peer");
+    const channel = joined.topic("general");
+    assert.equal((await channel.info()).light, true);
+    assert.deepEqual(shown(await channel.timeline().loaded()), ["hello"]);
+    await channel.publish("hello back");
+    await until("it has arrived", async () => shown(await general.messages()).length === 2);
+  });
+
   test("a join with useRelay connects to the ticket's relay", async (t) => {
     const settings = { "discovery.serve_relay": true, "discovery.relay_listen": "127.0.0.1:0" };
     const [owner, member] = await Promise.all([start(t, { settings }), start(t)]);

@@ -114,3 +114,27 @@ fn joining_again_fills_the_gap_below_a_floor() {
     );
     replay.ok(&["check"]);
 }
+
+#[test]
+fn a_light_member_is_served_by_an_owner_that_offloads() {
+    let bucket = tempfile::tempdir().unwrap();
+    let owner = Node::start_with(Folder::new(), &KEEP_FIVE_ENTRIES);
+    owner.publish_lines(TOPIC, &lines("early", 50));
+    owner.ok(&["archive", TOPIC, &arg(bucket.path())]);
+    let ticket = owner.ticket(TOPIC);
+    owner.ok(&[
+        "topic",
+        "join",
+        &ticket,
+        "--role",
+        "replay",
+        "--delete-history",
+    ]);
+    let owner = offloading(owner, &ticket, &arg(bucket.path()));
+    let light = Node::joined(&Program::present(), &owner.ticket(TOPIC), "light");
+    light.until_status(TOPIC, is_complete);
+    // By now it knows of the bucket.
+    let light = Node::start_in(light.stop());
+    owner.until_state(TOPIC, |state| state["light_members"] == 1);
+    assert!(light.ok(&["log", TOPIC]).contains("early 0"));
+}

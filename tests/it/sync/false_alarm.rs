@@ -85,7 +85,7 @@ fn a_light_node_proves_new_pages_after_the_owner_is_killed() {
     }
     // The checkpoints and sessions that follow a join must be over.
     become_and_stay_complete(&[&owner, &server], entries(&owner));
-    // For this page the owner signs a checkpoint that only the light node gets.
+    // For this page the owner signs a checkpoint that only the replay node gets.
     until_page_is_proven(&light, "early 199");
 
     owner.kill();
@@ -188,7 +188,7 @@ fn new_light_node(owner: &Node) -> Node {
     light
 }
 
-/// Asks for more messages than a light node keeps, until they are proven and end with `newest`.
+/// Asks for more messages than a replay node keeps, until they are proven and end with `newest`.
 #[track_caller]
 fn until_page_is_proven(light: &Node, newest: &str) {
     poll(

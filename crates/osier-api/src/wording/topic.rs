@@ -161,6 +161,12 @@ fn synced(context: &TopicContext, state: &TopicState, synced: &Synced) -> Wordin
             let rest = match trusted(state)
                 .find(|provider| provider.connected && provider.role == Role::Archive)
             {
+                _ if context.is_light && !context.is_cache => {
+"Until its next start this light node works as a replay node, because it is a provider or its archives cannot serve it.".to_owned()
+}
+                _ if context.is_light => {
+                    "A light node fetches older messages when they are shown.".to_owned()
+                }
                 _ if state.role == Role::Replay => "A replay node keeps nothing older.".to_owned(),
                 Some(archive) => format!("The rest depends on {}.", report(state, archive)),
                 None => "No trusted archive can be reached for the rest.".to_owned(),

@@ -11,6 +11,8 @@ pub(crate) fn context() -> osier_api::TopicContext {
         topic: TopicId::from_bytes([9; 32]),
         owner: node(1),
         may_give_up: false,
+        is_light: false,
+        is_cache: false,
         space: None,
         revocable: Vec::new(),
         detail: osier::CompletionDetail::default(),

@@ -18,14 +18,14 @@ pub(crate) enum TopicCommand {
         /// The topic's ticket; it may be wrapped over several lines
         #[arg(required = true)]
         ticket: Vec<String>,
-        /// What this node keeps: everything (archive, peer) or the newest entries (replay)
-        /// [default: as before, or `role` of the settings for a topic that is new here]
-        #[arg(long, value_parser = ["archive", "replay", "peer"])]
+        /// What this node keeps: everything (archive, peer), the newest entries (replay), or a cache of
+        /// what is shown (light) [default: as before, or `role` of the settings for a topic that is new here]
+        #[arg(long, value_parser = ["archive", "replay", "peer", "light"])]
         role: Option<String>,
         /// Read the topic's bucket at this URL, with this node's files and credentials
         #[arg(long, value_name = "URL")]
         bucket: Option<osier::BucketUrl>,
-        /// Confirm that `--role replay` may delete the older entries of an archive
+        /// Confirm that `--role replay` or `light` may delete the older entries of an archive
         #[arg(long)]
         delete_history: bool,
         /// Use the iroh relay that the ticket names, to reach nodes behind NAT; this is remembered

@@ -38,6 +38,7 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
         }
     }
     bar.finish_and_clear();
+    super::log::note_if_partial(context, &node.topic(topic)?);
     if multiline > 0 {
         out.note(format!(
             "items that span several lines: {multiline}; --json keeps each whole"

@@ -1,6 +1,6 @@
 //! `osier log`: prints a topic's history.
 
-use osier_api::{Entry, Event, Message};
+use osier_api::{Coverage, Entry, Event, Message, Topic};
 
 use super::{Context, message, watch};
 use crate::{
@@ -36,12 +36,25 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
             _ => print(&[]),
         });
     }
-    for page in context.connect()?.pages(&args.topic, order, after) {
+    let node = context.connect()?;
+    for page in node.pages(&args.topic, order, after) {
         if print(&page?)? {
             break;
         }
     }
+    note_if_partial(context, &node.topic(&args.topic)?);
     Ok(())
+}
+
+pub(super) fn note_if_partial(context: &Context, topic: &Topic) {
+    if topic.coverage != Coverage::Complete {
+        let setting = if topic.light {
+            "limits.cache_bytes"
+        } else {
+            "limits.replay_entries"
+        };
+        context.out.note(format!("older entries are left out: this node keeps only the newest, within {setting}; the role `peer` keeps all"));
+    }
 }
 
 /// Positions and live entries exist in arrival order only.

@@ -117,7 +117,11 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     let node = context.connect_or_create()?;
     let out = context.out;
     let space: Space = node.post("/v1/spaces", request)?;
-    let text = format!("joined space {} as {}", title(&space), space.role);
+    let text = format!(
+        "joined space {} as {}",
+        title(&space),
+        space.role.joined_as(space.light)
+    );
     out.print(&space, text)?;
     if request.use_relay == Some(true)
         && let Some(Ok(ticket)) = request.ticket.as_deref().map(str::parse)
@@ -221,7 +225,10 @@ fn show(out: Output, space: &Space) -> Result {
         state.control
     )];
     lines.push(one_line(&state.text));
-    lines.push(format!("This node's role is {}.", space.role));
+    lines.push(format!(
+        "This node's role is {}.",
+        space.role.joined_as(space.light)
+    ));
     lines.extend(limit_of_grants(space));
     if !state.topics.is_empty() {
         let rows = state.topics.iter().map(|topic| {

@@ -138,7 +138,7 @@ pub(super) fn topic_table(out: Output, node: &Client, topics: &[Topic]) -> Resul
             topic.phase.to_string(),
             topic.entries.to_string(),
             topic.authors.to_string(),
-            topic.role.to_string(),
+            topic.role.joined_as(topic.light),
             topic.writing.to_string(),
             or_dash(topic.synced.as_ref().map(|synced| &synced.coverage)),
         ];
@@ -160,7 +160,7 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
         ("id", topic.id.to_string()),
         ("owner", format!("{}{own}", topic.owner)),
         ("writing", format!("{}{read_only}", topic.writing)),
-        ("role", topic.role.to_string()),
+        ("role", topic.role.joined_as(topic.light)),
         ("rule", topic.rule.clone()),
         ("phase", out.paint(tone, topic.phase)),
         ("entries", topic.entries.to_string()),

@@ -121,7 +121,7 @@ fn join(
     let topic: Topic = node.post("/v1/topics", &request)?;
     let name = text::one_line(&topic.name);
     let id = id.short();
-    let role = topic.role;
+    let role = topic.role.joined_as(topic.light);
     out.print(&topic, format!("joined topic {name} ({id}) as {role}"))?;
     if !node.is_running() {
         out.note(format!("it syncs once {} runs", context.run_command()));

@@ -36,7 +36,7 @@ fn flag_beats_environment_beats_file_beats_default() {
     let config = Config::from_layers(&layers).unwrap();
     assert_eq!(config.listen_api, "127.0.0.1:1".parse().unwrap());
     assert_eq!(
-        (config.role.as_str(), config.log.as_str()),
+        (config.role.reported().as_str(), config.log.as_str()),
         ("replay", "info")
     );
     assert!(config.discovery.mdns == Mdns::Auto && !config.listen_api_is_default);

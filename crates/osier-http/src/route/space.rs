@@ -15,7 +15,7 @@ use osier_api::{
 
 use super::{
     event,
-    topic::{check_deletion, check_name, parse_role, parse_writing, ticket_of},
+    topic::{check_deletion, check_name, parse_join_role, parse_writing, ticket_of},
 };
 use crate::{
     advice::by_platform,
@@ -95,23 +95,24 @@ async fn join(
         );
         return Err(ApiError::bad(error, hint));
     }
-    let role = role.map(parse_role).transpose()?;
-    if role == Some(Role::Replay)
+    let role = role.map(parse_join_role).transpose()?;
+    if let Some(role) = role.filter(|role| role.reported() == Role::Replay)
         && !may_delete
         && let Ok(known) = shared.osier.space(ticket.topic())
     {
         let mut changing = known.topics_in_its_role()?;
         changing.insert(0, known.control().clone());
         for topic in changing.iter().filter(|topic| topic.role() != Role::Replay) {
-            check_deletion(&topic.info().await?, "joining the space as replay")?;
+            check_deletion(
+                &topic.info().await?,
+                &format!("joining the space as {role}"),
+            )?;
         }
     }
-    let joined = match role {
-        _ if uses_relay => shared.osier.join_space_using_relay(&ticket, role).await,
-        Some(role) => shared.osier.join_space_as(&ticket, role).await,
-        None => shared.osier.join_space(&ticket).await,
-    };
-    Ok(joined?)
+    Ok(shared
+        .osier
+        .join_space_in(&ticket, role, uses_relay)
+        .await?)
 }
 
 /// One space with its present state.

@@ -1,7 +1,7 @@
 //! `/v1/topics`: list, create, join, inspect and leave.
 
 use axum::{Json, extract::State, http::StatusCode};
-use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing};
+use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing, internal::JoinRole};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use crate::{
@@ -101,22 +101,17 @@ async fn join(
         );
         return Err(ApiError::bad(error, hint));
     }
-    let role = role.map(parse_role).transpose()?;
-    if role == Some(Role::Replay)
+    let role = role.map(parse_join_role).transpose()?;
+    if let Some(role) = role.filter(|role| role.reported() == Role::Replay)
         && !may_delete
         && let Ok(known) = shared.osier.topic(ticket.topic())
     {
         let info = known.info().await?;
         if info.role != Role::Replay {
-            check_deletion(&info, "joining it as replay")?;
+            check_deletion(&info, &format!("joining it as {role}"))?;
         }
     }
-    let joined = match role {
-        _ if uses_relay => shared.osier.join_using_relay(&ticket, role).await,
-        Some(role) => shared.osier.join_as(&ticket, role).await,
-        None => shared.osier.join(&ticket).await,
-    };
-    Ok(joined?)
+    Ok(shared.osier.join_in(&ticket, role, uses_relay).await?)
 }
 
 /// Deleting history that others rely on needs explicit consent.
@@ -132,6 +127,11 @@ pub(super) fn check_deletion(info: &TopicInfo, doing: &str) -> ApiResult<()> {
         "say so with the option `deleteHistory`",
     );
     Err(ApiError::bad(error, hint))
+}
+
+pub(super) fn parse_join_role(role: &str) -> ApiResult<JoinRole> {
+    role.parse()
+        .map_err(invalid("a role says what a node keeps"))
 }
 
 pub(crate) fn parse_role(role: &str) -> ApiResult<Role> {

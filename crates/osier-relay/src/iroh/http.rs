@@ -219,6 +219,9 @@ async fn register(shared: &Arc<Shared>, applicant: Applicant) -> Result<(), Stre
     let stream = RelayedStream::new(link, shared.keys.clone());
     let mut config = Config::new(OnDisconnectGuard::empty(key), stream, applicant.version);
     config.write_timeout = limit::IROH_WRITE_TIMEOUT;
+    if applicant.entrance == Entrance::Own {
+        config.channel_capacity = limit::IROH_OWN_PACKETS_WAITING_MAX;
+    }
     shared.clients.register(config, Arc::clone(&shared.metrics));
     if applicant.entrance == Entrance::Own {
         shared.own_connected.cancel();

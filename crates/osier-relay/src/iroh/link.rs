@@ -55,8 +55,13 @@ impl Link {
         upgraded: Upgraded,
         permit: Option<ConnectionPermit>,
     ) -> Self {
+        let is_own = permit.is_none();
         let config = WebSocketConfig::default()
-            .read_buffer_size(limit::IROH_READ_BUFFER_BYTES)
+            .read_buffer_size(if is_own {
+                limit::IROH_MESSAGE_BYTES_MAX
+            } else {
+                limit::IROH_READ_BUFFER_BYTES
+            })
             // Room for one message and a pong, if the client sends pings and never reads.
             .write_buffer_size(0)
             .max_write_buffer_size(2 * limit::IROH_MESSAGE_BYTES_MAX)

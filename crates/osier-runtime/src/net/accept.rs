@@ -74,6 +74,7 @@ impl Acceptor {
     async fn accept_all(self) {
         let this = Arc::new(self);
         while let Some(incoming) = this.connections.endpoint().accept().await {
+            this.connections.net().pacer.turn().await;
             let origin = Origin::of(&incoming);
             let is_verified = incoming.remote_addr_validated();
             let permit = match this.admission.admit(origin, is_verified) {

@@ -168,8 +168,15 @@ impl Connections {
         });
     }
 
-    pub(crate) fn close_all(&self, code: CloseCode) {
-        for link in self.peers.lock().values().flat_map(|peer| &peer.links) {
+    pub(crate) async fn close_all(&self, code: CloseCode) {
+        let links: Vec<_> = self
+            .peers
+            .lock()
+            .values()
+            .flat_map(|peer| peer.links.clone())
+            .collect();
+        for link in links {
+            self.net.pacer.turn().await;
             link.connection.close(code.get().into(), b"shutting down");
         }
     }

@@ -12,6 +12,7 @@ use osier_task::TaskTracker;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
+use super::pacer::Pacer;
 use crate::{
     clock::Clock,
     driver_event::DriverEvent,
@@ -30,6 +31,7 @@ pub(crate) struct NetContext {
     pub(crate) to_driver: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
+    pub(crate) pacer: Pacer,
     /// Bounds the downloads from buckets.
     pub(crate) downloads: Semaphore,
     /// Connection tasks, tracked so that shutdown can wait for them.
@@ -58,6 +60,7 @@ impl NetContext {
             to_driver,
             asks: Semaphore::new(ASKS_WAITING_MAX),
             downloads: Semaphore::new(DOWNLOADS_MAX),
+            pacer: Pacer::default(),
             tasks: TaskTracker::new(),
             sessions: TaskTracker::new(),
             closing: CancellationToken::new(),

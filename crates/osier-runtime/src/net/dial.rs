@@ -1,4 +1,7 @@
 //! Starts sessions: `open_session` as the client, and `accept_session` as the provider.
+//!
+//! A task keeps the memory of its largest step for as long as it lives, and an archive has thousands
+//! of subscriptions. So the steps are boxed, and each is freed when it is done.
 
 use std::sync::Arc;
 
@@ -28,41 +31,55 @@ pub(crate) async fn open_session(
 ) {
     let net = Arc::clone(connections.net());
     let reporter = SessionReporter::new(open.key, Side::Client, net);
-    let task = run_client(connections, *open, commands, reporter.clone());
-    reporter.supervise(task).await;
+    let start = Box::pin(start_client(connections, *open, commands, reporter.clone()));
+    reporter.supervise(run(start)).await;
 }
 
-async fn run_client(
+async fn run(start: impl Future<Output = Option<Box<Runner>>>) {
+    if let Some(runner) = start.await {
+        Box::pin(runner.run()).await;
+    }
+}
+
+async fn start_client(
     connections: Arc<Connections>,
-    open: OpenSession,
+    mut open: OpenSession,
     mut commands: mpsc::Receiver<SessionCommand>,
     reporter: SessionReporter,
-) {
+) -> Option<Box<Runner>> {
     connections.book().add_all(open.provider, &open.addresses);
     let reached = tokio::select! {
         reached = open_stream(&connections, &open) => reached,
-        Some(SessionCommand::Cancel(reason)) = commands.recv() => return reporter.failed(reason).await,
+        Some(SessionCommand::Cancel(reason)) = commands.recv() => {
+            reporter.failed(reason).await;
+            return None;
+        }
     };
     let (binding, send, recv) = match reached {
         Ok(reached) => reached,
-        Err(cause) => return reporter.fail(&cause).await,
+        Err(cause) => {
+            reporter.fail(&cause).await;
+            return None;
+        }
     };
     let net = connections.net();
     let wire = Wire::new(send, recv, Arc::clone(&net.counters));
     let source = Arc::clone(&net.source);
     let now = net.clock.at();
     let topic = open.topic;
+    connections
+        .book()
+        .relays()
+        .introduce(net.me.node_id(), &mut open.peers);
     match block_in_place(|| open.start(net.me.node_id(), binding, source, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
-            Runner::new(machine, wire, commands, reporter)
-                .downloading(topic)
-                .run()
-                .await;
+            Some(Runner::new(machine, wire, commands, reporter).downloading(topic))
         }
         Err(error) => {
             wire.abort(CloseCode::Internal);
             reporter.faulty(error).await;
+            None
         }
     }
 }
@@ -93,11 +110,26 @@ pub(super) async fn accept_session(
     relays: Relays,
     connection: Connection,
     probation: Probation,
-    (send, recv): (SendStream, RecvStream),
+    stream: (SendStream, RecvStream),
 ) {
+    if let Some((reporter, start)) =
+        Box::pin(admit(net, relays, connection, probation, stream)).await
+    {
+        reporter.supervise(run(start)).await;
+    }
+}
+
+async fn admit(
+    net: Arc<NetContext>,
+    relays: Relays,
+    connection: Connection,
+    probation: Probation,
+    (send, recv): (SendStream, RecvStream),
+) -> Option<(SessionReporter, impl Future<Output = Option<Box<Runner>>>)> {
     let mut wire = Wire::new(send, recv, Arc::clone(&net.counters));
     let Ok(permit) = net.asks.try_acquire() else {
-        return wire.abort(CloseCode::Cancelled);
+        wire.abort(CloseCode::Cancelled);
+        return None;
     };
     let hello = match timeout(HELLO_TIMEOUT, wire.first_message()).await {
         Ok(Some(Message::Hello(hello))) => hello,
@@ -122,26 +154,37 @@ pub(super) async fn accept_session(
         .await
         .is_err()
     {
-        return wire.abort(CloseCode::Cancelled);
+        wire.abort(CloseCode::Cancelled);
+        return None;
     }
     let decision = decided.await;
     drop(permit);
+    if !hello.asks_for_session() && !hello.asks_for_subscription() {
+        net.pacer.turn().await;
+    }
     match decision {
-        Ok(Decision::Grant { grant, commands }) => {
+        Ok(Decision::Grant {
+            mut grant,
+            commands,
+        }) => {
+            if hello.asks_for_session() {
+                relays.introduce(net.me.node_id(), &mut grant.peers);
+            }
             probation.pass(&connection);
-            if let Some(input) = super::reached(grant.topic, &connection, &relays) {
+            let address = super::transport::address_of(&connection, &relays);
+            if let Some(input) = address.and_then(|address| grant.located(&hello, peer, address)) {
                 let _ = net.to_driver.send(DriverEvent::Input(input)).await;
             }
             let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));
-            let task = serve(
-                &net,
+            let start = start_provider(
+                net,
                 (peer, binding),
                 (*grant, hello),
                 commands,
                 wire,
-                &reporter,
+                reporter.clone(),
             );
-            reporter.clone().supervise(task).await;
+            return Some((reporter, Box::pin(start)));
         }
         Ok(Decision::Refuse(refuse)) => {
             wire.push(&Message::Refuse(refuse));
@@ -149,35 +192,42 @@ pub(super) async fn accept_session(
         }
         Err(_) => wire.abort(CloseCode::Cancelled),
     }
+    None
 }
 
-fn without_hello(net: &NetContext, wire: Wire, code: CloseCode) {
+fn without_hello<T>(net: &NetContext, wire: Wire, code: CloseCode) -> Option<T> {
     net.counters.streams_without_hello.one();
     wire.abort(code);
+    None
 }
 
-async fn serve(
-    net: &Arc<NetContext>,
+async fn start_provider(
+    net: Arc<NetContext>,
     (client, binding): (osier_core::NodeId, [u8; 32]),
     (grant, hello): (AdmitSession, Hello),
     commands: mpsc::Receiver<SessionCommand>,
     mut wire: Wire,
-    reporter: &SessionReporter,
-) {
+    reporter: SessionReporter,
+) -> Option<Box<Runner>> {
     let source = Arc::clone(&net.source);
     let config = grant.into_config(net.me.clone(), net.seal.clone(), client, binding, source);
     let now = net.clock.at();
-    match block_in_place(|| SessionDriver::accept(config, hello, now)) {
+    // Only a session takes its snapshot at once.
+    let accepted = if hello.asks_for_session() {
+        block_in_place(|| SessionDriver::accept(config, hello, now))
+    } else {
+        SessionDriver::accept(config, hello, now)
+    };
+    match accepted {
         Ok(machine) => {
             net.counters.sessions_granted.one();
-            Runner::new(machine, wire, commands, reporter.clone())
-                .run()
-                .await;
+            Some(Runner::new(machine, wire, commands, reporter))
         }
         Err(refuse) => {
             wire.push(&Message::Refuse(refuse));
             wire.close(CloseCode::Done).await;
             reporter.fail("refused").await;
+            None
         }
     }
 }

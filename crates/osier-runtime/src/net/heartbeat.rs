@@ -12,7 +12,7 @@ use std::{sync::LazyLock, time::Duration};
 use iroh::endpoint::Connection;
 use osier_task::{Instant, sleep_until};
 
-use super::Probation;
+use super::{Probation, pacer::Pacer};
 use crate::limit::{
     CONNECTION_WINDOW_BYTES, HEARTBEAT_EVERY, HEARTBEAT_PEERS_MIN, SILENT_BEATS_MAX,
 };
@@ -25,6 +25,8 @@ pub(crate) async fn heartbeat(
     probation: &Probation,
     peers: impl Fn() -> usize,
 ) {
+    // Shared by the whole process, like the tick.
+    static PACER: LazyLock<Pacer> = LazyLock::new(Pacer::default);
     let mut received = 0;
     let mut silent_beats = 0;
     while silent_beats < SILENT_BEATS_MAX {
@@ -36,6 +38,7 @@ pub(crate) async fn heartbeat(
             silent_beats = 0;
         }
         if probation.has_passed() && peers() >= HEARTBEAT_PEERS_MIN {
+            PACER.turn().await;
             // iroh exposes no ping, and unread datagrams pile up at the peer. A window that grows
             // back is announced in a frame, which the peer only acknowledges.
             connection.set_receive_window((CONNECTION_WINDOW_BYTES - 1).into());

@@ -20,7 +20,11 @@ use iroh::{
     Endpoint, EndpointAddr, RelayConfig, RelayMap, RelayUrl, TransportAddr, Watcher,
     endpoint::RelayStatus,
 };
-use osier_core::Ticket;
+use osier_core::{NodeId, Ticket};
+use osier_session::{
+    PeerAddress,
+    limit::{ADDRESS_BYTES_MAX, PEERS_SHARED_MAX},
+};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -187,6 +191,22 @@ impl Relays {
             }
         }
         urls
+    }
+
+    /// Adds this node's first relay to the peers that it shares in a session.
+    pub(crate) fn introduce(&self, me: NodeId, peers: &mut Vec<PeerAddress>) {
+        let of_tickets = self.inner.of_tickets.borrow();
+        let own = self.inner.own.as_ref().map(|own| &own.public);
+        if let Some(url) = own.or(self.inner.configured.first()).or(of_tickets.first())
+            && url.as_str().len() <= ADDRESS_BYTES_MAX
+        {
+            peers.truncate(PEERS_SHARED_MAX - 1);
+            peers.push(PeerAddress {
+                node: me,
+                addresses: vec![url.to_string()],
+                age_secs: 0,
+            });
+        }
     }
 
     pub(crate) fn report(&self, endpoint: &Endpoint) -> RelayUse {

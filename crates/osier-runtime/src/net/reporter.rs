@@ -115,6 +115,6 @@ impl SessionReporter {
             self.net.counters.sessions_crashed.one();
             tracing::error!(key = self.key.0, "a session's task failed: this is a bug");
         }
-        self.fail("the session ended unexpectedly").await;
+        Box::pin(self.fail("the session ended unexpectedly")).await;
     }
 }

@@ -14,7 +14,10 @@ use super::{
     reporter::SessionReporter,
     stream::{Exchanged, Wire},
 };
-use crate::{limit::OUTBOX_BYTES_MAX, net::NetContext};
+use crate::{
+    limit::{OUTBOX_BYTES_MAX, PACKET_BYTES},
+    net::NetContext,
+};
 
 pub(crate) struct Runner {
     session: SessionDriver,
@@ -32,6 +35,15 @@ pub(crate) struct Runner {
     download: Option<TopicId>,
 }
 
+const fn is_sent_to_many(command: &SessionCommand) -> bool {
+    matches!(
+        command,
+        SessionCommand::Advance(_)
+            | SessionCommand::Notify(_)
+            | SessionCommand::Cancel(FailureReason::Restarting)
+    )
+}
+
 impl Runner {
     /// `wire` may already hold bytes that followed `Hello`.
     pub(crate) fn new(
@@ -39,8 +51,8 @@ impl Runner {
         wire: Wire,
         commands: mpsc::Receiver<SessionCommand>,
         reporter: SessionReporter,
-    ) -> Self {
-        Self {
+    ) -> Box<Self> {
+        Box::new(Self {
             session,
             wire,
             commands,
@@ -51,25 +63,28 @@ impl Runner {
             unread: true,
             input_closed: false,
             download: None,
-        }
+        })
     }
 
-    pub(crate) fn downloading(mut self, topic: TopicId) -> Self {
+    pub(crate) fn downloading(mut self: Box<Self>, topic: TopicId) -> Box<Self> {
         self.download = Some(topic);
         self
     }
 
     /// Runs the session to its end and closes the stream.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(mut self: Box<Self>) {
         let mut commands_open = true;
         loop {
             cooperate().await;
             if self.has_work() {
-                block_in_place(|| self.turn());
+                self.step(Self::turn);
             }
             self.drain();
             if self.session.machine().is_over() && self.events.is_empty() {
                 break;
+            }
+            if self.events.is_empty() {
+                self.events.shrink_to_fit();
             }
             let wake = self
                 .session
@@ -84,9 +99,13 @@ impl Runner {
                 command = self.commands.recv(), if commands_open => {
                     commands_open = command.is_some();
                     if let (Some(SessionCommand::Durable { .. }), Some(topic)) = (&command, self.download) {
-                        wait_for_offloading(&self.net, topic).await;
+                        Box::pin(wait_for_offloading(&self.net, topic)).await;
                     }
-                    block_in_place(|| self.apply(command));
+                    let is_to_many = command.as_ref().is_some_and(is_sent_to_many);
+                    self.step(|runner| runner.apply(command));
+                    if is_to_many {
+                        Box::pin(self.await_turn()).await;
+                    }
                 }
                 () = sleep_until(wake.unwrap_or_else(osier_task::Instant::now)),
                     if wake.is_some() => {
@@ -101,7 +120,23 @@ impl Runner {
                 return self.wire.abort(CloseCode::Cancelled);
             }
         }
-        self.wire.close(self.code).await;
+        Box::pin(self.wire.close(self.code)).await;
+    }
+
+    /// What is commanded meanwhile goes out together, so that a busy topic cannot fill the channel.
+    async fn await_turn(&mut self) {
+        self.net.pacer.turn().await;
+        while let Ok(command) = self.commands.try_recv() {
+            self.step(|runner| runner.apply(Some(command)));
+        }
+    }
+
+    fn step(&mut self, step: impl FnOnce(&mut Self)) {
+        if self.session.machine().may_block() {
+            block_in_place(|| step(self));
+        } else {
+            step(self);
+        }
     }
 
     /// Partial transfers count as progress, because a large message can take long.
@@ -159,8 +194,11 @@ impl Runner {
             // `run` works in slices, so that commands and keep-alives are not delayed.
             work: false,
         };
-        if let Some(action) = self.session.step(capacity, self.net.clock.at()) {
+        while let Some(action) = self.session.step(capacity, self.net.clock.at()) {
             self.execute(action);
+            if self.wire.waiting_bytes() >= PACKET_BYTES {
+                break;
+            }
         }
     }
 

@@ -8,7 +8,7 @@ use osier_session::{CloseCode, FrameDecoder, FrameError, Message, encode_frame};
 use osier_task::timeout;
 
 use crate::{
-    limit::{FLUSH_TIMEOUT, READ_PACKETS},
+    limit::{FLUSH_TIMEOUT, PACKET_BYTES, READ_PACKETS},
     metric::SharedCounters,
 };
 
@@ -20,7 +20,7 @@ const HELLO_BYTES_MAX: usize = 4096;
 pub(crate) struct Wire {
     send: SendStream,
     recv: RecvStream,
-    /// Reusable read buffer.
+    /// Reusable read buffer. It grows with use, since most subscriptions are idle.
     packets: Vec<Bytes>,
     decoder: FrameDecoder,
     outbox: VecDeque<Bytes>,
@@ -47,7 +47,7 @@ impl Wire {
         Self {
             send,
             recv,
-            packets: vec![Bytes::new(); READ_PACKETS],
+            packets: vec![Bytes::new(); 2],
             decoder: FrameDecoder::new(),
             outbox: VecDeque::new(),
             outbox_bytes: 0,
@@ -101,6 +101,10 @@ impl Wire {
                 .add(packet.len() as u64);
             self.decoder.push(&packet);
         }
+        if packets == self.packets.len() {
+            self.packets
+                .resize(READ_PACKETS.min(packets * 4), Bytes::new());
+        }
         Exchanged::Read
     }
 
@@ -137,7 +141,12 @@ impl Wire {
         if !self.send_closed {
             let frame = encode_frame(message);
             self.outbox_bytes += frame.len();
-            self.outbox.push_back(frame);
+            match self.outbox.back_mut() {
+                Some(last) if last.len() + frame.len() <= PACKET_BYTES => {
+                    *last = [&last[..], &frame].concat().into();
+                }
+                _ => self.outbox.push_back(frame),
+            }
         }
     }
 

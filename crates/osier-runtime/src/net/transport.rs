@@ -114,8 +114,8 @@ pub(crate) async fn connect(
     }
 }
 
-/// Builds the event that reports a topic member's working address.
-pub(crate) fn reached(topic: TopicId, connection: &Connection, relays: &Relays) -> Option<Input> {
+/// The peer's working address.
+pub(crate) fn address_of(connection: &Connection, relays: &Relays) -> Option<String> {
     let paths = connection.paths();
     let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
     let address = match in_use.or_else(|| paths.iter().next())?.remote_addr() {
@@ -123,6 +123,12 @@ pub(crate) fn reached(topic: TopicId, connection: &Connection, relays: &Relays) 
         TransportAddr::Relay(url) => relays.public(url).to_string(),
         _ => return None,
     };
+    Some(address)
+}
+
+/// Builds the event that reports a topic member's working address.
+pub(crate) fn reached(topic: TopicId, connection: &Connection, relays: &Relays) -> Option<Input> {
+    let address = address_of(connection, relays)?;
     let peer = super::node_id(connection.remote_id());
     Some(Input::Reached {
         topic,

@@ -37,9 +37,9 @@ impl Merge {
         result.expect("a commit with entries has made its topic")
     }
 
-    /// Call once per commit, in order. Returns `None` for a commit without entries.
+    /// Call once per commit, in order. Returns `None` for one that leaves the log alone.
     pub(super) fn part(&mut self, commit: &Commit) -> Option<Part> {
-        if commit.entries.is_empty() {
+        if commit.entries.is_empty() && commit.cache.is_none() {
             return None;
         }
         let from = self.assigned.entry(commit.topic).or_default();

@@ -1,8 +1,8 @@
 //! The client side of an excerpt: asks, collects the entries in memory, and verifies the marker.
 
-use osier_core::{Instant, SignedEntry};
+use osier_core::{Authenticity, Instant, KeyCache, Signed, SignedEntry, authenticate};
 
-use super::{Extent, verify::verify};
+use super::{ExcerptMarker, Extent, verify::verify};
 use crate::{
     channel::Channel,
     client::ClientConfig,
@@ -12,8 +12,9 @@ use crate::{
     liveness::Moved,
     marker::FailureReason,
     message::{Entries, Hello, Message},
-    output::{ClientEnd, SessionOutput},
+    output::{ClientEnd, CutReason, SessionOutput},
     session::Session,
+    successors::{self, Links},
     version::WIRE_VERSION_EXCERPT,
     view::ViewError,
 };
@@ -26,6 +27,8 @@ pub struct ExcerptSession {
     intake: Intake,
     received: Vec<SignedEntry>,
     received_bytes: usize,
+    /// The marker, while the successors of some entries are awaited.
+    marker: Option<Signed<ExcerptMarker>>,
     channel: Channel,
     is_over: bool,
 }
@@ -48,19 +51,33 @@ impl ExcerptSession {
             extent,
             received: Vec::new(),
             received_bytes: 0,
+            marker: None,
             channel,
             is_over: false,
         })
     }
 
     fn on_message(&mut self, message: Message) -> Result<(), Fault> {
+        if let Some(marker) = self.marker.take() {
+            let Message::Entries(headers) = message else {
+                return Err(Fault::unexpected(message.name(), "awaiting successors"));
+            };
+            let judged = self.authenticate(&Links::of(headers, self.config.topic)?)?;
+            self.end(verify(&self.config, &self.extent, marker, judged)?);
+            return Ok(());
+        }
         match message {
             Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
             Message::Entries(batch) => self.on_entries(batch)?,
             Message::ExcerptEnd(signed) => {
-                let received = std::mem::take(&mut self.received);
-                let end = verify(&self.config, &self.extent, signed, received)?;
-                self.end(end);
+                let judged = self.authenticate(&Links::default())?;
+                if judged.waiting.is_empty() {
+                    self.end(verify(&self.config, &self.extent, signed, judged)?);
+                } else {
+                    self.channel
+                        .push(SessionOutput::Send(successors::request(&judged.waiting)));
+                    self.marker = Some(signed);
+                }
             }
             Message::Refuse(refuse) if refuse.request == self.config.request => {
                 self.end(ClientEnd::Refused {
@@ -71,6 +88,16 @@ impl ExcerptSession {
             other => return Err(Fault::unexpected(other.name(), "fetching an excerpt")),
         }
         Ok(())
+    }
+
+    /// A stored entry needs no second check, which spares a returning node most signatures.
+    fn authenticate(&self, links: &Links) -> Result<Authenticity, ViewError> {
+        let view = self.config.source.view(self.config.topic)?;
+        Ok(authenticate(
+            self.received.clone(),
+            &mut KeyCache::new(),
+            &|hash, author| links.contains(hash, author) || view.holds(hash) == Ok(true),
+        ))
     }
 
     fn on_entries(&mut self, batch: Entries) -> Result<(), Fault> {
@@ -121,7 +148,13 @@ impl Session for ExcerptSession {
     fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {}
 
     fn stream_closed(&mut self, _now: Instant) {
-        self.end(ClientEnd::Lost);
+        match self.marker {
+            // An earlier release does not know the request.
+            Some(_) => self.end(ClientEnd::Cut {
+                reason: CutReason::Unauthentic,
+            }),
+            None => self.end(ClientEnd::Lost),
+        }
     }
 
     fn fault(&mut self, fault: Fault, _now: Instant) {

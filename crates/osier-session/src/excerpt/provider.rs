@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use osier_core::{
-    Control, Entry, EntryHash, Instant, Item, NodeId, OrderKey, RequestId, Role, Signed, Verified,
-    WireEntry,
-};
+use osier_core::{Entry, Instant, RequestId, Signed, Verified, WireEntry};
 
 use super::{
     Anchor, ExcerptMarker, Extent,
@@ -23,6 +20,7 @@ use crate::{
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::Session,
+    successors::{self, without_items},
     transfer::take_batch,
     version::{STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT},
     view::{View, ViewError},
@@ -33,6 +31,7 @@ pub struct ExcerptProvider {
     config: ProviderConfig,
     request: RequestId,
     state: State,
+    has_sent_successors: bool,
     channel: Channel,
 }
 
@@ -49,17 +48,12 @@ enum State {
 impl ExcerptProvider {
     /// Checks the client's proof, or returns the refusal to send.
     pub fn accept(config: ProviderConfig, hello: &Hello, now: Instant) -> Result<Self, Refuse> {
-        if !config.is_proven_by(hello) {
-            return Err(Refuse {
-                request: hello.request,
-                reason: RefuseReason::UnknownTopic,
-                retry_after_ms: 0,
-            });
-        }
+        config.require_proof(hello)?;
         Ok(Self {
             config,
             request: hello.request,
             state: State::AwaitingExtent,
+            has_sent_successors: false,
             channel: Channel::new(now),
         })
     }
@@ -69,8 +63,9 @@ impl ExcerptProvider {
         let view = &*self.config.source.view(self.config.topic)?;
         let mut entries = VecDeque::new();
         if extent.with_grants {
-            let grants = provider_grants(control_entries(view)?);
-            entries.extend(grants.iter().map(|entry| entry.to_wire()));
+            for hash in self.config.records.iter().take(EXCERPT_GRANTS_MAX) {
+                entries.extend(view.entry(hash)?);
+            }
         }
         let anchor = match extent.anchor {
             Anchor::At(mark) => Some(mark),
@@ -85,6 +80,7 @@ impl ExcerptProvider {
         let mut holes = Vec::new();
         for hash in gaps(&messages) {
             match stored_entry(view, &hash)? {
+                // The header alone shows that an entry is no message of the range.
                 Some(entry) => entries.push_back(without_items(&entry)),
                 None => holes.push(hash),
             }
@@ -152,62 +148,19 @@ fn select(
     Ok(range)
 }
 
-/// The owner's control entries, in chain order.
-fn control_entries(view: &dyn View) -> Result<Vec<Verified<Entry>>, ViewError> {
-    let everything = OrderKey {
-        time: OrderKey::TIME_MAX,
-        hash: EntryHash::MIN,
-    };
-    let mut entries = Vec::new();
-    for hash in view.control_below(&everything)? {
-        entries.extend(stored_entry(view, &hash)?);
-    }
-    Ok(entries)
-}
-
-/// The latest record about each node that was ever granted as a provider, archives first. Those
-/// about mere writers are left out: there may be thousands, and they decide no proof.
-pub(super) fn provider_grants(controls: Vec<Verified<Entry>>) -> Vec<Verified<Entry>> {
-    let mut latest: BTreeMap<NodeId, (Role, Verified<Entry>)> = BTreeMap::new();
-    for entry in controls {
-        let (node, role) = match Control::of(&entry) {
-            Some(
-                Control::Grant {
-                    node,
-                    rank: Control::WRITER_RANK,
-                    role: Role::Peer,
-                }
-                | Control::Revoke { node, .. },
-            ) => (node, None),
-            Some(Control::Grant { node, role, .. }) => (node, Some(role)),
-            _ => continue,
-        };
-        let earlier = latest.get(&node).map(|(role, _)| *role);
-        if let Some(best) = role.into_iter().chain(earlier).min() {
-            latest.insert(node, (best, entry));
-        }
-    }
-    let mut records: Vec<(Role, Verified<Entry>)> = latest.into_values().collect();
-    records.sort_by_key(|(role, _)| *role);
-    records.truncate(EXCERPT_GRANTS_MAX);
-    records.into_iter().map(|(_, entry)| entry).collect()
-}
-
-/// The header alone shows that an entry is no message of the range.
-fn without_items(entry: &Entry) -> WireEntry {
-    let items = entry.items().iter().map(|item| Item::Dropped(item.hash()));
-    WireEntry::from_parts(
-        entry.header_bytes().clone(),
-        &entry.signature(),
-        items.collect(),
-    )
-}
-
 impl Session for ExcerptProvider {
     fn handle(&mut self, message: Message, now: Instant) {
         self.channel.liveness.on_message(false, now);
         match (&self.state, message) {
             (State::AwaitingExtent, Message::Extent(extent)) => self.on_extent(&extent, now),
+            (State::Sent, Message::Want(want)) if !self.has_sent_successors => {
+                self.has_sent_successors = true;
+                let view = self.config.source.view(self.config.topic);
+                match view.and_then(|view| successors::answer(&*view, &want)) {
+                    Ok(headers) => self.channel.send(headers, now),
+                    Err(error) => self.fault(error.into(), now),
+                }
+            }
             (_, other) => self.fault(Fault::unexpected(other.name(), "serving an excerpt"), now),
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Control, Entry, Instant, KeyCache, Kind, Role, Signed, Timestamp, Verified,
+    Entry, Instant, KeyCache, Kind, Signed, Timestamp, Verified,
     testing::{Chain, secret},
 };
 
@@ -196,25 +196,6 @@ fn an_excerpt_has_the_messages_on_both_sides_of_its_anchor() {
         .range,
         None
     );
-}
-
-/// `TML-3`: the record that demotes a provider is sent, and those of mere writers are not.
-#[test]
-fn an_excerpt_brings_the_latest_record_of_each_provider() {
-    let mut owner = chain(3);
-    let mut grant = |node, rank, role| {
-        let node = secret(node).node_id();
-        let item = Control::Grant { node, rank, role }.to_bytes().into();
-        owner.next_of(Kind::CONTROL, vec![item])
-    };
-    let records = [
-        grant(10, 100, Role::Archive),
-        grant(11, 100, Role::Replay),
-        grant(12, u16::MAX, Role::Peer),
-        grant(11, u16::MAX, Role::Peer),
-    ];
-    let sent = provider::provider_grants(records.to_vec());
-    assert_eq!(sent, [records[0].clone(), records[3].clone()]);
 }
 
 /// `TML-5`: the entry between is dated outside the range, and its header shows that.

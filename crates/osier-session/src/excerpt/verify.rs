@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{
-    Control, Entry, EntryHash, KeyCache, NodeId, SetSum, Signed, SignedEntry, Verified,
-    authenticate,
+    Authenticity, Control, Entry, EntryHash, KeyCache, NodeId, SetSum, Signed, Verified,
 };
 
 use super::{
@@ -45,12 +44,9 @@ pub(super) fn verify(
     config: &ClientConfig,
     extent: &Extent,
     signed: Signed<ExcerptMarker>,
-    received: Vec<SignedEntry>,
+    judged: Authenticity,
 ) -> Result<ClientEnd, Fault> {
-    let mut keys = KeyCache::new();
-    let marker = open(config, signed, &mut keys)?;
-    let judged = authenticate(received, &mut keys, &|_, _| false);
-    // The successor that vouches for such an entry may lie outside the range (`ENT-10`).
+    let marker = open(config, signed, &mut KeyCache::new())?;
     if !judged.waiting.is_empty() {
         return Ok(cut(CutReason::Unauthentic));
     }

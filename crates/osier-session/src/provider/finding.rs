@@ -16,10 +16,12 @@ use crate::{
     fault::{Fault, Violation},
     heads::{self, Tails, TailsWalk, WalkStep},
     limit::{
-        PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WORK_SLICE,
+        HEADS_MAX, PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX,
+        WORK_SLICE,
     },
     message::{Expect, Heads, Message, Mode, RangeFrame, Want},
     transfer::{SendQueue, damaged},
+    version::WIRE_VERSION_SURVEY,
     view::{View, ViewError},
     window,
 };
@@ -68,7 +70,10 @@ impl ProviderSession {
                 self.channel.send(Message::Heads(message), now);
                 self.finding = Finding::Heads(ours);
             }
-            Plan::Ranges => self.begin_ranges(now)?,
+            Plan::Ranges => {
+                self.plan_without_heads()?;
+                self.begin_ranges(now)?;
+            }
         }
         Ok(())
     }
@@ -127,9 +132,27 @@ impl ProviderSession {
         total == self.ours.set
     }
 
+    /// With too many authors to exchange heads, a replay node is taken to have all tips, or none if it
+    /// states no authors (`SES-209`).
+    fn plan_without_heads(&mut self) -> Result<(), ViewError> {
+        if self.ours.authors <= HEADS_MAX as u64
+            || self.theirs.coverage.is_complete()
+            || self.version == WIRE_VERSION_SURVEY
+        {
+            return Ok(());
+        }
+        let ours = self.view.heads(None, PLANNED_HASHES_MAX / 4)?;
+        let theirs = if self.theirs.authors == 0 {
+            &[]
+        } else {
+            &ours[..]
+        };
+        self.plan_low_tips(&ours, theirs)
+    }
+
     /// Plans the tips, control records and retractions that the client needs but that lie below the
     /// window (`SES-209`).
-    fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), Fault> {
+    fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), ViewError> {
         let Some(window) = self.window else {
             return Ok(());
         };

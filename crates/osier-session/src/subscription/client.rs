@@ -1,11 +1,12 @@
 //! The subscriber's side: collects the entries of each update, and checks that they add up.
 
-use osier_core::{Instant, KeyCache, SignedEntry, authenticate};
+use osier_core::{Instant, KeyCache, Signed, SignedEntry, authenticate};
 
-use super::{Appended, LogEnd, LogPrefix, Update};
+use super::{Appended, Interest, Listing, LogEnd, LogPrefix, Notice, Update, notice::Notices};
 use crate::{
     channel::Channel,
     client::ClientConfig,
+    excerpt::stored_entry,
     fault::{Fault, Violation},
     intake::Intake,
     limit::{UPDATE_BYTES_MAX, UPDATE_ENTRIES_MAX},
@@ -25,11 +26,12 @@ pub struct SubscriptionClient {
     prefix: LogPrefix,
     state: State,
     keys: KeyCache,
+    notices: Notices,
     channel: Channel,
 }
 
 enum State {
-    /// The first update is due at once.
+    /// An update with its entries is due at once.
     Asked,
     /// Nothing is due. The connection shows whether the archive is still there.
     Idle,
@@ -45,19 +47,29 @@ struct Incoming {
 }
 
 impl SubscriptionClient {
-    pub fn new(config: ClientConfig, prefix: LogPrefix, now: Instant) -> Self {
+    /// Only a light node has an `interest`.
+    pub fn new(
+        config: ClientConfig,
+        prefix: LogPrefix,
+        interest: Option<Interest>,
+        now: Instant,
+    ) -> Self {
         let hello = Hello {
             versions: vec![WIRE_VERSION_SUBSCRIPTION],
             ..config.request(Summary::empty())
         };
         let mut channel = Channel::new(now);
         channel.send(Message::Hello(hello), now);
+        if let Some(interest) = interest {
+            channel.send(Message::Notice(Notice::Interest(interest)), now);
+        }
         channel.send(Message::Subscribe(Lsn::new(prefix.position)), now);
         Self {
             config,
             prefix,
             state: State::Asked,
             keys: KeyCache::new(),
+            notices: Notices::default(),
             channel,
         }
     }
@@ -65,6 +77,18 @@ impl SubscriptionClient {
     fn on_message(&mut self, message: Message) -> Result<(), Fault> {
         match (std::mem::replace(&mut self.state, State::Idle), message) {
             (State::Asked | State::Idle, Message::Update(update)) => self.on_update(update),
+            (State::Idle, Message::Listing(listing)) => self.on_listing(listing),
+            // The entries that were asked for will include these.
+            (State::Asked, Message::Listing(_)) => {
+                self.state = State::Asked;
+                Ok(())
+            }
+            (state @ (State::Asked | State::Idle), Message::Notice(notice)) => {
+                notice.check()?;
+                self.state = state;
+                self.channel.push(SessionOutput::Notice(notice));
+                Ok(())
+            }
             (State::Receiving(incoming), Message::Entries(batch)) => {
                 self.on_entries(incoming, batch)
             }
@@ -79,8 +103,8 @@ impl SubscriptionClient {
         }
     }
 
-    fn on_update(&mut self, update: Update) -> Result<(), Fault> {
-        let end = update.end.verify(&mut self.keys);
+    fn open(&mut self, end: Signed<LogEnd>) -> Result<LogEnd, Fault> {
+        let end = end.verify(&mut self.keys);
         let end = end.map_err(|_| Violation::MarkerSignature)?;
         if end.signer() != self.config.provider || end.point.run.node != self.config.provider {
             return Err(Violation::MarkerSigner.into());
@@ -88,6 +112,45 @@ impl SubscriptionClient {
         if end.topic != self.config.topic {
             return Err(Violation::MarkerTopic.into());
         }
+        Ok(end.into_inner())
+    }
+
+    /// Takes the listed entries from the cache, or asks for them if one is not there.
+    fn on_listing(&mut self, listing: Listing) -> Result<(), Fault> {
+        let end = self.open(listing.end)?;
+        if listing.hashes.len() > UPDATE_ENTRIES_MAX as usize {
+            return Err(Violation::TooManyEntries.into());
+        }
+        let view = self.config.source.view(self.config.topic)?;
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+        for hash in &listing.hashes {
+            let entry = stored_entry(&*view, hash)?;
+            let Some(entry) =
+                entry.filter(|entry| entry.has_all_text() && bytes <= UPDATE_BYTES_MAX)
+            else {
+                let again = Message::Subscribe(Lsn::new(self.prefix.position));
+                self.channel.push(SessionOutput::Send(again));
+                self.channel.push(SessionOutput::Progress {
+                    received: 0,
+                    expected: None,
+                });
+                self.state = State::Asked;
+                return Ok(());
+            };
+            bytes += entry.size();
+            entries.push(entry);
+        }
+        self.append(Appended {
+            entries,
+            end,
+            is_cached: true,
+        });
+        Ok(())
+    }
+
+    fn on_update(&mut self, update: Update) -> Result<(), Fault> {
+        let end = self.open(update.end)?;
         if update.entries > UPDATE_ENTRIES_MAX {
             return Err(Violation::TooManyEntries.into());
         }
@@ -96,7 +159,7 @@ impl SubscriptionClient {
             expected: Some(update.entries.into()),
         });
         self.receive(Box::new(Incoming {
-            end: end.into_inner(),
+            end,
             expected: update.entries as usize,
             entries: Vec::new(),
             bytes: 0,
@@ -128,12 +191,20 @@ impl SubscriptionClient {
         let Incoming { end, entries, .. } = *incoming;
         // An entry that is not authentic is left out, so that the sums differ.
         let entries = authenticate(entries, &mut self.keys, &|_, _| false).verified;
-        for entry in &entries {
+        self.append(Appended {
+            entries,
+            end,
+            is_cached: false,
+        });
+    }
+
+    fn append(&mut self, appended: Appended) {
+        for entry in &appended.entries {
             self.prefix.set.insert(&entry.hash());
             self.prefix.position = self.prefix.position.saturating_add(1);
         }
-        if self.prefix == LogPrefix::from(&end) {
-            let appended = Box::new(Appended { entries, end });
+        if self.prefix == LogPrefix::from(&appended.end) {
+            let appended = Box::new(appended);
             self.channel.push(SessionOutput::Appended(appended));
         } else {
             self.end(ClientEnd::LogChanged);
@@ -158,6 +229,21 @@ impl Session for SubscriptionClient {
         if let Err(fault) = self.on_message(message) {
             self.fault(fault, now);
         }
+    }
+
+    fn notify(&mut self, notice: Notice) {
+        self.notices.push(notice);
+    }
+
+    fn may_block(&self) -> bool {
+        matches!(self.state, State::Receiving(_))
+    }
+
+    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
+        if self.channel.has_sends() || self.is_over() {
+            return None;
+        }
+        self.notices.pop().map(Message::Notice)
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {

@@ -119,6 +119,7 @@ impl PairConfig {
         let keys = self.provider_topic.as_ref().unwrap_or(&self.topic);
         ProviderConfig {
             runs: None,
+            records: Vec::new(),
             upload_max: None,
             checkpoints: self.checkpoints.clone(),
             seal: TokenSeal::new(&me),
@@ -366,7 +367,10 @@ impl Pair {
 
     fn client_output(&mut self, output: SessionOutput) {
         match output {
-            SessionOutput::Appended(_) => panic!("only a subscription reports this"),
+            SessionOutput::Appended(_)
+            | SessionOutput::Notice(_)
+            | SessionOutput::Refreshed(_)
+            | SessionOutput::Archived(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToProvider, message),
             SessionOutput::Started(started) => self.started.push(started),
             SessionOutput::Progress { received, expected } => {
@@ -412,7 +416,10 @@ impl Pair {
 
     fn provider_output(&mut self, output: SessionOutput) {
         match output {
-            SessionOutput::Appended(_) => panic!("only a subscription reports this"),
+            SessionOutput::Appended(_)
+            | SessionOutput::Notice(_)
+            | SessionOutput::Refreshed(_)
+            | SessionOutput::Archived(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToClient, message),
             SessionOutput::Started(_) | SessionOutput::Progress { .. } => {}
             SessionOutput::Ingest(ingest) => {

@@ -157,7 +157,7 @@ fn token_of_a_wiped_provider_is_unserviceable() {
         provider.insert(entry);
     }
     let config = PairConfig::new(&client, &provider)
-        .with_token(first.evidence().resume())
+        .with_token(first.evidence().resume().unwrap())
         .with_nonce(2);
     let mut pair = Pair::new(config);
     pair.run();
@@ -187,7 +187,7 @@ fn token_older_than_the_floor_is_unserviceable() {
     let floor = theirs[15].order_key();
     provider.prune(topic(), floor);
     let config = PairConfig::new(&client, &provider)
-        .with_token(first.evidence().resume())
+        .with_token(first.evidence().resume().unwrap())
         .with_nonce(2);
     let mut pair = Pair::new(config);
     pair.run();
@@ -207,7 +207,7 @@ fn a_token_whose_holder_has_more_is_no_error() {
     let first = run(&client, &provider);
     client.insert(&entries(4, 1)[0]);
     let config = PairConfig::new(&client, &provider)
-        .with_token(first.evidence().resume())
+        .with_token(first.evidence().resume().unwrap())
         .with_nonce(2);
     let mut pair = Pair::new(config);
     pair.run();

@@ -57,7 +57,7 @@ fn an_empty_client_is_streamed_to_in_one_round_trip() {
     assert_eq!(pair.round_trips, 1);
     assert_eq!(served(&pair), (80, 0));
     assert_equal(&client, &provider);
-    assert_eq!(pair.token.as_ref(), Some(pair.evidence().resume()));
+    assert_eq!(pair.token.as_ref(), pair.evidence().resume());
     assert_eq!(pair.progress.last(), Some(&(80, Some(80))));
 }
 
@@ -70,7 +70,7 @@ fn a_token_fetches_only_new_entries() {
         provider.insert(entry);
     }
     let config = PairConfig::new(&client, &provider)
-        .with_token(first.evidence().resume())
+        .with_token(first.evidence().resume().unwrap())
         .with_nonce(2);
     let mut pair = Pair::new(config);
     pair.run();

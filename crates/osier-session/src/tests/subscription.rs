@@ -52,7 +52,7 @@ fn result(tamper: impl FnOnce(&mut Sent)) -> SessionOutput {
         entries,
     };
     tamper(&mut sent);
-    let mut subscriber = SubscriptionClient::new(config, START, NOW);
+    let mut subscriber = SubscriptionClient::new(config, START, None, NOW);
     let update = Update {
         end: Signed::sign(&sent.signer, &sent.end),
         entries: sent.announced,

@@ -10,6 +10,7 @@ mod excerpt;
 mod gossip;
 mod marker;
 mod message;
+mod refresh;
 mod runs;
 mod subscription;
 #[path = "../../../osier-core/tests/it/vectors/support.rs"]

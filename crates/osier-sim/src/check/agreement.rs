@@ -9,10 +9,12 @@ use super::exemption;
 use crate::{event::NodeIndex, world::World};
 
 impl World {
-    /// Describes the first difference between `members`.
+    /// Describes the first difference between those of `members` that are replicas.
     pub fn disagreement(&self, members: &[NodeIndex], topic: usize) -> Option<String> {
-        let (first, rest) = members.split_first()?;
         let id = self.topic(topic);
+        let mut replicas = members.to_vec();
+        replicas.retain(|node| !self.is_cache(*node, id));
+        let (first, rest) = replicas.split_first()?;
         let (state, tips) = state_and_tips(self, *first, topic);
         for node in rest {
             let (their_state, their_tips) = state_and_tips(self, *node, topic);

@@ -45,6 +45,7 @@ pub(crate) struct EntryInfo {
     pub(crate) key: OrderKey,
     /// Its place in a timeline, if it is a message.
     pub(crate) mark: Option<Mark>,
+    pub(crate) is_control: bool,
     author: NodeId,
     seq: Seq,
 }
@@ -54,6 +55,7 @@ impl EntryInfo {
         Self {
             key: entry.order_key(),
             mark: is_message(entry).then(|| Mark::of(entry)),
+            is_control: entry.header().kind() == osier_core::Kind::CONTROL,
             author: entry.signer(),
             seq: entry.header().seq(),
         }
@@ -131,7 +133,8 @@ impl Checks {
         let Some(owner) = self.owners.get(&topic).copied() else {
             return;
         };
-        if self.is_liar(node) || self.outsiders[node] {
+        // A cache lacks the grants. `cache` compares it with the history instead.
+        if self.is_liar(node) || self.outsiders[node] || self.caches.contains(&(node, topic)) {
             return;
         }
         let Some(holdings) = self.holdings.get(&(node, topic)) else {

@@ -1,7 +1,7 @@
 //! Checks each session's outcome against the messages on the wire and the known liars.
 
 use osier_core::OrderKey;
-use osier_session::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched};
+use osier_session::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched, WIRE_VERSION_REFRESH};
 use osier_sync::SessionEvent;
 
 use crate::{event::NodeIndex, node::Transport, world::World};
@@ -16,6 +16,12 @@ impl World {
         let peer = transport.peer;
         let honest = !self.checks.is_liar(peer);
         match event {
+            // Another refresh may have changed the cache since, so it is checked with the verdict.
+            SessionEvent::ClientEnded(ClientEnd::Drained(evidence))
+                if evidence.version() == WIRE_VERSION_REFRESH =>
+            {
+                self.checks.drained += 1;
+            }
             SessionEvent::ClientEnded(ClientEnd::Drained(_)) => {
                 self.checks.drained += 1;
                 if let Some(what) = self.drained_wrongly(node, transport) {
@@ -24,7 +30,9 @@ impl World {
                 }
             }
             // What these prove is checked when a verdict relies on it.
-            SessionEvent::ClientEnded(ClientEnd::Excerpted(_) | ClientEnd::Runs(_)) => {}
+            SessionEvent::ClientEnded(
+                ClientEnd::Excerpted(_) | ClientEnd::Runs(_) | ClientEnd::Delivered,
+            ) => {}
             SessionEvent::ClientEnded(end) => {
                 self.checks.undrained += 1;
                 match end {

@@ -179,7 +179,12 @@ impl Checks {
         let mut needed = theirs.log[..prefix.len]
             .iter()
             .filter(|(hash, key)| *key >= from && !self.withdrawn.contains(hash));
+        let omits_controls =
+            self.caches.contains(&(node, topic)) && mine.is_some_and(|mine| mine.floor.is_some());
         let lacking = needed.find(|(hash, _)| {
+            if omits_controls && self.known[hash].is_control {
+                return false;
+            }
             let place = mine.and_then(|mine| mine.at.get(hash));
             place.is_none_or(|place| upto.is_some_and(|upto| *place > upto))
         });

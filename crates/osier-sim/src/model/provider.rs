@@ -74,6 +74,7 @@ impl Provider {
         name[1..9].copy_from_slice(&self.id.as_bytes()[..8]);
         let config = ProviderConfig {
             runs: None,
+            records: Vec::new(),
             upload_max: None,
             me: self.secret.clone(),
             client: testing::secret(CLIENT_KEY).node_id(),

@@ -6,7 +6,9 @@ use std::{
 };
 
 use osier_core::{Checkpoint, EntryHash, KeyCache, Role, Signed, TopicId, encode_canonical};
-use osier_session::{Gossip, Lsn, ReadEvent, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
+use osier_session::{
+    Gossip, Lsn, Message, Notice, ReadEvent, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX,
+};
 use osier_status::SyncEvent;
 use osier_sync::{Input, Output, SessionEvent, SessionKey};
 
@@ -52,7 +54,9 @@ impl World {
                 }
             }
             Output::AdmitSession(grant) => {
-                self.record_signed(index, grant.topic, &[id(&grant.checkpoints.own)]);
+                if let Some(checkpoints) = &grant.checkpoints {
+                    self.record_signed(index, grant.topic, &[id(&checkpoints.own)]);
+                }
             }
             Output::Broadcast { topic, bytes } => {
                 let keys = &mut self.announcements.keys;
@@ -71,6 +75,22 @@ impl World {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Records a checkpoint that a subscription is about to send.
+    pub(super) fn note_sent(&mut self, index: NodeIndex, topic: TopicId, message: &Message) {
+        if let Message::Notice(Notice::Checkpoint(signed)) = message {
+            let checkpoint = signed
+                .clone()
+                .verify(&mut self.announcements.keys)
+                .expect("a node signed it");
+            self.record_signed_upto(
+                index,
+                topic,
+                Lsn::new(checkpoint.version.position),
+                &[id(signed)],
+            );
         }
     }
 
@@ -103,6 +123,7 @@ impl World {
                     self.meet(index, &checkpoints.own);
                 }
             }
+            SessionEvent::Notice(Notice::Checkpoint(signed)) => self.hear(index, id(signed)),
             SessionEvent::Bucket(ReadEvent::Announced {
                 checkpoint: Some(signed),
                 ..
@@ -154,6 +175,10 @@ impl World {
         let upto = self
             .topic_state(signer, topic)
             .map_or(Lsn::START, |state| state.upto);
+        self.record_signed_upto(signer, topic, upto, ids);
+    }
+
+    fn record_signed_upto(&mut self, signer: NodeIndex, topic: TopicId, upto: Lsn, ids: &[u64]) {
         let announcement = Announcement {
             signer,
             topic,

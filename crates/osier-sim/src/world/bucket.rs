@@ -173,6 +173,10 @@ impl World {
         let secret = self.nodes[writer].secret.clone();
         let damage = self.buckets.get(&writer).and_then(|bucket| bucket.damage);
         if damage == Some(Damage::Stalls) {
+            // Only a node's present run can still be waiting.
+            let epoch = self.nodes[index].epoch;
+            self.stalled_downloads
+                .retain(|(node, of, _)| *node != index || *of == epoch);
             self.stalled_downloads
                 .push((index, self.nodes[index].epoch, key));
         }

@@ -123,7 +123,9 @@ impl World {
                 continue;
             }
             for (archive, since) in &claim.archives {
+                // Nothing can show that a liar has text which it denies.
                 if since.is_none()
+                    && !self.checks.is_liar(*archive)
                     && self.checks.truth.had((*archive, topic), hash, began)
                     && !self.checks.truth.was_filled_since(*archive, *hash, began)
                     && self.has_text(*archive, topic, hash)

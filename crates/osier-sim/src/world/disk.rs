@@ -56,6 +56,10 @@ impl World {
         for commit in commits.iter().filter(|commit| !commit.control.is_empty()) {
             self.checks.asked(self.now, index, commit.topic);
         }
+        for commit in commits.iter().filter(|commit| commit.cache.is_some()) {
+            self.note_evictions(index, commit.topic);
+        }
+        let node = &self.nodes[index];
         let wall = node.clock.read(self.now).wall;
         self.checks.stored(self.now, wall, index, &results);
         if node.spec.role == Role::Replay {

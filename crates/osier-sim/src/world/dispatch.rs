@@ -77,7 +77,8 @@ impl World {
             }
             Output::SessionDurable { .. }
             | Output::CancelSession { .. }
-            | Output::AdvanceSubscriber { .. } => {
+            | Output::AdvanceSubscriber { .. }
+            | Output::Notify { .. } => {
                 unreachable!("the driver routes session commands")
             }
             Output::JoinGossip {

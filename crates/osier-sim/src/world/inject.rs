@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use osier_core::{Control, Entry, Kind, NodeId, Role, TopicId, Verified, testing::secret};
 use osier_policy::Rank;
-use osier_session::{Gossip, Lsn, Summary, Watermark};
+use osier_session::{Demand, Gossip, Lsn, Summary, Watermark};
 use osier_sync::{CommandId, Input};
 
 use super::{Event, NodeEvent, World};
@@ -37,6 +37,7 @@ impl World {
                 author_index,
                 change,
             } => self.change_access(topic, author_index, change),
+            Action::Read { node, demand } if self.is_awake(node) => self.raise_demand(node, demand),
             Action::Hostile { author, to } => self.hostile(author, to),
             Action::ReadTimeline { node, topic, size } => self.read_timeline(node, topic, size),
             Action::Retract {
@@ -121,6 +122,19 @@ impl World {
         };
         let entries = (0..entries).map(body).collect();
         self.write(index, topic, Kind::APPLICATION, entries);
+    }
+
+    /// Has the application of a light node read more of its topics.
+    pub fn raise_demand(&mut self, index: NodeIndex, demand: Demand) {
+        let spec = &mut self.nodes[index].spec;
+        spec.light = spec.light.max(Some(demand));
+        for topic in spec.topics.clone() {
+            self.command(index, topic, |command, topic| Input::Demand {
+                command,
+                topic,
+                demand,
+            });
+        }
     }
 
     /// Sends an ephemeral item (`GOS-10`).

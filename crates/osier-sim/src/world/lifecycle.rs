@@ -8,7 +8,7 @@ use osier_core::{
 };
 use osier_session::StoreId;
 use osier_store::{Batch, ControlRow, Retention, TopicRecord};
-use osier_sync::{AccessList, Input, TopicSetup};
+use osier_sync::{AccessList, Input, LightSetup, TopicSetup};
 
 use super::{Event, Flaw, World, bucket::BUCKET_URL};
 use crate::{
@@ -35,8 +35,11 @@ impl World {
             sleep: None,
         });
         trace!(self, index, "starts, epoch {}", node.epoch);
-        let storage = &self.nodes[index].storage;
         let topics = self.topics_of(index);
+        for topic in &topics {
+            self.note_evictions(index, *topic);
+        }
+        let storage = &self.nodes[index].storage;
         let wall = self.nodes[index].clock.read(self.now).wall;
         self.checks.started(self.now, wall, index, storage, &topics);
         self.check_index(index);
@@ -97,6 +100,10 @@ impl World {
             role: spec.role,
             keep: (spec.role == Role::Replay).then_some(osier_session::Keep::Newest {
                 entries: spec.retained,
+            }),
+            light: spec.light.map(|demand| LightSetup {
+                demand,
+                is_cache: self.is_cache(index, id),
             }),
             rule: spec.rule,
             trust: trust.collect(),

@@ -96,6 +96,20 @@ impl World {
             if pending == 0 || !archives.into_iter().any(is_whole) {
                 continue;
             }
+            // No archive may take what a light node has written beyond its revocation.
+            let rows = self.nodes[0]
+                .storage
+                .store
+                .control(topic)
+                .expect("memory can be read");
+            let access =
+                osier_sync::AccessList::read(rows.iter().map(osier_store::ControlRow::parts));
+            if self.is_cache(index, topic) && access.grant(self.node_id(index)) == Some(false) {
+                let allowed = access.revoked_after(self.node_id(index));
+                if self.archived(index, topic)?.pending(allowed) == 0 {
+                    continue;
+                }
+            }
             // Nothing may be left to prove the entries that a replay node has pruned.
             let archived = self.archived(index, topic)?;
             let me = self.node_id(index);

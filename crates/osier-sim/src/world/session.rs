@@ -21,12 +21,22 @@ impl World {
         let key = open.key;
         let topic = open.topic;
         let request = open.request;
+        let peer = open.provider;
         let source = self.nodes[index].storage.source();
         let now = self.instant(index);
         let driver = &mut self.nodes[index].running().driver;
         if driver.connected(open, link.binding, source, now) {
             let stream = self.network.open(link, index, key);
             self.attach(key, topic, stream, Some(request));
+            let address = format!("sim:{}", self.index_of(peer).expect("a node"));
+            self.push_input(
+                index,
+                Input::Reached {
+                    topic,
+                    peer,
+                    address,
+                },
+            );
         }
     }
 
@@ -47,8 +57,13 @@ impl World {
             self.checks.granted(index, topic, session);
             node.storage.source()
         };
+        let address = format!("sim:{}", self.network.streams[&stream].ends[CLIENT].node);
+        let located = node.running().driver.located(&grant, address);
         if node.running().driver.accept(grant, source, now) {
             self.attach(key, topic, stream, None);
+            if let Some(located) = located {
+                self.push_input(index, located);
+            }
         }
     }
 
@@ -82,12 +97,6 @@ impl World {
             work_done_at: None,
         };
         node.running().sessions.insert(key, transport);
-        let reached = Input::Reached {
-            topic,
-            peer: self.node_id(peer),
-            address: format!("sim:{peer}"),
-        };
-        self.push_input(index, reached);
     }
 
     /// Runs a session until it blocks or ends.
@@ -105,7 +114,10 @@ impl World {
         };
         while let Some(action) = self.next_action(index, &mut session, &mut transport) {
             match action {
-                SessionAction::Send(message) => self.send(index, &mut transport, message),
+                SessionAction::Send(message) => {
+                    self.note_sent(index, transport.topic, &message);
+                    self.send(index, &mut transport, message);
+                }
                 SessionAction::Report(event) => {
                     if let SessionEvent::Ingest { batch, .. } = event
                         && self.has_flaw(Flaw::EarlyAcknowledgement)

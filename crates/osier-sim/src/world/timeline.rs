@@ -156,7 +156,8 @@ impl World {
             let is_complete = |(archive, _): &(NodeIndex, _)| {
                 let state = self.topic_state(*archive, reader.topic);
                 let synced = state.and_then(|state| state.synced);
-                synced.is_some_and(|synced| synced.coverage.is_complete())
+                // A bucket confirms only the past.
+                synced.is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none())
             };
             let verdict = reader.state.as_ref().map(|state| &state.verdict);
             if !archives.is_empty()

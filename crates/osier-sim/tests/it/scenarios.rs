@@ -19,6 +19,7 @@ mod pending;
 mod provider;
 mod regression;
 mod relay;
+mod replay;
 mod restart;
 mod retention;
 mod runs;

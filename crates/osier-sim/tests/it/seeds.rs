@@ -32,5 +32,39 @@ fn seeds_with_ten_mishaps_hold_the_promises() {
 /// A subscription brought the node's own grant before its store had released the entries.
 #[test]
 fn entries_that_leave_the_quarantine_during_a_session_stay_pending() {
-    simulate("--from 991300003642 --seeds 1");
+    simulate("--from 991300003642 --seeds 1 --set lights=0");
+}
+
+/// A download that stalls beyond its bucket's repair, a rollback to a restored disk, and a jump of
+/// the clock.
+#[test]
+fn rare_meetings_of_mishaps_raise_no_false_alarm() {
+    simulate("--from 991300002019 --seeds 1 --set lights=0");
+    simulate("--from 991300002890 --seeds 1 --set lights=0");
+    simulate("--from 991200001948 --seeds 1 --set lights=0 --set mishaps=10");
+}
+
+#[test]
+fn no_recovery_waits_for_a_light_node_that_was_once_a_neighbour() {
+    simulate("--from 31 --seeds 1 --set lights=2 --set liars=0");
+}
+
+#[test]
+fn a_cache_stops_being_complete_before_it_evicts() {
+    simulate("--from 406 --seeds 1 --set lights=2 --set liars=0");
+}
+
+#[test]
+fn a_light_node_sees_its_archives_agree_again() {
+    simulate("--from 512 --seeds 1 --set lights=2 --set liars=0");
+}
+
+#[test]
+fn a_future_message_stays_while_one_archive_has_its_text() {
+    simulate("--from 894 --seeds 1 --set lights=2 --set liars=0");
+}
+
+#[test]
+fn an_archive_that_lacked_an_entry_is_asked_for_its_text_again() {
+    simulate("--from 993100000399 --seeds 1 --set mishaps=10");
 }

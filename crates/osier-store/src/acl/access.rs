@@ -87,7 +87,7 @@ pub(crate) fn parse(control: &ControlRow) -> Option<(NodeId, AccessRow)> {
 }
 
 /// Applies a control record and returns the node whose access changed.
-pub(super) fn apply_control(
+pub(crate) fn apply_control(
     tables: &mut Tables<'_>,
     no: TopicNo,
     control: &ControlRow,

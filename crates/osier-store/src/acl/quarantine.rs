@@ -62,8 +62,13 @@ pub(crate) fn usage(
     Ok(row.unwrap_or_default())
 }
 
-/// Quarantines an entry if it fits.
-pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result<()> {
+/// Quarantines an entry if it fits, or `is_spared`.
+pub(crate) fn put(
+    tables: &mut Tables<'_>,
+    no: TopicNo,
+    entry: &Entry,
+    is_spared: bool,
+) -> Result<()> {
     let author = entry.header().author();
     let key = key::waiting(no, &author, entry.header().seq().get(), &entry.hash());
     if tables.waiting.contains(&key)? {
@@ -73,11 +78,12 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result
     let bytes = row.len() as u64;
     let mut own = usage(tables, no, &author)?;
     let mut all = usage(tables, no, &TOTAL)?;
-    let fits = own.fits(
-        bytes,
-        QUARANTINE_PER_AUTHOR_MAX,
-        QUARANTINE_BYTES_PER_AUTHOR_MAX,
-    ) && all.fits(bytes, QUARANTINE_MAX, QUARANTINE_BYTES_MAX);
+    let fits = is_spared
+        || own.fits(
+            bytes,
+            QUARANTINE_PER_AUTHOR_MAX,
+            QUARANTINE_BYTES_PER_AUTHOR_MAX,
+        ) && all.fits(bytes, QUARANTINE_MAX, QUARANTINE_BYTES_MAX);
     if fits {
         tables.waiting.insert(&key, row.as_slice())?;
         for usage in [&mut own, &mut all] {

@@ -25,39 +25,54 @@ use crate::{
 pub(super) fn remove(
     topic: &mut TopicTxn<'_, '_>,
     revoked: &BTreeMap<NodeId, Vec<Lsn>>,
+    spared: Option<NodeId>,
 ) -> Result<Vec<EntryHash>> {
-    if revoked.is_empty() {
-        return Ok(Vec::new());
-    }
     let no = topic.no;
     let tables = &mut *topic.tables;
-    let mut removed = BTreeSet::new();
-    let mut predecessors = BTreeSet::new();
-    for lsns in revoked.values() {
-        for &lsn in lsns {
-            let (header, hash) = tables.header_at(no, lsn)?;
-            removed.insert(hash);
-            predecessors.extend(header.prev());
-        }
+    for (author, lsns) in revoked {
+        let is_spared = spared == Some(*author);
         // One more than fits, so that the overflow is recorded.
-        for &lsn in lsns.iter().take(QUARANTINE_PER_AUTHOR_MAX as usize + 1) {
+        let most = if is_spared {
+            lsns.len()
+        } else {
+            QUARANTINE_PER_AUTHOR_MAX as usize + 1
+        };
+        for &lsn in lsns.iter().take(most) {
             match tables
                 .local_entry_at(no, lsn)?
                 .map(log::trusted)
                 .transpose()?
             {
-                Some(entry) => quarantine::put(tables, no, &entry)?,
+                Some(entry) => quarantine::put(tables, no, &entry, is_spared)?,
                 None => quarantine::record_missed(tables, no)?,
             }
         }
     }
-    let lsns: Vec<Lsn> = revoked.values().flatten().copied().collect();
-    topic.remove_revoked(&lsns)?;
-    // Reload the authors: `remove_revoked` marked these seqs as pruned, but a grant can bring them
-    // back.
+    unstore(topic, revoked, true)
+}
+
+/// Leaves the tables as if these entries had never arrived, and returns their hashes.
+pub(crate) fn unstore(
+    topic: &mut TopicTxn<'_, '_>,
+    by_author: &BTreeMap<NodeId, Vec<Lsn>>,
+    is_revocation: bool,
+) -> Result<Vec<EntryHash>> {
+    if by_author.is_empty() {
+        return Ok(Vec::new());
+    }
+    let lsns: Vec<Lsn> = by_author.values().flatten().copied().collect();
+    let mut removed = BTreeSet::new();
+    let mut predecessors = BTreeSet::new();
+    for &lsn in &lsns {
+        let (header, hash) = topic.tables.header_at(topic.no, lsn)?;
+        removed.insert(hash);
+        predecessors.extend(header.prev());
+    }
+    topic.remove(&lsns, is_revocation)?;
+    // Reload the authors: `remove` marked these seqs as pruned, but they can come back.
     topic.authors.clear();
     let mut all_remain = true;
-    for id in revoked.keys() {
+    for id in by_author.keys() {
         all_remain &= rebuild_author(topic, *id, &predecessors)?;
     }
     if all_remain {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Entry, EntryHash, ForkProof, NodeId, Note, TopicId, Verified};
-use osier_session::{Lsn, MissingText, StoreId, StorePoint, Summary, Token};
+use osier_session::{CacheEdit, Lsn, MissingText, StoreId, StorePoint, Summary, Token};
 
 use crate::{
     schema::row::TopicStats,
@@ -27,6 +27,8 @@ pub(crate) struct TopicBatch {
     pub(crate) controls: Vec<ControlRow>,
     pub(crate) trust: Vec<TrustRow>,
     pub(crate) notes: Vec<Note>,
+    pub(crate) cache: Option<CacheEdit>,
+    pub(crate) spared: Option<NodeId>,
 }
 
 impl TopicBatch {
@@ -39,12 +41,17 @@ impl TopicBatch {
             tokens,
             controls,
             trust,
+            cache,
+            // It has an effect only beside controls or an edit.
+            spared: _,
         } = self;
         // Older releases could not replay a record with a ledger.
         let has_ledger = notes
             .iter()
             .any(|note| matches!(note, Note::Ledger(_) | Note::Runs(_)));
-        has_ledger || !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
+        has_ledger
+            || cache.is_some()
+            || !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
     }
 }
 
@@ -86,15 +93,35 @@ impl Batch {
         self.topic(topic).notes.push(note);
     }
 
+    /// Adds a change to a cache. It precedes all entries of the batch, so none may be older than it.
+    pub fn edit_cache(&mut self, topic: TopicId, edit: CacheEdit) {
+        let part = self.topic(topic);
+        assert!(
+            part.cache.is_none() && part.entries.is_empty(),
+            "an edit comes first"
+        );
+        part.cache = Some(edit);
+    }
+
+    /// Names this node. The quarantine takes all its entries that the batch revokes, because they may
+    /// be the only copies (`ENT-211`).
+    pub fn spare_author(&mut self, topic: TopicId, me: NodeId) {
+        self.topic(topic).spared = Some(me);
+    }
+
     /// Appends another batch.
     pub fn merge(&mut self, later: Self) {
         for (id, part) in later.topics {
+            if let Some(edit) = part.cache {
+                self.edit_cache(id, edit);
+            }
             let topic = self.topic(id);
             topic.entries.extend(part.entries);
             topic.tokens.extend(part.tokens);
             topic.controls.extend(part.controls);
             topic.trust.extend(part.trust);
             topic.notes.extend(part.notes);
+            topic.spared = topic.spared.or(part.spared);
         }
         self.bytes += later.bytes;
     }

@@ -98,11 +98,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         self.remove(lsns, false)
     }
 
-    pub(crate) fn remove_revoked(&mut self, lsns: &[Lsn]) -> Result<()> {
-        self.remove(lsns, true)
-    }
-
-    fn remove(&mut self, lsns: &[Lsn], is_revocation: bool) -> Result<()> {
+    pub(crate) fn remove(&mut self, lsns: &[Lsn], is_revocation: bool) -> Result<()> {
         if lsns.is_empty() {
             return Ok(());
         }

@@ -143,6 +143,7 @@ impl TopicCheck<'_> {
         self.check_retractions()?;
         // These only have to decode.
         self.tables.record(self.no)?;
+        self.tables.settings(self.no)?;
         note::read(self.tables, self.no)?;
         Ok(())
     }

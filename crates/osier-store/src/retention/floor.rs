@@ -35,6 +35,10 @@ pub(super) fn target(
     now_ms: u64,
     unreplicated: Option<Unreplicated>,
 ) -> Result<Option<OrderKey>> {
+    // Its refreshes decide what a cache keeps.
+    if topic.tables.is_cache(topic.no)? {
+        return Ok(None);
+    }
     let record = topic.tables.record(topic.no)?;
     let floor_ms = match record.map_or(Retention::All, |record| record.retention) {
         Retention::All => None,

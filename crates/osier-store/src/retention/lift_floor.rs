@@ -42,21 +42,7 @@ impl Store {
             after = last;
         }
         self.write(DOING, |txn| {
-            let topic = &mut TopicTxn::open(txn, topic, no)?;
-            if topic.stats.floor.take().is_none() {
-                return Ok(());
-            }
-            // The completeness record and the resume tokens were earned without the entries below
-            // the floor. Keeping them would hide that those are missing.
-            note::clear_completeness(topic.tables, no)?;
-            remove_range(&mut topic.tables.token, key::prefix(no))?;
-            for (id, _) in topic.tables.heads(no)? {
-                topic.author(id)?.0.row.dropped_seq = 0;
-                rebuild_author(topic, id, &BTreeSet::new())?;
-            }
-            frontier_tree::update(topic)?;
-            rebuild_holes(topic)?;
-            topic.save()
+            lift_floor(&mut TopicTxn::open(txn, topic, no)?)
         })
     }
 
@@ -98,6 +84,21 @@ impl Store {
         })?;
         Ok(stubs.last().map(|(lsn, _)| *lsn))
     }
+}
+
+/// Every stub must have its header.
+pub(crate) fn lift_floor(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+    if topic.stats.floor.take().is_none() {
+        return Ok(());
+    }
+    note::forget_evidence(topic.tables, topic.no)?;
+    for (id, _) in topic.tables.heads(topic.no)? {
+        topic.author(id)?.0.row.dropped_seq = 0;
+        rebuild_author(topic, id, &BTreeSet::new())?;
+    }
+    frontier_tree::update(topic)?;
+    rebuild_holes(topic)?;
+    topic.save()
 }
 
 /// Without a floor, every link to a pruned entry is a hole.

@@ -1,9 +1,11 @@
 //! Rows of the tables that every commit updates (`STO-2`).
 
 use bytes::BufMut;
-use osier_core::{Coverage, EntryHash, ForkProof, NodeId, OrderKey, Seq, SetSum, StateHash};
+use osier_core::{
+    Coverage, EntryHash, ForkProof, NodeId, OrderKey, Seq, SetSum, StateHash, Timestamp,
+};
 use osier_reconcile::{Sum, Summary as RangeSummary};
-use osier_session::{Lsn, StoreId, StorePoint, Summary};
+use osier_session::{Lsn, StoreId, StorePoint, Summary, cache_coverage};
 
 use crate::{
     error::{Result, ensure},
@@ -32,6 +34,8 @@ pub(crate) struct TopicStats {
     pub(crate) version: u64,
     /// Only tips and control entries are stored below it. `None` until something is pruned.
     pub(crate) floor: Option<OrderKey>,
+    /// Where a light node's cache begins. It is stored in `cache`, and only limits the coverage.
+    pub(crate) cache_floor: Option<Timestamp>,
 }
 
 impl TopicStats {
@@ -46,6 +50,7 @@ impl TopicStats {
             pruned: 0,
             version: 0,
             floor: None,
+            cache_floor: None,
         }
     }
 
@@ -56,6 +61,7 @@ impl TopicStats {
             authors: u64::from(self.authors),
             coverage: self
                 .floor
+                .max(cache_coverage(self.cache_floor).floor())
                 .map_or(Coverage::Complete, |floor| Coverage::From { floor }),
         }
     }
@@ -69,7 +75,31 @@ impl TopicStats {
     }
 }
 
-struct_fields!(TopicStats: last, set, state, authors, holes, hole_rows, pruned, version, floor);
+impl Field for TopicStats {
+    fn write(&self, out: &mut impl BufMut) {
+        (self.last, self.set, self.state).write(out);
+        (self.authors, self.holes, self.hole_rows).write(out);
+        (self.pruned, self.version, self.floor).write(out);
+    }
+
+    fn read(bytes: &mut &[u8]) -> Option<Self> {
+        let (last, set, state) = Field::read(bytes)?;
+        let (authors, holes, hole_rows) = Field::read(bytes)?;
+        let (pruned, version, floor) = Field::read(bytes)?;
+        Some(Self {
+            last,
+            set,
+            state,
+            authors,
+            holes,
+            hole_rows,
+            pruned,
+            version,
+            floor,
+            cache_floor: None,
+        })
+    }
+}
 
 impl Row for TopicStats {
     const NAME: &'static str = "point row";

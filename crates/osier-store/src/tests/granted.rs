@@ -85,9 +85,12 @@ impl Owner {
     }
 }
 
+const ME: u64 = 77;
+
 fn commit(store: &Store, entries: &[Verified<Entry>]) -> CommittedTopic {
     let mut batch = Batch::new();
     batch.extend(entries.iter().cloned());
+    batch.spare_author(topic(), node(ME));
     for entry in entries.iter().filter(|entry| entry.signer() == node(OWNER)) {
         if let Some(control) = Control::of(entry) {
             let row = ControlRow {
@@ -189,6 +192,24 @@ fn quarantine_is_bounded_and_reports_overflow() {
     commit(&store, &entries);
     let done = commit(&store, &[Owner::default().grant(1)]);
     assert_eq!((done.released.len(), done.missed), (most, true));
+}
+
+/// `ENT-211`.
+#[test]
+fn all_own_entries_outlast_a_revocation() {
+    let store = granted(Retention::All);
+    let mut owner = Owner::default();
+    let entries = chain(ME, QUARANTINE_PER_AUTHOR_MAX as usize + 100);
+    commit(&store, &[owner.grant(ME)]);
+    commit(&store, &entries);
+    assert_eq!(
+        commit(&store, &[owner.revoke(ME, None)]).removed.len(),
+        entries.len()
+    );
+    assert_eq!(
+        commit(&store, &[owner.grant(ME)]).released.len(),
+        entries.len()
+    );
 }
 
 /// `ENT-33`, `STO-12`: a replay node keeps control entries for nodes that join through it.

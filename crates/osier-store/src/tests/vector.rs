@@ -73,6 +73,7 @@ fn keys() -> Value {
 
 fn point(floor: Option<OrderKey>) -> row::TopicStats {
     row::TopicStats {
+        cache_floor: None,
         last: Lsn::new(12),
         set: SetSum::from_parts(3, [1; 32]),
         state: StateHash::from_bytes([2; 32]),

@@ -22,7 +22,7 @@ use crate::{
         codec::{Field, fixed},
         key,
         key::TopicNo,
-        table::Scan,
+        table::{Scan, remove_range},
     },
     store::Store,
 };
@@ -183,6 +183,12 @@ fn mark_restored(tables: &mut Tables<'_>, id: StoreId) -> Result<()> {
 fn record_loss(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
     tables.loss.insert(&key::topic(no), ())?;
     clear_completeness(tables, no)
+}
+
+/// Drops the completeness record and the resume tokens, which would hide that entries are missing.
+pub(crate) fn forget_evidence(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    clear_completeness(tables, no)?;
+    remove_range(&mut tables.token, key::prefix(no))
 }
 
 pub(crate) fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Away, EntryHash, NodeId, Retraction, Timestamp};
+use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, Timestamp};
 use osier_policy::Archived;
 use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_mark};
 
@@ -53,6 +53,8 @@ pub struct Composer {
     /// As [`TimelineState::is_subscribed`], in the last state.
     is_subscribed: bool,
     archived: Archived,
+    /// The first own message that the subscription has yet to bring. Its receipt may come sooner.
+    own_awaited: Seq,
     /// Live messages that gossip has brought before the subscription, and that are not shown yet.
     early: Vec<Message>,
 }
@@ -72,6 +74,7 @@ impl Composer {
             shown_marks: BTreeSet::new(),
             is_subscribed: false,
             archived: Archived::default(),
+            own_awaited: Seq::FIRST,
             early: Vec::new(),
         }
     }
@@ -99,6 +102,9 @@ impl Composer {
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
         let was_subscribed = std::mem::replace(&mut self.is_subscribed, is_subscribed);
+        if !was_subscribed {
+            self.own_awaited = self.archived.first_pending(Seq::FIRST);
+        }
         self.hold_back_early(view, &mut composition.live)?;
         self.grow(&composition.live, was_subscribed && is_subscribed, horizon);
         let bounds = self.judge(state, &mut composition);
@@ -123,8 +129,14 @@ impl Composer {
         }
         // Such a placeholder would stay below every new message until its date arrives (`TML-9`).
         if self.wanted.anchor.is_none() {
-            let messages = &mut composition.messages;
-            messages.retain(|message| !message.is_future || message.removed.is_none());
+            let has_text = |mark| {
+                self.excerpts
+                    .iter()
+                    .any(|excerpt| excerpt.get(&mark).is_some_and(|entry| entry.has_all_text()))
+            };
+            composition.messages.retain(|message| {
+                !message.is_future || message.removed.is_none() || has_text(message.mark)
+            });
         }
         Ok(composition)
     }
@@ -135,23 +147,28 @@ impl Composer {
         view: &dyn View,
         live: &mut Vec<Message>,
     ) -> Result<(), ViewError> {
-        let mut all = std::mem::take(&mut self.early);
-        all.append(live);
-        for mut message in all {
-            let is_in_window = self
-                .shown
-                .is_some_and(|shown| shown.contains(&message.mark));
-            if is_in_window
-                && !self.shows_stored(&message)
-                && (self.early.len() as u64) < NEW_ENTRIES_MAX
-            {
-                self.early.push(message);
+        let mut all = Vec::new();
+        for mut message in std::mem::take(&mut self.early) {
+            if let Some(fetched) = self.fetched.get(&message.mark) {
+                message = fetched.clone();
+            } else if !view.holds(&message.hash())? {
                 continue;
             }
             if view.is_retracted(&message.entry)? {
                 message.retract();
             }
-            live.push(message);
+            all.push(message);
+        }
+        all.append(live);
+        for message in all {
+            let is_in_window = self
+                .shown
+                .is_some_and(|shown| shown.contains(&message.mark));
+            if !is_in_window || self.shows_stored(&message) {
+                live.push(message);
+            } else if (self.early.len() as u64) < NEW_ENTRIES_MAX {
+                self.early.push(message);
+            }
         }
         Ok(())
     }
@@ -186,13 +203,19 @@ impl Composer {
     /// that it takes (`TML-12`).
     fn shows_stored(&self, message: &Message) -> bool {
         let seq = message.entry.header().seq();
-        let is_pending = message.author() == self.me && !self.archived.contains(seq);
+        let is_pending = message.author() == self.me
+            && (seq >= self.own_awaited || !self.archived.contains(seq));
         !self.is_subscribed || is_pending || self.fetched.contains_key(&message.mark)
     }
 
     fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {
         let mut earlier = std::mem::take(&mut self.fetched);
         for (mark, entry) in excerpts.iter().flat_map(|excerpt| excerpt.iter()) {
+            if entry.signer() == self.me
+                && let Some(next) = entry.header().seq().next()
+            {
+                self.own_awaited = self.own_awaited.max(next);
+            }
             // Excerpts come from trusted providers only.
             merge(&mut self.fetched, Message::new(entry.clone(), true));
             if let Some(known) = earlier.remove(mark) {

@@ -1,7 +1,7 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
-use osier_policy::{Rank, TrustList};
+use osier_policy::{Outcome, Rank, TrustList};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause};
 
 use super::{Topic, ingest::Origin};
@@ -130,7 +130,12 @@ impl Topic {
             if node == cx.me || role_before == Some(standing.role) {
                 continue;
             }
+            let is_light = self.is_light();
             let peer = self.peer_mut(node, cx.now);
+            if is_light && matches!(peer.outcome, Outcome::Refused { .. } | Outcome::Lost) {
+                // Its refresh was of no use while it was not trusted.
+                peer.reset_outcome();
+            }
             if role_before.is_none() {
                 peer.drop_old_marker(cx.now, last_loss);
             }

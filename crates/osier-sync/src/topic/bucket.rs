@@ -111,6 +111,7 @@ impl Topic {
         let is_busy =
             |bucket: &RemoteBucket| bucket.read.as_ref().is_some_and(|read| !read.is_stalled);
         if self.buckets.is_empty()
+            || self.is_light()
             || self.buckets.values().any(is_busy)
             || self.has_active_archive() && !self.own_bucket.is_ahead
         {

@@ -555,7 +555,10 @@ impl Topic {
             reason: reason.to_owned(),
         };
         match reason {
-            Reason::NotConnected | Reason::Lost if self.account(node) == Account::Ahead => {
+            Reason::NotConnected | Reason::Lost
+                if self.account(node) == Account::Ahead
+                    && (self.completion.has_provider || !self.is_light()) =>
+            {
                 let ahead = reason::ahead(self.ledger.lack(node));
                 lost(&format!("it is not connected; {ahead}"))
             }

@@ -83,6 +83,9 @@ impl Topic {
     }
 
     pub(super) fn broadcast_watermark(&mut self, cx: &mut Context<'_>) {
+        if self.is_light() {
+            return;
+        }
         // First, so that receivers need not remember the watermark as an unsigned announcement.
         self.gossip_checkpoint(cx);
         let summary = self.held.summary;
@@ -91,6 +94,10 @@ impl Topic {
     }
 
     pub(super) fn schedule_watermark(&self, cx: &mut Context<'_>) {
+        // A cache compares with nothing.
+        if self.is_light() {
+            return;
+        }
         let at = cx.schedule.coalesce(self.trickle.deadline(), cx.now);
         cx.wake_at(TopicTimer::Watermark, at);
     }
@@ -112,6 +119,10 @@ impl Topic {
             return;
         }
         let message = message.into_inner();
+        if self.is_light() && matches!(message.body, Gossip::Watermark(_) | Gossip::Announce { .. })
+        {
+            return;
+        }
         let peer = self.peer_mut(signer, cx.now);
         if peer.is_replay(&message, cx.now) {
             return;
@@ -130,8 +141,7 @@ impl Topic {
             Gossip::Ephemeral { kind, item } => {
                 // Excess items cost us only the signature check.
                 if peer.ephemeral.take(EPHEMERAL_RECEIVED, cx.now) {
-                    let topic = message.topic;
-                    cx.push(Output::Ephemeral { topic, kind, item });
+                    self.deliver_ephemeral(kind, &item, None, cx);
                 }
             }
         }
@@ -161,7 +171,9 @@ impl Topic {
         for entry in judged.waiting {
             self.unauthentic.wait(entry);
         }
-        if let Some(first) = accepted.first() {
+        if self.is_light() {
+            self.store_unproven(accepted, cx);
+        } else if let Some(first) = accepted.first() {
             self.live.heard(first.signer(), first.header().seq());
             self.commit(accepted, Origin::Gossip, cx);
         }

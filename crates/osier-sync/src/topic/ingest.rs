@@ -9,7 +9,7 @@ use osier_core::{
     CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
 };
 use osier_policy::LedgerWrite;
-use osier_session::{BucketEvidence, Summary, Token, ViewError};
+use osier_session::{BucketEvidence, CacheEdit, LogEnd, Summary, Token, ViewError, cache_coverage};
 use osier_status::{BehindCause, CommandError, SyncEvent};
 
 use super::{Topic, access::TrustChange, near_future};
@@ -18,7 +18,7 @@ use crate::{
     input::{BatchId, CommandId, DiskError, PruneReport, SessionKey, TopicReport},
     output::{Commit, ControlRecord, Output, Reply},
     tips::{ChainLink, OwnTips},
-    topic::completion::completeness::Declaration,
+    topic::{completion::completeness::Declaration, sessions::result::SessionResult},
 };
 
 /// The source of a batch, which is notified of the result.
@@ -28,6 +28,12 @@ pub(super) enum Origin {
     Gossip,
     /// A session, its own batch number, and the resume token.
     Session((NodeId, SessionKey), u64, Option<Token>),
+    /// A change to a light node's cache, and the refresh that calls for it.
+    Edit(Option<(NodeId, SessionKey)>, CacheEdit),
+    /// The log that a light node follows, up to this end.
+    Subscription(NodeId, Box<LogEnd>),
+    /// A light node's batch, with the entries to gossip for it.
+    Delivered((NodeId, SessionKey), Vec<Verified<Entry>>),
     /// The final resume token of a drained session.
     Token(NodeId, Token),
     /// The end of a read that verified a bucket.
@@ -100,6 +106,7 @@ impl Topic {
         self.recent = self.recent.max(recent.max());
         let mut token = None;
         let mut trust = None;
+        let mut cache = None;
         let mut notes = self.take_unsaved(cx);
         match &origin {
             Origin::Session((peer, _), _, resume) => {
@@ -110,9 +117,12 @@ impl Topic {
             Origin::Declared(_, record, what) => {
                 notes.extend(self.declaration_notes(*record, *what));
             }
-            Origin::BucketRead(..) => {}
+            Origin::Edit(_, edit) => cache = Some(edit.clone()),
+            Origin::BucketRead(..) | Origin::Subscription(..) => {}
             Origin::Notes | Origin::Ledger => notes.push(Note::Completeness(self.completeness)),
-            Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
+            Origin::Own | Origin::Gossip | Origin::Delivered(..) => {
+                notes.extend(self.completeness_due());
+            }
         }
         // The disk must know which run has written each entry (`CMP-221`).
         // And a complete store that knows an archive but has no ledger would pass for one of 0.1.0.
@@ -157,11 +167,13 @@ impl Topic {
             batch,
             topic: self.id(),
             entries,
+            spared: (!control.is_empty() || cache.is_some()).then_some(cx.me),
             token,
             control,
             trust,
             unreplicated: self.unreplicated(cx.me),
             prunes,
+            cache,
             notes,
         }));
     }
@@ -174,6 +186,19 @@ impl Topic {
     pub(crate) fn own_batch(&self) -> Option<BatchId> {
         let mut batches = self.batches.iter();
         batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own).then_some(*id))
+    }
+
+    pub(super) fn entries_in_flight(&self) -> u64 {
+        self.batches
+            .values()
+            .map(|batch| batch.links.len() as u64)
+            .sum()
+    }
+
+    pub(super) fn is_editing_cache(&self) -> bool {
+        self.batches
+            .values()
+            .any(|batch| matches!(batch.origin, Origin::Edit(..)))
     }
 
     /// The commits in flight that contain entries, oldest first.
@@ -219,11 +244,20 @@ impl Topic {
         self.end_settled_sessions(cx);
     }
 
-    fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
+    fn on_committed(
+        &mut self,
+        mut pending: Batch,
+        report: Option<TopicReport>,
+        cx: &mut Context<'_>,
+    ) {
         if let Some(write) = &pending.ledger {
             self.ledger.mark_stored(write);
         }
-        let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
+        let is_live = match &pending.origin {
+            Origin::Own | Origin::Gossip | Origin::Subscription(..) => true,
+            Origin::Delivered(_, to_gossip) => !to_gossip.is_empty(),
+            _ => false,
+        };
         let mut opened_holes = false;
         let mut missed = false;
         let mut withheld = Vec::new();
@@ -241,6 +275,10 @@ impl Topic {
             if matches!(pending.origin, Origin::Own) {
                 dropped = not_appended(&pending, &report, &withheld);
             }
+            if let Origin::Delivered(_, to_gossip) = &mut pending.origin {
+                to_gossip
+                    .retain(|entry| report.appended.iter().any(|(_, new)| *new == entry.hash()));
+            }
             self.apply_report(report, is_live, &pending, &withheld, cx);
         }
         if let Some(missing) = missing_text {
@@ -250,11 +288,20 @@ impl Topic {
             };
             self.set_missing_text(missing, sender, cx);
         }
+        self.note_stored_records(&pending.control);
         self.apply_control(pending.control, cx);
         match pending.origin {
             Origin::Own => self.on_own_committed(&withheld, &dropped, cx),
             Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
             Origin::Gossip | Origin::Notes | Origin::Ledger => {}
+            Origin::Edit(Some(session), _) => self.on_refresh_stored(session, cx),
+            Origin::Edit(None, _) => self.on_cache_ended(cx),
+            Origin::Subscription(node, end) => self.on_appended_stored(node, &end),
+            Origin::Delivered(session, to_gossip) => {
+                self.session_stored(session, 0, Ok(withheld), cx);
+                self.gossip_own(to_gossip, cx);
+                self.schedule_hole_check(cx);
+            }
             Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
             Origin::Session(session, batch, token) => {
                 self.tokens.extend(token.map(|token| (session.0, token)));
@@ -326,7 +373,9 @@ impl Topic {
             }
         }
         let is_written_here = matches!(pending.origin, Origin::Own);
-        self.note_own_entries(&pending.links, &report.appended, is_written_here, cx);
+        if !matches!(pending.origin, Origin::Edit(..) | Origin::Subscription(..)) {
+            self.note_own_entries(&pending.links, &report.appended, is_written_here, cx);
+        }
         if has_removed || !report.appended.is_empty() {
             self.on_history_changed(cx);
         }
@@ -359,6 +408,13 @@ impl Topic {
                 }
                 self.write_own(cx);
             }
+            Origin::Edit(Some(session), _) | Origin::Delivered(session, _) => {
+                self.session_stored(session, 0, Err(()), cx);
+            }
+            Origin::Edit(None, _) => self.facts_changed = true,
+            Origin::Subscription(node, _) => {
+                self.end_subscription(node, SessionResult::Redundant, cx);
+            }
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
             Origin::Trust(command, _) | Origin::Declared(command, ..) => {
@@ -375,7 +431,20 @@ impl Topic {
         }
     }
 
-    fn set_store_state(&mut self, summary: Summary, holes: u64) {
+    pub(super) fn set_store_state(&mut self, mut summary: Summary, mut holes: u64) {
+        // A cache's "complete" must end before the disk drops anything.
+        for batch in self.batches.values() {
+            if let Origin::Edit(_, CacheEdit::Refresh { floor, .. }) = batch.origin
+                && summary.coverage.is_complete()
+            {
+                summary.coverage = cache_coverage(floor);
+            }
+        }
+        if self.is_light() && !summary.coverage.is_complete() {
+            // Its links lead below its floor, which may later fall.
+            holes = 0;
+            self.completeness.has_everything = false;
+        }
         if self.is_whole() && !summary.coverage.is_complete() {
             // The first floor ends "complete".
             self.ledger.forget_coverage();

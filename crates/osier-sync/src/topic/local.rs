@@ -12,7 +12,7 @@
 
 use bytes::Bytes;
 use osier_core::{Entry, EntryHash, Kind, Retraction, Verified};
-use osier_session::{Gossip, limit::EPHEMERAL_BYTES_MAX};
+use osier_session::{Gossip, Notice, limit::EPHEMERAL_BYTES_MAX};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause, PassedOn};
 
 use super::{Topic, ingest::Origin};
@@ -88,6 +88,7 @@ impl Topic {
             };
             cx.reply(command, result);
         }
+        self.remember_written(&entries);
         self.gossip_own(entries, cx);
         self.write_own(cx);
     }
@@ -99,15 +100,31 @@ impl Topic {
         item: Bytes,
         cx: &mut Context<'_>,
     ) {
+        let mut subscriptions: Vec<_> = self.subscribers.listeners().collect();
+        subscriptions.extend(
+            self.home(cx.me)
+                .and_then(|home| self.timelines.subscription_key(home)),
+        );
         let passed = if item.len() > EPHEMERAL_BYTES_MAX {
             PassedOn::TooLarge
-        } else if self.neighbors() == 0 {
+        } else if self.neighbors() == 0 && subscriptions.is_empty() {
             PassedOn::Alone
         } else if !self.ephemeral.take(EPHEMERAL_SENT, cx.now) {
             PassedOn::TooMany
         } else {
-            let fits = self.broadcast(Gossip::Ephemeral { kind, item }, cx);
-            assert!(fits, "an item of this size fits whatever its envelope");
+            for key in subscriptions {
+                cx.notify(
+                    key,
+                    Notice::Ephemeral {
+                        kind,
+                        item: item.clone(),
+                    },
+                );
+            }
+            if self.neighbors() > 0 {
+                let fits = self.broadcast(Gossip::Ephemeral { kind, item }, cx);
+                assert!(fits, "an item of this size fits whatever its envelope");
+            }
             PassedOn::Sent
         };
         cx.reply(command, Ok(Reply::PassedOn(passed)));

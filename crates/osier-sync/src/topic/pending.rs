@@ -59,7 +59,13 @@ impl Topic {
     }
 
     pub(super) fn pending_entries(&self, me: NodeId) -> u64 {
-        self.archived(me).pending(self.last_allowed_own(me))
+        // A cache keeps and shows them after a revocation too (`LGT-9`).
+        let last = if self.is_light() {
+            self.own.last()
+        } else {
+            self.last_allowed_own(me)
+        };
+        self.archived(me).pending(last)
     }
 
     fn archives_own_entries(&self, me: NodeId) -> bool {
@@ -213,7 +219,7 @@ impl Topic {
         }
     }
 
-    fn confirm(&mut self, range: RangeInclusive<Seq>) {
+    pub(super) fn confirm(&mut self, range: RangeInclusive<Seq>) {
         if self.ledger.mark_archived(range) && self.timelines.is_any_open() {
             // A browser's reload is a crash, and must not make its messages pending again.
             self.ledger_file.hurry();
@@ -266,7 +272,7 @@ impl Topic {
         let last = self.last_allowed_own(cx.me);
         let old = self.pending.wait.take();
         let last = last.filter(|last| self.is_worth_asking(*last))?;
-        if self.stopping || self.archives_own_entries(cx.me) {
+        if self.stopping || self.is_light() || self.archives_own_entries(cx.me) {
             return None;
         }
         let old = old.filter(|wait| self.is_worth_asking(wait.upto.min(last)));

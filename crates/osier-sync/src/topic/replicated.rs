@@ -49,7 +49,7 @@ impl Topic {
     /// Whether another write must be refused, because there is no room to keep it for an archive.
     pub(super) fn is_outbox_full(&self) -> bool {
         // A node that offloads counts more entries than its disk holds.
-        let may_offload = self.is_whole() && !self.buckets.is_empty();
+        let may_offload = !self.is_light() && self.is_whole() && !self.buckets.is_empty();
         if self.role != Role::Replay || may_offload || self.excess_entries() < OUTBOX_ENTRIES_MAX {
             return false;
         }

@@ -5,14 +5,14 @@
 //! | `outbound` | the progress, deadline and cancellation of a session that this node opens |
 //! | `result` | what the end of such a session means: outcome, events and retry time |
 //! | `split` | how other members help with a long download |
-//! | `light` | how a replay node fetches only what it keeps |
+//! | `replay` | how a replay node fetches only what it keeps |
 //! | `inbound` | whether to serve a request, and what a served session proves |
 //! | `respond` | whether to answer a request for an excerpt, for runs or for a subscription |
 //! | `subscribers` | when to tell subscribers that the log has grown |
 
 pub(crate) mod inbound;
-mod light;
 pub(crate) mod outbound;
+mod replay;
 mod respond;
 pub(crate) mod result;
 pub(crate) mod split;

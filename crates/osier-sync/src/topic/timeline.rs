@@ -87,6 +87,7 @@ impl Topic {
             unproven_since: cx.now,
         });
         timeline.wanted = wanted;
+        self.hasten_redials(cx);
     }
 
     /// Runs after every event, so that it misses no moment at which a provider was out of reach.
@@ -98,7 +99,7 @@ impl Topic {
         self.timelines.consulted.retain(is_connected);
         self.timelines.without_subscriptions.retain(is_connected);
         if self.timelines.open.is_empty() {
-            return self.timelines.end_unused_subscriptions(cx);
+            return self.end_unused_subscriptions(cx);
         }
         let mut open = std::mem::take(&mut self.timelines.open);
         let mut deadlines = vec![no_provider_at(self.completion.waiting_since)];
@@ -119,7 +120,7 @@ impl Topic {
             }
         }
         self.timelines.open = open;
-        self.timelines.end_unused_subscriptions(cx);
+        self.end_unused_subscriptions(cx);
         let subscriptions = self.timelines.subscriptions.values();
         deadlines.extend(subscriptions.filter_map(Subscription::overdue_at));
         if let Some(at) = deadlines.into_iter().filter(|at| *at > cx.now).min() {
@@ -133,7 +134,8 @@ impl Topic {
         cx: &mut Context<'_>,
     ) -> TimelineState {
         let clock_lag = self.clock_lag(timeline);
-        let verdict = if self.completion.is_complete() {
+        // A cache has entries that no archive counts, and may be trimmed at any time.
+        let verdict = if self.completion.is_complete() && !self.is_light() {
             timeline.cancel_requests(cx);
             timeline.inquiries.clear();
             let away = self.completion.synced().map(|synced| synced.away.clone());

@@ -55,6 +55,7 @@ pub(crate) fn setup(owner: u64, role: Role) -> TopicSetup {
     TopicSetup {
         ticket: ticket(owner),
         role,
+        light: None,
         keep: None,
         rule: Rule::default(),
         trust: Vec::new(),
@@ -104,6 +105,7 @@ impl Harness {
             secret: secret(me),
             seed: [u8::try_from(me).expect("few nodes") + 1; 32],
             is_evictable: false,
+            cache_bytes: 0,
         };
         let clock = Now {
             at: now,

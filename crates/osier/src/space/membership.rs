@@ -6,6 +6,7 @@ use osier_runtime::space_role;
 use super::Space;
 use crate::{
     error::{Error, Result},
+    light::JoinRole,
     node::{JoinOptions, Osier},
     topic::Topic,
 };
@@ -29,11 +30,8 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written. A second call goes on where the first has failed.
     pub async fn join_space_as(&self, ticket: &Ticket, role: Role) -> Result<Space> {
-        let options = JoinOptions {
-            role: Some(role),
-            ..JoinOptions::default()
-        };
-        self.join_space_with(ticket, options).await
+        self.join_space_in(ticket, Some(JoinRole::Replica(role)), false)
+            .await
     }
 
     pub(crate) async fn join_space_with(
@@ -47,19 +45,22 @@ impl Osier {
             self.change_listed_roles(ticket.topic(), role).await?;
         }
         let known = self.inner.store()?.topic(ticket.topic())?;
-        let role = options.role.or(known.as_ref().and_then(space_role));
-        options.space_role = Some(role.unwrap_or(self.inner.defaults.role));
+        let role = options
+            .role
+            .map(JoinRole::reported)
+            .or(known.as_ref().and_then(space_role));
+        options.space_role = Some(role.unwrap_or(self.inner.defaults.role.reported()));
         Ok(Space::new(self, self.join_with(ticket, options).await?))
     }
 
-    async fn change_listed_roles(&self, space: TopicId, role: Role) -> Result<()> {
+    async fn change_listed_roles(&self, space: TopicId, role: JoinRole) -> Result<()> {
         let known = match self.space(space) {
             Err(Error::NoSpace(_)) => return Ok(()),
             known => known?,
         };
         for topic in known.topics_in_its_role()? {
-            if topic.role() != role {
-                self.join_as(&topic.ticket, role).await?;
+            if topic.join_role()? != role {
+                self.join_in(&topic.ticket, Some(role), false).await?;
             }
         }
         Ok(())
@@ -82,15 +83,23 @@ impl Space {
         space_role(&record).ok_or_else(no_space)
     }
 
+    fn join_role(&self) -> Result<JoinRole> {
+        Ok(JoinRole::new(self.role()?, self.control.is_light()?))
+    }
+
     /// The joined topics that a change of the space's role would change.
     ///
     /// # Errors
     /// As [`Space::role`].
     #[doc(hidden)]
     pub fn topics_in_its_role(&self) -> Result<Vec<Topic>> {
-        let role = self.role()?;
-        let mut topics = self.joined_topics()?;
-        topics.retain(|topic| topic.role() == role);
+        let role = self.join_role()?;
+        let mut topics = Vec::new();
+        for topic in self.joined_topics()? {
+            if topic.join_role()? == role {
+                topics.push(topic);
+            }
+        }
         Ok(topics)
     }
 
@@ -164,7 +173,9 @@ impl Space {
         for (node, address) in space.addresses()? {
             ticket = ticket.with_address(node, &address);
         }
-        self.node.join_as(&ticket, space.role()?).await
+        self.node
+            .join_in(&ticket, Some(space.join_role()?), false)
+            .await
     }
 
     /// Tells a topic that has failed of the nodes that only the space knows. That reopens the topic, so

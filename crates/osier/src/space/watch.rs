@@ -390,7 +390,8 @@ impl SpaceWatch {
                 Err(error) => return Err(error),
             }
         }
-        topic.watch(from).await
+        topic.raise_demand(osier_session::Demand::New).await?;
+        topic.watch_stored(from).await
     }
 
     /// Follows a topic, or retries later if it is being left or reopened.
@@ -412,7 +413,7 @@ impl SpaceWatch {
         let control = self.space.control.clone();
         let end = control.info().await?.end;
         self.read_manifest().await?;
-        control.watch(end).await
+        control.watch_stored(end).await
     }
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {

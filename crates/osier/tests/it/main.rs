@@ -2,6 +2,7 @@
 
 mod error_kind;
 mod key;
+mod light;
 mod released;
 mod space;
 mod timeline;

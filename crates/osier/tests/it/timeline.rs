@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// What a light node keeps.
+/// What a replay node keeps.
 const KEPT: u64 = 20;
 
 async fn node() -> (Osier, TempDir) {
@@ -32,7 +32,7 @@ async fn write(topic: &Topic, numbers: RangeInclusive<u32>) -> Vec<EntryHash> {
     hashes
 }
 
-/// A light node that has pruned.
+/// A replay node that has pruned.
 async fn join_lightly(node: &Osier, topic: &Topic) -> Topic {
     let ticket = topic.ticket().expect("a ticket");
     let joined = node.join_as(&ticket, Role::Replay).await.expect("it joins");

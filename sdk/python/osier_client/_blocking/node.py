@@ -11,7 +11,7 @@ from .._core.endpoint import Endpoint, resolve_data_dir
 from .._core.events import Disconnected, Space
 from .._core.process import NodeProcess
 from .._core.streams import TopicStream
-from ..schema import Message, Role, Status, Topic, Writing
+from ..schema import Message, Status, Topic, Writing
 from .space import SpaceHandle
 from .topic import TopicHandle
 from .transport import Transport
@@ -81,7 +81,7 @@ class Osier:
         return TopicHandle(self._transport, label)
 
     def join_topic(
-        self, ticket: str, *, role: Role | None = None, use_relay: bool = False
+        self, ticket: str, *, role: calls.JoinRole | None = None, use_relay: bool = False
     ) -> TopicHandle:
         """Returns at once, and the history follows. A new topic's default role is "peer".
 
@@ -106,7 +106,7 @@ class Osier:
         self,
         ticket: str,
         *,
-        role: Role | None = None,
+        role: calls.JoinRole | None = None,
         use_relay: bool = False,
         timeout: float = space_calls.LIST_TIMEOUT_S,
     ) -> SpaceHandle:

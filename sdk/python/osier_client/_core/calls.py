@@ -9,6 +9,7 @@ from .steps import Request, Steps, path
 from .window import Snapshot, parse_status
 
 Collection: TypeAlias = Literal["topics", "spaces"]
+JoinRole: TypeAlias = Literal["archive", "replay", "peer", "light"]
 GrantRole: TypeAlias = Literal["archive", "replay", "peer", "writer"]
 
 

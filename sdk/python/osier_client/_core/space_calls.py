@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from ..schema import Role, Writing
+from ..schema import Writing
 from . import calls
 from .calls import Label, label, without_none
 from .error import OsierError
@@ -30,7 +30,9 @@ def status(space: str) -> Steps[Space]:
     return described
 
 
-def join(ticket: str, role: Role | None, use_relay: bool, timeout_s: float) -> Steps[Label]:
+def join(
+    ticket: str, role: calls.JoinRole | None, use_relay: bool, timeout_s: float
+) -> Steps[Label]:
     before = yield from spaces()
     have_list = {space["id"] for space in before if space["version"] is not None}
     space = yield from calls.join("spaces", ticket, role, use_relay)

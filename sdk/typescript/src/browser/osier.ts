@@ -23,11 +23,12 @@ export class Osier extends Client {
     this.#tab = tab;
   }
 
-  static async open({ name = "default", relays, log, onState }: OpenOptions = {}): Promise<Osier> {
+  static async open(options: OpenOptions = {}): Promise<Osier> {
+    const { name = "default", relays, cacheBytes, log, onState } = options;
     const failure = checkBrowser() ?? checkName(name);
     if (failure) throw toError(failure);
     const store = storeName(name);
-    const tab = new Tab(store, JSON.stringify({ relays, log }), onState);
+    const tab = new Tab(store, JSON.stringify({ relays, log, cache_bytes: cacheBytes }), onState);
     try {
       await tab.connected();
     } catch (error) {

@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 26] = [
+const DOMAINS: [Domain; 30] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -56,6 +56,10 @@ const DOMAINS: [Domain; 26] = [
     Domain::Excerpt,
     Domain::RunList,
     Domain::LogEnd,
+    Domain::CacheDigest,
+    Domain::Refresh,
+    Domain::Receipt,
+    Domain::Home,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

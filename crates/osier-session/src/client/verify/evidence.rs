@@ -8,8 +8,10 @@ use super::super::Granted;
 use crate::{
     marker::HistorySyncComplete,
     message::{Mode, Window},
+    refresh::{Matched, RefreshMarker, cache_coverage},
     token::Token,
-    view::Lsn,
+    version::WIRE_VERSION_REFRESH,
+    view::{Lsn, View},
 };
 
 /// Witness that count, last entry and set sum match (`CMP-8`).
@@ -57,7 +59,7 @@ pub struct Evidence {
     received: u64,
     surplus: u64,
     dangling: u64,
-    resume: Token,
+    resume: Option<Token>,
     version: u16,
     completeness: Completeness,
     text_asked: Lsn,
@@ -87,11 +89,36 @@ impl Evidence {
             received: granted.intake.arrived().count(),
             surplus: granted.upload.wanted(),
             dangling: closed.dangling,
-            resume: marker.resume.clone(),
+            resume: Some(marker.resume.clone()),
             version: granted.ack.version,
             completeness: marker.completeness.clone(),
             text_asked: granted.text.asked_upto(),
             own_entries_held,
+        }
+    }
+
+    /// `view` has the result of the refresh.
+    pub(crate) fn of_refresh(_: Matched, marker: &RefreshMarker, view: &dyn View) -> Self {
+        Self {
+            session: marker.session,
+            mode: marker.mode(),
+            coverage: cache_coverage(marker.floor),
+            has_provider_pruned: false,
+            set: marker.summary.set,
+            state: marker.summary.state,
+            own_state: view.summary().state,
+            received: marker.entries,
+            surplus: 0,
+            dangling: if marker.floor.is_none() {
+                view.hole_count()
+            } else {
+                0
+            },
+            resume: None,
+            version: WIRE_VERSION_REFRESH,
+            completeness: marker.completeness.clone(),
+            text_asked: Lsn::START,
+            own_entries_held: Vec::new(),
         }
     }
 
@@ -168,8 +195,8 @@ impl Evidence {
         self.dangling
     }
 
-    /// The token to keep for the next session with this provider.
-    pub fn resume(&self) -> &Token {
-        &self.resume
+    /// The token to keep for the next session with this provider. A refresh has none.
+    pub fn resume(&self) -> Option<&Token> {
+        self.resume.as_ref()
     }
 }

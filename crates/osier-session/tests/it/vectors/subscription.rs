@@ -8,7 +8,7 @@ use super::{
     marker::enveloped,
     message::kind,
     summary_fields,
-    support::{Fields, varint},
+    support::{Fields, sized, varint},
     vector,
 };
 
@@ -26,5 +26,29 @@ pub(super) fn messages() -> Vec<Value> {
     let update = kind(22)
         .then(&enveloped::<LogEnd>(&end))
         .field("entries", [2]);
-    vec![vector("Subscribe", &subscribe), vector("Update", &update)]
+    let listing = kind(23)
+        .then(&enveloped::<LogEnd>(&end))
+        .field("one hash", [1])
+        .field("hash", [0xaa; 32]);
+    let interest = kind(24)
+        .field("interest", [0])
+        .field("home: yes", [1])
+        .field("shown: no", [0]);
+    let ephemeral = kind(24)
+        .field("ephemeral", [1])
+        .field("kind of item", [1])
+        .field("item", sized(b"typing"));
+    let checkpoint = kind(24)
+        .field("checkpoint", [2])
+        .then(&super::checkpoint_v2::envelope());
+    let members = kind(24).field("members", [3]).field("none", [0]);
+    vec![
+        vector("Subscribe", &subscribe),
+        vector("Update", &update),
+        vector("Listing", &listing),
+        vector("Notice, of interest", &interest),
+        vector("Notice, ephemeral", &ephemeral),
+        vector("Notice, a checkpoint", &checkpoint),
+        vector("Notice, of members", &members),
+    ]
 }

@@ -1,168 +1,275 @@
-//! A replay node downloads little more than it keeps (`SES-30`, `SES-31`, `SES-32`).
+//! The promises of a light node (`LGT-1`), where random runs are too small or too mild to test them.
 
-use osier_core::{Control, Role};
+use osier_core::{
+    Control, Role,
+    testing::{Chain, secret, with_bad_signature},
+};
+use osier_session::{Demand, Lsn};
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
+use osier_sync::TimelineId;
 
-use super::support::{entries, no_violation, phase, sessions_begun, tuned, world};
+use super::support::{entries, joined_through, no_violation, phase, start_all, world};
 
-const KEPT: u64 = 100;
+const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
+const OTHER: usize = 2;
+const KEPT: u64 = 100;
 
-/// What a sync may bring: a survey is precise to a few spans of 32 entries.
-const RECEIVED_MAX: u64 = 2 * KEPT;
-
-fn write(world: &mut World, node: usize, entries: u64) {
-    for _ in 0..entries / 10 {
-        world.publish(node, 0, 10);
-        world.run_for(20 * MS);
+/// Only the archive runs. Its messages are a second apart.
+fn with_history(messages: u64, authors: u64) -> World {
+    let mut world = world(vec![
+        NodeSpec::archive(),
+        NodeSpec::light(KEPT),
+        NodeSpec::light(KEPT),
+    ]);
+    let start = world.wall(ARCHIVE).as_millis() - 1_000 * (messages + 60);
+    let mut chains: Vec<Chain> = (0..authors)
+        .map(|n| Chain::in_topic(10_000 + n, world.topic(0)))
+        .collect();
+    let mut entries = Vec::new();
+    for (n, author) in (0..messages).zip((0..chains.len()).cycle()) {
+        entries.push(chains[author].at(start + 1_000 * n).next(&[b'x'; 100]));
     }
-}
-
-fn grant(world: &mut World, node: usize) {
-    let control = Control::Grant {
-        node: world.node_id(node),
-        rank: 200,
-        role: Role::Peer,
-    };
-    world.publish_control(0, 0, &control);
-}
-
-fn received(world: &World) -> u64 {
-    let senders = 0..world.node_count();
-    senders.map(|from| world.entries_sent(from, LIGHT)).sum()
-}
-
-/// Expects the light node to reach the archive's state, and to stay there. Returns what it received
-/// meanwhile.
-fn catch_up(world: &mut World) -> u64 {
-    let before = received(world);
-    let is_in_sync = |world: &World| {
-        let state = |node| world.state(node, 0).map(|state| state.state_hash);
-        phase(world, LIGHT) == Some(TopicPhase::Synced) && state(LIGHT) == state(0)
-    };
-    assert!(world.run_while(30 * SEC, |world| !is_in_sync(world)));
-    world.run_for(200 * SEC);
-    no_violation(world);
-    assert!(is_in_sync(world));
-    assert!(entries(world, LIGHT) >= KEPT);
-    received(world) - before
-}
-
-fn archive_and_light_node() -> World {
-    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(KEPT)]);
-    world.start(0);
+    world.preload(ARCHIVE, entries);
+    world.start(ARCHIVE);
+    world.run_for(SEC);
     world
 }
 
-#[test]
-fn a_new_light_node_fetches_only_what_it_keeps() {
-    let mut world = archive_and_light_node();
-    write(&mut world, 0, 5_000);
-    world.start(LIGHT);
-    let received = catch_up(&mut world);
-    assert!(received <= RECEIVED_MAX, "{received}");
+fn join(world: &mut World, node: usize) -> TimelineId {
+    world.start(node);
+    let timeline = world.open_timeline(node, 0, None, 50);
+    world.run_for(5 * SEC);
+    no_violation(world);
+    assert_eq!(world.screen(timeline).unproven, None);
+    assert_eq!(phase(world, node), Some(TopicPhase::Synced));
+    timeline
+}
+
+fn traffic(world: &World) -> u64 {
+    world.bytes_sent(ARCHIVE, LIGHT) + world.bytes_sent(LIGHT, ARCHIVE)
 }
 
 #[test]
-fn a_small_topic_is_fetched_in_one_session() {
-    let mut world = archive_and_light_node();
-    write(&mut world, 0, KEPT + 20);
+fn a_join_costs_the_same_with_any_history_authors_and_grants() {
+    let cost = |messages, authors, grants| {
+        let mut world = with_history(messages, authors);
+        for n in 0..grants {
+            let grant = Control::Grant {
+                node: secret(10_000 + n).node_id(),
+                rank: Control::WRITER_RANK,
+                role: Role::Peer,
+            };
+            world.publish_control(ARCHIVE, 0, &grant);
+            world.run_for(20 * MS);
+        }
+        join(&mut world, LIGHT);
+        (traffic(&world), world.stored_count(LIGHT, 0))
+    };
+    let (small, stored) = cost(300, 60, 0);
+    let (large, stored_of_large) = cost(10_000, 5_000, 300);
+    assert!(large <= small * 11 / 10, "{large} bytes against {small}");
+    assert_eq!((stored, stored_of_large), (50, 50));
+}
+
+#[test]
+fn idling_and_returning_fetch_nothing() {
+    let mut world = with_history(300, 60);
+    join(&mut world, LIGHT);
+    world.run_for(30 * SEC);
+    let joined = traffic(&world);
+    world.run_for(3_600 * SEC);
+    assert_eq!(traffic(&world), joined);
+    let entries = world.entries_sent(ARCHIVE, LIGHT);
+    world.stop(LIGHT);
+    world.start(LIGHT);
+    world.run_for(SEC);
+    assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
+    assert_eq!(world.entries_sent(ARCHIVE, LIGHT), entries);
+}
+
+#[test]
+fn large_messages_are_fetched_only_when_they_are_shown() {
+    let mut world = with_history(300, 60);
+    world.publish_large(ARCHIVE, 0, 3, 500_000);
     world.start(LIGHT);
     world.run_for(5 * SEC);
+    world.publish_large(ARCHIVE, 0, 3, 500_000);
+    world.run_for(30 * SEC);
     assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
-    assert_eq!(sessions_begun(&world, LIGHT, 0), 1);
-}
-
-/// After a start, a node does not know that its own entries are replicated (`STO-225`).
-#[test]
-fn a_light_node_that_has_written_skips_its_absence() {
-    for before in [20, 500] {
-        let mut world = archive_and_light_node();
-        write(&mut world, 0, before);
-        world.start(LIGHT);
-        world.run_for(5 * SEC);
-        write(&mut world, LIGHT, 20);
-        world.run_for(5 * SEC);
-        world.stop(LIGHT);
-        write(&mut world, 0, 3_000);
-        world.start(LIGHT);
-        let received = catch_up(&mut world);
-        assert!(received <= RECEIVED_MAX, "after {before}: {received}");
-    }
-}
-
-/// `STO-225`.
-#[test]
-fn an_own_entry_that_the_archive_lacks_is_not_skipped() {
-    let mut world = archive_and_light_node();
-    write(&mut world, 0, 500);
-    world.start(LIGHT);
-    catch_up(&mut world);
-    world.partition(&[0], &[LIGHT]);
-    write(&mut world, LIGHT, 10);
-    world.stop(LIGHT);
-    world.reconnect(&[0], &[LIGHT]);
-    write(&mut world, 0, 1_000);
-    world.start(LIGHT);
-    catch_up(&mut world);
-    assert_eq!(entries(&world, 0), 1_510);
-}
-
-/// The archive trusts the light node, so it asks at once. The light node waits to ask a member.
-#[test]
-fn an_archive_does_not_upload_its_history() {
-    let archive = NodeSpec::archive().trusting(LIGHT, 5, Role::Replay);
-    for before in [0, 500] {
-        let mut world = world(vec![archive.clone(), NodeSpec::replay(KEPT)]);
-        world.start(0);
-        write(&mut world, 0, before);
-        world.start(LIGHT);
-        world.run_for(5 * SEC);
-        world.partition(&[0], &[LIGHT]);
-        write(&mut world, 0, 3_000);
-        world.stop(0);
-        world.run_for(300 * SEC);
-        world.reconnect(&[0], &[LIGHT]);
-        world.start(0);
-        let received = catch_up(&mut world);
-        assert!(received <= RECEIVED_MAX, "after {before}: {received}");
-    }
-}
-
-/// The grants are older than anything that the node keeps, and so is one author's last entry.
-#[test]
-fn a_light_node_gets_the_grants_and_the_tips() {
-    let specs = vec![
-        NodeSpec::archive(),
-        NodeSpec::replay(KEPT),
-        NodeSpec::peer(),
-        NodeSpec::peer(),
-    ];
-    let mut world = tuned(specs, |knobs| knobs.granted = 1);
-    world.start(0);
-    for (writer, entries) in [(2, 100), (3, 2_000)] {
-        grant(&mut world, writer);
-        world.start(writer);
-        world.run_for(5 * SEC);
-        write(&mut world, writer, entries);
-        world.run_for(5 * SEC);
-        world.stop(writer);
-    }
-    assert_eq!(entries(&world, 0), 2_102);
-    world.start(LIGHT);
-    let received = catch_up(&mut world);
-    assert!(received <= RECEIVED_MAX, "{received}");
-}
-
-/// `CMP-209`: the node fetches an entry without its text, and prunes it at once.
-#[test]
-fn pruning_an_entry_without_text_starts_no_loop_of_sessions() {
-    let mut world = archive_and_light_node();
-    write(&mut world, 0, KEPT + 40);
-    world.drop_text(0, 0);
-    world.start(LIGHT);
+    assert!(traffic(&world) < 100_000, "{}", traffic(&world));
+    let timeline = world.open_timeline(LIGHT, 0, None, 10);
     world.run_for(10 * SEC);
-    assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
-    assert!(sessions_begun(&world, LIGHT, 0) <= 2);
+    let screen = world.screen(timeline);
+    assert_eq!((screen.messages.len(), screen.unproven), (10, None));
+}
+
+#[test]
+fn a_reader_of_the_log_gets_the_newest_entries_in_order() {
+    let mut world = with_history(300, 60);
+    join(&mut world, LIGHT);
+    world.raise_demand(LIGHT, Demand::Recent);
+    world.run_for(5 * SEC);
+    let hashes = |node| {
+        world
+            .read_log(node, 0, Lsn::START)
+            .into_iter()
+            .map(|(_, hash)| hash)
+    };
+    assert!(hashes(LIGHT).eq(hashes(ARCHIVE).skip(200)));
+}
+
+#[test]
+fn offline_writes_outlast_a_crash_and_leave_once_they_are_archived() {
+    let mut world = with_history(300, 60);
+    join(&mut world, LIGHT);
+    world.stop(ARCHIVE);
+    for _ in 0..60 {
+        world.publish(LIGHT, 0, 100);
+        world.run_for(200 * MS);
+    }
+    let acknowledged = world.pending(LIGHT, 0).unwrap();
+    assert!((4_000..6_000).contains(&acknowledged), "{acknowledged}");
+    world.crash(LIGHT);
+    world.start(LIGHT);
+    world.start(ARCHIVE);
+    world.run_for(120 * SEC);
+    no_violation(&world);
+    assert_eq!(world.stored_count(ARCHIVE, 0) as u64, 300 + acknowledged);
+    assert_eq!(world.pending(LIGHT, 0), Some(0));
+    assert!(entries(&world, LIGHT) <= 2 * KEPT);
+}
+
+#[test]
+fn an_own_message_stays_on_the_screen_between_its_receipt_and_its_update() {
+    let mut world = with_history(10, 1);
+    let timeline = join(&mut world, LIGHT);
+    let mut shown = 10;
+    for _ in 0..20 {
+        world.publish(ARCHIVE, 0, 1);
+        world.publish(LIGHT, 0, 1);
+        for _ in 0..100 {
+            world.run_for(MS);
+            let before = std::mem::replace(&mut shown, world.screen(timeline).messages.len());
+            assert!(shown >= before);
+        }
+    }
+    assert!(shown >= 48, "{shown}");
+}
+
+#[test]
+fn text_that_was_retracted_during_an_absence_is_erased() {
+    for later_messages in [0, 500] {
+        let mut world = with_history(300, 60);
+        join(&mut world, LIGHT);
+        world.publish(LIGHT, 0, 1);
+        world.run_for(SEC);
+        world.stop(LIGHT);
+        let newest = world.read_log(ARCHIVE, 0, Lsn::new(299));
+        for (_, hash) in &newest {
+            assert!(world.has_text(LIGHT, world.topic(0), hash));
+            world.retract(ARCHIVE, 0, *hash);
+        }
+        for _ in 0..later_messages {
+            world.run_for(20 * MS);
+            world.publish(ARCHIVE, 0, 1);
+        }
+        join(&mut world, LIGHT);
+        assert!(
+            newest
+                .iter()
+                .all(|(_, hash)| !world.has_text(LIGHT, world.topic(0), hash))
+        );
+    }
+}
+
+/// `TML-15`.
+#[test]
+fn a_bad_signature_whose_successor_is_back_dated_blocks_nothing() {
+    let mut world = with_history(300, 60);
+    let now = world.wall(ARCHIVE).as_millis();
+    let mut chain = Chain::in_topic(9_000, world.topic(0));
+    let mut entries = Vec::new();
+    for time in [now, 1, 1] {
+        let bad = with_bad_signature(chain.at(time).signed(b"badly signed"));
+        chain.follow(&bad);
+        entries.push(bad.trust_stored());
+    }
+    let shown = entries[0].hash();
+    entries.push(chain.at(1).next(b"vouches for them"));
+    world.deliver(ARCHIVE, entries);
+    world.run_for(SEC);
+    let timeline = join(&mut world, LIGHT);
+    assert_eq!(world.screen(timeline).messages[49].hash(), shown);
+}
+
+#[test]
+fn members_go_on_talking_without_their_archive() {
+    let mut world = with_history(10, 1);
+    join(&mut world, LIGHT);
+    let timeline = join(&mut world, OTHER);
+    world.send_ephemeral(LIGHT, 0, b"typing");
+    world.run_for(SEC);
+    assert_eq!(
+        [ARCHIVE, LIGHT, OTHER].map(|node| world.ephemerals_received(node)),
+        [1, 0, 1]
+    );
+
+    world.stop(ARCHIVE);
+    world.publish(LIGHT, 0, 1);
+    world.run_for(20 * SEC);
+    world.publish(LIGHT, 0, 1);
+    world.run_for(SEC);
+    let screen = world.screen(timeline);
+    assert_eq!(screen.messages.len(), 12);
+    assert!(screen.unproven.is_some());
+
+    // The reader hands in the messages of a writer who has left.
+    world.stop(LIGHT);
+    world.start(ARCHIVE);
+    world.run_for(15 * SEC);
+    no_violation(&world);
+    let screen = world.screen(timeline);
+    assert_eq!((screen.messages.len(), screen.unproven), (12, None));
+}
+
+#[test]
+#[ignore = "takes long"]
+fn members_spread_over_three_archives_and_survive_the_loss_of_one() {
+    const MEMBERS: std::ops::Range<usize> = 3..63;
+    let mut specs = vec![NodeSpec::archive(); 3];
+    specs.extend(MEMBERS.map(|_| NodeSpec::light(KEPT)));
+    let mut world = joined_through(&[0, 1, 2], specs);
+    start_all(&mut world);
+    for archive in [1, 2] {
+        let grant = Control::Grant {
+            node: world.node_id(archive),
+            rank: 10,
+            role: Role::Archive,
+        };
+        world.publish_control(ARCHIVE, 0, &grant);
+    }
+    let timelines: Vec<_> = MEMBERS
+        .map(|node| world.open_timeline(node, 0, None, 100))
+        .collect();
+    world.run_for(20 * SEC);
+    let served = [0, 1, 2].map(|archive| world.detail(archive, 0).unwrap().light_members);
+    assert_eq!(served.iter().sum::<u64>(), 60);
+    assert!(served.iter().all(|members| *members <= 30), "{served:?}");
+
+    for node in MEMBERS {
+        world.publish(node, 0, 1);
+        world.run_for(10 * MS);
+        if node == 40 {
+            world.crash(1);
+        }
+    }
+    world.run_for(19 * SEC);
+    no_violation(&world);
+    assert_eq!(world.stored_count(ARCHIVE, 0), 62);
+    for timeline in timelines {
+        let screen = world.screen(timeline);
+        assert_eq!((screen.messages.len(), screen.unproven), (60, None));
+    }
 }

@@ -35,7 +35,7 @@ impl TopicCheck<'_> {
         }
         for (author, head) in tables.heads(no)? {
             match latest.get(&author).map(|row| row.revoked) {
-                _ if author == owner => {}
+                _ if author == owner || tables.is_cache(no)? => {}
                 None => self.inconsistent(format!("{} has entries and no grant", author.short())),
                 // A replay node may have pruned the links that this check follows.
                 Some(Some(point)) if self.stats.floor.is_none() => {

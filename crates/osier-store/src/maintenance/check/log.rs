@@ -122,7 +122,10 @@ impl TopicCheck<'_> {
         for waiting in authenticate(batch, keys, &|_, _| false).waiting {
             let author = waiting.claimed_author();
             let hash = waiting.hash();
-            if !self.view.links(&author, &hash).map_err(Cause::invalid)? {
+            // A cache may lack the successor. Damage would also have changed the indexed hash.
+            if !self.view.links(&author, &hash).map_err(Cause::invalid)?
+                && !self.tables.is_cache(self.no)?
+            {
                 self.add_finding(ADVICE_LOST, format!("{hash:?} has no valid signature"));
             }
         }

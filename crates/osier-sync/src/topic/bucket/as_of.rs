@@ -24,7 +24,7 @@ impl Topic {
         verdict: &Verdict<Drained>,
         me: NodeId,
     ) -> Option<Fallback> {
-        if self.buckets.is_empty() || self.is_conclusive(verdict) {
+        if self.buckets.is_empty() || self.is_light() || self.is_conclusive(verdict) {
             return None;
         }
         let verified = self.buckets.keys().filter_map(|writer| {

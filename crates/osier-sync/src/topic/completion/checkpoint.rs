@@ -82,13 +82,39 @@ impl Topic {
         secret: &NodeSecret,
         wall: Timestamp,
     ) -> Signed<Checkpoint> {
+        Signed::sign(
+            secret,
+            &self.checkpoint(completeness, secret.node_id(), wall),
+        )
+    }
+
+    /// The same for light nodes, in a size that does not depend on the number of authors.
+    pub(crate) fn sign_short_checkpoint(
+        &mut self,
+        completeness: &Completeness,
+        cx: &Context<'_>,
+    ) -> Signed<Checkpoint> {
+        let mut checkpoint = self.checkpoint(completeness, cx.me, cx.wall);
+        if checkpoint.tips.hashes.len() > limit::SHORT_CHECKPOINT_TIPS_MAX {
+            checkpoint.tips.hashes.clear();
+            checkpoint.tips.after = checkpoint.version.position;
+        }
+        Signed::sign(cx.secret, &checkpoint)
+    }
+
+    fn checkpoint(
+        &mut self,
+        completeness: &Completeness,
+        me: NodeId,
+        wall: Timestamp,
+    ) -> Checkpoint {
         let time = self.reported_until(wall);
         let complete_until = if completeness.is_complete() {
             Some(self.ledger.proven_until(time))
         } else {
             self.complete_until()
         };
-        let checkpoint = Checkpoint {
+        Checkpoint {
             topic: self.id(),
             store: self.ledger.store(),
             run: self.ledger.run().run,
@@ -103,11 +129,8 @@ impl Topic {
             tips: self.tips.list(self.held.last),
             currency: currency(completeness),
             complete_until,
-            covers: self
-                .ledger
-                .covers(self.answers_as_archive(secret.node_id())),
-        };
-        Signed::sign(secret, &checkpoint)
+            covers: self.ledger.covers(self.answers_as_archive(me)),
+        }
     }
 
     pub(crate) fn bucket_statement(&mut self, secret: &NodeSecret, now: Now) -> BucketStatement {

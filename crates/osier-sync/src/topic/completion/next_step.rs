@@ -33,6 +33,7 @@ impl Topic {
         }
         detail.has_duplicate = self.has_duplicate(now.at);
         detail.pending_entries = self.pending_entries(me);
+        detail.light_members = self.subscribers.members();
         detail.next_step = self.next_step(me);
         detail
     }

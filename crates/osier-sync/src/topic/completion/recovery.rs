@@ -175,7 +175,9 @@ impl Topic {
         }
         for node in self.recent_peers() {
             let peer = &self.peers[&node];
-            let is_member = peer.reached > Timestamp::default() && !peer.has_left_topic();
+            let is_member = peer.reached > Timestamp::default()
+                && !peer.has_left_topic()
+                && !peer.serves_nobody();
             let is_met = peer
                 .presented
                 .as_ref()
@@ -259,8 +261,9 @@ impl Topic {
         for node in self.members_to_meet(cx.me) {
             let is_left_to_plan = self.trusts(node) || self.is_serving(node);
             let peer = self.peer_mut(node, cx.now);
-            // A member that does not know the topic has nothing to send.
-            if peer.has_left_topic() {
+            // A member that does not know the topic has nothing to send, and a light node sends what
+            // it has unasked.
+            if peer.has_left_topic() || peer.serves_nobody() {
                 self.mark_met(node);
             } else if !is_left_to_plan
                 && peer.session.is_none()

@@ -61,6 +61,8 @@ impl Topic {
         }
         let is_waited_for = peer.is_connected() && peer.reported_outcome().is_open();
         match (self.account(node), peer.proof()) {
+            // A cache is meant to lack entries.
+            (Account::Ahead, _) if self.is_light() && !self.is_whole() => None,
             (Account::Ahead, _) if !is_waited_for => Some(reason::ahead(self.ledger.lack(node))),
             (Account::Open, Some(_)) => {
                 Some("it has lost entries, and no archive knows how many it had before".to_owned())

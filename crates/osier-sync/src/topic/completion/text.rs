@@ -2,7 +2,7 @@
 
 use osier_core::NodeId;
 use osier_policy::TextSource;
-use osier_session::{Lsn, MissingText, TextRequest};
+use osier_session::{Evidence, Lsn, MissingText, TextRequest};
 use osier_status::BehindCause;
 
 use crate::{context::Context, topic::Topic};
@@ -23,6 +23,20 @@ impl Topic {
                 .set_text_asked(provider, TextSource::Node, upto.get());
         }
         self.may_have_missing_text(provider)
+    }
+
+    /// A provider that lacked entries may be getting them from another node, with their text. It is
+    /// asked again until it lacks none, or as many as before: it may also reject them.
+    pub(crate) fn was_asked_too_soon(&mut self, provider: NodeId, evidence: &Evidence) -> bool {
+        let lacked = if self.may_have_missing_text(provider) {
+            evidence.surplus()
+        } else {
+            0
+        };
+        self.peers.get_mut(&provider).is_some_and(|peer| {
+            let before = std::mem::replace(&mut peer.comparison.lacked_with_text, lacked);
+            lacked > 0 && lacked != before
+        })
     }
 
     /// Handles a commit's report. `sender` is the provider whose session supplied the batch.
@@ -58,6 +72,9 @@ impl Topic {
     }
 
     pub(crate) fn may_have_missing_text(&self, node: NodeId) -> bool {
-        self.is_archive(node) && self.text_request(node).after < self.held.missing_text.last
+        // Every refresh of a cache asks for its missing text.
+        !self.is_light()
+            && self.is_archive(node)
+            && self.text_request(node).after < self.held.missing_text.last
     }
 }

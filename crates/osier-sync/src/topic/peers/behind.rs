@@ -135,7 +135,7 @@ impl Topic {
     /// Starts a grace period for unexplained holes, since gossip reorders entries (`GOS-8`).
     pub(crate) fn schedule_hole_check(&self, cx: &mut Context<'_>) {
         let is_planned = cx.schedule.is_set((cx.topic, TopicTimer::Holes));
-        if self.held.holes > self.completion.holes_accepted && !is_planned {
+        if self.held.holes > self.completion.holes_accepted && !is_planned && !self.is_light() {
             let at = cx.after_jittered(limit::BEHIND_SETTLE);
             cx.wake_at(TopicTimer::Holes, at);
         }

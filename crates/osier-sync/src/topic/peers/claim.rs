@@ -68,6 +68,10 @@ pub(crate) fn agree(mine: &Summary, theirs: &Summary) -> bool {
 impl Topic {
     /// Merges `new` into the peer's pending claim and schedules a check.
     pub(crate) fn record_claim(&mut self, node: NodeId, new: Claim, cx: &mut Context<'_>) {
+        // Its subscriptions tell a light node of every change.
+        if self.is_light() {
+            return;
+        }
         let known = &mut self.peer_mut(node, cx.now).comparison;
         let claim = known.claim.get_or_insert(new);
         claim.named = new.named.or(claim.named);

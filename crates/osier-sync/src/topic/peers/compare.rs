@@ -63,6 +63,8 @@ pub(crate) struct Comparison {
     pub(crate) may_have_changed: bool,
     /// Whether it has replaced this node's connection since the last request.
     pub(crate) has_replaced: bool,
+    /// How many entries it lacked in the last session, if that had text to ask for.
+    pub(crate) lacked_with_text: u64,
     /// Its unresolved claim.
     pub(crate) claim: Option<Claim>,
     /// Since when that claim has waited for a quiet fetch (`GOS-20`).
@@ -195,6 +197,7 @@ impl Topic {
                 let last = known.exchanged.max(known.asked);
                 Some((last.after(limit::CHECKPOINT_EXCHANGE_EVERY), ours))
             }
+            ResyncReason::Differs if self.is_light() => None,
             ResyncReason::Differs => {
                 let theirs = peer.proof()?.evidence.state();
                 let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_GAP)?;

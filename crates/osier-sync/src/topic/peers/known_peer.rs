@@ -55,7 +55,7 @@ impl Topic {
     /// at once.
     pub(crate) fn pace_restart(&mut self, cx: &mut Context<'_>) {
         let at = cx.now.after(start_jitter(cx.random_u64()));
-        if !self.tokens.is_empty() {
+        if !self.tokens.is_empty() && !self.is_light() {
             for peer in self.peers.values_mut() {
                 peer.retry_at = Some(at);
             }
@@ -86,6 +86,9 @@ impl Topic {
 
     /// Asks these peers to be gossip neighbours.
     pub(crate) fn join_through(&self, nodes: &[NodeId], cx: &mut Context<'_>) {
+        if self.is_light() {
+            return;
+        }
         let topic = self.id();
         let peers = self.addresses_of(nodes);
         cx.push(Output::JoinPeers { topic, peers });
@@ -120,8 +123,16 @@ impl Topic {
     }
 
     /// Merges a peer's list. Node ids are free to create, so untrusted ones are not stored yet.
-    pub(crate) fn on_shared_peers(&mut self, mut shared: Vec<PeerAddress>, cx: &mut Context<'_>) {
-        shared.retain(|known| known.node != cx.me);
+    pub(crate) fn on_shared_peers(
+        &mut self,
+        sender: NodeId,
+        mut shared: Vec<PeerAddress>,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(own) = shared.iter().find(|known| known.node == sender) {
+            self.add_own_addresses(own, cx);
+        }
+        shared.retain(|known| known.node != cx.me && known.node != sender);
         let mut to_meet = NEIGHBORS_WANTED.saturating_sub(self.neighbors());
         for mut known in shared {
             let peer = self.peer_mut(known.node, cx.now);
@@ -152,6 +163,19 @@ impl Topic {
                 self.join_through(&[known.node], cx);
             }
             self.facts_changed = true;
+        }
+    }
+
+    /// A peer names its relays, which a direct connection does not reveal (`LGT-10`).
+    fn add_own_addresses(&mut self, own: &PeerAddress, cx: &mut Context<'_>) {
+        let addresses = &mut self.peer_mut(own.node, cx.now).addresses;
+        let mut new = own.addresses.clone();
+        new.retain(|address| !addresses.contains(address));
+        if !new.is_empty() {
+            let at = addresses.len().min(1);
+            addresses.splice(at..at, new);
+            addresses.truncate(ADDRESSES_PER_PEER_MAX);
+            self.save_peer(own.node, cx);
         }
     }
 

@@ -59,6 +59,7 @@ impl Topic {
             peer.reset_outcome();
         }
         self.update_link(node, |peer| peer.neighbor = true, cx);
+        self.repeat_written(cx);
         self.role_gossiped = None;
         self.reset_trickle(cx);
         self.on_new_link(node, cx);
@@ -71,7 +72,7 @@ impl Topic {
             let peer = self.peer_mut(node, cx.now);
             peer.comparison.may_have_changed |= peer.is_reached();
         }
-        if self.neighbors() == 0 {
+        if self.neighbors() == 0 && !self.is_light() {
             // An archive need not ask writers: they bring their entries when they are back.
             let archives = self.peers_where(|id, peer| peer.is_reached() && self.is_archive(id));
             if !archives.is_empty() || !self.vouches_for_itself(cx.me) {
@@ -132,6 +133,7 @@ impl Topic {
     pub(crate) fn on_wake(&mut self, cx: &mut Context<'_>) {
         self.run.awake_since = cx.now;
         self.ledger.sleep();
+        self.timelines.unsubscribe_all(cx);
         // The machine may have been restored with its memory, and must not repeat a run (`CMP-208`).
         self.ledger.begin_run(cx.random_u64());
         self.on_new_run(cx);
@@ -167,7 +169,7 @@ impl Topic {
         let mut wanted = self.peers_where(|id, _| self.trusts(id));
         wanted.extend(self.ticket.bootstrap().map(|(node, _)| node));
         wanted.extend(self.members_to_meet(me));
-        if !self.completion.has_provider && !self.is_trusted_archive(me) {
+        if !self.completion.has_provider && !self.is_trusted_archive(me) && !self.is_light() {
             let has_address = |id: &NodeId| !self.peers[id].addresses.is_empty();
             wanted.extend(self.recent_peers().into_iter().filter(has_address));
         }
@@ -214,13 +216,28 @@ impl Topic {
         }
     }
 
-    pub(crate) fn retry_at(&mut self, node: NodeId, at: Instant, cx: &mut Context<'_>) {
+    pub(crate) fn retry_at(&mut self, node: NodeId, mut at: Instant, cx: &mut Context<'_>) {
+        if !self.peer_mut(node, cx.now).is_connected() {
+            at = self.redial_at(node, at, cx);
+        }
         self.peer_mut(node, cx.now).retry_at = Some(at);
         cx.wake_at(TopicTimer::Retry(node), at);
     }
 
+    /// Brings the next dials of the lost archives forward, for a timeline that has just been opened.
+    pub(crate) fn hasten_redials(&mut self, cx: &mut Context<'_>) {
+        for node in self.peers_where(|node, peer| self.is_archive(node) && !peer.is_connected()) {
+            if let Some(at) = self.peers[&node].retry_at {
+                self.retry_at(node, at, cx);
+            }
+        }
+    }
+
     /// Called when a peer's backoff expires.
     pub(crate) fn retry(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        if self.yields_to_screen(node, cx) {
+            return self.retry_at(node, cx.now, cx);
+        }
         let standing = self.trust.trusted(node);
         // Optional providers wait for a free slot: hundreds of writers may be offline.
         let lacks_slot =

@@ -234,6 +234,17 @@ impl Peer {
         )
     }
 
+    /// Whether it has refused a session as a light node does.
+    pub(crate) const fn serves_nobody(&self) -> bool {
+        matches!(
+            self.outcome,
+            Outcome::Refused {
+                reason: RefuseReason::NotProvider,
+                ..
+            }
+        )
+    }
+
     pub(crate) fn may_ask(&self, now: Instant) -> bool {
         self.session.is_none() && self.retry_at.is_none_or(|at| at <= now)
     }

@@ -56,6 +56,9 @@ impl Topic {
         if self.stopping {
             return Some((RefuseReason::Restarting, limit::OVERLOADED_RETRY_MS));
         }
+        if self.is_light() {
+            return Some((RefuseReason::NotProvider, limit::LIGHT_RETRY_MS));
+        }
         let is_full = cx.routes.served(None) >= limit::SESSIONS_SERVED_MAX
             || cx.routes.served(Some(client)) >= limit::SESSIONS_PER_PEER_MAX;
         // Replacing a session needs no free slot.
@@ -164,8 +167,9 @@ impl Topic {
             session: name,
             role: self.role,
             completeness,
-            checkpoints,
+            checkpoints: Some(checkpoints),
             runs: None,
+            records: Vec::new(),
             peers,
             upload_max: self.upload_max(client, cx.me),
         }));

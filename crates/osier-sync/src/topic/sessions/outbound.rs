@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
 use osier_policy::{Heard, Outcome, Phase, silent_at};
-use osier_session::{Checkpoints, ClientEnd, FailureReason, LightStep, Lsn, Mode, Summary};
+use osier_session::{Checkpoints, ClientEnd, FailureReason, Lsn, Mode, ReplayStep, Summary};
 use osier_status::{DegradedReason, SyncEvent};
 
 use crate::{
@@ -55,7 +55,7 @@ pub(crate) struct OutboundSession {
     /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
     /// The step, if this node fetches only what it keeps (`SES-30`).
-    pub(crate) light: Option<LightStep>,
+    pub(crate) replay: Option<ReplayStep>,
     /// Whether the provider has just answered an earlier step.
     pub(crate) continues: bool,
 }
@@ -91,14 +91,14 @@ impl OutboundSession {
 impl Topic {
     /// Opens a session. With `verifies`, the provider keeps its current outcome meanwhile.
     pub(crate) fn open_session(&mut self, provider: NodeId, verifies: bool, cx: &mut Context<'_>) {
-        self.open_step(provider, verifies, self.first_light_step(cx), cx);
+        self.open_step(provider, verifies, self.first_replay_step(cx), cx);
     }
 
     pub(super) fn open_step(
         &mut self,
         provider: NodeId,
         verifies: bool,
-        light: Option<LightStep>,
+        replay: Option<ReplayStep>,
         cx: &mut Context<'_>,
     ) {
         if self.stopping {
@@ -110,6 +110,7 @@ impl Topic {
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
         let text = self.text_request(provider);
+        let refresh = self.refresh_order(provider, cx);
         let peers = self.peers_to_share(provider, cx);
         let completeness = self.completeness_for(provider, cx.me, cx.now);
         let checkpoints = self.checkpoints_for(provider, &completeness, cx);
@@ -146,7 +147,7 @@ impl Topic {
             storing: 0,
             volume: Volume::default(),
             own,
-            light,
+            replay,
             continues: false,
         });
         let addresses = peer.addresses.clone();
@@ -163,10 +164,11 @@ impl Topic {
             token,
             peers,
             slice: None,
-            light,
+            replay,
             excerpt: None,
             runs: None,
             subscription: None,
+            refresh,
             checkpoints: Some(checkpoints),
             text,
         }));
@@ -191,10 +193,11 @@ impl Topic {
             token: None,
             peers: Vec::new(),
             slice: None,
-            light: None,
+            replay: None,
             excerpt: None,
             runs: None,
             subscription: None,
+            refresh: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
         }
@@ -212,15 +215,18 @@ impl Topic {
             return;
         };
         match event {
+            SessionEvent::Archived(positions) => self.on_archived(peer, &positions),
+            _ if side == Side::Delivery => self.on_delivery_event(peer, &event, cx),
             _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
             _ if side == Side::ExcerptClient => self.on_excerpt_event((peer, key), event, cx),
             _ if side == Side::RunClient => self.on_runs_event((peer, key), event, cx),
             _ if side == Side::Subscriber => self.on_subscription_event(peer, event, cx),
-            _ if matches!(side, Side::Responder | Side::Publisher) => {
+            _ if matches!(side, Side::Responder | Side::Publisher | Side::Refresher) => {
                 self.on_responder_event((peer, key), event, cx);
             }
-            // Only a subscription reports this.
-            SessionEvent::Appended(_) => {}
+            // Only a subscription reports these.
+            SessionEvent::Appended(_) | SessionEvent::Notice(_) | SessionEvent::Located(_) => {}
+            SessionEvent::Refreshed(refreshed) => self.on_refreshed((peer, key), *refreshed, cx),
             SessionEvent::Ingest {
                 batch,
                 entries,
@@ -239,7 +245,7 @@ impl Topic {
                 self.commit(entries, Origin::Session((peer, key), batch, token), cx);
             }
             SessionEvent::Bucket(event) => self.on_read_event((peer, key), event, cx),
-            SessionEvent::Peers(peers) => self.on_shared_peers(peers, cx),
+            SessionEvent::Peers(peers) => self.on_shared_peers(peer, peers, cx),
             SessionEvent::Checkpoints(checkpoints) if side == Side::Provider => {
                 self.on_client_checkpoints(key, checkpoints, cx);
             }
@@ -273,8 +279,8 @@ impl Topic {
                     .min(expected.unwrap_or(0));
                 self.session_progress(peer, received.max(with_help), expected, cx);
             }
-            SessionEvent::ClientEnded(ClientEnd::Light(next)) => {
-                self.next_light_step(peer, next, cx);
+            SessionEvent::ClientEnded(ClientEnd::Replay(next)) => {
+                self.next_replay_step(peer, next, cx);
             }
             SessionEvent::ClientEnded(end) => self.client_ended(peer, end, cx),
             SessionEvent::Unreachable { cause } => {

@@ -1,10 +1,10 @@
-//! Admits the requests of other nodes for excerpts, runs and subscriptions.
+//! Admits the requests of other nodes for excerpts, runs, subscriptions and refreshes.
 //!
-//! Such a request brings no entries. So it neither replaces a session with the same node nor yields
-//! to one, and it does not show that the client is in reach.
+//! Such a request compares no histories. So it neither replaces a session with the same node nor
+//! yields to one, and its client is not remembered.
 
-use osier_core::{NodeId, SessionId};
-use osier_session::{Hello, RefuseReason};
+use osier_core::{NodeId, Role, SessionId};
+use osier_session::{Checkpoints, Hello, RefuseReason};
 
 use crate::{
     context::Context,
@@ -12,7 +12,7 @@ use crate::{
     limit,
     output::{AdmitSession, Output},
     routes::Side,
-    topic::Topic,
+    topic::{Topic, ingest::Origin},
 };
 
 impl Topic {
@@ -29,6 +29,12 @@ impl Topic {
                 limit::SUBSCRIPTIONS_SERVED_MAX,
                 limit::SUBSCRIPTIONS_PER_PEER_MAX,
             )
+        } else if hello.asks_for_refresh() {
+            (
+                Side::Refresher,
+                limit::REFRESHES_SERVED_MAX,
+                limit::CACHES_MAX,
+            )
         } else {
             (
                 Side::Responder,
@@ -36,6 +42,16 @@ impl Topic {
                 limit::EXCERPTS_PER_PEER_MAX,
             )
         };
+        let keeps_all =
+            self.is_whole() && (self.role != Role::Replay || self.acts_as_archive(cx.me));
+        if self.is_light() || side == Side::Refresher && !keeps_all {
+            return cx.push(Output::refusal(
+                ask,
+                hello,
+                RefuseReason::NotProvider,
+                limit::LIGHT_RETRY_MS,
+            ));
+        }
         let served = |client| cx.routes.count(side, client);
         let refusal = if self.stopping {
             Some(RefuseReason::Restarting)
@@ -47,10 +63,33 @@ impl Topic {
         if let Some(reason) = refusal {
             return cx.push(Output::refusal(ask, hello, reason, limit::EXCERPT_RETRY_MS));
         }
+        // It was a replica before, or has been a neighbour in the swarm.
+        if side == Side::Refresher && self.peers.contains_key(&client) {
+            self.remember_role(client, Role::Replay, cx.me);
+        }
         let key = cx.next_session(client, side);
         let session = SessionId::from_bytes(cx.random_bytes());
         let completeness = self.completeness_for(client, cx.me, cx.now);
-        let checkpoints = self.checkpoints_for(client, &completeness, cx);
+        let mut peers = Vec::new();
+        let (checkpoints, records) = match side {
+            Side::Publisher => (None, Vec::new()),
+            Side::Refresher => {
+                peers = self.peers_to_share(client, cx);
+                peers.retain(|peer| self.is_archive(peer.node));
+                let own = self.sign_short_checkpoint(&completeness, cx);
+                (
+                    Some(Checkpoints {
+                        own,
+                        passed_on: Vec::new(),
+                    }),
+                    self.access.records_for(client),
+                )
+            }
+            _ => (
+                Some(self.checkpoints_for(client, &completeness, cx)),
+                self.access.provider_records(),
+            ),
+        };
         cx.push(Output::AdmitSession(AdmitSession {
             ask,
             key,
@@ -61,11 +100,12 @@ impl Topic {
             completeness,
             checkpoints,
             runs: hello.asks_for_runs().then(|| self.ledger.vector().clone()),
-            peers: Vec::new(),
+            peers,
+            records,
             upload_max: None,
         }));
         if side == Side::Publisher {
-            self.add_subscriber(key, cx);
+            self.add_subscriber(client, key, cx);
         }
     }
 
@@ -75,11 +115,22 @@ impl Topic {
         event: SessionEvent,
         cx: &mut Context<'_>,
     ) {
-        if event.is_end() {
-            cx.routes.forget_session(key);
-            self.remove_subscriber(key);
-        } else if let SessionEvent::Checkpoints(checkpoints) = event {
-            self.on_passed_on(client, checkpoints, cx);
+        match event {
+            SessionEvent::Checkpoints(checkpoints) => {
+                _ = self.on_passed_on(client, checkpoints, cx);
+            }
+            SessionEvent::Notice(notice) => self.on_subscriber_notice(key, notice, cx),
+            SessionEvent::Located(address) => self.subscribers.set_address(key, address),
+            SessionEvent::Ingest { entries, .. } => {
+                let is_few = entries.len() <= limit::DELIVERED_GOSSIPED_MAX;
+                let to_gossip = if is_few { entries.clone() } else { Vec::new() };
+                self.commit(entries, Origin::Delivered((client, key), to_gossip), cx);
+            }
+            event if event.is_end() => {
+                cx.routes.forget_session(key);
+                self.remove_subscriber(key);
+            }
+            _ => {}
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use osier_core::{Completeness, Duration, NodeId, SessionId};
 use osier_policy::{CutReason, Heard, Outcome, Phase};
 use osier_session::{
-    ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
+    ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason, Violation,
 };
 use osier_status::{DegradedReason, ProviderOutcome, SyncEvent};
 
@@ -76,7 +76,7 @@ impl Topic {
         // is the same outage.
         let was_reported = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
         let has_drained = matches!(result, SessionResult::Drained(_));
-        let degraded = self.conclude(provider, &session, result, cx);
+        let degraded = self.conclude(provider, Some(&session), result, cx);
         let peer = self.peer_mut(provider, cx.now);
         let outcome = match peer.outcome {
             // The session drained, but `drained` discarded its evidence as outdated.
@@ -105,11 +105,26 @@ impl Topic {
         self.facts_changed = true;
     }
 
+    /// Ends a provider's evidence for a failure outside a session.
+    pub(crate) fn fail_provider(
+        &mut self,
+        node: NodeId,
+        failure: SessionResult,
+        cx: &mut Context<'_>,
+    ) {
+        self.cancel_session(node, SessionResult::Redundant, cx);
+        self.peer_mut(node, cx.now).invalidate_evidence();
+        if let Some(reason) = self.conclude(node, None, failure, cx) {
+            self.report_degraded(node, None, reason, cx);
+        }
+        self.facts_changed = true;
+    }
+
     /// Sets the provider's outcome and retry time. Returns the degradation to report, if any.
     fn conclude(
         &mut self,
         node: NodeId,
-        session: &OutboundSession,
+        session: Option<&OutboundSession>,
         result: SessionResult,
         cx: &mut Context<'_>,
     ) -> Option<DegradedReason> {
@@ -121,7 +136,7 @@ impl Topic {
         let mut backoff = |pacing| Some(peer.backoff.failed(now, pacing, random));
         let (outcome, degraded, retry_at) = match result {
             SessionResult::Drained(evidence) => {
-                self.drained(node, session, *evidence, cx);
+                self.drained(node, session?, *evidence, cx);
                 return None;
             }
             SessionResult::Lost(cause) => {
@@ -136,7 +151,9 @@ impl Topic {
                 (Outcome::Cut(reason), Some(degraded), backoff(None))
             }
             SessionResult::Silent => {
-                let phase = session.granted().map_or(Phase::Hello, |_| Phase::Sending);
+                let phase = session
+                    .and_then(OutboundSession::granted)
+                    .map_or(Phase::Hello, |_| Phase::Sending);
                 let degraded = DegradedReason::Timeout;
                 (Outcome::Silent { phase }, Some(degraded), backoff(None))
             }
@@ -201,17 +218,11 @@ impl Topic {
         evidence: Evidence,
         cx: &mut Context<'_>,
     ) {
-        // The provider never prunes and needed no upload, so it holds every local entry that
-        // existed when the session began (`STO-12`).
-        let keeps_all = session.granted().is_some_and(|granted| granted.keeps_all);
-        if keeps_all && evidence.surplus() == 0 {
-            self.mark_replicated(node, session.own);
-        }
-        self.confirm_by_session(node, session, &evidence, cx);
-        // In other modes batches carry tokens. A session that stored nothing is not worth a write.
-        if matches!(evidence.mode(), Mode::Heads | Mode::Ranges) && evidence.received() > 0 {
-            let token = evidence.resume().clone();
-            self.commit(Vec::new(), Origin::Token(node, token), cx);
+        if !self.is_light() {
+            self.note_replica(node, session, &evidence, cx);
+        } else if !self.follow_refresh(node, session, cx) {
+            let failure = ClientEnd::Fault(Violation::CheckpointsForm.into());
+            return self.fail_provider(node, failure.into(), cx);
         }
         let agrees = evidence.state() == self.held.summary.state;
         let mut proof = Drained::new(
@@ -223,7 +234,8 @@ impl Topic {
         let heard = self.cover_provider(node, session, &proof, cx);
         proof.discount((cx.me, self.ledger.store()), &heard.checkpoint);
         // The provider's checkpoint may have shown that the earlier entries are worth asking for.
-        let has_skipped = self.text_request(node).after < session.text_after;
+        let has_skipped = self.text_request(node).after < session.text_after
+            || self.was_asked_too_soon(node, &proof.evidence);
         let needs_text = if has_skipped {
             self.may_have_missing_text(node)
         } else {
@@ -263,6 +275,30 @@ impl Topic {
         let disputed = peer.comparison.probe.map(|probe| probe.theirs);
         if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
             peer.outcome = Outcome::Drained(proof);
+        }
+    }
+
+    /// Records what a drained provider has of this node's entries, and where to resume.
+    fn note_replica(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        evidence: &Evidence,
+        cx: &mut Context<'_>,
+    ) {
+        // The provider never prunes and needed no upload, so it holds every local entry that
+        // existed when the session began (`STO-12`).
+        let keeps_all = session.granted().is_some_and(|granted| granted.keeps_all);
+        if keeps_all && evidence.surplus() == 0 {
+            self.mark_replicated(node, session.own);
+        }
+        self.confirm_by_session(node, session, evidence, cx);
+        // In other modes batches carry tokens. A session that stored nothing is not worth a write.
+        if matches!(evidence.mode(), Mode::Heads | Mode::Ranges)
+            && evidence.received() > 0
+            && let Some(token) = evidence.resume()
+        {
+            self.commit(Vec::new(), Origin::Token(node, token.clone()), cx);
         }
     }
 
@@ -346,10 +382,11 @@ impl From<ClientEnd> for SessionResult {
             ClientEnd::Lost => {
                 Self::Lost("the connection closed before the marker arrived".to_owned())
             }
-            ClientEnd::Light(_) => Self::Continued,
+            ClientEnd::Replay(_) => Self::Continued,
             ClientEnd::Sliced { .. }
             | ClientEnd::Excerpted(_)
             | ClientEnd::Runs(_)
+            | ClientEnd::Delivered
             | ClientEnd::LogChanged => Self::Redundant,
             ClientEnd::Silent => Self::Silent,
         }

@@ -1,56 +1,286 @@
-//! Tells the nodes that follow this node's log where it ends (`TML-13`).
+//! Tells the nodes that follow this node's log where it ends (`TML-13`), and tells the light nodes
+//! among them what gossip would (`LGT-10`).
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeMap, sync::Arc};
 
-use osier_core::{Instant, Signed};
-use osier_session::{Advance, LogEnd, Lsn};
+use bytes::Bytes;
+use osier_core::{Currency, Instant, Kind, NodeId, Sequel, Signed, TokenBucket};
+use osier_session::{Advance, Gossip, Interest, LogEnd, Lsn, Notice, PeerAddress};
 
 use crate::{
-    context::Context, input::SessionKey, limit, output::Output, schedule::TopicTimer, topic::Topic,
+    context::Context,
+    input::SessionKey,
+    limit,
+    output::Output,
+    schedule::TopicTimer,
+    topic::{Topic, completion::checkpoint::currency},
 };
 
 #[derive(Debug, Default)]
 pub(crate) struct Subscribers {
-    keys: BTreeSet<SessionKey>,
-    /// What all of them have been told.
-    told: Option<Box<LogEnd>>,
+    all: BTreeMap<SessionKey, Subscriber>,
+    /// The latest end that was signed.
+    told: Option<(Box<LogEnd>, Arc<Advance>)>,
     not_before: Instant,
+    /// An end for those that only get listings, and when its entries will have reached them.
+    listing: Option<(Arc<Advance>, Instant)>,
+    /// What the last checkpoint said of this node's completeness, and of the other archives.
+    standing: Option<(Currency, Vec<Sequel>)>,
+    checkpoint_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Subscriber {
+    node: NodeId,
+    /// Only a light node states one.
+    interest: Option<Interest>,
+    address: Option<String>,
+    /// Rate limiter for its ephemeral items.
+    ephemeral: TokenBucket,
+}
+
+impl Subscriber {
+    fn gets_entries(&self) -> bool {
+        self.interest.is_none_or(|interest| interest.is_home)
+    }
+
+    fn is_showing(&self) -> bool {
+        self.interest.is_some_and(|interest| interest.is_shown)
+    }
+}
+
+impl Subscribers {
+    /// The light nodes that get their entries here.
+    pub(crate) fn members(&self) -> u64 {
+        let light = self
+            .all
+            .values()
+            .filter(|subscriber| subscriber.interest.is_some());
+        light.filter(|subscriber| subscriber.gets_entries()).count() as u64
+    }
+
+    /// The subscribers that are sent ephemeral items.
+    pub(crate) fn listeners(&self) -> impl Iterator<Item = SessionKey> {
+        let listens =
+            |subscriber: &Subscriber| subscriber.is_showing() && subscriber.gets_entries();
+        self.all
+            .iter()
+            .filter(move |(_, subscriber)| listens(subscriber))
+            .map(|(key, _)| *key)
+    }
+
+    pub(crate) fn set_address(&mut self, key: SessionKey, address: String) {
+        if let Some(subscriber) = self.all.get_mut(&key) {
+            subscriber.address = Some(address);
+        }
+    }
+
+    fn advance(&self, to: &Arc<Advance>, with_entries: bool, cx: &mut Context<'_>) {
+        for (&key, subscriber) in &self.all {
+            if subscriber.gets_entries() == with_entries {
+                cx.push(Output::AdvanceSubscriber {
+                    key,
+                    to: Arc::clone(to),
+                });
+            }
+        }
+    }
 }
 
 impl Topic {
-    pub(crate) fn add_subscriber(&mut self, key: SessionKey, cx: &mut Context<'_>) {
+    pub(crate) fn add_subscriber(&mut self, node: NodeId, key: SessionKey, cx: &mut Context<'_>) {
         let end = self.log_end();
-        if self.subscribers.keys.is_empty() {
-            self.subscribers.told = Some(Box::new(end));
+        let to = match &self.subscribers.told {
+            Some((told, advance)) if **told == end => Arc::clone(advance),
+            _ => sign(&end, cx),
+        };
+        if self.subscribers.all.is_empty() {
+            *self.subscribers = Subscribers {
+                told: Some((Box::new(end), Arc::clone(&to))),
+                ..Subscribers::default()
+            };
         }
-        self.subscribers.keys.insert(key);
-        let to = sign(&end, cx);
+        let subscriber = Subscriber {
+            node,
+            interest: None,
+            address: None,
+            ephemeral: TokenBucket::default(),
+        };
+        self.subscribers.all.insert(key, subscriber);
         cx.push(Output::AdvanceSubscriber { key, to });
     }
 
     pub(crate) fn remove_subscriber(&mut self, key: SessionKey) {
-        self.subscribers.keys.remove(&key);
+        self.subscribers.all.remove(&key);
     }
 
     /// Runs after every event, so that no kind of change has to remember the subscribers.
-    pub(crate) fn advance_subscribers(&mut self, cx: &mut Context<'_>) {
-        if self.subscribers.keys.is_empty() {
+    /// `has_news` says that this node's completeness may have changed.
+    pub(crate) fn advance_subscribers(&mut self, has_news: bool, cx: &mut Context<'_>) {
+        if self.subscribers.all.is_empty() {
             return;
         }
         let end = self.log_end();
-        let subscribers = &mut self.subscribers;
-        if subscribers.told.as_deref() == Some(&end) {
+        let subscribers = &mut *self.subscribers;
+        let is_told = subscribers
+            .told
+            .as_ref()
+            .is_some_and(|(told, _)| **told == end);
+        let mut deadlines = Vec::new();
+        if !is_told && cx.now < subscribers.not_before {
+            deadlines.push(subscribers.not_before);
+        } else if !is_told {
+            let advance = sign(&end, cx);
+            subscribers.advance(&advance, true, cx);
+            subscribers.not_before = cx.now.after(limit::UPDATE_GAP);
+            subscribers
+                .listing
+                .get_or_insert((Arc::clone(&advance), cx.now.after(limit::LISTING_DELAY)));
+            subscribers
+                .checkpoint_at
+                .get_or_insert(cx.now.after(limit::SUBSCRIBER_CHECKPOINT_AFTER));
+            subscribers.told = Some((Box::new(end), advance));
+        }
+        if let Some((listed, _)) = subscribers.listing.take_if(|(_, at)| *at <= cx.now) {
+            subscribers.advance(&listed, false, cx);
+            if let Some((_, latest)) = &subscribers.told
+                && !Arc::ptr_eq(latest, &listed)
+            {
+                subscribers.listing =
+                    Some((Arc::clone(latest), cx.now.after(limit::LISTING_DELAY)));
+            }
+        }
+        self.announce_to_subscribers(has_news, cx);
+        deadlines.extend(self.subscribers.listing.as_ref().map(|(_, at)| *at));
+        deadlines.extend(self.subscribers.checkpoint_at);
+        if let Some(at) = deadlines.into_iter().min() {
+            cx.wake_at(TopicTimer::Subscribers, at);
+        }
+    }
+
+    /// Sends a checkpoint some time after a change of the log, and at once after one of standing.
+    fn announce_to_subscribers(&mut self, has_news: bool, cx: &mut Context<'_>) {
+        let is_due = self
+            .subscribers
+            .checkpoint_at
+            .take_if(|at| *at <= cx.now || self.stopping)
+            .is_some();
+        if !is_due && !has_news && self.subscribers.standing.is_some() {
             return;
         }
-        if cx.now < subscribers.not_before {
-            return cx.wake_at(TopicTimer::Subscribers, subscribers.not_before);
+        let completeness = self.completeness_for(NodeId::NOBODY, cx.me, cx.now);
+        let covers = self.ledger.store_covers();
+        let standing = (
+            currency(&completeness),
+            covers.iter().map(|cover| cover.sequel).collect(),
+        );
+        let before = self.subscribers.standing.replace(standing);
+        let has_changed = before.is_some() && before != self.subscribers.standing;
+        let light = self
+            .subscribers
+            .all
+            .iter()
+            .filter(|(_, subscriber)| subscriber.interest.is_some());
+        if !is_due && !has_changed || light.clone().next().is_none() {
+            return;
         }
-        subscribers.told = Some(Box::new(end));
-        subscribers.not_before = cx.now.after(limit::UPDATE_GAP);
-        let advance = sign(&end, cx);
-        for &key in &subscribers.keys {
-            let to = advance.clone();
-            cx.push(Output::AdvanceSubscriber { key, to });
+        let keys: Vec<SessionKey> = light.map(|(key, _)| *key).collect();
+        let signed = self.sign_short_checkpoint(&completeness, cx);
+        for key in keys {
+            cx.notify(key, Notice::Checkpoint(signed.clone()));
+        }
+    }
+
+    pub(crate) fn on_subscriber_notice(
+        &mut self,
+        key: SessionKey,
+        notice: Notice,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(subscriber) = self.subscribers.all.get_mut(&key) else {
+            return;
+        };
+        match notice {
+            Notice::Interest(interest) => {
+                let was_showing = subscriber.is_showing();
+                // Its listings have lagged behind.
+                if let Some((_, latest)) = self
+                    .subscribers
+                    .told
+                    .as_ref()
+                    .filter(|_| !subscriber.gets_entries() && interest.is_home)
+                {
+                    cx.push(Output::AdvanceSubscriber {
+                        key,
+                        to: Arc::clone(latest),
+                    });
+                }
+                subscriber.interest = Some(interest);
+                if interest.is_shown && !was_showing {
+                    let node = subscriber.node;
+                    self.introduce_members(node, key, cx);
+                }
+            }
+            Notice::Ephemeral { kind, item } => {
+                if !subscriber.ephemeral.take(limit::EPHEMERAL_RECEIVED, cx.now) {
+                    return;
+                }
+                self.deliver_ephemeral(kind, &item, Some(key), cx);
+                if self.neighbors() > 0 && self.ephemeral.take(limit::EPHEMERAL_SENT, cx.now) {
+                    self.broadcast(Gossip::Ephemeral { kind, item }, cx);
+                }
+            }
+            Notice::Checkpoint(_) | Notice::Members(_) => {}
+        }
+    }
+
+    /// Gives another node's item to the local listeners, and to the light nodes but its sender.
+    pub(crate) fn deliver_ephemeral(
+        &self,
+        kind: Kind,
+        item: &Bytes,
+        from: Option<SessionKey>,
+        cx: &mut Context<'_>,
+    ) {
+        let topic = cx.topic;
+        cx.push(Output::Ephemeral {
+            topic,
+            kind,
+            item: item.clone(),
+        });
+        for key in self
+            .subscribers
+            .listeners()
+            .filter(|key| Some(*key) != from)
+        {
+            cx.notify(
+                key,
+                Notice::Ephemeral {
+                    kind,
+                    item: item.clone(),
+                },
+            );
+        }
+    }
+
+    /// Names the latest light nodes that show the topic too, and the nearest members of the swarm.
+    fn introduce_members(&self, node: NodeId, key: SessionKey, cx: &mut Context<'_>) {
+        let mut members = self.peers_to_share(node, cx);
+        members.retain(|member| !self.is_archive(member.node));
+        members.truncate(limit::MEMBERS_INTRODUCED_MAX);
+        let latest = self.subscribers.all.values().rev();
+        let showing = latest.filter(|other| other.is_showing() && other.node != node);
+        for other in showing.take(limit::MEMBERS_INTRODUCED_MAX) {
+            if let Some(address) = &other.address {
+                members.push(PeerAddress {
+                    node: other.node,
+                    addresses: vec![address.clone()],
+                    age_secs: 0,
+                });
+            }
+        }
+        if !members.is_empty() {
+            cx.notify(key, Notice::Members(members));
         }
     }
 
@@ -65,9 +295,6 @@ impl Topic {
     }
 }
 
-fn sign(end: &LogEnd, cx: &Context<'_>) -> Advance {
-    Advance {
-        position: Lsn::new(end.point.position),
-        end: Signed::sign(cx.secret, end),
-    }
+fn sign(end: &LogEnd, cx: &Context<'_>) -> Arc<Advance> {
+    Advance::new(Lsn::new(end.point.position), Signed::sign(cx.secret, end))
 }

@@ -1,8 +1,8 @@
 //! Keeps excerpts current by following each archive's log (`TML-14`). All timelines of a topic share
 //! one subscription to an archive.
 
-use osier_core::{Instant, NodeId, RequestId};
-use osier_session::{Appended, ClientEnd, Excerpt, LogPrefix, RefuseReason};
+use osier_core::{Instant, NodeId, RequestId, StateHash};
+use osier_session::{Appended, ClientEnd, Excerpt, Interest, LogPrefix, Notice, RefuseReason};
 
 use super::{
     Timelines,
@@ -15,7 +15,7 @@ use crate::{
     limit,
     output::{OpenSession, Output},
     routes::Side,
-    topic::Topic,
+    topic::{Topic, sessions::result::SessionResult},
 };
 
 #[derive(Debug)]
@@ -25,6 +25,12 @@ pub(super) struct Subscription {
     start: LogPrefix,
     /// Since when an update is known to be on its way.
     awaited_since: Option<Instant>,
+    /// Whether all its entries go into a light node's cache.
+    feeds_cache: bool,
+    /// What a light node has last asked of it.
+    interest: Option<Interest>,
+    /// The archive's latest state. Until it has answered, the stream can take no notices.
+    state: Option<StateHash>,
 }
 
 impl Subscription {
@@ -54,19 +60,64 @@ impl Topic {
         if has_pruned || self.stopping || self.timelines.without_subscriptions.contains(&node) {
             return Upkeep::Polled;
         }
+        self.open_subscription(node, start, cx);
+        Upkeep::Subscribed
+    }
+
+    /// Sees to it that the cache gets all that follows `start`.
+    pub(crate) fn subscribe_cache(
+        &mut self,
+        node: NodeId,
+        mut start: LogPrefix,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(running) = self.timelines.subscriptions.get(&node) {
+            if running.start.is_within(&start) {
+                if running.feeds_cache {
+                    return;
+                }
+                start = running.start;
+            }
+            if start.is_within(&running.start) {
+                // The timelines lose nothing, and may get some entries twice.
+                cx.abandon_session(running.key);
+            } else {
+                self.timelines.unsubscribe(node, Upkeep::Interrupted, cx);
+            }
+        }
+        self.open_subscription(node, start, cx);
+    }
+
+    fn open_subscription(&mut self, node: NodeId, start: LogPrefix, cx: &mut Context<'_>) {
         let key = cx.next_session(node, Side::Subscriber);
         let request = RequestId::from_bytes(cx.random_bytes());
+        let interest = self.interest_in(node, cx.me);
         cx.push(Output::OpenSession(OpenSession {
-            subscription: Some(Box::new(start)),
+            subscription: Some(Box::new((start, interest))),
             ..self.bare_request(key, node, request)
         }));
         let subscription = Subscription {
             key,
             start,
             awaited_since: Some(cx.now),
+            feeds_cache: self.light.as_ref().is_some_and(|light| light.is_stored()),
+            interest,
+            state: None,
         };
         self.timelines.subscriptions.insert(node, subscription);
-        Upkeep::Subscribed
+    }
+
+    /// Tells each archive what has changed in a light node's interest.
+    pub(crate) fn update_interests(&mut self, cx: &mut Context<'_>) {
+        for node in self.timelines.subscribed() {
+            if let Some(interest) = self.interest_in(node, cx.me)
+                && let Some(subscription) = self.timelines.subscriptions.get_mut(&node)
+                && subscription.state.is_some()
+                && subscription.interest.replace(interest) != Some(interest)
+            {
+                cx.notify(subscription.key, Notice::Interest(interest));
+            }
+        }
     }
 
     pub(crate) fn on_subscription_event(
@@ -82,41 +133,100 @@ impl Topic {
             SessionEvent::Progress { .. } => _ = subscription.awaited_since.get_or_insert(cx.now),
             SessionEvent::Appended(appended) => {
                 subscription.awaited_since = None;
-                self.on_appended(node, &appended, cx);
+                subscription.state = Some(appended.end.summary.state);
+                self.on_appended(node, *appended, cx);
             }
-            SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. }) => {
+            SessionEvent::Notice(notice) => self.on_archive_notice(notice, cx),
+            // A light node has no gossip to supply what polling would miss.
+            SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. })
+                if subscription.interest.is_none() =>
+            {
                 if reason == RefuseReason::Version {
                     self.timelines.without_subscriptions.insert(node);
                 }
                 self.timelines.unsubscribe(node, Upkeep::Polled, cx);
             }
-            event if event.is_end() => self.timelines.unsubscribe(node, Upkeep::Interrupted, cx),
+            SessionEvent::ClientEnded(end) => self.end_subscription(node, end.into(), cx),
+            SessionEvent::Unreachable { cause } => {
+                self.end_subscription(node, SessionResult::Lost(cause), cx);
+            }
             _ => {}
         }
     }
 
-    fn on_appended(&mut self, node: NodeId, appended: &Appended, cx: &mut Context<'_>) {
+    fn on_appended(&mut self, node: NodeId, appended: Appended, cx: &mut Context<'_>) {
         let owner = self.ticket.owner();
         let mut has_room = true;
         for inquiry in self.timelines.inquiries_of(node) {
-            has_room &= inquiry.follow(appended, owner);
+            has_room &= inquiry.follow(&appended, owner);
         }
-        if !has_room {
-            self.timelines.unsubscribe(node, Upkeep::Interrupted, cx);
-        }
-        self.confirm_by_subscription(node, appended);
+        self.confirm_by_subscription(node, &appended);
         // A new archive must be asked too, however late the store gets its grant.
         self.apply_unstored_control(&appended.entries, cx);
+        if self.timelines.feeds_cache(node) {
+            self.store_appended(node, appended, cx);
+        }
+        if !has_room {
+            self.end_subscription(node, SessionResult::Redundant, cx);
+        }
+    }
+
+    /// `why` is [`SessionResult::Redundant`] if the archive is not to blame.
+    pub(crate) fn end_subscription(
+        &mut self,
+        node: NodeId,
+        why: SessionResult,
+        cx: &mut Context<'_>,
+    ) {
+        let fed_cache = self.timelines.feeds_cache(node);
+        self.timelines.unsubscribe(node, Upkeep::Interrupted, cx);
+        if fed_cache {
+            self.on_cache_unsubscribed(node, why, cx);
+        }
+    }
+
+    /// Ends the subscriptions that keep no evidence current.
+    pub(super) fn end_unused_subscriptions(&mut self, cx: &mut Context<'_>) {
+        for node in self.timelines.subscribed() {
+            let is_connected = self
+                .peers
+                .get(&node)
+                .is_some_and(|peer| peer.is_connected());
+            let feeds_cache = self.timelines.feeds_cache(node);
+            let is_used = feeds_cache && is_connected && self.trusts(node);
+            if is_used || self.timelines.subscribed_evidence(node).next().is_some() {
+                continue;
+            }
+            self.timelines.unsubscribe(node, Upkeep::Interrupted, cx);
+            if feeds_cache {
+                self.peer_mut(node, cx.now).invalidate_evidence();
+            }
+        }
     }
 }
 
 impl Timelines {
-    /// Ends the subscriptions that keep no evidence current.
-    pub(super) fn end_unused_subscriptions(&mut self, cx: &mut Context<'_>) {
-        for node in self.subscriptions.keys().copied().collect::<Vec<_>>() {
-            if self.subscribed_evidence(node).next().is_none() {
-                self.unsubscribe(node, Upkeep::Interrupted, cx);
-            }
+    fn subscribed(&self) -> Vec<NodeId> {
+        self.subscriptions.keys().copied().collect()
+    }
+
+    pub(crate) fn feeds_cache(&self, node: NodeId) -> bool {
+        self.subscriptions
+            .get(&node)
+            .is_some_and(|subscription| subscription.feeds_cache)
+    }
+
+    pub(crate) fn followed_state(&self, node: NodeId) -> Option<StateHash> {
+        self.subscriptions.get(&node)?.state
+    }
+
+    pub(crate) fn subscription_key(&self, node: NodeId) -> Option<SessionKey> {
+        Some(self.subscriptions.get(&node)?.key)
+    }
+
+    pub(crate) fn unsubscribe_all(&mut self, cx: &mut Context<'_>) {
+        for node in self.subscribed() {
+            self.unsubscribe(node, Upkeep::Interrupted, cx);
         }
     }
 

@@ -15,7 +15,7 @@ use osier_core::{Coverage, EntryHash, OrderKey, Seq, Timestamp};
 
 pub(crate) use self::survey::{Survey, SurveyAction};
 use crate::{
-    limit::{HEADS_MAX, LIGHT_SAVING_MIN},
+    limit::{HEADS_MAX, SURVEY_SAVING_MIN},
     message::{HelloAck, Summary},
     view::{View, ViewError},
     window,
@@ -32,18 +32,14 @@ impl Keep {
     /// The most entries that are simply transferred, because a survey would save too little.
     pub fn transfer_max(self) -> u64 {
         match self {
-            Self::Newest { entries } => entries.saturating_add(LIGHT_SAVING_MIN.max(entries / 4)),
+            Self::Newest { entries } => entries.saturating_add(SURVEY_SAVING_MIN.max(entries / 4)),
             // Only a survey can tell how old the entries are.
-            Self::Within { .. } => LIGHT_SAVING_MIN,
+            Self::Within { .. } => SURVEY_SAVING_MIN,
         }
     }
 
     /// Whether the provider has so many entries that this node lacks that a survey is worthwhile.
     pub(crate) fn is_exceeded(self, ack: &HelloAck, view: &dyn View) -> Result<bool, ViewError> {
-        // Without heads, the provider would send no tips and no control records (`SES-209`).
-        if ack.summary.authors > HEADS_MAX as u64 {
-            return Ok(false);
-        }
         let (theirs, ours) = match ack.window {
             Some(window) => (window.set, window::set_above(view, &window.floor)?),
             None => (ack.summary.set, view.summary().set),
@@ -54,7 +50,7 @@ impl Keep {
 
 /// The step that a replay node's session performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LightStep {
+pub enum ReplayStep {
     /// An ordinary session, unless the handshake shows that it would bring too much.
     Guarded(Keep),
     /// Finds out where the history that this node would keep begins. Transfers no entries.
@@ -74,7 +70,7 @@ pub struct SurveyRequest {
 
 /// The step that should follow a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LightNext {
+pub enum ReplayNext {
     Survey,
     Fetch {
         floor: OrderKey,
@@ -84,7 +80,7 @@ pub enum LightNext {
     Ordinary,
 }
 
-impl LightStep {
+impl ReplayStep {
     /// The summary to state in `Hello`, given the real one.
     pub(crate) fn stated(self, mut summary: Summary) -> Summary {
         match self {
@@ -93,6 +89,11 @@ impl LightStep {
             Self::Survey(_) => summary.authors = summary.authors.max(HEADS_MAX as u64 + 1),
             Self::Fetch { floor } => {
                 let floor = summary.coverage.floor().map_or(floor, |own| own.max(floor));
+                // Asks for every tip, even if they are too many for heads (`SES-209`). A node that has that
+                // many and no floor is repeating its fetch.
+                if summary.authors <= HEADS_MAX as u64 || !summary.coverage.is_complete() {
+                    summary.authors = 0;
+                }
                 summary.coverage = Coverage::From { floor };
             }
         }

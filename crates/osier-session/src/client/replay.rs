@@ -5,14 +5,16 @@ use osier_core::{Instant, SetSum};
 use super::{ClientSession, ClientState, check_mode, receive::Finding};
 use crate::{
     fault::Fault,
-    light::{LightNext, LightStep, Survey, SurveyAction},
+    limit::HEADS_MAX,
     message::{Heads, HelloAck, Message, Mode},
     output::ClientEnd,
+    replay::{ReplayNext, ReplayStep, Survey, SurveyAction},
+    version::WIRE_VERSION_SURVEY,
 };
 
 impl ClientSession {
     /// Handles a message that the step treats in its own way. Returns `false` for any other.
-    pub(super) fn on_light_message(
+    pub(super) fn on_replay_message(
         &mut self,
         message: &Message,
         now: Instant,
@@ -22,15 +24,15 @@ impl ClientSession {
             match survey.on_message(message, &*self.view)? {
                 SurveyAction::Wait => {}
                 SurveyAction::Send(frame) => self.channel.send(Message::Range(frame), now),
-                SurveyAction::End(next) => self.end(ClientEnd::Light(next)),
+                SurveyAction::End(next) => self.end(ClientEnd::Replay(next)),
             }
             return Ok(true);
         }
-        match (self.light, &mut self.state, message) {
+        match (self.replay, &mut self.state, message) {
             (Some(step), ClientState::Asked, Message::HelloAck(ack)) => {
-                self.on_light_ack(step, ack)
+                self.on_replay_ack(step, ack)
             }
-            (Some(LightStep::Fetch { .. }), ClientState::Granted(granted), Message::Heads(_))
+            (Some(ReplayStep::Fetch { .. }), ClientState::Granted(granted), Message::Heads(_))
                 if matches!(granted.finding, Finding::HeadsAwaited) =>
             {
                 // Real heads would add up, and the provider would send whole chains (`SES-7`).
@@ -47,20 +49,26 @@ impl ClientSession {
         }
     }
 
-    fn on_light_ack(&mut self, step: LightStep, ack: &HelloAck) -> Result<bool, Fault> {
+    fn on_replay_ack(&mut self, step: ReplayStep, ack: &HelloAck) -> Result<bool, Fault> {
         self.config.check_ack(ack)?;
         check_mode(&self.stated, ack, self.config.token.is_some())?;
         match step {
-            LightStep::Guarded(keep) if keep.is_exceeded(ack, &*self.view)? => {
-                self.end(ClientEnd::Light(LightNext::Survey));
+            ReplayStep::Guarded(keep) if keep.is_exceeded(ack, &*self.view)? => {
+                self.end(ClientEnd::Replay(ReplayNext::Survey));
             }
-            LightStep::Guarded(_) | LightStep::Fetch { .. } => return Ok(false),
-            LightStep::Survey(request) => {
-                if ack.mode == Mode::Ranges && request.keep.is_exceeded(ack, &*self.view)? {
+            ReplayStep::Guarded(_) | ReplayStep::Fetch { .. } => return Ok(false),
+            ReplayStep::Survey(request) => {
+                // Without heads, an earlier release would send no tips and no control records.
+                let sends_tips =
+                    ack.version == WIRE_VERSION_SURVEY || ack.summary.authors <= HEADS_MAX as u64;
+                if sends_tips
+                    && ack.mode == Mode::Ranges
+                    && request.keep.is_exceeded(ack, &*self.view)?
+                {
                     let survey = Survey::new(request, ack, &self.config, &*self.view)?;
                     self.survey = Some(Box::new(survey));
                 } else {
-                    self.end(ClientEnd::Light(LightNext::Ordinary));
+                    self.end(ClientEnd::Replay(ReplayNext::Ordinary));
                 }
             }
         }
@@ -70,7 +78,7 @@ impl ClientSession {
     /// Whether this is a fetch whose entries are all durable. Its marker is not verified, because
     /// it answers a summary that is not this node's.
     pub(super) fn has_fetched(&self) -> bool {
-        matches!(self.light, Some(LightStep::Fetch { .. }))
+        matches!(self.replay, Some(ReplayStep::Fetch { .. }))
             && self
                 .granted()
                 .is_some_and(|granted| granted.parked.is_some() && granted.intake.is_settled())

@@ -2,7 +2,7 @@
 
 use osier_core::{NodeId, Role};
 use osier_policy::Outcome;
-use osier_session::{Keep, LightNext, LightStep, SurveyRequest};
+use osier_session::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 
 use crate::{
     context::Context,
@@ -14,28 +14,28 @@ use crate::{
 impl Topic {
     /// What this node keeps, if it has no use for anything older. Others count on a trusted archive
     /// to fetch everything. A node that offloads needs everything too, but only the session can tell.
-    fn light_keep(&self, me: NodeId) -> Option<Keep> {
-        let is_light = self.role == Role::Replay && !self.is_archive(me);
-        self.keep.filter(|_| is_light)
+    fn replay_keep(&self, me: NodeId) -> Option<Keep> {
+        let prunes = self.role == Role::Replay && !self.is_archive(me) && !self.is_light();
+        self.keep.filter(|_| prunes)
     }
 
     /// The step with which a sync begins.
-    pub(crate) fn first_light_step(&self, cx: &Context<'_>) -> Option<LightStep> {
+    pub(crate) fn first_replay_step(&self, cx: &Context<'_>) -> Option<ReplayStep> {
         if self.held.summary.set.is_empty() {
             // An ordinary session would stream the whole log right after the handshake.
             self.survey(1, cx)
         } else {
-            self.light_keep(cx.me).map(LightStep::Guarded)
+            self.replay_keep(cx.me).map(ReplayStep::Guarded)
         }
     }
 
     /// Follows a fetch that has brought too little for the store to take a floor, because a survey's
     /// counts are estimates. An ordinary session would now download everything.
-    fn wider_survey(&mut self, provider: NodeId, cx: &Context<'_>) -> Option<LightStep> {
+    fn wider_survey(&mut self, provider: NodeId, cx: &Context<'_>) -> Option<ReplayStep> {
         let own_floor = self.held.summary.coverage.floor();
         let peer = self.peers.get_mut(&provider)?;
         let repeats = std::mem::take(&mut peer.surveys_repeated) + 1;
-        let LightStep::Fetch { floor } = peer.session.as_ref()?.light? else {
+        let ReplayStep::Fetch { floor } = peer.session.as_ref()?.replay? else {
             return None;
         };
         if own_floor >= Some(floor) || repeats > SURVEYS_REPEATED_MAX {
@@ -46,11 +46,11 @@ impl Topic {
     }
 
     /// Looks for `factor` times what this node keeps.
-    fn survey(&self, factor: u64, cx: &Context<'_>) -> Option<LightStep> {
-        let mut keep = self.light_keep(cx.me)?;
+    fn survey(&self, factor: u64, cx: &Context<'_>) -> Option<ReplayStep> {
+        let mut keep = self.replay_keep(cx.me)?;
         let (Keep::Newest { entries: size } | Keep::Within { ms: size }) = &mut keep;
         *size = size.saturating_mul(factor);
-        Some(LightStep::Survey(SurveyRequest {
+        Some(ReplayStep::Survey(SurveyRequest {
             keep,
             now: cx.wall,
             unreplicated: self.outbox_start(),
@@ -58,19 +58,19 @@ impl Topic {
     }
 
     /// Ends a step and opens the next one. The last is an ordinary session, so the steps never loop.
-    pub(crate) fn next_light_step(
+    pub(crate) fn next_replay_step(
         &mut self,
         provider: NodeId,
-        next: LightNext,
+        next: ReplayNext,
         cx: &mut Context<'_>,
     ) {
         let step = match next {
-            LightNext::Survey => self.survey(1, cx),
-            LightNext::Fetch { floor, replicated } => {
+            ReplayNext::Survey => self.survey(1, cx),
+            ReplayNext::Fetch { floor, replicated } => {
                 self.mark_replicated(provider, replicated.min(self.last_own(cx.me)));
-                Some(LightStep::Fetch { floor })
+                Some(ReplayStep::Fetch { floor })
             }
-            LightNext::Ordinary => self.wider_survey(provider, cx),
+            ReplayNext::Ordinary => self.wider_survey(provider, cx),
         };
         // A fetch leaves holes at its lower end. The next session examines them, and a resync of
         // their own would only void its evidence.
@@ -89,7 +89,7 @@ impl Topic {
     /// the next session starts from the new floor.
     pub(crate) fn fetch_of(&self, provider: NodeId) -> Option<SessionKey> {
         let session = self.peers.get(&provider)?.session.as_ref()?;
-        matches!(session.light, Some(LightStep::Fetch { .. })).then_some(session.key)
+        matches!(session.replay, Some(ReplayStep::Fetch { .. })).then_some(session.key)
     }
 
     /// The most entries that `client` may upload (`SES-32`). There is no limit once this node's own
@@ -99,7 +99,7 @@ impl Topic {
         if matches!(outcome, Some(Outcome::Drained(_) | Outcome::Cut(_))) {
             return None;
         }
-        self.light_keep(me).map(Keep::transfer_max)
+        self.replay_keep(me).map(Keep::transfer_max)
     }
 
     /// Fetches from a client whose upload was declined.

@@ -6,13 +6,13 @@ use osier_core::{EntryHash, NodeId, OrderKey, Role, Seq, SignedEntry, Timestamp}
 use osier_reconcile::{Bound, Frame, FrameWriter, Item, ReconcileError};
 
 use super::{
-    LightNext, SurveyRequest,
+    ReplayNext, SurveyRequest,
     spans::{Choice, Span, Spans},
 };
 use crate::{
     client::ClientConfig,
     fault::{Fault, Violation},
-    limit::{LIGHT_SAVING_MIN, RANGE_FRAME_BYTES_MAX, SURVEY_OWN_ENTRIES_MAX, SURVEY_ROUNDS_MAX},
+    limit::{RANGE_FRAME_BYTES_MAX, SURVEY_OWN_ENTRIES_MAX, SURVEY_ROUNDS_MAX, SURVEY_SAVING_MIN},
     message::{HelloAck, Message, RangeFrame},
     transfer::damaged,
     view::{View, ViewError, range_item},
@@ -41,7 +41,7 @@ pub(crate) struct Survey {
 pub(crate) enum SurveyAction {
     Wait,
     Send(RangeFrame),
-    End(LightNext),
+    End(ReplayNext),
 }
 
 impl Survey {
@@ -78,7 +78,7 @@ impl Survey {
                 Ok(self.fetch(floor))
             }
             // The provider lacks an own entry, or has given up. An ordinary session deals with both.
-            _ => Ok(SurveyAction::End(LightNext::Ordinary)),
+            _ => Ok(SurveyAction::End(ReplayNext::Ordinary)),
         }
     }
 
@@ -86,7 +86,7 @@ impl Survey {
         self.rounds += 1;
         self.spans.divide(&bounds(frame)?);
         let Some(mut choice) = self.spans.choose(self.request.keep, self.request.now) else {
-            return Ok(SurveyAction::End(LightNext::Ordinary));
+            return Ok(SurveyAction::End(ReplayNext::Ordinary));
         };
         if self.rounds >= SURVEY_ROUNDS_MAX {
             choice.coarse.clear();
@@ -100,7 +100,7 @@ impl Survey {
         let own = self.take_own_below(&choice.lowest.lower);
         let strands_own_entries = !own.is_empty() && !self.is_replica;
         if strands_own_entries || is_final && !self.saves_enough(&choice, floor, view)? {
-            return Ok(SurveyAction::End(LightNext::Ordinary));
+            return Ok(SurveyAction::End(ReplayNext::Ordinary));
         }
         if is_final && own.is_empty() {
             return Ok(self.fetch(floor));
@@ -120,7 +120,7 @@ impl Survey {
     ) -> Result<bool, ViewError> {
         let in_window = window::set_above(view, &self.window)?.count();
         let held = in_window.saturating_sub(window::set_above(view, &floor)?.count());
-        Ok(floor > self.window && choice.skipped.saturating_sub(held) >= LIGHT_SAVING_MIN)
+        Ok(floor > self.window && choice.skipped.saturating_sub(held) >= SURVEY_SAVING_MIN)
     }
 
     /// Takes the beginning of the own chain that lies below `bound`, and returns it in range order.
@@ -141,7 +141,7 @@ impl Survey {
         // One branch of a fork says nothing about the other.
         let next = self.own.front().map(|(seq, _)| *seq);
         let replicated = self.asked.filter(|asked| next != Some(*asked));
-        SurveyAction::End(LightNext::Fetch { floor, replicated })
+        SurveyAction::End(ReplayNext::Fetch { floor, replicated })
     }
 }
 

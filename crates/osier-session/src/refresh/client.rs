@@ -1,0 +1,425 @@
+//! The light node's side: verifies the marker, hands over what the provider lacks, and has the result
+//! stored. Nothing leaves the cache before the provider has been offered it.
+
+use std::collections::VecDeque;
+
+use osier_core::{
+    EntryHash, Instant, KeyCache, NodeId, Payload, Seq, SetSum, Signed, SignedEntry, authenticate,
+};
+
+use super::{
+    Receipt, RefreshMarker, RefreshOrder, Refreshed,
+    inventory::{Inventory, Matched},
+    select::Listed,
+};
+use crate::{
+    channel::Channel,
+    client::{ClientConfig, Evidence},
+    excerpt::stored_entry,
+    fault::{Fault, Violation},
+    intake::Intake,
+    limit::{BATCH_BYTES_TARGET, DELIVERY_ENTRIES_MAX, REFRESH_BYTES_MAX},
+    liveness::Moved,
+    marker::FailureReason,
+    message::{Entries, Hello, Message, Mode, Summary},
+    output::{ClientEnd, CutReason, SessionOutput, Started},
+    session::Session,
+    successors::{self, Links},
+    version::WIRE_VERSION_REFRESH,
+    view::{View, ViewError},
+};
+
+/// A refresh ends with [`ClientEnd::Drained`], and a delivery with [`ClientEnd::Delivered`].
+pub struct RefreshClient {
+    config: ClientConfig,
+    view: Box<dyn View>,
+    state: State,
+    /// The entries received, and those expected.
+    progress: (u64, Option<u64>),
+    keys: KeyCache,
+    channel: Channel,
+}
+
+enum State {
+    Asked(Box<Inventory>),
+    Receiving(Box<Incoming>),
+    AwaitingSuccessors(Box<Incoming>),
+    Uploading(Upload),
+    Storing(Box<RefreshMarker>, Matched),
+    /// Between two of the others.
+    Changing,
+    Over,
+}
+
+struct Incoming {
+    inventory: Inventory,
+    marker: RefreshMarker,
+    has_checkpoint: bool,
+    entries: Vec<SignedEntry>,
+    bytes: usize,
+}
+
+struct Upload {
+    unsent: VecDeque<EntryHash>,
+    /// The batch that awaits its receipt.
+    sent: Vec<Listed>,
+    /// What to store afterwards, unless this is a delivery.
+    result: Option<Box<(RefreshMarker, Matched, Refreshed)>>,
+}
+
+impl RefreshClient {
+    pub fn new(config: ClientConfig, order: RefreshOrder, now: Instant) -> Result<Self, ViewError> {
+        let hello = Hello {
+            versions: vec![WIRE_VERSION_REFRESH],
+            ..config.request(Summary::empty())
+        };
+        let me = config.me;
+        let mut client = Self {
+            view: config.source.view(config.topic)?,
+            config,
+            state: State::Changing,
+            progress: (0, None),
+            keys: KeyCache::new(),
+            channel: Channel::new(now),
+        };
+        client.channel.send(Message::Hello(hello), now);
+        if let Some(goal) = order.goal {
+            let inventory = Inventory::take(&*client.view, me, order, goal)?;
+            let request = Box::new(inventory.request.clone());
+            client.channel.send(Message::Refresh(request), now);
+            client.state = State::Asked(Box::new(inventory));
+        } else {
+            let archived = Seq::new(order.outbox.get() - 1);
+            let outbox = client.view.chain(&me, archived, usize::MAX)?;
+            let upload = Upload {
+                unsent: outbox.into_iter().map(|(_, hash)| hash).collect(),
+                sent: Vec::new(),
+                result: None,
+            };
+            client.upload(upload, now)?;
+        }
+        Ok(client)
+    }
+
+    fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
+        match (std::mem::replace(&mut self.state, State::Changing), message) {
+            (_, Message::Refuse(refuse)) if refuse.request == self.config.request => {
+                self.end(ClientEnd::Refused {
+                    reason: refuse.reason,
+                    retry_after_ms: refuse.retry_after_ms,
+                });
+                Ok(())
+            }
+            (State::Asked(inventory), Message::RefreshMarker(signed)) => {
+                self.on_marker(*inventory, signed)
+            }
+            (State::Receiving(incoming), Message::Peers(peers)) => {
+                self.channel.on_peers(peers)?;
+                self.receive(incoming, now)
+            }
+            (State::Receiving(mut incoming), Message::Checkpoints(checkpoints)) => {
+                self.channel.on_checkpoints(checkpoints)?;
+                incoming.has_checkpoint = true;
+                self.receive(incoming, now)
+            }
+            (State::Receiving(mut incoming), Message::Entries(batch)) => {
+                for entry in Intake::new(self.config.topic, None).parse(batch.entries)? {
+                    incoming.bytes += entry.size();
+                    incoming.entries.push(entry);
+                }
+                self.receive(incoming, now)
+            }
+            (State::AwaitingSuccessors(incoming), Message::Entries(headers)) => {
+                let links = Links::of(headers, self.config.topic)?;
+                self.verify(incoming, Some(&links), now)
+            }
+            (State::Uploading(upload), Message::Receipt(signed)) => {
+                self.on_receipt(upload, signed, now)
+            }
+            (_, other) => Err(Fault::unexpected(other.name(), "refreshing a cache")),
+        }
+    }
+
+    fn open<T: Payload>(&mut self, signed: Signed<T>) -> Result<T, Violation> {
+        let verified = signed.verify(&mut self.keys);
+        let verified = verified.map_err(|_| Violation::MarkerSignature)?;
+        if verified.signer() != self.config.provider {
+            return Err(Violation::MarkerSigner);
+        }
+        Ok(verified.into_inner())
+    }
+
+    fn on_marker(
+        &mut self,
+        inventory: Inventory,
+        signed: Signed<RefreshMarker>,
+    ) -> Result<(), Fault> {
+        let marker = self.open(signed)?;
+        if marker.topic != self.config.topic {
+            return Err(Violation::MarkerTopic.into());
+        }
+        if marker.requester != self.config.me {
+            return Err(Violation::MarkerRequester.into());
+        }
+        if marker.request != self.config.request {
+            return Err(Violation::MarkerRequest.into());
+        }
+        let request = &inventory.request;
+        let is_too_deep = marker.floor < request.floor && !request.goal.may_deepen;
+        if is_too_deep
+            || !marker.completeness.is_well_formed()
+            || !marker.summary.coverage.is_complete()
+        {
+            return Err(Violation::MarkerContent.into());
+        }
+        self.progress = (0, Some(marker.entries));
+        self.channel.push(SessionOutput::Started(Started {
+            session: marker.session,
+            mode: marker.mode(),
+            role: marker.role,
+            summary: marker.summary,
+            token_unserviceable: false,
+        }));
+        self.state = State::Receiving(Box::new(Incoming {
+            inventory,
+            marker,
+            has_checkpoint: false,
+            entries: Vec::new(),
+            bytes: 0,
+        }));
+        Ok(())
+    }
+
+    /// Waits for the rest of the answer, or verifies it.
+    fn receive(&mut self, incoming: Box<Incoming>, now: Instant) -> Result<(), Fault> {
+        let received = incoming.entries.len() as u64;
+        if received > incoming.marker.entries || incoming.bytes > REFRESH_BYTES_MAX {
+            return Err(Violation::TooManyEntries.into());
+        }
+        if std::mem::replace(&mut self.progress.0, received) < received {
+            self.report_progress();
+        }
+        if received < incoming.marker.entries || !incoming.has_checkpoint {
+            self.state = State::Receiving(incoming);
+            return Ok(());
+        }
+        self.verify(incoming, None, now)
+    }
+
+    fn verify(
+        &mut self,
+        incoming: Box<Incoming>,
+        links: Option<&Links>,
+        now: Instant,
+    ) -> Result<(), Fault> {
+        let view = &self.view;
+        let is_vouched_for = |hash: &EntryHash, author: &NodeId| {
+            view.holds(hash) == Ok(true)
+                || view.links(author, hash) == Ok(true)
+                || links.is_some_and(|links| links.contains(hash, author))
+        };
+        let judged = authenticate(incoming.entries.clone(), &mut self.keys, &is_vouched_for);
+        if !judged.waiting.is_empty() && links.is_none() {
+            self.channel.send(successors::request(&judged.waiting), now);
+            self.state = State::AwaitingSuccessors(incoming);
+            return Ok(());
+        }
+        let Incoming {
+            inventory, marker, ..
+        } = *incoming;
+        let reason = if judged.waiting.is_empty() {
+            CutReason::Set
+        } else {
+            CutReason::Unauthentic
+        };
+        let Some(difference) = inventory.compare(&marker, judged.verified) else {
+            self.end(ClientEnd::Cut { reason });
+            return Ok(());
+        };
+        if !difference.surplus.is_empty() {
+            // A provider that lacks what it once announced must find out that it was rolled back.
+            let checkpoints = self.config.checkpoints.take();
+            self.channel
+                .send_checkpoints(checkpoints, WIRE_VERSION_REFRESH, now);
+        }
+        let upload = Upload {
+            unsent: difference.surplus.into(),
+            sent: Vec::new(),
+            result: Some(Box::new((marker, difference.matched, difference.refreshed))),
+        };
+        Ok(self.upload(upload, now)?)
+    }
+
+    /// Sends the next batch, or finishes.
+    fn upload(&mut self, mut upload: Upload, now: Instant) -> Result<(), ViewError> {
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+        while entries.len() < DELIVERY_ENTRIES_MAX
+            && bytes < BATCH_BYTES_TARGET
+            && let Some(hash) = upload.unsent.pop_front()
+        {
+            if let Some(entry) = stored_entry(&*self.view, &hash)? {
+                bytes += entry.size();
+                upload.sent.push(Listed::of(&entry));
+                entries.push(entry.to_wire());
+            }
+        }
+        if !entries.is_empty() {
+            self.channel.send(
+                Message::Entries(Entries {
+                    entries,
+                    token: None,
+                }),
+                now,
+            );
+            self.state = State::Uploading(upload);
+        } else if let Some(result) = upload.result {
+            let (marker, matched, refreshed) = *result;
+            self.channel
+                .push(SessionOutput::Refreshed(Box::new(refreshed)));
+            self.state = State::Storing(Box::new(marker), matched);
+        } else {
+            self.end(ClientEnd::Delivered);
+        }
+        Ok(())
+    }
+
+    fn on_receipt(
+        &mut self,
+        mut upload: Upload,
+        signed: Signed<Receipt>,
+        now: Instant,
+    ) -> Result<(), Fault> {
+        let receipt = self.open(signed)?;
+        let mut sum = SetSum::EMPTY;
+        let mut archived = Vec::new();
+        let mut rejected = Vec::new();
+        for listed in upload.sent.drain(..) {
+            sum.insert(&listed.hash);
+            match (
+                listed.author == self.config.me,
+                receipt.rejected.contains(&listed.hash),
+            ) {
+                (true, false) => archived.push(listed.seq),
+                (false, true) => rejected.push(listed.hash),
+                // An own entry stays whatever the provider says of it (`LGT-9`).
+                (true, true) | (false, false) => {}
+            }
+        }
+        if receipt.request != self.config.request || receipt.batch != sum {
+            return Err(Violation::MarkerRequest.into());
+        }
+        if let Some((_, _, refreshed)) = upload.result.as_deref_mut() {
+            refreshed.rejected.extend(rejected);
+        }
+        self.channel.push(SessionOutput::Archived(archived));
+        self.report_progress();
+        Ok(self.upload(upload, now)?)
+    }
+
+    fn report_progress(&mut self) {
+        let (received, expected) = self.progress;
+        self.channel
+            .push(SessionOutput::Progress { received, expected });
+    }
+
+    fn end(&mut self, end: ClientEnd) {
+        if !self.is_over() {
+            self.state = State::Over;
+            self.channel.push(SessionOutput::ClientEnded(end));
+        }
+    }
+}
+
+impl RefreshMarker {
+    pub(crate) const fn mode(&self) -> Mode {
+        if self.entries == 0 {
+            Mode::Equal
+        } else {
+            Mode::Ranges
+        }
+    }
+}
+
+impl Session for RefreshClient {
+    fn handle(&mut self, message: Message, now: Instant) {
+        if self.is_over() {
+            return;
+        }
+        self.channel.liveness.on_message(false, now);
+        if let Err(fault) = self.on_message(message, now) {
+            self.fault(fault, now);
+        }
+    }
+
+    fn stream_moved(&mut self, bytes: Moved, now: Instant) {
+        let is_transferring = matches!(self.state, State::Receiving(_) | State::Uploading(_));
+        let liveness = &mut self.channel.liveness;
+        if liveness.on_bytes(bytes, now) && is_transferring && liveness.should_report(now) {
+            self.report_progress();
+        }
+    }
+
+    fn durable(&mut self, _batch: u64, ok: bool, now: Instant) {
+        let State::Storing(marker, matched) = &self.state else {
+            return;
+        };
+        match self.config.source.view(self.config.topic) {
+            Ok(view) if ok => {
+                let evidence = Evidence::of_refresh(*matched, marker, &*view);
+                self.end(ClientEnd::Drained(Box::new(evidence)));
+            }
+            Ok(_) => self.fault(ViewError::not_stored().into(), now),
+            Err(error) => self.fault(error.into(), now),
+        }
+    }
+
+    fn stream_closed(&mut self, _now: Instant) {
+        self.end(ClientEnd::Lost);
+    }
+
+    fn fault(&mut self, fault: Fault, _now: Instant) {
+        self.end(ClientEnd::Fault(fault));
+    }
+
+    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
+        self.end(ClientEnd::Failed(reason));
+    }
+
+    fn on_time(&mut self, now: Instant) {
+        if self.deadline().is_some_and(|deadline| now >= deadline) {
+            self.end(ClientEnd::Silent);
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        // A batch may sit in the buffers of a slow link for long after it was written.
+        let expects_message = matches!(
+            self.state,
+            State::Asked(_) | State::Receiving(_) | State::AwaitingSuccessors(_)
+        );
+        (!self.is_over()).then(|| self.channel.liveness.timeout_at(expects_message))
+    }
+
+    fn poll(&mut self) -> Option<SessionOutput> {
+        self.channel.pop()
+    }
+
+    fn has_output(&self) -> bool {
+        !self.channel.is_empty()
+    }
+
+    fn wants_input(&self) -> bool {
+        !matches!(self.state, State::Storing(..) | State::Over)
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.state, State::Over)
+    }
+}
+
+impl std::fmt::Debug for RefreshClient {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "RefreshClient({:?})", self.config)
+    }
+}

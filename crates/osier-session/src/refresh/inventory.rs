@@ -1,0 +1,218 @@
+//! What a cache holds, and how it must change to match a marker (`LGT-7`).
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
+
+use osier_core::{Entry, EntryHash, NodeId, Seq, SetSum, SignedEntry, Timestamp, Verified};
+
+use super::{
+    CacheGoal, Digest, Refresh, RefreshMarker, RefreshOrder, Refreshed,
+    select::{Listed, sums},
+};
+use crate::{
+    limit::{BATCH_BYTES_TARGET, CACHE_RANGE_ENTRIES_MIN, CACHE_RANGES_MAX, TEXT_WANTED_MAX},
+    transfer::damaged,
+    view::{Lsn, View, ViewError},
+};
+
+/// Witness that the cached and the received entries add up to a marker's set.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Matched(());
+
+pub(super) struct Inventory {
+    me: NodeId,
+    order: RefreshOrder,
+    /// In log order.
+    held: Vec<Listed>,
+    /// Those that the digests cover.
+    compared: Vec<Listed>,
+    pub(super) request: Refresh,
+}
+
+pub(super) struct Difference {
+    pub(super) matched: Matched,
+    pub(super) refreshed: Refreshed,
+    /// What the provider lacks or has yet to confirm, in log order.
+    pub(super) surplus: Vec<EntryHash>,
+}
+
+impl Inventory {
+    pub(super) fn take(
+        view: &dyn View,
+        me: NodeId,
+        order: RefreshOrder,
+        goal: CacheGoal,
+    ) -> Result<Self, ViewError> {
+        let held = list(view)?;
+        let floor = view.summary().coverage.floor().map(|floor| floor.time);
+        let mut compared = held.clone();
+        compared.retain(|listed| listed.is_within(floor) && !order.starts_over);
+        let bounds = bounds(&compared);
+        let wanted = view.missing_text_after(Lsn::START, TEXT_WANTED_MAX)?;
+        let own = held.iter().filter(|listed| listed.author == me);
+        let request = Refresh {
+            goal,
+            floor,
+            digests: sums(&compared, &bounds).iter().map(Digest::of).collect(),
+            bounds,
+            own_last: own.map(|listed| listed.seq).max(),
+            wanted: wanted.into_iter().map(|(_, hash)| hash).collect(),
+        };
+        Ok(Self {
+            me,
+            order,
+            held,
+            compared,
+            request,
+        })
+    }
+
+    /// `None` if the entries do not add up to what the marker says.
+    pub(super) fn compare(
+        &self,
+        marker: &RefreshMarker,
+        mut received: Vec<Verified<Entry>>,
+    ) -> Option<Difference> {
+        let theirs = self.providers_entries(marker, &received)?;
+        let sent: BTreeSet<EntryHash> = received.iter().map(|entry| entry.hash()).collect();
+        let own_sent = received.iter().filter(|entry| entry.signer() == self.me);
+        let own_last = own_sent.map(|entry| entry.header().seq()).max();
+        let own_last = own_last.max(self.request.own_last);
+
+        let mut surplus = Vec::new();
+        let mut evicted = Vec::new();
+        let mut erased = Vec::new();
+        let mut kept = BTreeSet::new();
+        let mut has_leftovers = false;
+        for listed in &self.held {
+            let is_within = listed.is_within(marker.floor);
+            let is_sent = sent.contains(&listed.hash);
+            let is_lacked = is_within && !theirs.contains_key(&listed.hash);
+            let is_own = listed.author == self.me;
+            let is_pending = is_own && self.is_pending(listed.seq, marker);
+            if is_lacked || is_pending && self.order.may_write {
+                surplus.push(listed.hash);
+            }
+            // The next own entry must link to the last.
+            let is_tip = is_own && Some(listed.seq) == own_last;
+            has_leftovers |= is_pending && !is_tip && !is_within;
+            // A provider erases text a moment after a deletion, which this refresh may have skipped.
+            has_leftovers |= is_tip && !is_within && listed.is_within(self.request.floor);
+            let is_unneeded =
+                marker.cached.is_some() && !(is_within || is_sent || is_pending || is_tip);
+            let has_less_text = |entry: &Verified<Entry>| {
+                entry.hash() == listed.hash
+                    && Listed::of(entry).items_with_text < listed.items_with_text
+            };
+            if is_tip && !is_within && received.iter().any(has_less_text) {
+                erased.push(listed.hash);
+            } else if is_unneeded || is_sent && self.order.starts_over {
+                evicted.push(listed.hash);
+            } else if !self.request.wanted.contains(&listed.hash) {
+                kept.insert(listed.hash);
+            }
+        }
+        received.retain(|entry| !kept.contains(&entry.hash()));
+        let writers: BTreeSet<NodeId> = theirs.into_values().collect();
+        let refreshed = Refreshed {
+            floor: marker.floor,
+            held: self.held.len() as u64,
+            entries: received,
+            evicted,
+            erased,
+            rejected: Vec::new(),
+            writers: writers.into_iter().collect(),
+            own_evicted: self.own_evicted(marker),
+            is_trimmed: marker.cached.is_some(),
+            has_leftovers,
+        };
+        Some(Difference {
+            matched: Matched(()),
+            refreshed,
+            surplus,
+        })
+    }
+
+    fn own_evicted(&self, marker: &RefreshMarker) -> Vec<RangeInclusive<Seq>> {
+        let own = self.held.iter().filter(|listed| listed.author == self.me);
+        let mut ends: BTreeSet<Seq> = own.map(|listed| listed.seq).collect();
+        ends.retain(|seq| Some(*seq) <= marker.own_last);
+        ends.extend(marker.own_last.and_then(Seq::next));
+        let mut ranges = Vec::new();
+        let mut from = self.order.outbox;
+        for end in ends.range(from..) {
+            if let Some(last) = Seq::new(end.get() - 1).filter(|last| *last >= from) {
+                ranges.push(from..=last);
+            }
+            from = end.next().unwrap_or(*end);
+        }
+        ranges
+    }
+
+    /// A provider that was rolled back lacks own entries that it once had.
+    fn is_pending(&self, seq: Seq, marker: &RefreshMarker) -> bool {
+        seq >= self.order.outbox || Some(seq) > marker.own_last
+    }
+
+    /// The entries that the marker vouches for, with their authors, if all of them are here.
+    fn providers_entries(
+        &self,
+        marker: &RefreshMarker,
+        received: &[Verified<Entry>],
+    ) -> Option<BTreeMap<EntryHash, NodeId>> {
+        let bounds = &self.request.bounds;
+        let equal = self.compared.iter().copied();
+        let equal = equal.filter(|listed| !listed.is_among(marker.differing, bounds));
+        let mut theirs = BTreeMap::new();
+        let mut sum = SetSum::EMPTY;
+        for listed in equal.chain(received.iter().map(|entry| Listed::of(entry))) {
+            if listed.is_within(marker.floor) && theirs.insert(listed.hash, listed.author).is_none()
+            {
+                sum.insert(&listed.hash);
+            }
+        }
+        let adds_up = match marker.cached {
+            Some(cached) => sum == cached && (marker.floor.is_some() || sum == marker.summary.set),
+            None => {
+                self.request.goal.matched == Some(Digest::of(&marker.summary.set))
+                    && marker.floor == self.request.floor
+            }
+        };
+        adds_up.then_some(theirs)
+    }
+}
+
+fn list(view: &dyn View) -> Result<Vec<Listed>, ViewError> {
+    let mut listed = Vec::new();
+    let mut after = Lsn::START;
+    loop {
+        let page = view.log(after, usize::MAX, BATCH_BYTES_TARGET)?;
+        for (position, wire) in page.entries {
+            after = position;
+            let entry = SignedEntry::parse(wire.clone()).map_err(|_| damaged(&wire.hash()))?;
+            listed.push(Listed::of(&entry.trust_stored()));
+        }
+        if page.done {
+            return Ok(listed);
+        }
+    }
+}
+
+/// Ranges of equal size. The last begins after the newest entry, so new messages come alone.
+fn bounds(entries: &[Listed]) -> Vec<Timestamp> {
+    let entries = entries.iter().filter(|listed| !listed.is_control);
+    let mut times: Vec<u64> = entries.map(|listed| listed.time.as_millis()).collect();
+    times.sort_unstable();
+    let size = times
+        .len()
+        .div_ceil(CACHE_RANGES_MAX)
+        .max(CACHE_RANGE_ENTRIES_MIN);
+    let ends = times.chunks(size).filter_map(<[u64]>::last);
+    let mut bounds: Vec<_> = ends
+        .map(|last| Timestamp::from_millis(last.saturating_add(1)))
+        .collect();
+    bounds.dedup();
+    bounds
+}

@@ -1,0 +1,330 @@
+//! The archive's side: sends the ranges that differ, and signs for the entries that it is given.
+
+use std::collections::BTreeSet;
+
+use osier_core::{
+    Entry, EntryHash, Instant, KeyCache, RequestId, SetSum, Signed, Verified, authenticate,
+};
+
+use super::{
+    Digest, Receipt, Refresh, RefreshMarker, cache_coverage,
+    select::{Listed, select, sums},
+};
+use crate::{
+    channel::Channel,
+    excerpt::stored_entry,
+    fault::{Fault, Violation},
+    intake::Intake,
+    limit::{CACHE_RANGES_MAX, DELIVERY_ENTRIES_MAX, TEXT_WANTED_MAX},
+    liveness::Moved,
+    marker::FailureReason,
+    message::{Entries, Hello, Message, Refuse, RefuseReason},
+    output::{Ingest, ProviderEnd, SessionOutput},
+    provider::ProviderConfig,
+    session::Session,
+    successors,
+    transfer::{SendQueue, Tally},
+    version::{STORE_RETRY_AFTER_MS, WIRE_VERSION_REFRESH},
+    view::{View, ViewError, tips_of},
+};
+
+/// Serves one refresh or delivery, until the client closes its side.
+pub struct RefreshProvider {
+    config: ProviderConfig,
+    request: RequestId,
+    state: State,
+    has_sent_successors: bool,
+    channel: Channel,
+}
+
+enum State {
+    Opened,
+    Sending(Box<dyn View>, SendQueue),
+    /// The client may send a batch.
+    Listening,
+    Storing(Receipt),
+    Over,
+}
+
+impl RefreshProvider {
+    /// Checks the client's proof, or returns the refusal to send.
+    pub fn accept(config: ProviderConfig, hello: &Hello, now: Instant) -> Result<Self, Refuse> {
+        config.require_proof(hello)?;
+        Ok(Self {
+            config,
+            request: hello.request,
+            state: State::Opened,
+            has_sent_successors: false,
+            channel: Channel::new(now),
+        })
+    }
+
+    fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
+        match (&self.state, message) {
+            (State::Opened, Message::Refresh(refresh)) => self.on_refresh(&refresh, now),
+            (State::Listening, Message::Checkpoints(checkpoints)) => {
+                Ok(self.channel.on_checkpoints(checkpoints)?)
+            }
+            (State::Listening, Message::Want(want)) if !self.has_sent_successors => {
+                self.has_sent_successors = true;
+                let view = self.config.source.view(self.config.topic)?;
+                self.channel.send(successors::answer(&*view, &want)?, now);
+                Ok(())
+            }
+            (State::Opened | State::Listening, Message::Entries(batch)) => self.on_entries(batch),
+            (_, other) => Err(Fault::unexpected(other.name(), "serving a light node")),
+        }
+    }
+
+    fn on_refresh(&mut self, refresh: &Refresh, now: Instant) -> Result<(), Fault> {
+        let is_well_formed = refresh.bounds.len() <= CACHE_RANGES_MAX
+            && refresh.bounds.is_sorted()
+            && refresh.digests.len() == refresh.bounds.len() + 2
+            && refresh.wanted.len() <= TEXT_WANTED_MAX;
+        if !is_well_formed {
+            return Err(Violation::RefreshForm.into());
+        }
+        // The snapshot is taken after the checkpoint was signed, and so holds all of it (`SES-208`).
+        let view = self.config.source.view(self.config.topic)?;
+        let (marker, hashes) = self.answer(&*view, refresh)?;
+        let signed = Signed::sign(&self.config.me, &marker);
+        self.channel.send(Message::RefreshMarker(signed), now);
+        let peers = std::mem::take(&mut self.config.peers);
+        self.channel.send_peers(peers, WIRE_VERSION_REFRESH, now);
+        let checkpoints = self.config.checkpoints.take();
+        self.channel
+            .send_checkpoints(checkpoints, WIRE_VERSION_REFRESH, now);
+
+        self.state = State::Listening;
+        if !hashes.is_empty() {
+            let mut queue = SendQueue::default();
+            queue.plan(hashes.into_iter().collect(), &*view)?;
+            self.state = State::Sending(view, queue);
+        }
+        Ok(())
+    }
+
+    /// Returns the marker, and the entries to send.
+    fn answer(
+        &self,
+        view: &dyn View,
+        refresh: &Refresh,
+    ) -> Result<(RefreshMarker, BTreeSet<EntryHash>), ViewError> {
+        let tips = tips_of(view, self.config.client)?;
+        let mut marker = RefreshMarker {
+            topic: self.config.topic,
+            session: self.config.session,
+            requester: self.config.client,
+            request: self.request,
+            role: self.config.role,
+            summary: view.summary(),
+            completeness: self.config.completeness.clone(),
+            floor: refresh.floor,
+            cached: None,
+            differing: 0,
+            entries: 0,
+            own_last: tips.iter().map(|tip| tip.seq).max(),
+        };
+        let mut hashes = BTreeSet::new();
+        if refresh.goal.matched != Some(Digest::of(&marker.summary.set)) {
+            hashes = compare(view, refresh, &mut marker)?;
+            if let Some(floor) = cache_coverage(marker.floor).floor() {
+                let tips: Vec<EntryHash> = tips.iter().map(|tip| tip.hash).collect();
+                hashes.extend(view.retractions_below(&floor, &tips)?);
+            }
+        }
+        // A client that has lost its last entry would fork its chain.
+        let lost = tips.iter().filter(|tip| Some(tip.seq) > refresh.own_last);
+        hashes.extend(lost.map(|tip| tip.hash));
+        // The client keeps that entry below its floor, where it would miss a Nostr deletion.
+        for tip in &tips {
+            let is_erased = |entry: Verified<Entry>| {
+                !entry.has_all_text() && !Listed::of(&entry).is_within(marker.floor)
+            };
+            if stored_entry(view, &tip.hash)?.is_some_and(is_erased)
+                && view.missing_items(&tip.hash)?.is_empty()
+            {
+                hashes.insert(tip.hash);
+            }
+        }
+        let mut wanted = refresh.wanted.clone();
+        if refresh.goal.records != Digest::of_hashes(&self.config.records) {
+            wanted.extend(&self.config.records);
+        }
+        for hash in wanted {
+            if stored_entry(view, &hash)?.is_some_and(|entry| entry.has_all_text()) {
+                hashes.insert(hash);
+            }
+        }
+        marker.entries = hashes.len() as u64;
+        Ok((marker, hashes))
+    }
+
+    fn on_entries(&mut self, batch: Entries) -> Result<(), Fault> {
+        if batch.entries.len() > DELIVERY_ENTRIES_MAX {
+            return Err(Violation::TooManyEntries.into());
+        }
+        let entries = Intake::new(self.config.topic, None).parse(batch.entries)?;
+        let mut sum = SetSum::EMPTY;
+        for entry in &entries {
+            sum.insert(&entry.hash());
+        }
+        let judged = authenticate(entries, &mut KeyCache::new(), &|_, _| false);
+        self.state = State::Storing(Receipt {
+            request: self.request,
+            batch: sum,
+            rejected: judged
+                .waiting
+                .iter()
+                .map(osier_core::SignedEntry::hash)
+                .collect(),
+        });
+        self.channel.push(SessionOutput::Ingest(Ingest {
+            batch: 0,
+            entries: judged.verified,
+            token: None,
+        }));
+        Ok(())
+    }
+
+    fn end(&mut self, end: ProviderEnd) {
+        if !self.is_over() {
+            self.state = State::Over;
+            self.channel.push(SessionOutput::ProviderEnded(end));
+        }
+    }
+}
+
+/// Describes the cache in `marker`, and returns the entries of the ranges that differ.
+fn compare(
+    view: &dyn View,
+    refresh: &Refresh,
+    marker: &mut RefreshMarker,
+) -> Result<BTreeSet<EntryHash>, ViewError> {
+    // To a provider that is still filling up, any topic looks small.
+    let may_deepen = refresh.goal.may_deepen && marker.completeness.is_complete();
+    let floor_min = if may_deepen { None } else { refresh.floor };
+    let selection = select(view, &refresh.goal, floor_min)?;
+    let mut cached = SetSum::EMPTY;
+    for (range, sum) in sums(&selection.entries, &refresh.bounds).iter().enumerate() {
+        cached.add(sum);
+        if Digest::of(sum) != refresh.digests[range] {
+            marker.differing |= 1 << range;
+        }
+    }
+    marker.floor = selection.floor;
+    marker.cached = Some(cached);
+    let entries = selection.entries.iter();
+    let differing = entries.filter(|listed| listed.is_among(marker.differing, &refresh.bounds));
+    Ok(differing.map(|listed| listed.hash).collect())
+}
+
+impl Session for RefreshProvider {
+    fn handle(&mut self, message: Message, now: Instant) {
+        self.channel.liveness.on_message(false, now);
+        if let Err(fault) = self.on_message(message, now) {
+            self.fault(fault, now);
+        }
+    }
+
+    fn stream_moved(&mut self, bytes: Moved, now: Instant) {
+        self.channel.liveness.on_bytes(bytes, now);
+    }
+
+    fn withheld(&mut self, entries: Vec<EntryHash>) {
+        if let State::Storing(receipt) = &mut self.state {
+            receipt.rejected.extend(entries);
+        }
+    }
+
+    fn durable(&mut self, _batch: u64, ok: bool, now: Instant) {
+        let State::Storing(receipt) = &self.state else {
+            return;
+        };
+        if !ok {
+            return self.fault(ViewError::not_stored().into(), now);
+        }
+        let signed = Signed::sign(&self.config.me, receipt);
+        self.channel.send(Message::Receipt(signed), now);
+        self.channel.liveness.on_message(false, now);
+        self.state = State::Listening;
+    }
+
+    fn stream_closed(&mut self, _now: Instant) {
+        self.end(ProviderEnd::Answered);
+    }
+
+    fn fault(&mut self, fault: Fault, now: Instant) {
+        if matches!(fault, Fault::Local(_)) && !self.is_over() {
+            let refuse = Refuse {
+                request: self.request,
+                reason: RefuseReason::StoreError,
+                retry_after_ms: STORE_RETRY_AFTER_MS,
+            };
+            self.channel.send(Message::Refuse(refuse), now);
+        }
+        self.end(ProviderEnd::Fault(fault));
+    }
+
+    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
+        self.end(ProviderEnd::Failed(reason));
+    }
+
+    fn on_time(&mut self, now: Instant) {
+        if self.deadline().is_some_and(|deadline| now >= deadline) {
+            self.end(ProviderEnd::Silent);
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        // The client says nothing until the last entry has arrived, which a slow link can delay.
+        let expects_message = matches!(self.state, State::Opened);
+        (!self.is_over()).then(|| self.channel.liveness.timeout_at(expects_message))
+    }
+
+    fn poll(&mut self) -> Option<SessionOutput> {
+        self.channel.pop()
+    }
+
+    fn has_output(&self) -> bool {
+        !self.channel.is_empty()
+    }
+
+    fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
+        let State::Sending(view, queue) = &mut self.state else {
+            return None;
+        };
+        if self.channel.has_sends() {
+            return None;
+        }
+        self.channel.liveness.on_message(false, now);
+        let batch = queue.next_batch(&**view, &mut Tally::default());
+        if queue.len() == 0 {
+            self.state = State::Listening;
+        }
+        match batch {
+            Ok(entries) => Some(Message::Entries(Entries {
+                entries: entries?,
+                token: None,
+            })),
+            Err(error) => {
+                self.fault(error.into(), now);
+                None
+            }
+        }
+    }
+
+    fn wants_input(&self) -> bool {
+        !matches!(self.state, State::Storing(_) | State::Over)
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.state, State::Over)
+    }
+}
+
+impl std::fmt::Debug for RefreshProvider {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "RefreshProvider({:?})", self.config)
+    }
+}

@@ -1,0 +1,68 @@
+//! The messages of a refresh (LGT-5, LGT-6, LGT-8), for `message.json`.
+
+use osier_core::testing::{secret, topic};
+use osier_session::{Receipt, RefreshMarker};
+use serde_json::Value;
+
+use super::{
+    marker::enveloped,
+    message::kind,
+    summary_fields,
+    support::{Fields, varint},
+    vector,
+};
+
+pub(super) fn messages() -> Vec<Value> {
+    let refresh = kind(25)
+        .field("whole: entries", varint(1000))
+        .field("bytes", varint(65_536))
+        .field("control records", [64])
+        .field("newest: entries", [50])
+        .field("bytes", varint(32_768))
+        .field("may deepen", [1])
+        .field("horizon", varint(1_700_000_600_000))
+        .field("no matched set", [0])
+        .field("digest of the records", [0xd0; 16])
+        .field("a floor", [1])
+        .field("time", varint(1_700_000_000_000))
+        .field("one bound", [1])
+        .field("time", varint(1_700_000_050_000))
+        .field("three digests", [3])
+        .field("digests", [0xd1; 48])
+        .field("a last own entry", [1])
+        .field("seq", [7])
+        .field("no text wanted", [0]);
+    let marker = Fields::default()
+        .field("topic", topic().as_bytes())
+        .field("session", [0x55; 16])
+        .field("requester", secret(1).node_id().as_bytes())
+        .field("request", [0x4e; 16])
+        .field("role: archive", [0])
+        .then(&summary_fields())
+        .field("coverage: complete", [0])
+        .field("completeness: complete", [2])
+        .field("none away", [0])
+        .field("a floor", [1])
+        .field("time", varint(1_700_000_002_000))
+        .field("a cached set", [1])
+        .field("count", [50])
+        .field("sum", [0x5e; 32])
+        .field("differing ranges", [0b100])
+        .field("entries", [2])
+        .field("a last own entry", [1])
+        .field("seq", [6]);
+    let receipt = Fields::default()
+        .field("request", [0x4e; 16])
+        .field("batch: count", [2])
+        .field("sum", [0x5e; 32])
+        .field("one rejected", [1])
+        .field("hash", [0xaa; 32]);
+    vec![
+        vector("Refresh", &refresh),
+        vector(
+            "RefreshMarker",
+            &kind(26).then(&enveloped::<RefreshMarker>(&marker)),
+        ),
+        vector("Receipt", &kind(27).then(&enveloped::<Receipt>(&receipt))),
+    ]
+}

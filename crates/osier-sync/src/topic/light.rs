@@ -1,0 +1,284 @@
+//! A light node keeps a verified cache of a topic, and not a replica (`specs/20-light.md`).
+//!
+//! A *refresh* takes the place of a session, and a subscription that of gossip. So the verdict, its
+//! deadlines and its events are those of any node. A provider's evidence counts for as long as the
+//! subscription that continues it.
+//!
+//! | module | what it decides |
+//! | --- | --- |
+//! | this one | whether the topic can be a cache, and which archive is its home |
+//! | `cache` | what the cache should hold, and when to refresh it |
+//! | `refresh` | what to store of a refresh and a subscription |
+//! | `outbox` | when to deliver this node's entries |
+//! | `swarm` | talking to other members while no archive is in reach |
+
+mod cache;
+mod outbox;
+mod refresh;
+mod swarm;
+
+use osier_core::{Currency, Domain, Instant, NodeId};
+use osier_policy::Outcome;
+use osier_session::{CacheEdit, Demand, Interest, Keep, Notice, RefuseReason};
+use osier_status::BehindCause;
+
+use self::{cache::Cache, outbox::Outbox, swarm::Swarm};
+use super::{Topic, ingest::Origin, sessions::result::SessionResult};
+use crate::{
+    context::Context,
+    input::{CommandId, TopicSetup},
+    limit,
+    output::{Output, Reply},
+};
+
+#[derive(Debug)]
+pub(crate) struct Light {
+    cache: Cache,
+    outbox: Outbox,
+    swarm: Swarm,
+    /// Commands that wait for older entries. The driver's queue limits them.
+    readers: Vec<CommandId>,
+    /// When the topic last began to turn into a replica.
+    ending_since: Option<Instant>,
+}
+
+impl Light {
+    pub(crate) fn new(setup: &TopicSetup) -> Option<Box<Self>> {
+        let light = setup.light?;
+        let Some(Keep::Newest { entries }) = setup.keep else {
+            return None;
+        };
+        Some(Box::new(Self {
+            cache: Cache::new(light, entries, setup.access.clone()),
+            outbox: Outbox::default(),
+            swarm: Swarm::new(&setup.heads),
+            readers: Vec::new(),
+            ending_since: None,
+        }))
+    }
+
+    pub(crate) const fn demand(&self) -> Demand {
+        self.cache.demand
+    }
+
+    /// Whether the store takes entries on an archive's word.
+    pub(crate) const fn is_stored(&self) -> bool {
+        self.cache.is_stored
+    }
+}
+
+impl Topic {
+    pub(crate) const fn is_light(&self) -> bool {
+        self.light.is_some()
+    }
+
+    /// Runs after every event.
+    pub(super) fn tend_light(&mut self, cx: &mut Context<'_>) {
+        if !self.is_light() {
+            return;
+        }
+        if self.stopping || self.completion.is_failed() || self.completion.is_synced() {
+            self.release_readers(cx);
+        }
+        if self.stopping {
+            return;
+        }
+        if self.needs_replica(cx) {
+            return self.end_cache(cx);
+        }
+        self.update_interests(cx);
+        self.deliver_outbox(cx);
+        self.trim_cache(cx);
+        self.update_swarm(cx);
+    }
+
+    /// Whether others count on this node, or no archive can serve a cache (`LGT-2`).
+    fn needs_replica(&self, cx: &Context<'_>) -> bool {
+        let has_archive = self.peers.keys().any(|node| self.is_archive(*node));
+        let is_served = !self.followed().is_empty();
+        let is_refused = self.peers.iter().any(|(node, peer)| match peer.outcome {
+            Outcome::Refused {
+                reason: RefuseReason::Version,
+                ..
+            } => self.is_archive(*node) || !is_served && !peer.neighbor,
+            Outcome::Refused {
+                reason: RefuseReason::NotProvider,
+                ..
+            } => self.is_archive(*node),
+            _ => false,
+        });
+        is_refused || !has_archive || self.trusts(cx.me) || !cx.budget.has(cx.topic)
+    }
+
+    fn end_cache(&mut self, cx: &mut Context<'_>) {
+        let Some(light) = &mut self.light else {
+            return;
+        };
+        // A commit that has failed is repeated with a later event.
+        let is_due = |since| cx.now.since(since) >= limit::DISK_SLOW;
+        if light.ending_since.is_none_or(is_due) {
+            light.ending_since = Some(cx.now);
+            self.commit(Vec::new(), Origin::Edit(None, CacheEdit::End), cx);
+        }
+    }
+
+    /// Whether a verdict must wait, because the refusals that it would report are about to lose
+    /// their meaning.
+    pub(super) fn is_becoming_replica(&self, cx: &Context<'_>) -> bool {
+        self.light
+            .as_ref()
+            .is_some_and(|light| match light.ending_since {
+                Some(_) => self.is_editing_cache(),
+                None => self.needs_replica(cx),
+            })
+    }
+
+    /// Goes on as a replay node, once the store is a replica.
+    pub(super) fn on_cache_ended(&mut self, cx: &mut Context<'_>) {
+        self.release_readers(cx);
+        let Some(mut light) = self.light.take() else {
+            return;
+        };
+        light.outbox.cancel(cx);
+        cx.budget.remove(cx.topic);
+        self.timelines.unsubscribe_all(cx);
+        for node in self.peers_where(|_, _| true) {
+            self.cancel_session(node, SessionResult::Redundant, cx);
+            self.peer_mut(node, cx.now).reset_outcome();
+        }
+        if !self.stopping {
+            self.join_swarm(cx);
+        }
+        self.facts_changed = true;
+    }
+
+    /// Handles the application's wish to read more. Answers once the older entries are here, or
+    /// cannot be had now.
+    pub(super) fn raise_demand(
+        &mut self,
+        command: CommandId,
+        demand: Demand,
+        cx: &mut Context<'_>,
+    ) {
+        let is_whole = self.is_whole();
+        let Some(light) = &mut self.light else {
+            return cx.reply(command, Ok(Reply::Done));
+        };
+        let deepens = demand == Demand::Recent && light.demand() < demand;
+        let starts_over = deepens && !is_whole;
+        light.cache.raise_demand(demand, starts_over);
+        cx.budget.add(cx.topic, light.demand());
+        if light.cache.starts_over {
+            light.readers.push(command);
+        } else {
+            cx.reply(command, Ok(Reply::Done));
+        }
+        if deepens && !self.completion.is_complete() {
+            // The running refreshes have asked for too little.
+            self.cancel_refreshes(None, cx);
+            if !is_whole {
+                self.fall_behind(BehindCause::Gap, cx);
+            }
+        }
+    }
+
+    fn release_readers(&mut self, cx: &mut Context<'_>) {
+        if let Some(light) = &mut self.light {
+            for command in light.readers.drain(..) {
+                cx.reply(command, Ok(Reply::Done));
+            }
+        }
+    }
+
+    /// The providers whose logs keep the cache current.
+    fn followed(&self) -> Vec<NodeId> {
+        self.peers_where(|node, peer| peer.is_reached() && self.timelines.feeds_cache(node))
+    }
+
+    /// The archive that sends this node its entries, and takes its writes. Each member orders the
+    /// archives differently, and the same in all topics, so they share the work (`LGT-10`).
+    pub(crate) fn home(&self, me: NodeId) -> Option<NodeId> {
+        let mut archives = self.followed();
+        archives.retain(|node| self.keeps_entries(*node));
+        let order = |node: &NodeId| {
+            (
+                !self.has_said_complete(*node),
+                Domain::Home.hash(&[me.as_bytes(), node.as_bytes()]),
+            )
+        };
+        archives.into_iter().min_by_key(order)
+    }
+
+    fn has_said_complete(&self, node: NodeId) -> bool {
+        let presented = self
+            .peers
+            .get(&node)
+            .and_then(|peer| peer.presented.as_ref());
+        presented.is_some_and(|presented| presented.heard.checkpoint.currency == Currency::Current)
+    }
+
+    fn is_shown(&self) -> bool {
+        let light = self.light.as_ref();
+        self.timelines.is_any_open() || light.is_some_and(|light| light.demand() > Demand::Screens)
+    }
+
+    pub(crate) fn interest_in(&self, node: NodeId, me: NodeId) -> Option<Interest> {
+        self.is_light().then(|| Interest {
+            is_home: self.home(me).is_none_or(|home| home == node),
+            is_shown: self.is_shown(),
+        })
+    }
+
+    /// When to dial a lost node that the backoff would dial `at`. No gossip tells a light node that an
+    /// archive is back, and its open screens go first.
+    pub(crate) fn redial_at(&self, node: NodeId, at: Instant, cx: &mut Context<'_>) -> Instant {
+        if !self.is_archive(node) {
+            return at;
+        }
+        if self.timelines.is_any_open() && !self.completion.has_provider {
+            cx.routes.note_screen_waiting(node, cx.now);
+            return at.min(cx.after_jittered(limit::REDIAL_FOR_TIMELINE));
+        }
+        if !self.is_light() {
+            return at;
+        }
+        let latest = cx.after_jittered(limit::REDIAL_FOR_CACHE);
+        if self.is_in_background(node, cx.me) {
+            latest
+        } else {
+            at.min(latest)
+        }
+    }
+
+    fn is_in_background(&self, archive: NodeId, me: NodeId) -> bool {
+        let was_reached = self
+            .peers
+            .get(&archive)
+            .is_some_and(|peer| peer.presented.is_some());
+        self.is_light() && was_reached && !self.is_shown() && self.pending_entries(me) == 0
+    }
+
+    /// Whether a dial should wait until another topic's timeline has got through.
+    pub(crate) fn yields_to_screen(&self, node: NodeId, cx: &Context<'_>) -> bool {
+        self.is_in_background(node, cx.me)
+            && self.is_archive(node)
+            && !self.peers[&node].is_connected()
+            && cx.routes.is_screen_waiting(node, cx.now)
+    }
+
+    /// Handles what an archive says in a subscription.
+    pub(crate) fn on_archive_notice(&mut self, notice: Notice, cx: &mut Context<'_>) {
+        let Some(light) = &mut self.light else {
+            return;
+        };
+        match notice {
+            Notice::Checkpoint(signed) => self.on_checkpoint(signed, cx),
+            Notice::Members(members) => light.swarm.members = members,
+            Notice::Ephemeral { kind, item } => {
+                let topic = cx.topic;
+                cx.push(Output::Ephemeral { topic, kind, item });
+            }
+            Notice::Interest(_) => {}
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! What a cache should hold, and when it has outgrown that (`LGT-3`, `LGT-4`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{Entry, EntryHash, Instant, NodeId, SetSum, Verified};
+use osier_policy::AccessList;
+use osier_session::{CacheGoal, CacheSize, Demand, Digest};
+
+use crate::{
+    budget::CacheBudget,
+    context::Context,
+    input::LightSetup,
+    limit::{CACHE_GROWTH_SHARE, CACHE_SCREEN, CACHE_TRIMMED_AFTER, SMALL_TOPIC_CONTROLS_MAX},
+    schedule::TopicTimer,
+    topic::near_future,
+};
+
+#[derive(Debug)]
+pub(super) struct Cache {
+    pub(super) demand: Demand,
+    /// Whether the store has been turned into a cache.
+    pub(super) is_stored: bool,
+    /// Whether the next refresh puts the older entries before those that are here.
+    pub(super) starts_over: bool,
+    /// The most entries to keep.
+    entries: u64,
+    /// The control records that are on disk.
+    pub(super) records: AccessList,
+    /// Each provider's whole set when the cache last matched it.
+    pub(super) matched: BTreeMap<NodeId, SetSum>,
+    /// The cached entries that each provider rejected in its last refresh.
+    pub(super) rejected: BTreeMap<NodeId, BTreeSet<EntryHash>>,
+    /// What has been added since the last refresh that trimmed it.
+    grown: CacheSize,
+    /// The bytes that were its share then.
+    share: u64,
+    /// Whether it has own entries that are only waiting for the next refresh to evict them.
+    has_leftovers: bool,
+    trim_at: Option<Instant>,
+}
+
+impl Cache {
+    pub(super) fn new(setup: LightSetup, entries: u64, records: AccessList) -> Self {
+        Self {
+            demand: setup.demand,
+            is_stored: setup.is_cache,
+            starts_over: false,
+            entries,
+            records,
+            matched: BTreeMap::new(),
+            rejected: BTreeMap::new(),
+            grown: CacheSize::default(),
+            share: 0,
+            has_leftovers: false,
+            trim_at: None,
+        }
+    }
+
+    pub(super) fn raise_demand(&mut self, demand: Demand, starts_over: bool) {
+        if demand > self.demand {
+            self.demand = demand;
+            self.starts_over = starts_over;
+            self.matched.clear();
+        }
+    }
+
+    /// `is_vouched_for` says that some provider's evidence is about the cache as deep as it is.
+    pub(super) fn goal(
+        &self,
+        provider: NodeId,
+        is_vouched_for: bool,
+        cx: &Context<'_>,
+    ) -> CacheGoal {
+        // A reader of new entries needs no old ones, but must then miss none.
+        let demand = match self.demand {
+            Demand::New if !self.is_stored => Demand::Screens,
+            demand => demand,
+        };
+        let size = CacheSize {
+            entries: self.entries,
+            bytes: cx.budget.share(demand),
+        };
+        let mut goal = CacheGoal {
+            whole: size,
+            whole_controls: size.entries,
+            newest: size,
+            may_deepen: !is_vouched_for && demand != Demand::New,
+            horizon: near_future(cx.wall),
+            matched: self.matched.get(&provider).map(Digest::of),
+            records: Digest::of_hashes(&self.records.records_for(cx.me)),
+        };
+        if demand == Demand::Screens {
+            goal.whole_controls = SMALL_TOPIC_CONTROLS_MAX;
+            goal.newest.entries = size.entries.min(CACHE_SCREEN.entries);
+            goal.newest.bytes = size.bytes.min(CACHE_SCREEN.bytes);
+        }
+        if self.needs_trim(cx.budget) || self.rejected.values().any(|some| !some.is_empty()) {
+            goal.matched = None;
+        }
+        goal
+    }
+
+    pub(super) fn grow(&mut self, entries: &[Verified<Entry>]) {
+        self.grown.entries += entries.len() as u64;
+        self.grown.bytes += entries.iter().map(|entry| entry.size() as u64).sum::<u64>();
+    }
+
+    /// `uncompared` entries have arrived since the refresh began.
+    pub(super) fn on_trimmed(
+        &mut self,
+        uncompared: u64,
+        has_leftovers: bool,
+        budget: &CacheBudget,
+    ) {
+        let average_bytes = self.grown.bytes / self.grown.entries.max(1);
+        self.grown = CacheSize {
+            entries: uncompared,
+            bytes: self.grown.bytes.min(uncompared * average_bytes),
+        };
+        self.share = budget.share(self.demand);
+        self.has_leftovers = has_leftovers;
+    }
+
+    /// Whether it can take entries while no archive is there to trim it.
+    pub(super) fn has_room(&self, budget: &CacheBudget) -> bool {
+        self.grown.bytes < budget.share(Demand::New)
+    }
+
+    fn needs_trim(&self, budget: &CacheBudget) -> bool {
+        let share = budget.share(self.demand);
+        self.has_leftovers
+            || self.grown.entries > self.entries / CACHE_GROWTH_SHARE
+            || self.grown.bytes > share / CACHE_GROWTH_SHARE
+            || self.share + self.grown.bytes > share + share / CACHE_GROWTH_SHARE
+    }
+
+    /// Whether to refresh now. The delay lets readers catch up, and spreads the members' requests.
+    pub(super) fn is_trim_due(&mut self, cx: &mut Context<'_>) -> bool {
+        if !self.needs_trim(cx.budget) {
+            self.trim_at = None;
+            return false;
+        }
+        let is_due = self.trim_at.take_if(|at| *at <= cx.now).is_some();
+        if self.trim_at.is_none() {
+            let at = *self.trim_at.insert(cx.after_jittered(CACHE_TRIMMED_AFTER));
+            cx.wake_at(TopicTimer::Trim, at);
+        }
+        is_due
+    }
+}

@@ -1,0 +1,138 @@
+//! Delivers a light node's entries to an archive, whose receipt ends "pending" (`LGT-8`, `LGT-9`).
+
+use osier_core::{Instant, NodeId, RequestId, Seq};
+use osier_policy::Backoff;
+use osier_session::RefreshOrder;
+
+use crate::{
+    context::Context,
+    input::{SessionEvent, SessionKey},
+    output::{OpenSession, Output},
+    routes::Side,
+    schedule::TopicTimer,
+    topic::Topic,
+};
+
+#[derive(Debug, Default)]
+pub(super) struct Outbox {
+    /// One runs at a time, so the entries arrive in order.
+    delivery: Option<Delivery>,
+    /// The archive of the last delivery, if that achieved nothing.
+    failed_at: Option<NodeId>,
+    due: Instant,
+    backoff: Backoff,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Delivery {
+    key: SessionKey,
+    /// The first pending entry when it began.
+    from: Seq,
+}
+
+impl Outbox {
+    pub(super) fn cancel(&mut self, cx: &mut Context<'_>) {
+        if let Some(delivery) = self.delivery.take() {
+            cx.abandon_session(delivery.key);
+        }
+    }
+}
+
+impl Topic {
+    pub(super) fn delivery_order(&self, me: NodeId) -> RefreshOrder {
+        RefreshOrder {
+            goal: None,
+            starts_over: false,
+            outbox: self.ledger.archived().first_pending(Seq::FIRST),
+            may_write: self.write_denial(me).is_none(),
+        }
+    }
+
+    pub(super) fn deliver_outbox(&mut self, cx: &mut Context<'_>) {
+        let order = self.delivery_order(cx.me);
+        let Some(light) = &self.light else {
+            return;
+        };
+        let outbox = &light.outbox;
+        if outbox.delivery.is_some() || self.last_own(cx.me) < Some(order.outbox) {
+            return;
+        }
+        let Some(archive) = self.recipient(outbox.failed_at, cx.me) else {
+            return;
+        };
+        if cx.now < outbox.due {
+            return cx.wake_at(TopicTimer::Delivery, outbox.due);
+        }
+        let key = cx.next_session(archive, Side::Delivery);
+        let request = RequestId::from_bytes(cx.random_bytes());
+        cx.push(Output::OpenSession(OpenSession {
+            refresh: Some(Box::new(order)),
+            ..self.bare_request(key, archive, request)
+        }));
+        if let Some(light) = &mut self.light {
+            light.outbox.delivery = Some(Delivery {
+                key,
+                from: order.outbox,
+            });
+        }
+    }
+
+    /// The home archive. After a failure, as on a full disk, the archives take turns.
+    fn recipient(&self, failed_at: Option<NodeId>, me: NodeId) -> Option<NodeId> {
+        let Some(failed_at) = failed_at else {
+            return self.home(me);
+        };
+        let archives = self
+            .followed()
+            .into_iter()
+            .filter(|node| self.keeps_entries(*node));
+        archives.min_by_key(|node| (*node <= failed_at, *node))
+    }
+
+    pub(crate) fn on_delivery_event(
+        &mut self,
+        node: NodeId,
+        event: &SessionEvent,
+        cx: &mut Context<'_>,
+    ) {
+        let first_pending = self.delivery_order(cx.me).outbox;
+        if let Some(light) = &mut self.light
+            && let Some(delivery) = light.outbox.delivery.take_if(|_| event.is_end())
+        {
+            cx.routes.forget_session(delivery.key);
+            let outbox = &mut light.outbox;
+            if first_pending > delivery.from {
+                *outbox = Outbox::default();
+            } else {
+                outbox.failed_at = Some(node);
+                outbox.due = outbox.backoff.failed(cx.now, None, cx.random_u64());
+            }
+        }
+    }
+
+    /// Handles a receipt, of a delivery or a refresh.
+    pub(crate) fn on_archived(&mut self, node: NodeId, positions: &[Seq]) {
+        if self.keeps_entries(node) {
+            for seq in positions {
+                self.confirm(*seq..=*seq);
+            }
+        }
+    }
+
+    /// Confirms the own entries that an archive has and this node does not, as after a restore.
+    /// `ranges` are the positions that were empty when its refresh began.
+    pub(super) fn confirm_evicted(
+        &mut self,
+        node: NodeId,
+        ranges: &[std::ops::RangeInclusive<Seq>],
+    ) {
+        let session = self.peers.get(&node).and_then(|peer| peer.session.as_ref());
+        let has_written = session.is_none_or(|session| session.own != self.own.last())
+            || self.own_batch().is_some();
+        if self.keeps_entries(node) && !has_written {
+            for range in ranges {
+                self.confirm(range.clone());
+            }
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! Light nodes, where they meet the other features (`specs/20-light.md`).
+
+use osier_core::Ticket;
+use osier_nostr::{Event, testing};
+use serde_json::{Value, json};
+
+use crate::support::{
+    client::{Client, ids},
+    fails,
+    lobby::{TOPIC, entries, new_archive, new_owner, until_complete},
+    node::{Folder, Node, is_complete, lines, reaches},
+    program::Program,
+    wait_until,
+};
+
+/// An owner with more entries than a light node keeps.
+fn large_owner(program: &Program) -> Node {
+    let owner = new_owner(program);
+    for _ in 0..3 {
+        owner.publish_lines(TOPIC, &lines("old", 500));
+    }
+    owner.publish_lines(TOPIC, &lines("new", 60));
+    owner
+}
+
+fn light_member(owner: &Node) -> Node {
+    let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "light");
+    member.until_state(TOPIC, is_synced);
+    member
+}
+
+fn is_synced(state: &Value) -> bool {
+    state["phase"] == "synced"
+}
+
+fn until_shown(node: &Node, text: &str) {
+    wait_until(text, || {
+        node.ok(&["log", TOPIC, "--tail", "50"]).contains(text)
+    });
+}
+
+#[test]
+fn any_role_becomes_light_and_back() {
+    let owner = large_owner(&Program::present());
+    let ticket = owner.ticket(TOPIC);
+    let member = light_member(&owner);
+    for role in ["peer", "archive", "replay"] {
+        let state = member.until_state(TOPIC, |state| is_synced(state) && !is_complete(state));
+        assert!(
+            state["light"] == true && state["role"] == "replay",
+            "{state}"
+        );
+        assert!(entries(&member) < entries(&owner));
+        member.ok(&["check"]);
+        member.ok(&["publish", TOPIC, "--text", role]);
+        member.join_as(&ticket, role);
+        until_shown(&owner, role);
+        until_complete(&[&member], entries(&owner));
+        member.ok(&["check"]);
+        member.ok(&[
+            "topic",
+            "join",
+            &ticket,
+            "--role",
+            "light",
+            "--delete-history",
+        ]);
+    }
+}
+
+#[test]
+fn a_rolled_back_archive_gets_its_entries_from_a_light_member() {
+    let owner = large_owner(&Program::present());
+    let member = light_member(&owner);
+    let folder = owner.stop();
+    let earlier = Folder::copy_of(&folder.path());
+    let owner = Node::start_in(folder);
+    member.ok(&["publish", TOPIC, "--text", "acknowledged"]);
+    until_shown(&owner, "acknowledged");
+    member.until_state(TOPIC, is_synced);
+    let all = entries(&owner);
+    owner.kill();
+    let owner = Node::start_in(earlier);
+    until_complete(&[&owner], all);
+    member.until_state(TOPIC, is_synced);
+}
+
+#[test]
+fn a_light_member_that_has_lost_its_store_continues_its_chain() {
+    let owner = new_owner(&Program::present());
+    let member = light_member(&owner);
+    member.ok(&["publish", TOPIC, "--text", "before"]);
+    until_shown(&owner, "before");
+    let folder = member.stop();
+    folder.wipe();
+    owner.publish_lines(TOPIC, &lines("meanwhile", 3_000));
+    Program::present().ok(
+        &folder.path(),
+        &["topic", "join", &owner.ticket(TOPIC), "--role", "light"],
+    );
+    let member = Node::start_in(folder);
+    member.until_state(TOPIC, is_synced);
+    member.ok(&["publish", TOPIC, "--text", "after"]);
+    until_shown(&owner, "after");
+    assert_eq!(member.state(TOPIC)["own_seq"], 2);
+}
+
+#[test]
+fn a_light_member_learns_of_its_grant_and_its_revocation() {
+    let owner = Node::start();
+    owner.ok(&["topic", "new", "closed", "--writing", "granted"]);
+    owner.publish_lines("closed", &lines("old", 1_500));
+    let member = Node::joined(&Program::present(), &owner.ticket("closed"), "light");
+    let publish = ["publish", "closed", "--text", "mine"];
+    fails(&member.data(), &publish);
+    owner.ok(&["grant", "closed", &member.id(), "--role", "writer"]);
+    member.until_state("closed", |state| state["may_write"] == true);
+    member.ok(&publish);
+    owner.until_state("closed", |state| state["entries"] == 1_502);
+
+    let id = member.id();
+    let folder = member.stop();
+    Program::present().ok(&folder.path(), &publish);
+    owner.ok(&["revoke", "closed", &id]);
+    owner.publish_lines("closed", &lines("later", 1_500));
+    let member = Node::start_in(folder);
+    member.until_state("closed", |state| state["may_write"] == false);
+    assert_eq!(member.state("closed")["status"]["pending"], 1);
+    owner.ok(&["grant", "closed", &id, "--role", "writer"]);
+    member.until_state("closed", |state| state["status"]["pending"] == 0);
+    member.ok(&["check"]);
+}
+
+#[test]
+fn the_nostr_port_of_a_light_node_claims_only_what_is_cached() {
+    let owner = Node::start();
+    let notes: Vec<Event> = (1..=3).map(|at| testing::note(1, at, "note")).collect();
+    Client::connect(&owner).publish_all(&notes[..1]);
+    let member = light_member(&owner);
+    let ask = |node: &Node| Client::connect(node).req("notes", &[json!({"kinds": [1]})]);
+    assert_eq!(
+        (ask(&member).ids, ask(&member).hints),
+        (ids(&notes[..1]), json!(["finish"]))
+    );
+
+    for _ in 0..3 {
+        owner.publish_lines(TOPIC, &lines("later", 900));
+    }
+    wait_until("the first note is evicted", || ask(&member).ids.is_empty());
+    assert_ne!(ask(&member).hints, json!(["finish"]));
+    Client::connect(&owner).publish_all(&notes[1..2]);
+    Client::connect(&member).publish_all(&notes[2..]);
+    wait_until("new notes cross", || {
+        ask(&member).ids.len() == 2 && ask(&owner).ids.len() == 3
+    });
+    member.ok(&["check"]);
+}
+
+#[test]
+fn the_last_own_note_is_erased_although_its_deletion_was_skipped() {
+    let owner = large_owner(&Program::present());
+    let member = light_member(&owner);
+    let note = testing::note(1, 1, "a secret");
+    Client::connect(&member).publish_all([&note]);
+    wait_until("the archive has it", || {
+        owner.ok(&["--json", "log", TOPIC]).contains("a secret")
+    });
+    let folder = member.stop();
+    let deletion = testing::event(1, 2, 5, &[&["e", &note.id().to_string()]], "");
+    Client::connect(&owner).publish_all([&deletion]);
+    wait_until("the archive erases it", || {
+        !owner.ok(&["--json", "log", TOPIC]).contains("a secret")
+    });
+    for _ in 0..3 {
+        owner.publish_lines(TOPIC, &lines("later", 500));
+    }
+    let member = Node::start_in(folder);
+    member.until_state(TOPIC, is_synced);
+    assert!(
+        Client::connect(&member)
+            .req("notes", &[json!({"kinds": [1]})])
+            .ids
+            .is_empty()
+    );
+    assert!(!member.ok(&["--json", "log", TOPIC]).contains("a secret"));
+    member.ok(&["check"]);
+}
+
+#[test]
+fn a_member_moves_when_its_archive_is_killed() {
+    let program = Program::present();
+    let owner = large_owner(&program);
+    let mut archives = vec![new_archive(&program, &owner), owner];
+    let member = light_member(&archives[1]);
+    let served = |archive: &Node| archive.state(TOPIC)["light_members"].as_u64().unwrap_or(0);
+    member.until_state(TOPIC, |state| {
+        archives.iter().all(|archive| reaches(state, &archive.id()))
+    });
+    wait_until("it has one home", || {
+        archives.iter().map(served).sum::<u64>() == 1
+    });
+    archives.sort_by_cached_key(served);
+    archives.pop().unwrap().kill();
+    member.ok(&["publish", TOPIC, "--text", "during the outage"]);
+    until_shown(&archives[0], "during the outage");
+    wait_until("it has moved", || served(&archives[0]) == 1);
+    member.until_state(TOPIC, is_synced);
+}
+
+#[test]
+fn a_ticket_names_the_relay_of_each_archive() {
+    let serves = [("OSIER_DISCOVERY_SERVE_RELAY", "true")];
+    let owner = Node::start_with(Folder::new(), &serves);
+    let archive = Node::start_with(Folder::new(), &serves);
+    archive.join_as(&owner.new_topic("news"), "archive");
+    archive.until_state("news", is_complete);
+    owner.ok(&["grant", "news", &archive.id(), "--role", "archive"]);
+    let names = |ticket: &Ticket, node: &Node| {
+        let relay = format!("http://{}/", node.relay());
+        ticket
+            .bootstrap()
+            .any(|(id, address)| id.to_string() == node.id() && address == relay)
+    };
+    wait_until("both relays are named", || {
+        let ticket = owner.ticket("news").parse().unwrap();
+        names(&ticket, &owner) && names(&ticket, &archive)
+    });
+}
+
+/// `LGT-2`.
+#[test]
+#[ignore = "needs the earlier releases"]
+fn a_light_member_is_a_replay_node_until_its_archive_is_upgraded() {
+    for release in Program::releases() {
+        let owner = large_owner(&release);
+        let member = light_member(&owner);
+        until_shown(&member, "new 59");
+        member.ok(&["publish", TOPIC, "--text", "mine"]);
+        owner.until_status(TOPIC, |status| status["entries"] == 1_562);
+
+        let folder = member.stop();
+        let owner = Node::start_in(owner.stop());
+        let member = Node::start_in(folder);
+        member.join(&owner.ticket(TOPIC));
+        owner.until_state(TOPIC, |state| state["light_members"] == 1);
+        member.ok(&["check"]);
+    }
+}
