@@ -14,8 +14,8 @@ pub(crate) struct Args {
     /// Rows to run; all of them when none is named.
     #[arg(value_enum, ignore_case = true)]
     rows: Vec<Row>,
-    /// Sizes to run at, in the row's own unit: entries, events, topics, subscribers, nodes or
-    /// kills. Each row has its own defaults.
+    /// Sizes to run at, in the row's own unit: entries, events, topics, subscribers, members,
+    /// nodes or kills. Each row has its own defaults.
     #[arg(long, value_delimiter = ',')]
     pub(crate) sizes: Vec<u64>,
     /// Where to write the figures as JSON.
@@ -36,7 +36,7 @@ pub(crate) struct Args {
     peer: Vec<String>,
     /// Leave out the other relays and sync libraries that `cargo xtask bench` builds.
     #[arg(long)]
-    alone: bool,
+    pub(crate) alone: bool,
     /// Run as a child process of `cold-join`.
     #[arg(long, hide = true, num_args = 2..=3)]
     pub(crate) cold_join: Vec<String>,
@@ -83,6 +83,8 @@ pub(crate) enum Row {
     FirstScreen,
     /// A light node joins a space of 20 channels, and shows the newest messages of each.
     LightSpace,
+    /// Many light members of a space chat through one server, and see it restart.
+    Community,
     /// A timeline adds a page of messages that the node holds.
     PageBack,
     /// An empty node downloads a whole history over a slow link.

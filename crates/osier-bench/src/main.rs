@@ -11,7 +11,7 @@
 //! | [`baseline`] | the least work that a task needs, such as plain redb inserts |
 //! | [`dataset`], [`corpus`] | generated entries, and generated Nostr events |
 //! | [`pair`] | a sync session between two stores, without a network |
-//! | [`link`] | a network link with a delay and a capacity |
+//! | [`link`], [`proxy`] | network links with a capacity, for UDP and for TCP |
 //! | [`relay`], [`client`] | the relays under test, and the WebSocket client that loads them |
 //! | [`process`] | child processes and their resource usage |
 #![expect(clippy::print_stdout, reason = "the table is the product")]
@@ -35,6 +35,7 @@ mod dataset;
 mod link;
 mod pair;
 mod process;
+mod proxy;
 mod relay;
 mod report;
 mod row;

@@ -48,6 +48,19 @@ impl Server {
         Ok(server)
     }
 
+    /// Asks it to stop, as a service manager does.
+    pub(crate) fn terminate(&self) -> Result<()> {
+        Command::new("kill")
+            .arg(self.pid().to_string())
+            .status()
+            .context("cannot run kill")?;
+        Ok(())
+    }
+
+    pub(crate) fn has_exited(&mut self) -> bool {
+        !matches!(self.child.try_wait(), Ok(None))
+    }
+
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }

@@ -2,6 +2,7 @@
 //! [`timeline`] those of an application.
 
 pub(crate) mod cold_join;
+mod community;
 pub(crate) mod idle_topics;
 mod many_topics;
 mod open_after_kill;
@@ -48,6 +49,7 @@ impl Row {
                 on_all_cores(timeline::first_screen(&[1_000, 1_000_000], args, report))
             }
             Self::LightSpace => on_all_cores(timeline::light_space(&[50_000], args, report)),
+            Self::Community => on_all_cores(community::run(&[10, 100, 1_000], args, report)),
             Self::PageBack => on_all_cores(timeline::page_back(&[1_000_000], args, report)),
             Self::LinkJoin => on_all_cores(timeline::link_join(&[200_000], args, report)),
             Self::RelayIngest => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),

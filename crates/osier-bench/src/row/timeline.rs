@@ -21,21 +21,20 @@ use crate::{
     report::{Report, Threshold, median},
 };
 
-const AUTHORS: u64 = 1_000;
+pub(super) const AUTHORS: u64 = 1_000;
 const SCREEN: u32 = 50;
-const CHANNELS: usize = 20;
-/// The entries that the light node keeps of each channel.
-const KEPT: u64 = 1_000;
+pub(super) const CHANNELS: usize = 20;
+const MANY_AUTHORS: u64 = 20_000;
 const PAGES: u32 = 20;
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 const NEAR: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-const FAR: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
+pub(super) const FAR: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
 
 pub(super) async fn first_screen(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
         let archive = Node::open(FAR).await?;
-        let topic = archive.filled_topic("bench", size).await?;
+        let topic = archive.filled_topic("bench", size, AUTHORS).await?;
         for _ in 0..args.rounds {
             let (near, _) = join_for_screen(&topic, archive.address()?, FAR, None).await?;
             let link = Link::to(archive.address()?)?;
@@ -80,53 +79,70 @@ async fn join_for_screen(
 
 pub(super) async fn light_space(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
-        let archive = Node::open(FAR).await?;
-        let space = archive.osier.create_space("bench").await?;
-        for n in 0..CHANNELS {
-            space
-                .add(&archive.filled_topic(&format!("channel {n}"), size).await?)
-                .await?;
+        for authors in [AUTHORS, MANY_AUTHORS] {
+            join_space(size, authors, args, report).await?;
         }
-        for _ in 0..args.rounds {
-            let light = Node::open(FAR).await?;
-            let begun = Instant::now();
-            let joined = light
-                .osier
-                .join_space_as(&space.ticket()?, Role::Replay)
-                .await?;
-            joined.follow().await?;
-            let osier = &light.osier;
-            let listed = space.manifest()?.context("it has a list")?;
-            let screens = listed.topics().iter().map(|listed| async move {
-                let id = listed.ticket()?.topic();
-                while osier.topic(id).is_err() {
-                    sleep(Duration::from_millis(1)).await;
-                }
-                screen(&osier.topic(id)?).await
-            });
-            let _open = timeout(TIMEOUT, try_join_all(screens)).await??;
-            let seconds = begun.elapsed().as_secs_f64();
-            report
-                .add(size, "every first screen", seconds, "s")
-                .require(Threshold::AtMost(2.0));
-            report
-                .add(size, "bytes by then", light.megabytes()?, "MB")
-                .require(Threshold::AtMost(5.0));
-            for topic in light.osier.topics()? {
-                until_synced(&topic).await?;
-            }
-            report.add(size, "bytes until all are synced", light.megabytes()?, "MB");
-            light.osier.shutdown().await;
-        }
-        archive.osier.shutdown().await;
     }
+    Ok(())
+}
+
+async fn join_space(size: u64, authors: u64, args: &Args, report: &mut Report) -> Result<()> {
+    let archive = Node::open(FAR).await?;
+    let space = archive.osier.create_space("bench").await?;
+    for n in 0..CHANNELS {
+        space
+            .add(
+                &archive
+                    .filled_topic(&format!("channel {n}"), size, authors)
+                    .await?,
+            )
+            .await?;
+    }
+    for _ in 0..args.rounds {
+        let light = Node::open(FAR).await?;
+        let begun = Instant::now();
+        let joined = light.osier.join_space_light(&space.ticket()?).await?;
+        joined.follow().await?;
+        let osier = &light.osier;
+        let listed = space.manifest()?.context("it has a list")?;
+        let screens = listed.topics().iter().map(|listed| async move {
+            let id = listed.ticket()?.topic();
+            while osier.topic(id).is_err() {
+                sleep(Duration::from_millis(1)).await;
+            }
+            screen(&osier.topic(id)?).await
+        });
+        let _open = timeout(TIMEOUT, try_join_all(screens)).await??;
+        let seconds = begun.elapsed().as_secs_f64();
+        report
+            .add(
+                size,
+                format!("{authors} authors: every first screen"),
+                seconds,
+                "s",
+            )
+            .require(Threshold::AtMost(2.0));
+        for topic in light.osier.topics()? {
+            until_synced(&topic).await?;
+        }
+        report
+            .add(
+                size,
+                format!("{authors} authors: bytes until all are synced"),
+                light.megabytes()?,
+                "MB",
+            )
+            .require(Threshold::AtMost(1.5));
+        light.osier.shutdown().await;
+    }
+    archive.osier.shutdown().await;
     Ok(())
 }
 
 pub(super) async fn page_back(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
         let archive = Node::open(FAR).await?;
-        let topic = archive.filled_topic("bench", size).await?;
+        let topic = archive.filled_topic("bench", size, AUTHORS).await?;
         let paged = u64::from(SCREEN * (PAGES + 1));
         ensure!(
             size >= 2 * paged,
@@ -157,7 +173,7 @@ pub(super) async fn page_back(sizes: &[u64], args: &Args, report: &mut Report) -
 pub(super) async fn link_join(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
         let archive = Node::open(FAR).await?;
-        let topic = archive.filled_topic("bench", size).await?;
+        let topic = archive.filled_topic("bench", size, AUTHORS).await?;
         let sample = screen(&topic).await?.1.messages[0].entry.to_wire();
         let entry_bytes = osier_core::encode_canonical(&sample).len() as f64;
         for _ in 0..args.rounds {
@@ -183,24 +199,22 @@ pub(super) async fn link_join(sizes: &[u64], args: &Args, report: &mut Report) -
     Ok(())
 }
 
-struct Node {
-    osier: Osier,
-    _folder: TempDir,
+pub(super) struct Node {
+    pub(super) osier: Osier,
+    pub(super) folder: TempDir,
 }
 
 impl Node {
-    async fn open(listen: IpAddr) -> Result<Self> {
+    pub(super) async fn open(listen: IpAddr) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let builder = Osier::builder()
-            .data_dir(folder.path())
-            .replay_entries(KEPT);
+        let builder = Osier::builder().data_dir(folder.path());
         Ok(Self {
             osier: builder
                 .listen((listen, 0).into())
                 .mdns(false)
                 .open()
                 .await?,
-            _folder: folder,
+            folder,
         })
     }
 
@@ -209,11 +223,11 @@ impl Node {
     }
 
     /// Creates a topic, and fills its store directly.
-    async fn filled_topic(&self, name: &str, size: u64) -> Result<Topic> {
+    pub(super) async fn filled_topic(&self, name: &str, size: u64, authors: u64) -> Result<Topic> {
         let secret = osier::TopicSecret::from_bytes([5; 32]);
         let ticket = Ticket::new(self.osier.id(), secret, name)?;
         let store = self.osier.store()?;
-        for batch in EntryGenerator::in_topic(ticket.topic(), AUTHORS).batches(size) {
+        for batch in EntryGenerator::in_topic(ticket.topic(), authors).batches(size) {
             put(&store, batch)?;
         }
         let topic = self.osier.join_as(&ticket, Role::Archive).await?;
@@ -234,7 +248,7 @@ fn only_through(ticket: &Ticket, address: SocketAddr) -> Result<Ticket> {
     Ok(bare.with_address(ticket.owner(), &address.to_string()))
 }
 
-async fn screen(topic: &Topic) -> Result<(Timeline, TimelineUpdate)> {
+pub(super) async fn screen(topic: &Topic) -> Result<(Timeline, TimelineUpdate)> {
     let timeline = topic.timeline(Window::newest(SCREEN)).await?;
     let update = timeout(TIMEOUT, timeline.loaded()).await??;
     ensure!(update.status.is_proven(), "not proven: {:?}", update.status);

@@ -1,0 +1,181 @@
+//! `community`: members of a space with 20 channels, who reach one server only through its iroh relay.
+//!
+//! The server is the `osier` program, and the members share this process. Each shows one channel. The
+//! baseline is the same program as a Nostr relay, with one WebSocket for each member.
+
+mod chat;
+mod member;
+mod nostr;
+mod server;
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use osier::{Role, internal::JoinRole};
+use tokio::time::sleep;
+
+use self::{chat::Chat, member::Member, server::Server};
+use super::timeline::screen;
+use crate::{
+    args::Args,
+    process::cpu_time,
+    proxy::Proxy,
+    report::{Column, OSIER, Report, Threshold},
+};
+
+/// The members whose traffic is counted. A proxy for all would take CPU from the server.
+const COUNTED: u64 = 10;
+/// Full peers each verify the whole history, so one machine runs only so many.
+const PEERS_MAX: u64 = 10;
+const JOINING_AT_ONCE: usize = 4;
+const SLOW_LINK_BYTES_PER_SECOND: f64 = 125_000.0;
+const TIMEOUT: Duration = Duration::from_mins(3);
+
+pub(super) async fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
+    for size in args.sizes(sizes) {
+        ensure!(size >= COUNTED, "the row needs at least {COUNTED} members");
+        measure(JoinRole::Light, size, &mut report.column(OSIER, size)).await?;
+        if args.alone {
+            continue;
+        }
+        nostr::measure(size, &mut report.column("Nostr", size)).await?;
+        if size <= PEERS_MAX {
+            measure(
+                JoinRole::Replica(Role::Peer),
+                size,
+                &mut report.column("full peers", size),
+            )
+            .await?;
+        }
+    }
+    Ok(())
+}
+
+async fn measure(role: JoinRole, size: u64, column: &mut Column<'_>) -> Result<()> {
+    let mut server = Server::start().await?;
+    let proxy = Proxy::to(server.address, None).await?;
+    let chat = Chat::new(size);
+    let joins = stream::iter(0..size).map(|n| {
+        let relay = if n < COUNTED {
+            proxy.address
+        } else {
+            server.address
+        };
+        Member::join(server.space_ticket(relay), role, &chat)
+    });
+    let members: Vec<Member> = joins
+        .buffer_unordered(JOINING_AT_ONCE)
+        .try_collect()
+        .await?;
+    let publish = async |n: usize, text: String| {
+        members[n * 7 % members.len()].channel.publish(text).await?;
+        Ok(())
+    };
+    chat.measure(server.pid(), &proxy, publish, column).await?;
+    let lost = members.iter().map(Member::proofs_lost).sum::<u64>();
+    column
+        .add("proofs lost", lost as f64, "")
+        .require(Threshold::AtMost(0.0));
+
+    server.stop().await?;
+    until("every member notices the stop", || {
+        !members.iter().any(Member::is_proven)
+    })
+    .await?;
+    server.start_again()?;
+    let cpu_before = cpu_time(std::process::id());
+    let half = until("half are proven", || {
+        members.iter().filter(|member| member.is_proven()).count() >= members.len() / 2
+    })
+    .await?;
+    column.add("half proven after a restart", half.as_secs_f64(), "s");
+    let took = half
+        + until("every member is proven", || {
+            members.iter().all(Member::is_proven)
+        })
+        .await?;
+    let members_cpu = cpu_time(std::process::id()).saturating_sub(cpu_before);
+    column.add("restart: all members' CPU", members_cpu.as_secs_f64(), "s");
+    column.add(
+        "restart: the server's CPU",
+        cpu_time(server.pid()).as_secs_f64(),
+        "s",
+    );
+    let most = if size <= 100 { 5.0 } else { 15.0 };
+    column
+        .add("all proven after a restart", took.as_secs_f64(), "s")
+        .require(Threshold::AtMost(most));
+    stream::iter(&members)
+        .for_each_concurrent(100, |member| member.node.shutdown())
+        .await;
+
+    if size == COUNTED {
+        returning(&server, role, &chat, column).await?;
+        beside_a_download(&server, role, &chat, column).await?;
+    }
+    Ok(())
+}
+
+async fn returning(
+    server: &Server,
+    role: JoinRole,
+    chat: &Chat,
+    column: &mut Column<'_>,
+) -> Result<()> {
+    let proxy = Proxy::to(server.address, None).await?;
+    let ticket = server.space_ticket(proxy.address);
+    let folder = Member::join(ticket.clone(), role, chat).await?.stop().await;
+    let before = proxy.bytes();
+    let member = Member::open(folder, ticket, role, chat).await?;
+    // The subscriptions follow the proofs.
+    sleep(Duration::from_millis(500)).await;
+    column
+        .add(
+            "returning to no change",
+            (proxy.bytes() - before) / 1e3,
+            "KB",
+        )
+        .require(Threshold::AtMost(20.0));
+    member.stop().await;
+    Ok(())
+}
+
+async fn beside_a_download(
+    server: &Server,
+    role: JoinRole,
+    chat: &Chat,
+    column: &mut Column<'_>,
+) -> Result<()> {
+    let proxy = Proxy::to(server.address, Some(SLOW_LINK_BYTES_PER_SECOND)).await?;
+    let member = Member::join(server.space_ticket(proxy.address), role, chat).await?;
+    let [large, unseen] = server.other_tickets(proxy.address);
+    let download = member.node.join_as(&large, Role::Peer).await?;
+    sleep(Duration::from_secs(5)).await;
+    let begun = Instant::now();
+    screen(&member.node.join_in(&unseen, Some(role), false).await?).await?;
+    column
+        .add(
+            "a first screen beside a download, at 1 Mbit/s",
+            begun.elapsed().as_secs_f64(),
+            "s",
+        )
+        .require(Threshold::AtMost(2.0));
+    let state = download.info().await?.state;
+    ensure!(
+        state.is_some_and(|state| state.synced.is_none()),
+        "the download ended too soon"
+    );
+    member.stop().await;
+    Ok(())
+}
+
+/// Returns how long it took.
+async fn until(what: &str, mut is_done: impl FnMut() -> bool) -> Result<Duration> {
+    let begun = Instant::now();
+    while !is_done() {
+        ensure!(begun.elapsed() < TIMEOUT, "timed out waiting until {what}");
+        sleep(Duration::from_millis(20)).await;
+    }
+    Ok(begun.elapsed())
+}
