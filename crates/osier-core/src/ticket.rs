@@ -2,6 +2,7 @@
 
 mod bucket;
 mod kind;
+mod pasted;
 mod wire;
 
 use std::{fmt, str::FromStr};
@@ -292,26 +293,9 @@ impl fmt::Display for Ticket {
 impl FromStr for Ticket {
     type Err = TicketInvalid;
 
-    /// Reads a pasted ticket, ignoring case and the characters that mail inserts (`ENT-207`).
+    /// Reads a pasted ticket, also inside a link or a sentence (`ENT-207`).
     fn from_str(text: &str) -> Result<Self, TicketInvalid> {
-        // Mail wraps long lines, quotes them with `>` and marks soft breaks with `=`.
-        let text = text.replace(|c: char| c.is_whitespace() || c == '>' || c == '=', "");
-        // Prose adds quotes, brackets and a full stop, and phones add capitals.
-        let is_wrapping = |c: char| c.is_ascii_punctuation() || "“”‘’«»„".contains(c);
-        let text = text.trim_matches(is_wrapping).to_ascii_lowercase();
-        let body = text.strip_prefix(PREFIX).ok_or(TicketInvalid::Prefix)?;
-        if body.len() > limit::TICKET_BYTES_MAX * 2 {
-            return Err(TicketInvalid::Damaged);
-        }
-        let bytes = BASE32_NOPAD
-            .decode(body.to_ascii_uppercase().as_bytes())
-            .map_err(|_| TicketInvalid::Damaged)?;
-        let (content, check) = bytes
-            .split_last_chunk::<4>()
-            .ok_or(TicketInvalid::Damaged)?;
-        if blake3::hash(content).as_bytes()[..4] != check[..] {
-            return Err(TicketInvalid::Damaged);
-        }
+        let content = &pasted::find(text)?;
         wire::check_version(content)?;
         let ticket: Self = decode_canonical("ticket", content, limit::TICKET_BYTES_MAX)?;
         ticket.check()?;

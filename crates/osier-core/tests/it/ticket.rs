@@ -143,3 +143,30 @@ fn a_label_is_not_an_address_and_applies_to_its_own_topic_only() {
     assert_eq!(space, named("team").with_address(owner, &label));
     assert_eq!(named("general").with_address(owner, &label).kind(), None);
 }
+
+#[test]
+fn a_whole_ticket_is_found_in_any_text_and_a_cut_one_is_not() {
+    let ticket = Ticket::public("lobby").unwrap();
+    let text = ticket.to_string();
+    let (head, tail) = text.split_at(40);
+    for form in [
+        "https://osier1.example/#HEADTAIL",
+        "ticket  HEADTAIL",
+        "\u{feff}HEADTAIL",
+        "\u{200e}HEADTAIL",
+        "HEAD\u{200b}TAIL",
+        "HEAD\u{ad}TAIL",
+        "HEADTAIL%20",
+        "HEADTAIL\u{3002}",
+        "join with HEAD\n> TAIL and say hello",
+    ] {
+        let form = form.replace("HEAD", head);
+        assert_eq!(
+            form.replace("TAIL", tail).parse(),
+            Ok(ticket.clone()),
+            "{form}"
+        );
+        let cut = form.replace("TAIL", &tail[..tail.len() - 1]);
+        assert_eq!(cut.parse::<Ticket>(), Err(TicketInvalid::Damaged), "{form}");
+    }
+}

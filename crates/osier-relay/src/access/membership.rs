@@ -103,7 +103,10 @@ impl Relay {
     }
 
     pub(crate) async fn revoke_invite(&self, code: &str) -> Result<bool, Reason> {
-        let invite = Invite::verify(code.trim(), self.signer.key()?);
+        let invite = Invite::verify(
+            code.trim_matches(|letter: char| !letter.is_ascii_alphanumeric()),
+            self.signer.key()?,
+        );
         let invite = invite.ok_or_else(|| {
             Reason::new(
                 Prefix::Error,
@@ -150,8 +153,11 @@ impl Relay {
 
     fn claim(&self, request: &Event) -> Result<Invite, Reason> {
         let code = request.values("claim").next().unwrap_or_default();
-        let invite = Invite::verify(code.trim(), self.signer.key()?)
-            .ok_or_else(|| bad_code("is not valid here"))?;
+        let invite = Invite::verify(
+            code.trim_matches(|letter: char| !letter.is_ascii_alphanumeric()),
+            self.signer.key()?,
+        )
+        .ok_or_else(|| bad_code("is not valid here"))?;
         let expires_at = invite
             .issued_at
             .after(self.settings().server.invite_lifetime_s);
