@@ -57,6 +57,8 @@ pub enum Domain {
     LogEnd,
     /// The digest of a range of a light node's cache.
     CacheDigest,
+    /// The messages that a client has of an excerpt.
+    ExcerptToken,
     /// The signed marker of a refresh.
     Refresh,
     /// The signed receipt for a light node's entries.
@@ -94,6 +96,7 @@ impl Domain {
             Self::Excerpt => "osier excerpt v1",
             Self::RunList => "osier runs v1",
             Self::LogEnd => "osier log end v1",
+            Self::ExcerptToken => "osier 2026 excerpt token v1",
             Self::CacheDigest => "osier 2026 cache digest v1",
             Self::Refresh => "osier refresh v1",
             Self::Receipt => "osier receipt v1",

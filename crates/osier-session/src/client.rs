@@ -93,8 +93,10 @@ impl ClientConfig {
     }
 
     /// Checks the provider's version and its proof of membership (`SES-2`).
-    pub(crate) fn check_ack(&self, ack: &HelloAck) -> Result<(), Fault> {
-        if !SUPPORTED.contains(&ack.version) && ack.version != WIRE_VERSION_SURVEY {
+    pub(crate) fn check_ack(&self, ack: &HelloAck, is_survey: bool) -> Result<(), Fault> {
+        let was_offered =
+            SUPPORTED.contains(&ack.version) || is_survey && ack.version == WIRE_VERSION_SURVEY;
+        if !was_offered {
             return Err(Incompatible::WireVersion(ack.version).into());
         }
         let proven = proof::holds(
@@ -321,7 +323,7 @@ impl ClientSession {
     }
 
     fn on_ack(&mut self, ack: HelloAck, now: Instant) -> Result<(), Fault> {
-        self.config.check_ack(&ack)?;
+        self.config.check_ack(&ack, false)?;
         let ours = self.stated;
         check_mode(&ours, &ack, self.config.token.is_some())?;
         let checkpoints = self.config.checkpoints.take();

@@ -16,9 +16,11 @@
 //! | --- | --- |
 //! | `mark` | the order of messages |
 //! | `select` | finding the messages on either side of a mark |
+//! | `answer` | the messages that a store has for a request |
 //! | `provider`, `client` | the state machines |
 //! | `verify` | checking the marker, which yields an [`Excerpt`] |
 
+mod answer;
 mod client;
 mod mark;
 mod provider;

@@ -17,7 +17,8 @@ use crate::{
     subscription::{Listing, Notice, Update},
     token::Token,
     version::{
-        WIRE_VERSION_EXCERPT, WIRE_VERSION_REFRESH, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+        STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_REFRESH, WIRE_VERSION_RUNS,
+        WIRE_VERSION_SUBSCRIPTION,
     },
     view::Lsn,
 };
@@ -96,7 +97,8 @@ pub struct Hello {
     pub role: Role,
     /// What the client holds.
     pub summary: Summary,
-    /// The token of the last drained session with this provider, if any.
+    /// The token of the last drained session with this provider, if any. For an excerpt, it stands
+    /// for the messages that the client has (`TML-16`).
     pub token: Option<Token>,
 }
 
@@ -147,6 +149,16 @@ impl Message {
     /// The variant's name, for errors and logs.
     pub fn name(&self) -> &'static str {
         self.into()
+    }
+}
+
+impl Refuse {
+    pub(crate) const fn store_error(request: RequestId) -> Self {
+        Self {
+            request,
+            reason: RefuseReason::StoreError,
+            retry_after_ms: STORE_RETRY_AFTER_MS,
+        }
     }
 }
 

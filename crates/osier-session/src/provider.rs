@@ -171,11 +171,7 @@ impl ProviderSession {
         if !config.is_proven_by(&hello) {
             return Err(refuse(RefuseReason::UnknownTopic));
         }
-        Self::granted(config, version, &hello, now).map_err(|_| Refuse {
-            request,
-            reason: RefuseReason::StoreError,
-            retry_after_ms: version::STORE_RETRY_AFTER_MS,
-        })
+        Self::granted(config, version, &hello, now).map_err(|_| Refuse::store_error(request))
     }
 
     fn granted(

@@ -85,7 +85,7 @@ impl SliceSession {
                 Message::Want(_) | Message::Expect(_) | Message::Holes(_),
             ) => {}
             (SliceState::Asked, Message::HelloAck(ack)) => {
-                self.config.check_ack(&ack)?;
+                self.config.check_ack(&ack, false)?;
                 self.channel.push(SessionOutput::Started((&ack).into()));
                 self.state = SliceState::Granted(ack);
             }

@@ -50,7 +50,8 @@ impl ClientSession {
     }
 
     fn on_replay_ack(&mut self, step: ReplayStep, ack: &HelloAck) -> Result<bool, Fault> {
-        self.config.check_ack(ack)?;
+        self.config
+            .check_ack(ack, matches!(step, ReplayStep::Survey(_)))?;
         check_mode(&self.stated, ack, self.config.token.is_some())?;
         match step {
             ReplayStep::Guarded(keep) if keep.is_exceeded(ack, &*self.view)? => {

@@ -1,8 +1,10 @@
 //! The client side of an excerpt: asks, collects the entries in memory, and verifies the marker.
 
+use std::collections::BTreeSet;
+
 use osier_core::{Authenticity, Instant, KeyCache, Signed, SignedEntry, authenticate};
 
-use super::{ExcerptMarker, Extent, verify::verify};
+use super::{ExcerptMarker, Extent, answer::Answer, verify::verify};
 use crate::{
     channel::Channel,
     client::ClientConfig,
@@ -23,6 +25,8 @@ use crate::{
 pub struct ExcerptSession {
     config: ClientConfig,
     extent: Extent,
+    /// What the local store has for the request.
+    held: Answer,
     /// Only checks the form and the topic of each batch.
     intake: Intake,
     received: Vec<SignedEntry>,
@@ -37,10 +41,13 @@ impl ExcerptSession {
     /// Queues the request. It does not wait for the provider's answer to `Hello`, so an excerpt
     /// takes one round trip.
     pub fn new(config: ClientConfig, extent: Extent, now: Instant) -> Result<Self, ViewError> {
-        let summary = config.source.view(config.topic)?.summary();
+        let view = config.source.view(config.topic)?;
+        // The provider can stand in for what this node fails to read, as from its bucket.
+        let held = Answer::select(&*view, &extent).unwrap_or_default();
         let hello = Hello {
             versions: vec![WIRE_VERSION_EXCERPT],
-            ..config.request(summary)
+            token: held.token(),
+            ..config.request(view.summary())
         };
         let mut channel = Channel::new(now);
         channel.send(Message::Hello(hello), now);
@@ -49,6 +56,7 @@ impl ExcerptSession {
             intake: Intake::new(config.topic, None),
             config,
             extent,
+            held,
             received: Vec::new(),
             received_bytes: 0,
             marker: None,
@@ -62,17 +70,29 @@ impl ExcerptSession {
             let Message::Entries(headers) = message else {
                 return Err(Fault::unexpected(message.name(), "awaiting successors"));
             };
-            let judged = self.authenticate(&Links::of(headers, self.config.topic)?)?;
-            self.end(verify(&self.config, &self.extent, marker, judged)?);
+            let judged = self.authenticate(&Links::of(headers, self.config.topic)?);
+            self.end(verify(
+                &self.config,
+                &self.extent,
+                &self.held,
+                marker,
+                judged,
+            )?);
             return Ok(());
         }
         match message {
             Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
             Message::Entries(batch) => self.on_entries(batch)?,
             Message::ExcerptEnd(signed) => {
-                let judged = self.authenticate(&Links::default())?;
+                let judged = self.authenticate(&Links::default());
                 if judged.waiting.is_empty() {
-                    self.end(verify(&self.config, &self.extent, signed, judged)?);
+                    self.end(verify(
+                        &self.config,
+                        &self.extent,
+                        &self.held,
+                        signed,
+                        judged,
+                    )?);
                 } else {
                     self.channel
                         .push(SessionOutput::Send(successors::request(&judged.waiting)));
@@ -90,14 +110,19 @@ impl ExcerptSession {
         Ok(())
     }
 
-    /// A stored entry needs no second check, which spares a returning node most signatures.
-    fn authenticate(&self, links: &Links) -> Result<Authenticity, ViewError> {
-        let view = self.config.source.view(self.config.topic)?;
-        Ok(authenticate(
+    /// A held message needs no second check, which spares a returning node most signatures.
+    fn authenticate(&self, links: &Links) -> Authenticity {
+        let held: BTreeSet<_> = self
+            .held
+            .messages
+            .values()
+            .map(|entry| entry.hash())
+            .collect();
+        authenticate(
             self.received.clone(),
             &mut KeyCache::new(),
-            &|hash, author| links.contains(hash, author) || view.holds(hash) == Ok(true),
-        ))
+            &|hash, author| links.contains(hash, author) || held.contains(hash),
+        )
     }
 
     fn on_entries(&mut self, batch: Entries) -> Result<(), Fault> {

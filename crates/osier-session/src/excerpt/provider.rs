@@ -1,35 +1,38 @@
 //! The provider side of an excerpt: selects the messages from one snapshot, and signs their range.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use osier_core::{Entry, Instant, RequestId, Signed, Verified, WireEntry};
+use osier_core::{Instant, RequestId, Signed, WireEntry};
 
 use super::{
-    Anchor, ExcerptMarker, Extent,
-    mark::{Mark, MarkRange},
-    select::{messages_before, messages_from, stored_entry, stored_mark},
+    ExcerptMarker, Extent,
+    answer::Answer,
+    select::stored_entry,
     verify::{gaps, sum_of},
 };
 use crate::{
     channel::Channel,
     fault::Fault,
-    limit::{EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX, EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES},
+    limit::{EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX},
     liveness::Moved,
     marker::FailureReason,
-    message::{Hello, Message, Refuse, RefuseReason},
+    message::{Hello, Message, Refuse},
     output::{ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::Session,
     successors::{self, without_items},
+    token::Token,
     transfer::take_batch,
-    version::{STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT},
-    view::{View, ViewError},
+    version::WIRE_VERSION_EXCERPT,
+    view::ViewError,
 };
 
 /// Serves one excerpt. Ends with [`ProviderEnd::Answered`] once the client has closed its side.
 pub struct ExcerptProvider {
     config: ProviderConfig,
     request: RequestId,
+    /// Stands for the messages that the client has.
+    token: Option<Token>,
     state: State,
     has_sent_successors: bool,
     channel: Channel,
@@ -52,6 +55,7 @@ impl ExcerptProvider {
         Ok(Self {
             config,
             request: hello.request,
+            token: hello.token.clone(),
             state: State::AwaitingExtent,
             has_sent_successors: false,
             channel: Channel::new(now),
@@ -67,16 +71,11 @@ impl ExcerptProvider {
                 entries.extend(view.entry(hash)?);
             }
         }
-        let anchor = match extent.anchor {
-            Anchor::At(mark) => Some(mark),
-            Anchor::Message(hash) => stored_mark(view, &hash)?,
-        };
-        let mut messages = BTreeMap::new();
-        let mut range = None;
-        if let Some(anchor) = anchor {
-            range = Some(select(view, anchor, extent, &mut messages)?);
+        let answer = Answer::select(view, extent)?;
+        if self.token.is_none() || self.token != answer.token() {
+            entries.extend(answer.messages.values().map(|entry| entry.to_wire()));
         }
-        entries.extend(messages.values().map(|entry| entry.to_wire()));
+        let Answer { range, messages } = answer;
         let mut holes = Vec::new();
         for hash in gaps(&messages) {
             match stored_entry(view, &hash)? {
@@ -109,11 +108,7 @@ impl ExcerptProvider {
                     .send_checkpoints(checkpoints, WIRE_VERSION_EXCERPT, now);
             }
             Err(error) => {
-                let refuse = Refuse {
-                    request: self.request,
-                    reason: RefuseReason::StoreError,
-                    retry_after_ms: STORE_RETRY_AFTER_MS,
-                };
+                let refuse = Refuse::store_error(self.request);
                 self.channel.send(Message::Refuse(refuse), now);
                 self.fault(error.into(), now);
             }
@@ -126,26 +121,6 @@ impl ExcerptProvider {
             self.channel.push(SessionOutput::ProviderEnded(end));
         }
     }
-}
-
-/// Collects the messages on both sides of `anchor`, and returns the range that they fill.
-fn select(
-    view: &dyn View,
-    anchor: Mark,
-    extent: &Extent,
-    messages: &mut BTreeMap<Mark, Verified<Entry>>,
-) -> Result<MarkRange, ViewError> {
-    let count = |asked: u32| asked.min(EXCERPT_MESSAGES_MAX) as usize;
-    let older = messages_before(view, anchor, count(extent.older), EXCERPT_SIDE_BYTES)?;
-    let newer = messages_from(view, anchor, count(extent.newer), EXCERPT_SIDE_BYTES)?;
-    let oldest = older.messages.keys().next().copied().unwrap_or(anchor);
-    let range = MarkRange {
-        from: older.next.map(|_| oldest),
-        until: newer.next,
-    };
-    messages.extend(older.messages);
-    messages.extend(newer.messages);
-    Ok(range)
 }
 
 impl Session for ExcerptProvider {

@@ -60,11 +60,22 @@ fn sent(machine: &mut dyn Session) -> Vec<Message> {
 /// The client asks for `extent`, and the provider answers `served`. `tamper` edits the answer.
 fn exchange(
     source: &Arc<MemorySource>,
+    extents: (Extent, Extent),
+    tamper: impl FnOnce(&mut Vec<Message>),
+) -> ClientEnd {
+    exchange_between(
+        &PairConfig::new(&MemorySource::new(1), source),
+        extents,
+        tamper,
+    )
+}
+
+fn exchange_between(
+    config: &PairConfig,
     (extent, served): (Extent, Extent),
     tamper: impl FnOnce(&mut Vec<Message>),
 ) -> ClientEnd {
     let now = Instant::START;
-    let config = PairConfig::new(&MemorySource::new(1), source);
     let mut client = ExcerptSession::new(config.client_config(), extent, now).unwrap();
     let [Message::Hello(hello), Message::Extent(_)] = &sent(&mut client)[..] else {
         panic!("the request is two messages");
@@ -260,4 +271,36 @@ fn a_marker_for_anything_else_is_a_fault() {
     }
     let end = exchange(&source, extents, |answer| drop(answer.pop()));
     assert_eq!(end, ClientEnd::Lost);
+}
+
+#[test]
+fn messages_travel_only_if_the_client_has_others_or_other_text() {
+    let mut author = chain(3);
+    let all: Vec<_> = (0..6).map(|_| author.next(b"text")).collect();
+    let mut erased = all.clone();
+    let header = crate::successors::without_items(&all[4]);
+    erased[4] = osier_core::SignedEntry::parse(header)
+        .unwrap()
+        .trust_stored();
+    let cases = [
+        (&all[2..], &all, false),
+        (&all[..5], &all, true),
+        (&all[..], &erased, true),
+        (&erased[..], &all, true),
+    ];
+    for (held, served, travel) in cases {
+        let config = PairConfig::new(&MemorySource::with(1, held), &MemorySource::with(2, served));
+        let end = exchange_between(&config, (newest(3), newest(3)), |answer| {
+            assert_eq!(
+                answer
+                    .iter()
+                    .any(|message| matches!(message, Message::Entries(_))),
+                travel
+            );
+        });
+        let ClientEnd::Excerpted(excerpt) = end else {
+            panic!("{end:?}");
+        };
+        assert!(excerpt.messages().values().eq(&served[3..]));
+    }
 }

@@ -8,6 +8,7 @@ use osier_core::{
 
 use super::{
     Anchor, ExcerptMarker, Extent,
+    answer::Answer,
     mark::{Mark, MarkRange, is_message},
 };
 use crate::{
@@ -43,6 +44,7 @@ impl Excerpt {
 pub(super) fn verify(
     config: &ClientConfig,
     extent: &Extent,
+    held: &Answer,
     signed: Signed<ExcerptMarker>,
     judged: Authenticity,
 ) -> Result<ClientEnd, Fault> {
@@ -61,6 +63,11 @@ pub(super) fn verify(
         } else if Control::of(&entry).is_some() {
             controls.push(entry);
         }
+    }
+    // The provider sends none if it has the same as this node (`TML-16`).
+    if messages.is_empty() && marker.messages.count() > 0 {
+        messages.clone_from(&held.messages);
+        messages.retain(|mark, _| marker.range.is_some_and(|range| range.contains(mark)));
     }
     let arrived = sum_of(&messages);
     if arrived.count() != marker.messages.count() {

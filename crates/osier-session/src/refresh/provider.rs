@@ -18,13 +18,13 @@ use crate::{
     limit::{CACHE_RANGES_MAX, DELIVERY_ENTRIES_MAX, TEXT_WANTED_MAX},
     liveness::Moved,
     marker::FailureReason,
-    message::{Entries, Hello, Message, Refuse, RefuseReason},
+    message::{Entries, Hello, Message, Refuse},
     output::{Ingest, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::Session,
     successors,
     transfer::{SendQueue, Tally},
-    version::{STORE_RETRY_AFTER_MS, WIRE_VERSION_REFRESH},
+    version::WIRE_VERSION_REFRESH,
     view::{View, ViewError, tips_of},
 };
 
@@ -256,11 +256,7 @@ impl Session for RefreshProvider {
 
     fn fault(&mut self, fault: Fault, now: Instant) {
         if matches!(fault, Fault::Local(_)) && !self.is_over() {
-            let refuse = Refuse {
-                request: self.request,
-                reason: RefuseReason::StoreError,
-                retry_after_ms: STORE_RETRY_AFTER_MS,
-            };
+            let refuse = Refuse::store_error(self.request);
             self.channel.send(Message::Refuse(refuse), now);
         }
         self.end(ProviderEnd::Fault(fault));

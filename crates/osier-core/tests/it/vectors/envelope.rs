@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 30] = [
+const DOMAINS: [Domain; 31] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -57,6 +57,7 @@ const DOMAINS: [Domain; 30] = [
     Domain::RunList,
     Domain::LogEnd,
     Domain::CacheDigest,
+    Domain::ExcerptToken,
     Domain::Refresh,
     Domain::Receipt,
     Domain::Home,
