@@ -52,8 +52,8 @@ use crate::{
     log_throttle::LogThrottle,
     metric::SharedCounters,
     net::{
-        AddressBook, Probation, Protocol, connect, endpoint_id, heartbeat, is_local, reached,
-        shared_tick,
+        AddressBook, Probation, Protocol, SharedEndpoint, connect, endpoint_id, heartbeat,
+        is_local, reached, shared_tick,
     },
 };
 
@@ -65,7 +65,7 @@ pub(crate) struct Swarms {
 
 #[derive(Debug)]
 struct Inner {
-    endpoint: Endpoint,
+    endpoint: SharedEndpoint,
     book: AddressBook,
     inputs: mpsc::Sender<Input>,
     counters: SharedCounters,
@@ -93,7 +93,7 @@ struct SwarmsState {
 
 impl Swarms {
     pub(crate) fn start(
-        endpoint: &Endpoint,
+        endpoint: &SharedEndpoint,
         book: AddressBook,
         inputs: mpsc::Sender<Input>,
         counters: SharedCounters,
@@ -126,11 +126,15 @@ impl Swarms {
             .spawn(closing.run_until_cancelled_owned(async move {
                 let inputs = this.forward_inputs();
                 let timers = this.run_timers();
+                let mut is_successor = false;
                 let all = join4(
                     inputs,
                     timers,
-                    this.advertise_addresses(),
-                    this.follow_relay(),
+                    this.endpoint
+                        .with(|current| this.advertise_addresses(current)),
+                    this.endpoint.with(|current| {
+                        this.follow_relay(current, std::mem::replace(&mut is_successor, true))
+                    }),
                 );
                 if AssertUnwindSafe(all).catch_unwind().await.is_err() {
                     this.failed.cancel();
@@ -287,8 +291,8 @@ impl Inner {
     }
 
     /// Advertises our addresses whenever they change.
-    async fn advertise_addresses(self: &Arc<Self>) {
-        let mut own = self.endpoint.watch_addr();
+    async fn advertise_addresses(self: &Arc<Self>, endpoint: Endpoint) {
+        let mut own = endpoint.watch_addr();
         let relays = self.book.relays();
         let mut added = relays.changes();
         loop {
@@ -309,9 +313,8 @@ impl Inner {
     }
 
     /// Rejoins when the home relay is back. Otherwise our backoff would add to iroh's.
-    async fn follow_relay(self: &Arc<Self>) {
-        let mut status = self.endpoint.home_relay_status();
-        let mut was_lost = false;
+    async fn follow_relay(self: &Arc<Self>, endpoint: Endpoint, mut was_lost: bool) {
+        let mut status = endpoint.home_relay_status();
         while let Ok(relays) = status.updated().await {
             if !relays.iter().any(RelayStatus::is_connected) {
                 was_lost |= relays.iter().any(|relay| relay.last_error().is_some());

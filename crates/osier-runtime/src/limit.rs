@@ -191,6 +191,12 @@ pub(crate) const PROOF_TIMEOUT: Duration = Duration::from_secs(10);
 /// Without this, QUIC keeps dialling until the idle timeout.
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How often a node that is cut off tries one of its iroh relays.
+pub(crate) const RELAY_PROBE_EVERY: Duration = Duration::from_secs(2);
+
+/// Failures in a row after which iroh's own next attempt takes longer than a new endpoint.
+pub(crate) const RELAY_PROBES_FAILED_MIN: u32 = 3;
+
 /// Timeout for delivering a session's last bytes.
 pub(crate) const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -3,6 +3,7 @@
 //! | module | what it holds |
 //! | --- | --- |
 //! | `endpoint`, `transport` | binding iroh's endpoint; dialling and QUIC limits |
+//! | `shared`, `outage` | replacing the endpoint when its relay is back after a long outage |
 //! | `congestion` | how much a connection may have in flight |
 //! | `address`, `local_network`, `own` | the addresses of peers, and those that this node advertises |
 //! | `relays` | which iroh relays this node contacts |
@@ -25,11 +26,13 @@ mod endpoint;
 mod heartbeat;
 #[cfg(feature = "mdns")]
 mod local_network;
+mod outage;
 mod own;
 mod pacer;
 mod relays;
 mod reporter;
 mod session;
+mod shared;
 #[cfg_attr(target_family = "wasm", path = "net/no_socket.rs")]
 mod socket;
 mod stream;
@@ -42,12 +45,14 @@ pub use bucket::{BucketContents, BucketSource, EntryStream};
 pub(crate) use connection::Connections;
 pub(crate) use context::NetContext;
 pub(crate) use dial::open_session;
-pub(crate) use endpoint::{Bound, addresses, bind};
+pub(crate) use endpoint::{Bound, bind};
 pub(crate) use heartbeat::{heartbeat, shared_tick};
+pub(crate) use outage::watch_outages;
 pub(crate) use own::OwnAddresses;
 pub use relays::RelayUse;
 pub(crate) use relays::Relays;
 pub(crate) use session::SessionCommand;
+pub(crate) use shared::SharedEndpoint;
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 
 /// `SES-1`.

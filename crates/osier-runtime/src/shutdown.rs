@@ -20,7 +20,7 @@ use crate::{
     driver_event::Command,
     error::NodeError,
     gossip::Swarms,
-    limit::{ENDPOINT_CLOSE_TIMEOUT, SHUTDOWN_TIMEOUT},
+    limit::SHUTDOWN_TIMEOUT,
 };
 
 /// Set only if the node stopped because of a failure.
@@ -84,8 +84,7 @@ async fn close(
     let thread = driver.disk.close();
     driver.swarms.close().await;
     let connections = driver.connections.clone();
-    // iroh waits for every peer to acknowledge the close.
-    let _ = timeout(ENDPOINT_CLOSE_TIMEOUT, connections.endpoint().close()).await;
+    connections.endpoint().close().await;
     let tasks = &connections.net().tasks;
     tasks.close();
     let _ = timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;

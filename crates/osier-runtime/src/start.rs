@@ -22,7 +22,7 @@ use crate::{
         NETWORK_EVENTS_WAITING_MAX,
     },
     metric::SharedCounters,
-    net::{Acceptor, Bound, BucketSource, Connections, NetContext, bind},
+    net::{Acceptor, Bound, BucketSource, Connections, NetContext, bind, watch_outages},
     shutdown,
     store_writer::StoreWriter,
     timeline::Timelines,
@@ -70,9 +70,13 @@ pub(crate) async fn start(
     let acceptor = Acceptor::new(Arc::clone(&connections), swarms.clone());
     let (start_accepting, opened) = oneshot::channel();
     let stop_reason = shutdown::StopReason::default();
+    let outages = watch_outages(Arc::clone(&connections), config.clone());
     let accepting = async move {
         if opened.await.is_ok() {
-            acceptor.run().await;
+            tokio::select! {
+                () = acceptor.run() => {}
+                () = outages => {}
+            }
         } else {
             std::future::pending::<()>().await;
         }

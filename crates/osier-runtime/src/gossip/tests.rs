@@ -16,7 +16,7 @@ use super::*;
 use crate::{
     config::NodeConfig,
     limit::GOSSIP_SPARE_AFTER,
-    net::{Bound, GOSSIP_ALPN, addresses, bind, node_id},
+    net::{Bound, GOSSIP_ALPN, bind, node_id},
 };
 
 const SWARM: [u8; 32] = [1; 32];
@@ -88,7 +88,7 @@ impl Node {
         let swarms = Swarms::start(&endpoint, book, sender, counters, [7; 32], spare_after);
         let accepting = swarms.clone();
         tokio::spawn(async move {
-            while let Some(incoming) = endpoint.accept().await {
+            while let Some(incoming) = endpoint.current().unwrap().accept().await {
                 if let Ok(connection) = incoming.await {
                     accepting.accept(connection, ());
                 }
@@ -106,7 +106,7 @@ impl Node {
     }
 
     fn address(&self) -> SocketAddr {
-        addresses(&self.bound.endpoint)[0]
+        *self.bound.endpoint.addr().ip_addrs().next().unwrap()
     }
 
     /// Joins the topic through these nodes.

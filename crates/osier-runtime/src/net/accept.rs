@@ -8,7 +8,10 @@ use std::{
     sync::Arc,
 };
 
-use iroh::endpoint::{Incoming, IncomingAddr};
+use iroh::{
+    Endpoint,
+    endpoint::{Incoming, IncomingAddr},
+};
 use osier_core::NodeId;
 use osier_session::{Hello, Refuse};
 use osier_sync::{AdmitSession, AskId};
@@ -64,20 +67,22 @@ impl Acceptor {
     }
 
     pub(crate) async fn run(self) {
-        let endpoint = self.connections.endpoint().clone();
-        tokio::select! {
-            () = self.accept_all() => {}
-            () = super::socket::lost(&endpoint) => {}
-        }
+        let acceptor = &Arc::new(self);
+        let accept = |endpoint| async move {
+            tokio::select! {
+                () = acceptor.accept_all(&endpoint) => {}
+                () = super::socket::lost(&endpoint) => {}
+            }
+        };
+        acceptor.connections.endpoint().with(accept).await;
     }
 
-    async fn accept_all(self) {
-        let this = Arc::new(self);
-        while let Some(incoming) = this.connections.endpoint().accept().await {
-            this.connections.net().pacer.turn().await;
+    async fn accept_all(self: &Arc<Self>, endpoint: &Endpoint) {
+        while let Some(incoming) = endpoint.accept().await {
+            self.connections.net().pacer.turn().await;
             let origin = Origin::of(&incoming);
             let is_verified = incoming.remote_addr_validated();
-            let permit = match this.admission.admit(origin, is_verified) {
+            let permit = match self.admission.admit(origin, is_verified) {
                 AdmissionDecision::Admit(permit) => permit,
                 AdmissionDecision::Verify => {
                     // Fails only if the address is already validated.
@@ -85,14 +90,14 @@ impl Acceptor {
                     continue;
                 }
                 AdmissionDecision::Refuse => {
-                    this.connections.net().counters.connections_refused.one();
+                    self.connections.net().counters.connections_refused.one();
                     incoming.refuse();
                     continue;
                 }
             };
-            let connections = Arc::clone(&this);
+            let connections = Arc::clone(self);
             let task = async move { connections.handshake(incoming, permit).await };
-            this.connections.net().tasks.spawn(task);
+            self.connections.net().tasks.spawn(task);
         }
     }
 

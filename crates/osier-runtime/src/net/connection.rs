@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use iroh::{
-    Endpoint,
-    endpoint::{Connection, ConnectionError},
-};
+use iroh::endpoint::{Connection, ConnectionError};
 use osier_core::NodeId;
 use osier_session::CloseCode;
 use osier_sync::Input;
@@ -15,8 +12,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::accept_session, endpoint_id,
-    heartbeat, node_id, transport::connect,
+    AddressBook, Probation, Protocol, SharedEndpoint, accept::ConnectionPermit,
+    dial::accept_session, endpoint_id, heartbeat, node_id, transport::connect,
 };
 use crate::{
     driver_event::DriverEvent,
@@ -31,7 +28,7 @@ const REPLACED: &str = "replaced by a newer connection";
 
 #[derive(Debug)]
 pub(crate) struct Connections {
-    endpoint: Endpoint,
+    endpoint: SharedEndpoint,
     book: AddressBook,
     net: Arc<NetContext>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
@@ -67,7 +64,7 @@ impl PooledConnection {
 }
 
 impl Connections {
-    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<NetContext>) -> Self {
+    pub(crate) fn new(endpoint: SharedEndpoint, book: AddressBook, net: Arc<NetContext>) -> Self {
         Self {
             endpoint,
             book,
@@ -76,7 +73,7 @@ impl Connections {
         }
     }
 
-    pub(crate) fn endpoint(&self) -> &Endpoint {
+    pub(crate) fn endpoint(&self) -> &SharedEndpoint {
         &self.endpoint
     }
 
@@ -86,6 +83,14 @@ impl Connections {
 
     pub(crate) fn net(&self) -> &Arc<NetContext> {
         &self.net
+    }
+
+    pub(super) fn is_any_open(&self) -> bool {
+        let peers = self.peers.lock();
+        peers
+            .values()
+            .flat_map(|peer| &peer.links)
+            .any(PooledConnection::is_live)
     }
 
     /// Returns the newest live connection to `peer`, dialling if there is none.

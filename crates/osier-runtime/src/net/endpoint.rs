@@ -1,6 +1,6 @@
 //! Binds iroh's endpoint so that it contacts only what is configured.
 
-use std::{borrow::Cow, net::SocketAddr};
+use std::borrow::Cow;
 
 use iroh::{
     Endpoint, NetReportConfig, RelayMode, SecretKey, TransportAddr,
@@ -9,13 +9,14 @@ use iroh::{
 };
 
 use super::{
-    AddressBook, GOSSIP_ALPN, OwnAddresses, Relays, SYNC_ALPN, socket, transport::accepted,
+    AddressBook, GOSSIP_ALPN, OwnAddresses, Relays, SYNC_ALPN, SharedEndpoint, socket,
+    transport::accepted,
 };
 use crate::{config::NodeConfig, error::NodeError};
 
 #[derive(Debug)]
 pub(crate) struct Bound {
-    pub(crate) endpoint: Endpoint,
+    pub(crate) endpoint: SharedEndpoint,
     pub(crate) book: AddressBook,
     pub(crate) own: OwnAddresses,
 }
@@ -27,26 +28,28 @@ pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
         book.add_text(*node, text)
             .map_err(|_| NodeError::Address { text: text.clone() })?;
     }
-    let fail = |cause: String| NodeError::Bind {
-        listen: config.listen,
-        cause,
-    };
-    let builder = builder(config, &relays).address_lookup(book.clone());
-    let builder = socket::configure(builder, config).map_err(fail)?;
-    let endpoint = builder
-        .bind()
-        .await
-        .map_err(|error| fail(format!("{error:#}")))?;
-    #[cfg(feature = "mdns")]
-    if config.uses_mdns() {
-        super::local_network::start(&endpoint, config, relays.clone())?;
-    }
+    let endpoint = SharedEndpoint::new(open(config, &book).await?);
     let own = OwnAddresses::new(endpoint.clone(), config, relays);
     Ok(Bound {
         endpoint,
         book,
         own,
     })
+}
+
+pub(super) async fn open(config: &NodeConfig, book: &AddressBook) -> Result<Endpoint, NodeError> {
+    let relays = book.relays();
+    let fail = |cause: String| NodeError::Bind {
+        listen: config.listen,
+        cause,
+    };
+    let builder = builder(config, relays).address_lookup(book.clone());
+    let endpoint = socket::bind(builder, config).await.map_err(fail)?;
+    #[cfg(feature = "mdns")]
+    if config.uses_mdns() {
+        super::local_network::start(&endpoint, config, relays.clone())?;
+    }
+    Ok(endpoint)
 }
 
 fn builder(config: &NodeConfig, relays: &Relays) -> Builder {
@@ -72,9 +75,4 @@ fn public_urls(relays: Relays) -> AddrFilter {
         });
         Cow::Owned(public.collect())
     })
-}
-
-/// The direct addresses that the endpoint advertises.
-pub(crate) fn addresses(endpoint: &Endpoint) -> Vec<SocketAddr> {
-    endpoint.addr().ip_addrs().copied().collect()
 }

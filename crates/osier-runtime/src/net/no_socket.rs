@@ -2,13 +2,21 @@
 
 use std::net::SocketAddr;
 
-use iroh::{Endpoint, endpoint::Builder};
+use iroh::{Endpoint, RelayUrl, endpoint::Builder};
+use iroh_relay::client::ClientBuilder;
 
 use crate::config::NodeConfig;
 
-#[expect(clippy::unnecessary_wraps, reason = "binding a socket can fail")]
-pub(super) fn configure(builder: Builder, _: &NodeConfig) -> Result<Builder, String> {
-    Ok(builder)
+pub(super) async fn bind(builder: Builder, _: &NodeConfig) -> Result<Endpoint, String> {
+    builder.bind().await.map_err(|error| format!("{error:#}"))
+}
+
+#[expect(
+    clippy::unnecessary_wraps,
+    reason = "a native endpoint may have lost its resolver"
+)]
+pub(super) fn relay_client(endpoint: &Endpoint, url: RelayUrl) -> Result<ClientBuilder, String> {
+    Ok(ClientBuilder::new(url, endpoint.secret_key().clone()))
 }
 
 pub(super) fn bound(_: &Endpoint) -> Vec<SocketAddr> {

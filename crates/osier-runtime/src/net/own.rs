@@ -1,20 +1,15 @@
 //! The addresses that this node advertises.
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 
-use iroh::Endpoint;
 use osier_core::Ticket;
-use osier_task::{sleep, timeout};
 
-use super::{RelayUse, Relays, addresses, socket};
-use crate::{
-    config::NodeConfig,
-    limit::{PORT_POLL_EVERY, SHUTDOWN_TIMEOUT},
-};
+use super::{RelayUse, Relays, SharedEndpoint};
+use crate::config::NodeConfig;
 
 #[derive(Debug)]
 pub(crate) struct OwnAddresses {
-    endpoint: Endpoint,
+    endpoint: SharedEndpoint,
     announced: Vec<SocketAddr>,
     relays: Relays,
     listen: SocketAddr,
@@ -22,7 +17,7 @@ pub(crate) struct OwnAddresses {
 }
 
 impl OwnAddresses {
-    pub(super) fn new(endpoint: Endpoint, config: &NodeConfig, relays: Relays) -> Self {
+    pub(super) fn new(endpoint: SharedEndpoint, config: &NodeConfig, relays: Relays) -> Self {
         Self {
             endpoint,
             announced: config.announce.clone(),
@@ -42,8 +37,7 @@ impl OwnAddresses {
         let announced = self.announced.iter().map(ToString::to_string);
         let relays = self.relays.advertised(&now);
         let relays = relays.iter().map(ToString::to_string);
-        let direct = addresses(&self.endpoint);
-        let direct = direct.iter().map(ToString::to_string);
+        let direct = now.ip_addrs().map(ToString::to_string);
         let mut texts = Vec::new();
         for text in announced.chain(relays).chain(direct) {
             if !texts.contains(&text) {
@@ -75,24 +69,12 @@ impl OwnAddresses {
 
     /// The bound socket of the configured IP family. Its IP may be unspecified.
     pub(crate) fn socket(&self) -> Option<SocketAddr> {
-        let mut sockets = socket::bound(&self.endpoint).into_iter();
-        sockets.find(|socket| socket.is_ipv4() == self.listen.is_ipv4())
+        self.endpoint.socket_for(self.listen)
     }
 
-    /// Drops what must be the last clone of the endpoint, and waits until its ports are free.
+    /// Drops the closed endpoint, and waits until its ports are free.
     pub(crate) async fn release(self) {
-        let sockets = socket::bound(&self.endpoint);
-        drop(self);
-        // iroh closes its sockets on another thread, and does not report when that is done.
-        let are_free = async {
-            for socket in sockets {
-                while UdpSocket::bind(socket).is_err() {
-                    sleep(PORT_POLL_EVERY).await;
-                }
-            }
-        };
-        // Another program may have taken a port in the meantime.
-        let _ = timeout(SHUTDOWN_TIMEOUT, are_free).await;
+        self.endpoint.release().await;
     }
 }
 
@@ -119,7 +101,7 @@ mod tests {
         let texts = [announced, relay, &socket.to_string()].map(str::to_owned);
         assert_eq!(bound.own.texts(), texts);
         // iroh advertises it too.
-        let advertised = super::addresses(&bound.endpoint);
+        let advertised: Vec<_> = bound.endpoint.addr().ip_addrs().copied().collect();
         assert!(
             advertised.contains(&announced.parse().unwrap()),
             "{advertised:?}"

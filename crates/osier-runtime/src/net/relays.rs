@@ -17,8 +17,7 @@ use std::{
 };
 
 use iroh::{
-    Endpoint, EndpointAddr, RelayConfig, RelayMap, RelayUrl, TransportAddr, Watcher,
-    endpoint::RelayStatus,
+    EndpointAddr, RelayConfig, RelayMap, RelayUrl, TransportAddr, Watcher, endpoint::RelayStatus,
 };
 use osier_core::{NodeId, Ticket};
 use osier_session::{
@@ -28,7 +27,7 @@ use osier_session::{
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::address::can_be_a_peer;
+use super::{SharedEndpoint, address::can_be_a_peer};
 use crate::{
     config::Discovery,
     error::NodeError,
@@ -93,23 +92,48 @@ impl Relays {
         })
     }
 
-    /// The candidates for the home relay at the start. A node that serves a relay stays at that one.
+    /// The candidates for the home relay. A node that serves a relay stays at that one.
     pub(crate) fn map(&self) -> RelayMap {
-        match &self.inner.own {
-            Some(own) => without_address_discovery(own.local.clone()).into(),
-            None => self.inner.configured.iter().cloned().collect(),
+        if let Some(own) = &self.inner.own {
+            return without_address_discovery(own.local.clone()).into();
+        }
+        let map: RelayMap = self.inner.configured.iter().cloned().collect();
+        for url in self.inner.of_tickets.borrow().iter() {
+            map.insert(
+                url.clone(),
+                Arc::new(without_address_discovery(url.clone())),
+            );
+        }
+        map
+    }
+
+    /// The candidates that a network can cut off.
+    pub(super) fn remote_homes(&self) -> Vec<RelayUrl> {
+        match self.inner.own {
+            Some(_) => Vec::new(),
+            None => self.map().urls(),
         }
     }
 
     /// Starts to use the relays that a ticket names, if the topic or the node is set to.
-    pub(crate) async fn adopt(&self, endpoint: &Endpoint, ticket: &Ticket, is_asked_for: bool) {
+    pub(crate) async fn adopt(
+        &self,
+        endpoint: &SharedEndpoint,
+        ticket: &Ticket,
+        is_asked_for: bool,
+    ) {
         if !is_asked_for && !self.inner.uses_all_tickets {
             return;
         }
         for url in ticket.bootstrap().filter_map(|(_, text)| parse(text)) {
             if self.add(&url) && self.inner.own.is_none() {
-                let config = without_address_discovery(url.clone());
-                endpoint.insert_relay(url, Arc::new(config)).await;
+                let config = &Arc::new(without_address_discovery(url));
+                let insert = |current: iroh::Endpoint| async move {
+                    current
+                        .insert_relay(config.url.clone(), Arc::clone(config))
+                        .await
+                };
+                endpoint.with(insert).await;
             }
         }
     }
@@ -209,9 +233,11 @@ impl Relays {
         }
     }
 
-    pub(crate) fn report(&self, endpoint: &Endpoint) -> RelayUse {
+    pub(crate) fn report(&self, endpoint: &SharedEndpoint) -> RelayUse {
         let inner = &self.inner;
-        let home = endpoint.home_relay_status().get().into_iter().next();
+        let home = endpoint
+            .current()
+            .and_then(|current| current.home_relay_status().get().into_iter().next());
         let is_connected = home.as_ref().is_some_and(RelayStatus::is_connected);
         let mut failure = inner.failure.lock();
         if is_connected {
@@ -237,24 +263,43 @@ impl Relays {
 
     fn describe_failure(&self, home: &RelayStatus) -> Option<String> {
         let url = self.public(home.url());
-        let text = match (home.auth_denied_reason(), home.last_error()) {
-            (Some(reason), _) => format!("the iroh relay {url} refuses this node: {reason}"),
-            // A browser hides why a WebSocket has failed.
-            (None, Some(_)) if cfg!(target_family = "wasm") => {
-                format!("the iroh relay {url} is off, full or out of reach")
-            }
-            (None, Some(error)) => format!("cannot connect to the iroh relay {url}: {error:#}"),
-            (None, None) => return None,
-        };
-        // The relay chooses part of this text.
-        let printable = text.chars().filter(|letter| !letter.is_control());
-        Some(printable.take(RELAY_FAILURE_CHARS_MAX).collect())
+        if let Some(reason) = home.auth_denied_reason() {
+            return Some(printable(&format!(
+                "the iroh relay {url} refuses this node: {reason}"
+            )));
+        }
+        Some(describe_unreachable(
+            &url,
+            &format!("{:#}", home.last_error()?),
+        ))
+    }
+
+    /// iroh reports no failure of a relay that it has not chosen, as one with a bad certificate.
+    pub(super) fn note_unreachable(&self, url: &RelayUrl, cause: &str) {
+        let mut failure = self.inner.failure.lock();
+        failure.get_or_insert_with(|| describe_unreachable(url, cause));
     }
 
     /// Changes when a ticket adds a relay.
     pub(crate) fn changes(&self) -> watch::Receiver<Vec<RelayUrl>> {
         self.inner.of_tickets.subscribe()
     }
+}
+
+fn describe_unreachable(url: &RelayUrl, cause: &str) -> String {
+    // A browser hides why a WebSocket has failed.
+    if cfg!(target_family = "wasm") {
+        return printable(&format!(
+            "the iroh relay {url} is off, full or out of reach"
+        ));
+    }
+    printable(&format!("cannot connect to the iroh relay {url}: {cause}"))
+}
+
+/// The relay chooses part of this text.
+fn printable(text: &str) -> String {
+    let letters = text.chars().filter(|letter| !letter.is_control());
+    letters.take(RELAY_FAILURE_CHARS_MAX).collect()
 }
 
 /// Reads an address that a peer or a ticket has named. `None` unless it is a relay's URL.

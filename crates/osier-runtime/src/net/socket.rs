@@ -2,19 +2,59 @@
 //! browser.
 
 use std::{
-    io::ErrorKind,
+    io::{self, ErrorKind},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
+    sync::LazyLock,
 };
 
 use iroh::{
-    Endpoint,
+    Endpoint, RelayUrl,
     address_lookup::{DnsAddressLookup, PkarrPublisher, PkarrResolver},
     endpoint::{BindOpts, Builder, PortmapperConfig},
 };
+use iroh_relay::client::ClientBuilder;
+use tokio::runtime::{self, Runtime};
 
 use crate::{config::NodeConfig, limit::SOCKET_CHECKED_EVERY};
 
-pub(super) fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Builder, String> {
+/// Runs the endpoint's own tasks, but not its connections, on a node that serves a relay.
+///
+/// One task empties iroh's queue of relayed packets. Among a thousand connections its turn would come
+/// too seldom. The queue does not recover from that: a connection whose packet was dropped is given
+/// the next free place, and keeps it unused until it retransmits.
+static PACKET_THREAD: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    let mut thread = runtime::Builder::new_multi_thread();
+    thread
+        .worker_threads(1)
+        .thread_name("osier-packets")
+        .enable_all()
+        .build()
+});
+
+pub(super) async fn bind(builder: Builder, config: &NodeConfig) -> Result<Endpoint, String> {
+    let binding = Box::pin(configure(builder, config)?.bind());
+    let bound = if config.discovery.own_relay.is_some() {
+        let thread = PACKET_THREAD.as_ref().map_err(ToString::to_string)?;
+        thread
+            .spawn(binding)
+            .await
+            .map_err(|error| error.to_string())?
+    } else {
+        binding.await
+    };
+    bound.map_err(|error| format!("{error:#}"))
+}
+
+pub(super) fn relay_client(endpoint: &Endpoint, url: RelayUrl) -> Result<ClientBuilder, String> {
+    let resolver = endpoint.dns_resolver().map_err(|error| error.to_string())?;
+    Ok(ClientBuilder::new(
+        url,
+        endpoint.secret_key().clone(),
+        resolver.clone(),
+    ))
+}
+
+fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Builder, String> {
     let port_mapping = if config.discovery.port_mapping {
         PortmapperConfig::default()
     } else {

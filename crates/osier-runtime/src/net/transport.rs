@@ -22,7 +22,7 @@ use osier_core::TopicId;
 use osier_sync::Input;
 use osier_task::{sleep, timeout};
 
-use super::{Relays, SYNC_ALPN, congestion::DelayLimitedCubic};
+use super::{Relays, SYNC_ALPN, SharedEndpoint, congestion::DelayLimitedCubic};
 use crate::limit::{
     CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_TIMEOUT, GOSSIP_STREAMS_PER_CONNECTION_MAX,
     KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
@@ -94,7 +94,18 @@ fn base() -> QuicTransportConfigBuilder {
 
 /// The error is a message for the user.
 pub(crate) async fn connect(
-    endpoint: &Endpoint,
+    endpoint: &SharedEndpoint,
+    peer: EndpointId,
+    protocol: Protocol,
+) -> Result<Connection, String> {
+    let dialed = endpoint
+        .with(|current| connect_from(current, peer, protocol))
+        .await;
+    dialed.unwrap_or_else(|| Err("this node has lost its socket".to_owned()))
+}
+
+async fn connect_from(
+    endpoint: Endpoint,
     peer: EndpointId,
     protocol: Protocol,
 ) -> Result<Connection, String> {

@@ -13,8 +13,12 @@ use crate::support::{open, publish, secret, store, ticket, topic, wait_held, wit
 
 /// A relay on loopback and its URL; it stops when dropped.
 async fn relay() -> (Server, String) {
+    relay_on(0).await
+}
+
+async fn relay_on(port: u16) -> (Server, String) {
     let mut config = ServerConfig::default();
-    config.relay = Some(RelayConfig::new((Ipv4Addr::LOCALHOST, 0)));
+    config.relay = Some(RelayConfig::new((Ipv4Addr::LOCALHOST, port)));
     let server = Server::spawn(config).await.unwrap();
     let url = format!("http://{}/", server.http_addr().unwrap());
     (server, url)
@@ -91,4 +95,44 @@ async fn a_node_that_uses_ticket_relays_can_be_dialled_there_after_a_restart() {
         tokio::join!(archive.shutdown(), joiner.shutdown())
     })
     .await;
+}
+
+/// After 45 s, iroh alone pauses for 16 to 32 s, so some of these nodes would come late.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_return_soon_after_a_long_outage_and_keep_their_ports() {
+    let (server, url) = relay().await;
+    let port = server.http_addr().unwrap().port();
+    let mut nodes = Vec::new();
+    for n in 1..=8 {
+        nodes.push(start(n, &url).await);
+    }
+    let all_connected = async || {
+        while !nodes.iter().all(|node| node.relay_use().is_connected) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    within("home relays", all_connected()).await;
+    let addresses = nodes[0].addresses();
+    server.shutdown().await.unwrap();
+    tokio::time::sleep(Duration::from_secs(45)).await;
+    assert!(nodes[0].relay_use().failure.unwrap().contains(&url));
+
+    let _server = relay_on(port).await;
+    tokio::time::timeout(Duration::from_secs(12), all_connected())
+        .await
+        .unwrap();
+    assert_eq!(nodes[0].addresses(), addresses);
+    open(&nodes[0], &ticket(), Role::Archive).await;
+    let written = publish(&nodes[0], 1, "entry").await;
+    open(
+        &nodes[1],
+        &ticket().with_address(nodes[0].id(), &url),
+        Role::Peer,
+    )
+    .await;
+    let mut events = nodes[1].events(topic()).await.unwrap();
+    wait_held(&nodes[1], &mut events, written[0]).await;
+    for node in nodes {
+        within("a goodbye", node.shutdown()).await;
+    }
 }

@@ -110,6 +110,6 @@ fn run(folder: &Path, address: SocketAddr) -> Result<process::Server> {
         .arg(format!("--listen-relay={address}"))
         .env("OSIER_DISCOVERY_SERVE_RELAY", "true")
         // All members have one address.
-        .env("OSIER_DISCOVERY_RELAY_CONNECTIONS_PER_IP_MAX", "1024");
+        .env("OSIER_DISCOVERY_RELAY_CONNECTIONS_PER_IP_MAX", "2048");
     process::Server::start(command.stderr(Stdio::null()))
 }
