@@ -74,6 +74,8 @@ pub struct Ledger {
     own: OwnLog,
     recovery: RecoveryState,
     text: TextAsked,
+    /// Whether so much text is missing that asking for it again takes more than one request.
+    lacks_much_text: bool,
     archived: Archived,
     change: Change,
 }
@@ -200,8 +202,7 @@ impl Ledger {
         self.note_if(previous.is_none(), Change::Standing);
         if self.stores.learn(&statement) {
             self.cover_hint(heard.node, statement.entries());
-            if previous.is_none_or(|previous| previous.vacated() != statement.vacated()) {
-                // It may have gained text since it was asked.
+            if previous.is_none_or(|previous| self.may_have_gained_text(&previous, &statement)) {
                 self.text.forget_node(heard.node);
             }
         }

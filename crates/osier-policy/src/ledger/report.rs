@@ -50,8 +50,9 @@ impl Ledger {
         }
         for owed in self.announcements.owed_by(node, &self.vector) {
             // A busy archive is always slightly ahead. That excuses neither another run of it, nor
-            // the other runs that it stands in for.
+            // the other runs that it stands in for. And with another store about, this one may be gone.
             let is_on_its_way = is_drained
+                && !self.has_absent_store(node)
                 && self.stores.is_signer_in_reach(&owed.statement)
                 && owed.debt.assumed_upto <= self.vector.row(owed.statement.point.run).held;
             if !is_on_its_way {

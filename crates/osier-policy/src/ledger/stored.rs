@@ -151,6 +151,7 @@ impl StoredLedger {
             stores: Stores::restore(stores),
             hints: value.hints,
             dormant: value.dormant,
+            lacks_much_text: false,
             answers: Answers::restore(value.merged),
             own: OwnLog::new(me, value.store, value.sequence, value.runs, run),
             recovery: value.recovery,

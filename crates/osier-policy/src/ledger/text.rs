@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use osier_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{Change, Ledger};
+use super::{Change, Ledger, statement::Statement};
 
 /// The values are positions in the local log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +27,17 @@ impl Ledger {
             self.text.0.insert((node, source), position);
             self.note(Change::Progress);
         }
+    }
+
+    pub const fn set_lacks_much_text(&mut self, lacks_much: bool) {
+        self.lacks_much_text = lacks_much;
+    }
+
+    /// A new run may be of an older copy, which has text that the archive had erased. That is not worth
+    /// asking for every erased item of a large relay after each restart.
+    pub(super) fn may_have_gained_text(&self, before: &Statement, now: &Statement) -> bool {
+        let is_new_run = before.checkpoint.run != now.checkpoint.run;
+        before.vacated() != now.vacated() || is_new_run && !self.lacks_much_text
     }
 
     /// Makes the node ask every source again, because old entries lack text.
