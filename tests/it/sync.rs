@@ -1,5 +1,6 @@
 //! Nodes that sync with each other, also through outages and mishaps.
 
+pub(crate) mod cleanup;
 pub(crate) mod clock;
 pub(crate) mod complete;
 pub(crate) mod false_alarm;

@@ -115,7 +115,13 @@ pub struct EntryPage {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Publish {
+    /// At most 8,192.
     pub entries: Vec<Draft>,
+    /// Makes the request safe to repeat: with the same key, it returns the first one's hashes and writes
+    /// nothing. 1 to 128 bytes. It lasts for this node's next 16,384 entries in the topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub key: Option<String>,
 }
 
 /// An entry of one item: text, or bytes in base64.

@@ -66,9 +66,12 @@ impl Message {
     }
 
     pub fn new(context: &TopicContext, at: Cursor, event: &osier::Event) -> Self {
-        let event = Event::new(context, event);
+        Self::of(context.topic, at, Event::new(context, event))
+    }
+
+    pub fn of(topic: osier::TopicId, at: Cursor, event: Event) -> Self {
         Self {
-            topic: hex(context.topic),
+            topic: hex(topic),
             position: at.position().to_string(),
             cursor: at.to_string(),
             text: event.to_string(),
@@ -198,6 +201,8 @@ pub enum Event {
     Lagged {
         missed: u64,
     },
+    /// This node keeps only recent entries, and some may have been skipped before the next message.
+    Gap,
     /// The log could not be read; always last.
     Broken {
         error: String,

@@ -98,7 +98,7 @@ pub struct ErrorBody {
     pub error: String,
     /// What to do next; may be empty.
     pub hint: String,
-    /// Set for the errors that a program may want to tell apart: `recovering`, `outbox_full` and `start_over`.
+    /// The cause, for programs, such as `not_granted` or `too_large`. Only older nodes leave it out.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub code: Option<String>,

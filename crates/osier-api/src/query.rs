@@ -37,6 +37,8 @@ pub struct StreamQuery {
     pub from: Option<String>,
     /// Instead of `from`: start with at most this many of the newest entries.
     pub tail: Option<u64>,
+    /// First make a light or replay node keep all of this topic from now on, in the role `peer`.
+    pub whole: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -53,7 +55,7 @@ pub struct LeaveQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeQuery {
-    /// The hash of the node's last entry to keep, or `none`. Default: the last one held here.
+    /// The hash of the node's last entry to keep, or `none`. Default: the last one that an archive has.
     #[param(required = false)]
     pub after: Option<String>,
 }

@@ -44,6 +44,10 @@ pub struct Space {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[schema(as = SpaceNow)]
 pub struct SpaceState {
+    /// In a stream with messages: the resume point, for `from`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cursor: Option<String>,
     #[schema(inline)]
     pub verdict: SpaceVerdict,
     /// Whether the control topic and every listed topic are complete now. `synced` says less.
@@ -137,6 +141,8 @@ pub struct SpaceStreamQuery {
     #[serde(default)]
     #[param(required = false)]
     pub messages: bool,
+    /// With `messages`: resume after the `cursor` of an earlier stream, or at the `start`.
+    pub from: Option<String>,
 }
 
 /// The list of a space after a change.
@@ -182,6 +188,22 @@ pub enum SpaceMessage {
         name: String,
         phase: EntryPhase,
         entry: Entry,
+        /// The resume point, for `from`.
+        #[serde(default)]
+        cursor: String,
+    },
+    /// With `messages=true`: the message with this hash was retracted.
+    Retracted {
+        topic: Hex,
+        name: String,
+        hash: Hex,
+        cursor: String,
+    },
+    /// With `messages=true`: this node keeps only recent entries, and some may have been skipped.
+    Gap {
+        topic: Hex,
+        name: String,
+        cursor: String,
     },
     /// The stream cannot go on. Always last.
     Broken { error: String },
@@ -253,6 +275,7 @@ impl SpaceState {
             incomplete,
             badge,
             text,
+            cursor: None,
             verdict: match state.verdict {
                 osier::SpaceVerdict::ControlPending => SpaceVerdict::ControlPending,
                 osier::SpaceVerdict::ControlDegraded => SpaceVerdict::ControlDegraded,

@@ -163,4 +163,6 @@ pub struct MessagesQuery {
     pub before: Option<String>,
     /// Instead of `before`: the messages after this one.
     pub after: Option<String>,
+    /// Answer at once with what this node has, even if that is not proven.
+    pub local: Option<bool>,
 }

@@ -145,7 +145,11 @@ pub(crate) enum Command {
         /// Topic: name, id or id prefix
         topic: String,
         /// The message's hash, which `osier log --tail` prints
-        hash: String,
+        #[arg(required_unless_present = "author")]
+        hash: Option<String>,
+        /// Instead of a hash: retract all messages of this node
+        #[arg(long, value_name = "NODE", conflicts_with = "hash")]
+        author: Option<String>,
     },
     /// Show topics, providers and how complete history is
     Status {

@@ -109,7 +109,14 @@ fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {
         Command::Export { topic } => command::export::run(context, &topic),
         Command::Watch(args) => command::watch::run(context, &args),
         Command::Log(args) => command::log::run(context, &args),
-        Command::Retract { topic, hash } => command::message::retract(context, &topic, &hash),
+        Command::Retract {
+            topic,
+            author: Some(author),
+            ..
+        } => command::message::retract_all(context, &topic, &author),
+        Command::Retract { topic, hash, .. } => {
+            command::message::retract(context, &topic, &hash.unwrap_or_default())
+        }
         Command::Status { topic } => command::status::run(context, topic.as_deref()),
         Command::Trust(trust) => command::trust::run(context, trust),
         Command::Grant(args) => command::trust::grant(context, &args),

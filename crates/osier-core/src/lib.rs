@@ -66,7 +66,7 @@ pub use frontier::{AuthorTips, Head, frontier_branch, frontier_leaf, frontier_ro
 pub use id::{
     BodyHash, EntryHash, IdTextInvalid, ItemHash, NodeId, RequestId, SessionId, StateHash, TopicId,
 };
-pub use note::{CompletenessRecord, KnownPeer, Note, TopicNotes};
+pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, TopicNotes, WriteKey};
 pub use rate::{Rate, TokenBucket};
 pub use refusal::RefuseReason;
 pub use retraction::Retraction;

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
 use crate::{
     StoreId,
-    id::NodeId,
+    entry::Seq,
+    id::{EntryHash, NodeId},
     run::RunId,
     time::Timestamp,
     version_vector::{RunChanges, RunRecord},
@@ -33,6 +37,40 @@ pub enum Note {
     Ledger(Vec<u8>),
     /// Replaces only the rows that it names.
     Runs(RunChanges),
+    /// Is kept only if the commit stores its entries.
+    Written(KeyedWrite),
+}
+
+/// What makes a write safe to repeat (`STO-229`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteKey {
+    /// A digest of the application's key.
+    pub name: [u8; 16],
+    /// A digest of what it has written under that key.
+    pub content: [u8; 16],
+}
+
+impl WriteKey {
+    pub fn new(name: &str, entries: &[Bytes]) -> Self {
+        let short = |hash: blake3::Hash| *hash.as_bytes().first_chunk().expect("a hash is longer");
+        let mut content = blake3::Hasher::new();
+        for bytes in entries {
+            content.update(blake3::hash(bytes).as_bytes());
+        }
+        Self {
+            name: short(blake3::hash(name.as_bytes())),
+            content: short(content.finalize()),
+        }
+    }
+}
+
+/// The result of a write with a key. The field order is the stored form.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyedWrite {
+    pub key: WriteKey,
+    /// The place of its last entry in this node's chain.
+    pub last: Seq,
+    pub hashes: Vec<EntryHash>,
 }
 
 /// Whether this node has the whole history (`CMP-3`).

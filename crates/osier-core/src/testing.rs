@@ -125,6 +125,7 @@ impl TopicNotes {
                 self.peers.retain(|known| known.node != peer.node);
                 self.peers.push(peer.clone());
             }
+            Note::Written(_) => {}
             Note::Runs(changes) => {
                 for (run, change) in changes {
                     match change {

@@ -84,6 +84,7 @@ pub struct Config {
 pub struct Limits {
     pub replay_entries: NonZeroU64,
     pub cache_bytes: NonZeroU64,
+    pub topic_bytes_max: u64,
     pub request_bytes_max: usize,
     pub streams_max: NonZeroUsize,
 }

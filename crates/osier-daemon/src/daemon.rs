@@ -196,6 +196,7 @@ async fn open(
         .advice(advice::FOR_BUCKETS)
         .buckets(config.bucket.settings())
         .cache_bytes(config.limits.cache_bytes.get())
+        .topic_bytes_max(config.limits.topic_bytes_max)
         .replay_entries(config.limits.replay_entries.get());
     if config.discovery.mdns != Mdns::Auto {
         builder = builder.mdns(config.discovery.mdns == Mdns::On);

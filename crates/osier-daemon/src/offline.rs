@@ -58,6 +58,7 @@ fn builder(config: &Config, bridge: &Bridge) -> Builder {
         .advice(advice::FOR_BUCKETS)
         .buckets(config.bucket.settings())
         .cache_bytes(config.limits.cache_bytes.get())
+        .topic_bytes_max(config.limits.topic_bytes_max)
         .replay_entries(config.limits.replay_entries.get())
         .projection(bridge.projection())
         .isolated()

@@ -64,6 +64,13 @@ pub fn for_error(error: &Error) -> String {
         Error::NoSpace(_) => {
             "`osier space ls` lists the spaces, and `osier space join` takes a space's ticket"
         }
+        Error::NostrEntry(_) => "`osier moderate remove event ID` removes one event",
+        Error::NotUpToDate { .. } => {
+            "run the node until `osier status` shows that it has synced with that archive. If the archive is gone for good, revoke it first"
+        }
+        Error::Node(NodeError::Command(CommandError::TopicFull(_))) => {
+            "retract messages, or raise limits.topic_bytes_max"
+        }
         Error::NoBucket(_) => "`osier archive TOPIC URL` sets one",
         Error::Bucket(error) => for_bucket(error),
         Error::Store(error) => for_store(error),

@@ -8,6 +8,8 @@ use axum::{
 use osier::ErrorKind;
 use osier_api::ErrorBody;
 
+use crate::code;
+
 const QUOTA_FULL: &str =
     "the browser's storage quota for this site is used up, so nothing was written";
 const QUOTA_HINT: &str = "free some disk space, or delete other data of this site, and try again";
@@ -17,7 +19,7 @@ pub struct ApiError {
     status: StatusCode,
     error: String,
     hint: String,
-    code: Option<&'static str>,
+    code: &'static str,
 }
 
 pub type ApiResult<T> = Result<T, ApiError>;
@@ -28,8 +30,12 @@ impl ApiError {
             status,
             error: error.into(),
             hint: hint.into(),
-            code: None,
+            code: code::of_status(status),
         }
+    }
+
+    pub(crate) fn with_code(self, code: &'static str) -> Self {
+        Self { code, ..self }
     }
 
     pub fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
@@ -51,26 +57,18 @@ impl From<osier::Error> for ApiError {
         // The store's own words are about a disk, which a web page's user knows nothing of.
         if cfg!(target_family = "wasm") && error.kind() == ErrorKind::DiskFull {
             return Self {
-                code: Some(ErrorBody::QUOTA),
+                code: ErrorBody::QUOTA,
                 ..Self::new(StatusCode::INSUFFICIENT_STORAGE, QUOTA_FULL, QUOTA_HINT)
             };
         }
         let status = match error.fault() {
+            _ if matches!(error, osier::Error::KeyReused) => StatusCode::CONFLICT,
             osier::Fault::Caller => StatusCode::BAD_REQUEST,
             osier::Fault::Unknown => StatusCode::NOT_FOUND,
             osier::Fault::Busy => StatusCode::SERVICE_UNAVAILABLE,
             osier::Fault::Local => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        let code = if error.is_recovering() {
-            Some(ErrorBody::RECOVERING)
-        } else if let osier::Error::Node(osier::NodeError::Command(
-            osier::CommandError::OutboxFull,
-        )) = error
-        {
-            Some(ErrorBody::OUTBOX_FULL)
-        } else {
-            error.must_start_over().then_some(ErrorBody::START_OVER)
-        };
+        let code = code::of_error(&error);
         Self {
             code,
             ..Self::new(status, error.to_string(), crate::advice::for_error(&error))
@@ -83,7 +81,7 @@ impl IntoResponse for ApiError {
         let body = ErrorBody {
             error: self.error,
             hint: self.hint,
-            code: self.code.map(str::to_owned),
+            code: Some(self.code.to_owned()),
         };
         (self.status, Json(body)).into_response()
     }

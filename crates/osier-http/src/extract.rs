@@ -53,7 +53,7 @@ impl<S: Sync> FromRequestParts<S> for NodeParam {
             "a node id is 64 hex digits",
         );
         let node = segment(parts, "node").await?;
-        node.parse().map(Self).map_err(invalid(hint))
+        node.trim().parse().map(Self).map_err(invalid(hint))
     }
 }
 
@@ -69,7 +69,7 @@ impl<S: Sync> FromRequestParts<S> for HashParam {
             "an entry's hash is 64 hex digits",
         );
         let hash = segment(parts, "hash").await?;
-        hash.parse().map(Self).map_err(invalid(hint))
+        hash.trim().parse().map(Self).map_err(invalid(hint))
     }
 }
 
@@ -109,6 +109,9 @@ impl<T: DeserializeOwned, S: Sync> FromRequest<S> for Body<T> {
                 StatusCode::UNSUPPORTED_MEDIA_TYPE => "send `Content-Type: application/json`",
                 StatusCode::UNPROCESSABLE_ENTITY => "/openapi.json lists this request's fields",
                 StatusCode::PAYLOAD_TOO_LARGE => "send less, or raise limits.request_bytes_max",
+                _ if error.body_text().contains("hex escape") => {
+                    "a string has half of a surrogate pair, as when an emoji is cut in two"
+                }
                 _ => "send one valid JSON value",
             };
             ApiError::new(error.status(), error.body_text(), hint)

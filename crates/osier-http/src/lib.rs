@@ -12,14 +12,17 @@
 //! | `error`, [`advice`], `limit` | refusals, and what to do about them |
 
 pub mod advice;
+mod code;
 mod error;
 mod extract;
+mod finish;
 mod limit;
 mod resolve;
 mod route;
 mod shared;
 mod visible;
 
+pub use self::finish::finish_changes;
 pub use self::{
     error::{ApiError, ApiResult, invalid},
     extract::{Body, NodeParam, Params, TopicParam},

@@ -26,3 +26,11 @@ pub(crate) const BATCH_DELAY_MS: u64 = 50;
 /// Idle time before a stream sends a comment, so that both ends notice a dead connection.
 #[cfg(not(target_family = "wasm"))]
 pub(crate) const KEEP_ALIVE_EVERY: std::time::Duration = std::time::Duration::from_secs(15);
+
+/// Entries of one JSON request: what the engine signs in one go, while its other topics wait. A larger
+/// request is refused.
+pub(crate) const REQUEST_ENTRIES_MAX: usize = 8192;
+
+pub(crate) const ENTRY_BYTES_MAX: usize = osier::internal::core::limit::ENTRY_BODY_BYTES_MAX;
+
+pub(crate) const WRITE_KEY_BYTES_MAX: usize = 128;

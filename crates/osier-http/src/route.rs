@@ -56,6 +56,7 @@ pub fn routes() -> Routes {
         [message::page]
         [message::entry]
         [message::retract]
+        [message::retract_all]
         [timeline::stream]
         [timeline::older]
         [timeline::newer]

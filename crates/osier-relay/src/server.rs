@@ -47,7 +47,7 @@ use crate::{
     ingest::{
         Appender, EphemeralForwarder, GroupHost, ephemeral::Ephemeral, gossip::Inbound,
         import::Importer, purge, running_imports::RunningImports, target::Target,
-        warn_while_exposed,
+        warn_while_exposed, warn_while_withholding,
     },
     iroh::IrohRelay,
     limit,
@@ -265,9 +265,8 @@ impl Attached {
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
         let served = settings.topics.clone();
         let (inbound, group_messages) = Inbound::new(Arc::clone(&ephemeral));
-        let groups = settings.nostr.gate.groups().cloned();
-        let watcher =
-            TopicWatcher::start(self.osier.clone(), served, feed, inbound, groups).await?;
+        let gate = settings.nostr.gate.clone();
+        let watcher = TopicWatcher::start(self.osier.clone(), served, feed, inbound, gate).await?;
         let (retarget, target) = watch::channel(target);
         let completion = watcher.completion();
         let indexer = self.start_search()?;
@@ -319,6 +318,7 @@ impl Attached {
             iroh,
             completion: watcher.completion(),
         });
+        tasks.spawn(warn_while_withholding(Arc::clone(&relay)));
         match frontend.groups.clone() {
             Some(host) => tasks.spawn(host.run(group_messages)),
             None => tasks.spawn(warn_while_exposed(Arc::clone(&relay))),

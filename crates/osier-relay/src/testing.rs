@@ -52,7 +52,11 @@ impl Fixture {
         assert_eq!(imported.expect("it is stored").stored, notes);
         let clock = Clock::start();
         let index = attached.index.clone();
-        let completion = Arc::new(Completion::new(watch::channel(0).1, 0));
+        let completion = Arc::new(Completion::new(
+            watch::channel(0).1,
+            0,
+            osier_nostr::nip::nip17::Gate::default(),
+        ));
         let hub = Arc::new(Hub::new(1));
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
         let target = watch::channel(Target::default()).1;

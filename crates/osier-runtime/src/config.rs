@@ -21,6 +21,8 @@ pub struct NodeConfig {
     pub is_evictable: bool,
     /// The bytes of entries that all caches of a light node share.
     pub cache_bytes: u64,
+    /// The bytes of entries beyond which a topic takes no more messages.
+    pub topic_bytes_max: Option<u64>,
 }
 
 impl NodeConfig {
@@ -34,6 +36,7 @@ impl NodeConfig {
             is_isolated: false,
             is_evictable: false,
             cache_bytes: CACHE_BYTES_DEFAULT,
+            topic_bytes_max: None,
         }
     }
 
@@ -70,6 +73,12 @@ impl NodeConfig {
     #[must_use]
     pub fn cache_bytes(mut self, bytes: u64) -> Self {
         self.cache_bytes = bytes;
+        self
+    }
+
+    #[must_use]
+    pub fn topic_bytes_max(mut self, bytes: Option<u64>) -> Self {
+        self.topic_bytes_max = bytes;
         self
     }
 

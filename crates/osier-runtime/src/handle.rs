@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use osier_core::{
-    Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, RunSnapshot, Signed, TopicId,
+    Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, RunSnapshot, Signed, TopicId, WriteKey,
 };
 use osier_session::{BucketMarker, Demand, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
@@ -191,7 +191,19 @@ impl Node {
         kind: Kind,
         entries: Vec<Vec<Bytes>>,
     ) -> Result<Vec<EntryHash>, NodeError> {
+        self.publish_with(topic, kind, entries, None).await
+    }
+
+    /// Like [`Node::publish`], and stores `key` in the same transaction.
+    pub async fn publish_with(
+        &self,
+        topic: TopicId,
+        kind: Kind,
+        entries: Vec<Vec<Bytes>>,
+        key: Option<WriteKey>,
+    ) -> Result<Vec<EntryHash>, NodeError> {
         let publish = |command| Input::Publish {
+            key,
             command,
             topic,
             kind,

@@ -49,7 +49,7 @@ pub(crate) async fn start(
         book,
         own,
     } = bind(&config).await?;
-    let writer = StoreWriter::new(store.clone(), clock);
+    let writer = StoreWriter::new(store.clone(), clock, config.topic_bytes_max);
     let disk = Disk::start(writer, disk_in, Arc::clone(&counters))?;
     let net = Arc::new(NetContext::new(
         config.secret.clone(),

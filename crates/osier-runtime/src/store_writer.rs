@@ -2,6 +2,7 @@
 
 mod eraser;
 mod merge;
+mod topic_sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,6 +17,7 @@ use osier_task::Job;
 use self::{
     eraser::Eraser,
     merge::{Merge, new_entries},
+    topic_sizes::TopicSizes,
 };
 use crate::{clock::Clock, disk::CommitWriter, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
@@ -34,11 +36,16 @@ pub(crate) struct StoreWriter {
     /// Topics with unreported changes to their forks.
     forked: BTreeSet<TopicId>,
     eraser: Eraser,
+    /// Only if topics have a limit.
+    sizes: Option<TopicSizes>,
 }
 
 impl CommitWriter for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
         let batch = batch_of(commits);
+        if let Some(sizes) = &mut self.sizes {
+            sizes.admit(&self.store, commits, batch.has_only_records())?;
+        }
         let committed = if batch.is_empty() {
             Ok(Committed::default())
         } else {
@@ -134,8 +141,9 @@ impl StoreWriter {
     }
 
     /// The clock is needed for retention by age.
-    pub(crate) fn new(store: Store, clock: Clock) -> Self {
+    pub(crate) fn new(store: Store, clock: Clock, topic_bytes_max: Option<u64>) -> Self {
         Self {
+            sizes: topic_bytes_max.map(TopicSizes::new),
             eraser: Eraser::new(store.clone()),
             store,
             clock,
@@ -338,7 +346,7 @@ mod tests {
 
     fn writer() -> (StoreWriter, Store) {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
-        (StoreWriter::new(store.clone(), Clock::start()), store)
+        (StoreWriter::new(store.clone(), Clock::start(), None), store)
     }
 
     #[test]

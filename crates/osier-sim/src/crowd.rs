@@ -237,6 +237,7 @@ impl Crowd {
 
     pub fn publish(&mut self, node: NodeIndex, bytes: usize) {
         let input = osier_sync::Input::Publish {
+            key: None,
             command: osier_sync::CommandId(self.next),
             topic: self.ticket.topic(),
             kind: osier_core::Kind::APPLICATION,

@@ -95,4 +95,7 @@ pub enum CommandError {
     /// A replay node has no room for more entries that wait for an archive (`STO-225`).
     #[error("this node has no room for more messages that no archive has yet")]
     OutboxFull,
+    /// The topic has reached the size that this node's operator allows (`STO-230`).
+    #[error("the topic has reached its limit of {0} bytes on this node")]
+    TopicFull(u64),
 }

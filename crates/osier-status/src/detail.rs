@@ -26,6 +26,12 @@ pub struct CompletionDetail {
     pub pending_entries: u64,
     /// How many light nodes get their entries from this node now.
     pub light_members: u64,
+    /// Why this node has lately refused entries of other members. It is not complete meanwhile.
+    pub refusal: Option<String>,
+    /// How many milliseconds this node's clock is ahead of every other archive's, or behind it if
+    /// negative. It is 0 unless the node cannot make up for that, so that its messages may be out of
+    /// order.
+    pub clock_error_ms: i64,
     /// What a person can do to make the history complete. `None` if it is, or if waiting will do.
     pub next_step: Option<NextStep>,
 }

@@ -36,7 +36,7 @@ use crate::{
     schema::{Tables, key::TopicNo},
     store::WriteTxn,
     topic,
-    topic::{control, note, token, trust},
+    topic::{control, note, token, trust, write_key},
 };
 
 /// Applies a batch within a transaction. Replay calls this too, so the LSNs must depend only on
@@ -59,6 +59,7 @@ pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
             None if part.entries.is_empty() => continue,
             None => insert(topic, &part.entries)?,
         };
+        write_key::keep(topic.tables, no, &part.notes, &report)?;
         committed.topics.insert(id, report);
     }
     Ok(committed)

@@ -160,9 +160,7 @@ fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> 
     let controls = BTreeSet::from_iter(control::retained(tables, no)?);
     let mut evicted = Vec::new();
     for author in topic.authors.values_mut() {
-        // Each removal may bring another tip out of overflow.
-        while let Some(&(seq, hash)) = author.gap_tips().first() {
-            author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
+        for (_, hash) in author.remove_gap_tips(&mut tables.tip)? {
             let lsn = tables.lsn_of(no, &hash)?;
             if tables.order_key_at(no, lsn)? < floor && !controls.contains(&hash) {
                 evicted.push(lsn);

@@ -22,7 +22,7 @@ use osier_core::{
     Verified, WireEntry,
 };
 use osier_session::Lsn;
-use redb::{ReadableDatabase, ReadableTable};
+use redb::ReadableDatabase;
 
 pub(crate) use self::{due::is_any_due, search::advance};
 use crate::{
@@ -64,6 +64,11 @@ impl Store {
             return Ok(false);
         }
         self.read_topic(DOING, topic, |tables, no| tables.is_retracted(no, entry))
+    }
+
+    /// The node that may retract any message of a topic.
+    pub fn owner(&self, topic: TopicId) -> Result<NodeId, StoreError> {
+        self.read_topic(DOING, topic, TableSet::owner)
     }
 
     /// The hash of a retraction of `target` that `signer` has written, if the log has one.
@@ -279,45 +284,18 @@ fn erase(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, entry: &Entry) -> Result<()> {
     Ok(())
 }
 
-/// Unlists the record at `lsn`, which is about to leave the log. Returns its target.
-pub(crate) fn unlist(topic: &mut TopicTxn<'_, '_>, lsn: Lsn) -> Result<Option<EntryHash>> {
+/// Unlists the record at `lsn`, which is about to leave the log. Its target stays erased (`RET-5`).
+pub(crate) fn unlist(topic: &mut TopicTxn<'_, '_>, lsn: Lsn) -> Result<()> {
     let no = topic.no;
     let Some(entry) = topic.tables.local_entry_at(no, lsn)? else {
-        return Ok(None);
+        return Ok(());
     };
     let entry = log::trusted(entry)?;
-    let Some(record) = Retraction::of(&entry) else {
-        return Ok(None);
-    };
-    let key = key::retraction(no, &record.target(), &entry.header().author(), lsn);
-    topic.tables.retraction.remove(&key)?;
-    Ok(Some(record.target()))
-}
-
-/// Handles the target of a record that a revocation has removed. Other nodes may never have
-/// accepted that record, so the text counts as missing unless another one explains it (`RET-5`).
-pub(crate) fn undo(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Result<()> {
-    let no = topic.no;
-    let tables = &mut *topic.tables;
-    let Some(lsn) = tables.find(no, &target)? else {
-        return Ok(());
-    };
-    // In a topic with grants, a stub has its header.
-    let (header, _) = tables.header_at(no, lsn)?;
-    let others = signers(&tables.retraction, &tables.log, no, target)?;
-    if !tables.is_retracted_by(no, &[signer], &header)?
-        || tables.is_retracted_by(no, &others, &header)?
-    {
-        return Ok(());
+    if let Some(record) = Retraction::of(&entry) {
+        let key = key::retraction(no, &record.target(), &entry.header().author(), lsn);
+        topic.tables.retraction.remove(&key)?;
     }
-    let absent: Vec<u16> = match tables.stub_at(no, lsn)? {
-        Some(stub) => stub.gone.into_keys().collect(),
-        None => match tables.log.get(&key::log(no, lsn))? {
-            Some(row) => log::absent_items(row.value()),
-            None => Vec::new(),
-        },
-    };
-    missing_text::set(tables, no, lsn, &absent)
+    Ok(())
 }
 
 fn mark_unscrubbed(topic: &mut TopicTxn<'_, '_>) -> Result<()> {

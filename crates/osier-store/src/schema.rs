@@ -151,6 +151,8 @@ tables! {
     settings: Fixed<4> => Blob;
     /// Topic that is a light node's cache to where that begins.
     cache: Fixed<4> => Fixed<9>;
+    /// Topic, seq and key of a write that is safe to repeat to its result.
+    write_key: Fixed<28> => Blob;
 }
 
 fn copy_table<K: Key + 'static, V: Value + 'static>(

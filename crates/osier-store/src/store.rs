@@ -27,7 +27,7 @@ use crate::{
     maintenance::{scrub, scrub::TrackedFile},
     offload::{Offloader, storage::Fetched},
     retraction,
-    schema::{ReadTables, Tables, key::TopicNo},
+    schema::{ReadTables, Tables, key, key::TopicNo, table::Scan},
     snapshot::Snapshot,
     wal,
     wal::{
@@ -216,7 +216,7 @@ impl Store {
             if is_logged && let Some(committed) = catch_panic(|| self.defer(writer, batch))? {
                 return Ok(committed);
             }
-            self.check_disk_space()?;
+            self.check_disk_space(batch)?;
             self.write_with(writer, |txn| {
                 if is_logged {
                     txn.redo = wal::record::encode(batch, false);
@@ -227,8 +227,26 @@ impl Store {
         run().map_err(|cause| self.error("commit entries to", cause))
     }
 
-    pub(crate) fn check_disk_space(&self) -> Result<(), StoreFault> {
-        disk_space::check(&self.inner.path, self.inner.options.leaves_free)
+    pub(crate) fn check_disk_space(&self, batch: &Batch) -> Result<(), StoreFault> {
+        let mut least = self.inner.options.leaves_free;
+        if batch.has_only_records() {
+            least /= disk_space::RESERVE_SHARE;
+        }
+        disk_space::check(&self.inner.path, least)
+    }
+
+    /// The bytes that a topic's entries take here, without indexes. Reads them all.
+    pub fn topic_bytes(&self, topic: TopicId) -> Result<u64, StoreError> {
+        self.read_topic("measure a topic in", topic, |tables, no| {
+            let mut bytes = 0;
+            for row in tables.log.scan(key::prefix(no))? {
+                bytes += row?.1.value().len() as u64;
+            }
+            for row in tables.body.scan(key::prefix(no))? {
+                bytes += row?.1.value().len() as u64;
+            }
+            Ok(bytes)
+        })
     }
 
     /// A snapshot of a topic as of the last durable batch. An unknown topic is an empty one.

@@ -13,6 +13,7 @@ pub(crate) mod note;
 pub(crate) mod settings;
 pub(crate) mod token;
 pub(crate) mod trust;
+pub(crate) mod write_key;
 
 use std::sync::atomic::Ordering;
 

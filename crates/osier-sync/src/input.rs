@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use osier_core::{
     Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
-    TopicId, TopicNotes, Verified,
+    TopicId, TopicNotes, Verified, WriteKey,
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_session::{
@@ -46,6 +46,7 @@ pub enum Input {
         kind: Kind,
         /// The items of each entry.
         entries: Vec<Vec<Bytes>>,
+        key: Option<WriteKey>,
     },
     /// Sends an ephemeral item to current listeners (`GOS-10`).
     PassOn {
@@ -295,6 +296,8 @@ pub struct PruneReport {
 pub enum DiskError {
     #[error("{0}")]
     Full(String),
+    #[error("the topic has reached its limit of {0} bytes")]
+    TopicFull(u64),
     #[error("{0}")]
     Other(String),
 }
@@ -303,6 +306,7 @@ impl From<&DiskError> for CommandError {
     fn from(error: &DiskError) -> Self {
         match error {
             DiskError::Full(cause) => Self::DiskFull(cause.clone()),
+            DiskError::TopicFull(most) => Self::TopicFull(*most),
             DiskError::Other(cause) => Self::Disk(cause.clone()),
         }
     }

@@ -393,9 +393,32 @@ pub const MEMBERS_INTRODUCED_MAX: usize = 4;
 /// The longest pause between dials, plus up to 100% jitter, while a timeline has no archive.
 pub const REDIAL_FOR_TIMELINE: Duration = Duration::from_millis(500);
 
+/// The same for an archive that is a gossip neighbour.
+pub const REDIAL_FOR_NEIGHBOR: Duration = Duration::from_secs(4);
+
 /// The same for a light node's other topics. They come later, so that an archive which has restarted
 /// serves the open screens first.
 pub const REDIAL_FOR_CACHE: Duration = Duration::from_secs(8);
 
 /// The delay with which a light node refuses to provide. It becomes a replica if it is granted.
 pub const LIGHT_RETRY_MS: u64 = 10_000;
+
+/// Topics that are not shown and redial one archive at once. The others wait for [`REDIAL_FOR_CACHE`].
+pub const BACKGROUND_REFRESHES_MAX: usize = 2;
+
+/// How long a light node waits, plus up to 100% jitter, before it joins a swarm that may be large. That
+/// takes each member several connections, which would swamp the relay of a server that only restarts.
+pub const SWARM_OF_CROWD_AFTER: Duration = Duration::from_secs(20);
+
+/// The largest error of its clock that a member makes up for: a wrong time zone. Beyond that, following
+/// a wrong archive would do lasting harm, so the status reports the difference.
+pub const CLOCK_CORRECTION_MAX: Duration = Duration::from_secs(26 * 60 * 60);
+
+/// A checkpoint that took longer to arrive says too little about its signer's clock.
+pub const CLOCK_READING_TAKES_MAX: Duration = Duration::from_secs(20);
+
+/// Times of messages from the future that a topic remembers. The furthest is forgotten.
+pub const MESSAGE_TIMES_MAX: usize = 64;
+
+/// How long a node reports that it has refused entries. Their writers try again sooner.
+pub const REFUSAL_LASTS: Duration = Duration::from_secs(300);

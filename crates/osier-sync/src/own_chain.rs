@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryDraft, EntryHash, Head, Kind, NodeSecret, Seq, Timestamp, TopicId, Verified,
+    Entry, EntryDraft, EntryHash, Head, KeyedWrite, Kind, NodeSecret, Seq, Timestamp, TopicId,
+    Verified, WriteKey,
 };
 use osier_status::CommandError;
 
@@ -20,6 +21,7 @@ pub(crate) struct Write {
     pub(crate) command: CommandId,
     pub(crate) kind: Kind,
     pub(crate) entries: Vec<Vec<Bytes>>,
+    pub(crate) key: Option<WriteKey>,
 }
 
 /// Commands that await a reply, with the hashes of their entries.
@@ -38,6 +40,7 @@ type Signed = (CommandId, Vec<Verified<Entry>>);
 #[derive(Debug, Default)]
 pub(crate) struct Written {
     pub(crate) entries: Vec<Verified<Entry>>,
+    pub(crate) keyed: Vec<KeyedWrite>,
     pub(crate) refused: Vec<(CommandId, CommandError)>,
 }
 
@@ -112,8 +115,12 @@ impl OwnChain {
         !self.waiting.is_empty()
     }
 
-    /// Signs the queued writes, unless a commit is in flight.
-    pub(crate) fn next_commit(&mut self, secret: &NodeSecret, wall: Timestamp) -> Written {
+    /// Signs the queued writes, unless a commit is in flight. `date` gives the time of each kind.
+    pub(crate) fn next_commit(
+        &mut self,
+        secret: &NodeSecret,
+        date: impl Fn(Kind) -> Timestamp,
+    ) -> Written {
         let mut written = Written::default();
         if self.in_flight.is_some() {
             return written;
@@ -123,9 +130,19 @@ impl OwnChain {
         while written.entries.len() < PUBLISH_COMMIT_ENTRIES_MAX
             && let Some(write) = self.waiting.pop_front()
         {
-            match self.sign(write, &mut tip, secret, wall) {
+            let key = write.key;
+            let time = date(write.kind);
+            match self.sign(write, &mut tip, secret, time) {
                 Ok((command, entries)) => {
-                    commands.push((command, entries.iter().map(|e| e.hash()).collect()));
+                    let hashes: Vec<_> = entries.iter().map(|entry| entry.hash()).collect();
+                    if let (Some(key), Some((last, _))) = (key, tip) {
+                        written.keyed.push(KeyedWrite {
+                            key,
+                            last,
+                            hashes: hashes.clone(),
+                        });
+                    }
+                    commands.push((command, hashes));
                     written.entries.extend(entries);
                 }
                 Err(refused) => written.refused.push(refused),
@@ -228,6 +245,7 @@ mod tests {
     fn write(n: u64) -> Write {
         let entries = vec![vec![Bytes::from_static(b"x")]];
         Write {
+            key: None,
             command: CommandId(n),
             kind: Kind::APPLICATION,
             entries,
@@ -235,7 +253,9 @@ mod tests {
     }
 
     fn commit(chain: &mut OwnChain) -> Vec<u64> {
-        let written = chain.next_commit(&secret(1), Timestamp::default()).entries;
+        let written = chain
+            .next_commit(&secret(1), |_| Timestamp::default())
+            .entries;
         written.iter().map(|e| e.header().seq().get()).collect()
     }
 
@@ -278,7 +298,7 @@ mod tests {
         chain.add_dependency(head(5));
         chain.add_dependency(head(4));
         chain.queue(write(1)).unwrap();
-        let written = chain.next_commit(&secret(1), Timestamp::default());
+        let written = chain.next_commit(&secret(1), |_| Timestamp::default());
         assert_eq!(written.entries[0].header().deps(), [head(5).hash]);
     }
 
@@ -292,7 +312,7 @@ mod tests {
             })
             .unwrap();
         chain.queue(write(2)).unwrap();
-        let written = chain.next_commit(&secret(1), Timestamp::default());
+        let written = chain.next_commit(&secret(1), |_| Timestamp::default());
         assert_eq!(written.entries.len(), 1);
         assert!(matches!(
             written.refused[..],

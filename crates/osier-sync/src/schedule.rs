@@ -30,6 +30,10 @@ pub(crate) enum TopicTimer {
     Subscribers,
     /// A light node's cache has grown enough for a refresh.
     Trim,
+    /// A light node has waited long enough for its archives, and joins the swarm.
+    Swarm,
+    /// No entries were refused for a while.
+    Refusal,
     /// A light node's next delivery is due.
     Delivery,
     /// The deadline of the look at this node's own bucket.

@@ -11,8 +11,10 @@ mod ingest;
 mod light;
 mod live;
 mod local;
+mod message_clock;
 pub(crate) mod peers;
 mod pending;
+mod refusal;
 mod replicated;
 pub(crate) mod sessions;
 mod timeline;
@@ -30,7 +32,7 @@ use osier_core::{
 use osier_policy::{
     AccessList, Contiguous, Heard, Ledger, Rule, RunStart, StoredLedger, TrustList,
 };
-use osier_session::{Keep, Lsn, MissingText, Summary, Token};
+use osier_session::{Keep, Lsn, MissingText, Summary, Token, limit::WANT_HASHES_MAX};
 use osier_status::{BehindCause, SyncEvent};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -47,8 +49,10 @@ use self::{
     ingest::Batch,
     light::Light,
     live::Live,
+    message_clock::MessageClock,
     peers::{compare::Comparisons, peer::Peer},
     pending::Pending,
+    refusal::Refusal,
     sessions::{inbound::InboundSession, split::Split, subscribers::Subscribers},
     timeline::Timelines,
 };
@@ -150,6 +154,8 @@ pub(crate) struct Topic {
     newest: Option<OrderKey>,
     /// The latest timestamp committed, ignoring those that were in the future on arrival.
     recent: Option<Timestamp>,
+    clock: MessageClock,
+    refusal: Option<Box<Refusal>>,
     /// Local entries to gossip once they are durable.
     own_in_flight: Vec<Verified<Entry>>,
     forks: Forks,
@@ -251,6 +257,8 @@ impl Topic {
             completeness_saved_ms: completeness.complete_until.as_millis(),
             comparisons: Comparisons::new(now.at),
             newest: setup.newest,
+            clock: MessageClock::new(setup.newest.map(|newest| newest.time)),
+            refusal: None,
             recent: setup.newest.map(|newest| newest.time),
             trickle: Trickle::new(now.at, setup.role == Role::Archive, random.next_u64()),
             unauthentic: Unauthentic::default(),
@@ -278,6 +286,8 @@ impl Topic {
     /// Applies an event, then evaluates completion if any fact changed.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
         self.follow_wall_clock(cx);
+        self.ledger
+            .set_lacks_much_text(self.held.missing_text.items > WANT_HASHES_MAX as u64);
         // A topic that is complete has been so up to this moment. That does not hold after a
         // suspension, during which the node heard nothing.
         let was_awake = !matches!(event, TopicEvent::Input(Input::Slept { .. }));
@@ -299,8 +309,10 @@ impl Topic {
                 | TopicTimer::Timelines
                 | TopicTimer::Subscribers
                 | TopicTimer::Trim
+                | TopicTimer::Swarm
                 | TopicTimer::Delivery,
             ) => {}
+            TopicEvent::Timer(TopicTimer::Refusal) => self.expire_refusal(cx.now),
             TopicEvent::Timer(TopicTimer::Pending) => self.pending_due(),
             TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
             TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
@@ -330,12 +342,14 @@ impl Topic {
                 command,
                 kind,
                 entries,
+                key,
                 ..
             } => self.publish(
                 Write {
                     command,
                     kind,
                     entries,
+                    key,
                 },
                 cx,
             ),
@@ -490,7 +504,7 @@ impl Topic {
     fn stamp(&self, wall: Timestamp) -> Timestamp {
         let floor = match self.held.summary.coverage {
             // A cache keeps its writes below its floor, which may lie in the future.
-            _ if self.is_light() => Timestamp::default(),
+            _ if self.is_light() => return wall,
             Coverage::From { floor } => floor.time,
             Coverage::Complete if self.role == Role::Replay => Timestamp::default(),
             Coverage::Complete => return wall,

@@ -62,6 +62,7 @@ impl WebNode {
         let shared = Shared::new(osier.clone(), STREAMS_MAX, None);
         let end_streams = shared.shutdown.clone();
         let api = osier_http::routes()
+            .layer(axum::middleware::from_fn(osier_http::finish_changes))
             .fallback(not_found)
             .layer(DefaultBodyLimit::max(REQUEST_BYTES_MAX))
             .with_state(shared);

@@ -57,6 +57,7 @@ pub struct Builder {
     is_isolated: bool,
     defaults: JoinDefaults,
     cache_bytes: u64,
+    topic_bytes_max: Option<u64>,
 }
 
 impl Default for Builder {
@@ -74,6 +75,7 @@ impl Default for Builder {
             offline: false,
             is_isolated: false,
             cache_bytes: CACHE_BYTES_DEFAULT,
+            topic_bytes_max: None,
             defaults: JoinDefaults {
                 role: JoinRole::Replica(Role::Peer),
                 replay_entries: REPLAY_ENTRIES,
@@ -243,6 +245,15 @@ impl Builder {
         self
     }
 
+    /// How many bytes of entries one topic may have on this node, so that it cannot stop the others by
+    /// filling the disk. A full topic refuses messages, and still takes retractions and revocations.
+    /// Default: 0, which is no limit.
+    #[must_use]
+    pub fn topic_bytes_max(mut self, bytes: u64) -> Self {
+        self.topic_bytes_max = (bytes > 0).then_some(bytes);
+        self
+    }
+
     /// How to use object storage.
     #[must_use]
     pub fn buckets(mut self, settings: BucketSettings) -> Self {
@@ -375,6 +386,7 @@ impl Builder {
             .discovery(self.discovery.clone())
             .isolated(self.is_isolated)
             .cache_bytes(self.cache_bytes)
+            .topic_bytes_max(self.topic_bytes_max)
             .evictable(storage == Storage::SoleFile);
         Osier::new(storage, config, store, buckets, self.defaults)
     }

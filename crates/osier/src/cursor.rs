@@ -31,6 +31,12 @@ pub struct Cursor {
 #[error("{0:?} is not a cursor: use one that an earlier watch gave")]
 pub struct CursorTextInvalid(String);
 
+impl CursorTextInvalid {
+    pub(crate) fn new(text: &str) -> Self {
+        Self(text.chars().take(40).collect())
+    }
+}
+
 impl Cursor {
     /// The position, without a check that this is still its log.
     pub fn position(self) -> Position {
@@ -116,7 +122,7 @@ impl FromStr for Cursor {
                 entry: u32::from_str_radix(entry, 16).ok()?,
             })
         };
-        parse().ok_or_else(|| CursorTextInvalid(text.chars().take(40).collect()))
+        parse().ok_or_else(|| CursorTextInvalid::new(text))
     }
 }
 

@@ -216,6 +216,23 @@ pub enum Error {
         /// Its kind.
         kind: Kind,
     },
+    /// An entry of the Nostr relay holds events of many people, and the relay's own records.
+    #[error("cannot retract {0}: it holds Nostr events, perhaps of many people")]
+    NostrEntry(EntryHash),
+    /// The key of [`Topic::publish_once`](crate::Topic::publish_once) belongs to another write.
+    #[error("this key was used for a write with other content")]
+    KeyReused,
+    /// The call depends on the history, and an archive may have entries that this node lacks.
+    #[error("nothing was changed: the archive {} may have entries of {topic:?} that this node lacks", archive.short())]
+    NotUpToDate {
+        /// The topic's name.
+        topic: String,
+        /// The archive that has not confirmed the history.
+        archive: NodeId,
+    },
+    /// The call needs the whole history, and this node keeps only the newest part.
+    #[error("this node keeps only the newest part of the topic, and would miss older messages")]
+    PartialHistory,
 }
 
 /// Who can fix an error.
@@ -258,6 +275,9 @@ impl Error {
             | Self::NotItsEntry { .. }
             | Self::MayNotRetract { .. }
             | Self::NotAMessage { .. }
+            | Self::NostrEntry(_)
+            | Self::KeyReused
+            | Self::PartialHistory
             | Self::Listed { .. }
             | Self::Manifest(_)
             | Self::OtherKey { .. }
@@ -273,6 +293,7 @@ impl Error {
             | Self::Node(NodeError::Command(CommandError::UnknownTopic(_))) => Fault::Unknown,
             Self::Stopped
             | Self::EntryOutOfReach(_)
+            | Self::NotUpToDate { .. }
             | Self::Bucket(BucketError::Unreachable(_) | BucketError::Incomplete)
             | Self::Node(
                 NodeError::Stopped

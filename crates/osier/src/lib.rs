@@ -111,6 +111,7 @@ mod home;
 #[doc(hidden)]
 pub mod internal;
 mod key;
+mod keyed;
 mod left;
 mod light;
 mod node;
@@ -121,12 +122,14 @@ mod port;
 mod position;
 mod record;
 mod relay;
+mod replay;
 mod resolve;
 mod retract;
 mod space;
 mod stream;
 mod timeline;
 mod topic;
+mod up_to_date;
 
 pub use bytes::Bytes;
 pub use osier_bucket::{
@@ -164,8 +167,8 @@ pub use self::{
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{
-        GrantScope, IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceMessage,
-        SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
+        GrantScope, IncompleteTopic, Space, SpaceCompletion, SpaceCursor, SpaceEvent, SpaceMember,
+        SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
     },
     stream::Watch,
     timeline::{

@@ -60,6 +60,8 @@ pub(crate) struct Inner {
     pub(crate) spaces: SpaceTasks,
     /// Striped by topic id. A topic must not be opened while its history is being removed.
     topic_locks: [tokio::sync::Mutex<()>; 32],
+    /// Keeps a repeated write behind the first, by the first byte of its key.
+    pub(crate) key_locks: Vec<tokio::sync::Mutex<()>>,
 }
 
 /// Where a node keeps its key and its store.
@@ -141,6 +143,9 @@ impl Osier {
             problems,
             checks: Mutex::default(),
             spaces: SpaceTasks::default(),
+            key_locks: (0..=u8::MAX)
+                .map(|_| tokio::sync::Mutex::default())
+                .collect(),
             topic_locks: Default::default(),
         });
         Self { inner }
@@ -275,7 +280,9 @@ impl Osier {
         let record = self.record(ticket, role, options, known.as_ref())?;
         let topic = Topic::new(&self.inner, &record)?;
         // Every tab of a browser joins when it loads, which must not end the streams of the others.
-        if role == JoinRole::Light && known_role == Some(role) && known.as_ref() == Some(&record) {
+        // A replica that is not synced does start afresh, since its operator may have mended something.
+        let is_same = known_role == Some(role) && known.as_ref() == Some(&record);
+        if is_same && (role == JoinRole::Light || topic.is_settled().await?) {
             return Ok(topic);
         }
         // The application of a former replica may have read all of it.

@@ -57,7 +57,7 @@ impl Topic {
     /// If this node does not own the topic, or the disk fails.
     pub async fn grant(&self, node: NodeId, rank: Rank, role: Role) -> Result<EntryHash> {
         let rank = rank.get();
-        self.publish_access(Control::Grant { node, rank, role })
+        self.publish_access(Control::Grant { node, rank, role }, None)
             .await
     }
 
@@ -79,15 +79,28 @@ impl Topic {
         Ok(self.access_list()?.grant(node) == Some(true))
     }
 
-    /// Revokes a grant. In a granted topic, the node's entries that are held here stay valid.
+    /// Revokes a grant. In a granted topic, the node's entries so far stay valid. So the call first waits
+    /// until this node has all that the archives have.
     ///
     /// The node can still read the topic, and in an open topic it can still write.
     ///
     /// # Errors
-    /// As [`Topic::grant`], or if the store cannot be read.
+    /// As [`Topic::grant`], or if this node is not up to date within ten seconds.
     pub async fn revoke(&self, node: NodeId) -> Result<EntryHash> {
+        self.require_owner()?;
+        if let Some(space) = self.as_space()? {
+            space.await_entries_of(node).await?;
+        }
         let record = self.record_for(node, Access::Revoked).await?;
-        self.publish_access(record).await
+        self.publish_access(record, None).await
+    }
+
+    /// Waits until a revocation would keep all that the other archives have of a node.
+    pub(crate) async fn await_entries_of(&self, node: NodeId) -> Result<()> {
+        if self.ticket.writing() == Writing::Granted && self.is_granted(node)? {
+            self.require_up_to_date(Some(node)).await?;
+        }
+        Ok(())
     }
 
     /// The record that gives a node this access. A revocation keeps the entries that are held here.
@@ -96,6 +109,7 @@ impl Topic {
             let rank = rank.get();
             return Ok(Control::Grant { node, rank, role });
         }
+        self.await_entries_of(node).await?;
         let last = match self.ticket.writing() {
             Writing::Open => None,
             Writing::Granted => self.last_of(node, None).await?,
@@ -104,7 +118,8 @@ impl Topic {
     }
 
     /// Revokes a grant in a granted topic, and removes the node's entries after `last` (all for
-    /// `None`) on every member. A later grant restores those that some node still has.
+    /// `None`) on every member. A later grant restores those that some node still has. What the
+    /// node has retracted stays so. With `None`, the call does not wait for the archives.
     ///
     /// On the control topic of a space that shares its grants, `None` removes the node's entries from
     /// the space's granted topics.
@@ -112,6 +127,13 @@ impl Topic {
     /// # Errors
     /// As [`Topic::revoke`], or if the entry is not held here or is not the node's.
     pub async fn revoke_after(&self, node: NodeId, last: Option<EntryHash>) -> Result<EntryHash> {
+        self.require_owner()?;
+        // Its later entries may retract earlier ones. But two archives that are gone for good must not keep
+        // each other from being revoked.
+        let standing = self.read_trust()?.trusted(node);
+        if last.is_some() && standing.is_none_or(|standing| standing.role != Role::Archive) {
+            self.await_entries_of(node).await?;
+        }
         let last = match last {
             None => None,
             Some(entry) => match self.last_of(node, Some(entry)).await? {
@@ -119,7 +141,15 @@ impl Topic {
                 _ => return Err(Error::NotItsEntry { node, entry }),
             },
         };
-        let hash = self.publish_access(Control::Revoke { node, last }).await?;
+        if let Some((seq, _)) = last
+            && self.ticket.writing() == Writing::Granted
+        {
+            self.keep_retractions(node, seq).await?;
+        }
+        let erased = last.is_none().then_some(node);
+        let hash = self
+            .publish_access(Control::Revoke { node, last }, erased)
+            .await?;
         if last.is_none()
             && let Some(space) = self.as_space()?
         {
@@ -128,10 +158,11 @@ impl Topic {
         Ok(hash)
     }
 
-    /// Publishes a grant or a revocation. A space passes it on to its topics.
-    async fn publish_access(&self, record: Control) -> Result<EntryHash> {
+    /// Publishes a grant or a revocation. A space passes it on to its topics, where the node `erased` keeps
+    /// none of its entries.
+    async fn publish_access(&self, record: Control, erased: Option<NodeId>) -> Result<EntryHash> {
         match self.as_space()? {
-            Some(space) => space.publish_access(record).await,
+            Some(space) => space.publish_access(record, erased).await,
             None => self.publish_control(&record).await,
         }
     }
@@ -190,8 +221,13 @@ impl Topic {
         self.publish_entries(Kind::CONTROL, entries.collect()).await
     }
 
+    #[doc(hidden)]
+    pub fn is_owned(&self) -> bool {
+        self.ticket.owner() == self.inner.id()
+    }
+
     pub(crate) fn require_owner(&self) -> Result<()> {
-        if self.ticket.owner() == self.inner.id() {
+        if self.is_owned() {
             return Ok(());
         }
         Err(Error::NotOwner {

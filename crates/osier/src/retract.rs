@@ -1,12 +1,16 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
-use osier_core::{EntryHash, Kind, Retraction};
+use osier_core::{Entry, EntryHash, Kind, NodeId, Retraction, Role, Seq};
+use osier_session::stored_entry;
 
 use crate::{
     error::{Error, Result},
     page::blocking,
     topic::Topic,
 };
+
+/// Retractions in one write, which must fit the space that a full disk has left.
+const BATCH_RECORDS_MAX: usize = 1024;
 
 impl Topic {
     /// Removes a message's items on every node, and returns the hash of the record that does it.
@@ -18,8 +22,8 @@ impl Topic {
     /// Nodes of releases without retractions keep the text, as may anybody who has read it.
     ///
     /// # Errors
-    /// If the entry is not found or is not a message, if this node is neither its author nor the
-    /// topic's owner, and as for [`Topic::publish`].
+    /// If the entry is not found or is not a message of an application, if this node is neither its
+    /// author nor the topic's owner, and as for [`Topic::publish`].
     ///
     /// # Examples
     /// ```
@@ -39,6 +43,9 @@ impl Topic {
         let entry = target.hash();
         let header = target.header();
         let me = self.inner.id();
+        if header.kind() == Kind::NOSTR {
+            return Err(Error::NostrEntry(entry));
+        }
         if !Retraction::is_retractable(header.kind()) {
             let kind = header.kind();
             return Err(Error::NotAMessage { entry, kind });
@@ -53,9 +60,110 @@ impl Topic {
         if let Some(record) = earlier {
             return Ok(record);
         }
-        let item = Retraction::new(entry).to_bytes().into();
-        let records = self.publish_entries(Kind::RETRACTION, vec![vec![item]]);
-        records.await?.first().copied().ok_or(Error::Stopped)
+        let records = self.publish_retractions(&[entry]).await?;
+        records.first().copied().ok_or(Error::Stopped)
+    }
+
+    /// Retracts all messages that `author` has written so far, and returns the hashes of the records.
+    /// Nostr events stay. If the call is interrupted, another one retracts the rest.
+    ///
+    /// # Errors
+    /// If this node keeps only part of the topic, or cannot get up to date with its archives within ten
+    /// seconds, and as for [`Topic::retract`].
+    pub async fn retract_all(&self, author: NodeId) -> Result<Vec<EntryHash>> {
+        if author != self.inner.id() {
+            self.require_owner()?;
+        }
+        // A node without room cannot get up to date until it has made some.
+        if self
+            .completion()
+            .await
+            .is_none_or(|detail| detail.refusal.is_none())
+        {
+            self.require_up_to_date(None).await?;
+        }
+        if !self.info().await?.coverage.is_complete() {
+            return Err(Error::PartialHistory);
+        }
+        let store = self.inner.store()?;
+        let standing = move |entry: &Entry| {
+            let is_standing =
+                entry.header().kind() == Kind::APPLICATION && !store.is_retracted(entry)?;
+            Ok(is_standing.then(|| entry.hash()))
+        };
+        let targets = self.search_chain(author, None, standing).await?;
+        self.publish_retractions(&targets).await
+    }
+
+    /// Whether a record of `signer` has effect. A target that has yet to arrive will come without its text.
+    pub(crate) async fn may_retract(&self, signer: NodeId, target: EntryHash) -> Result<bool> {
+        if signer == self.owner() {
+            return Ok(true);
+        }
+        let found = if self.role() == Role::Replay {
+            self.entry(target).await?
+        } else {
+            self.read(move |view| stored_entry(view, &target).map_err(Error::read))
+                .await?
+        };
+        Ok(found.is_some_and(|found| Retraction::applies(signer, self.owner(), found.header())))
+    }
+
+    /// Signs again, as the owner, the retractions that revoking `author` after `last` would remove
+    /// (`RET-5`).
+    pub(crate) async fn keep_retractions(&self, author: NodeId, last: Seq) -> Result<()> {
+        let target_of = |entry: &Entry| Ok(Retraction::of(entry).map(|record| record.target()));
+        let named = self.search_chain(author, Some(last), target_of).await?;
+        let effective = self.read(move |view| {
+            let mut targets = Vec::new();
+            for hash in named {
+                let target = stored_entry(view, &hash).map_err(Error::read)?;
+                if target.is_some_and(|target| {
+                    target.signer() == author && target.header().seq() <= last
+                }) {
+                    targets.push(hash);
+                }
+            }
+            Ok(targets)
+        });
+        self.publish_retractions(&effective.await?).await?;
+        Ok(())
+    }
+
+    /// Collects what `select` finds in an author's entries after a position.
+    async fn search_chain(
+        &self,
+        author: NodeId,
+        after: Option<Seq>,
+        select: impl Fn(&Entry) -> Result<Option<EntryHash>> + Send + 'static,
+    ) -> Result<Vec<EntryHash>> {
+        self.read(move |view| {
+            let mut found = Vec::new();
+            for (_, hash) in view
+                .chain(&author, after, usize::MAX)
+                .map_err(Error::read)?
+            {
+                if let Some(entry) = stored_entry(view, &hash).map_err(Error::read)? {
+                    found.extend(select(&entry)?);
+                }
+            }
+            Ok(found)
+        })
+        .await
+    }
+
+    async fn publish_retractions(&self, targets: &[EntryHash]) -> Result<Vec<EntryHash>> {
+        let mut records = Vec::new();
+        for batch in targets.chunks(BATCH_RECORDS_MAX) {
+            let items = batch
+                .iter()
+                .map(|target| vec![Retraction::new(*target).to_bytes().into()]);
+            records.extend(
+                self.publish_entries(Kind::RETRACTION, items.collect())
+                    .await?,
+            );
+        }
+        Ok(records)
     }
 }
 

@@ -3,6 +3,7 @@
 //! A space is a control topic in which the owner lists topics. Members join every listed topic.
 
 mod completion;
+mod cursor;
 mod grants;
 mod membership;
 mod messages;
@@ -11,6 +12,7 @@ mod watch;
 use std::{collections::BTreeMap, sync::Arc};
 
 pub use completion::{IncompleteTopic, SpaceCompletion};
+pub use cursor::SpaceCursor;
 pub use grants::GrantScope;
 pub use messages::{SpaceMessage, SpaceMessageWatch, SpaceUpdate};
 use osier_core::{Control, Manifest, Role, Ticket, TopicId, Writing};
@@ -129,7 +131,8 @@ impl Osier {
         }
     }
 
-    pub(crate) fn listed_in(&self, topic: TopicId) -> Result<Option<Space>> {
+    #[doc(hidden)]
+    pub fn listed_in(&self, topic: TopicId) -> Result<Option<Space>> {
         for space in self.spaces()? {
             if space.listed()?.iter().any(|listed| listed.topic() == topic) {
                 return Ok(Some(space));

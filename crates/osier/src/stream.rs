@@ -6,6 +6,7 @@
 //! result, backfill, live delivery and resuming share one path (`CMP-30`).
 
 mod delivered;
+mod overlap;
 
 use std::{
     collections::VecDeque,
@@ -18,15 +19,15 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use osier_core::TopicId;
 use osier_runtime::EventStream;
 use osier_session::Lsn;
-use osier_status::{CompletionDetail, EntryPhase, SyncEvent};
+use osier_status::{CompletionDetail, EntryPhase, SyncEvent, TopicPhase};
 
-pub(crate) use self::delivered::Delivered;
+pub(crate) use self::{delivered::Delivered, overlap::Overlap};
 use crate::{
     cursor::Cursor,
     error::{Error, Result},
     event::Event,
     node::Inner,
-    page::{LogEntry, LogReader},
+    page::{self, LogEntry, LogReader, blocking},
     position::Position,
 };
 
@@ -43,11 +44,13 @@ pub struct Watch {
     events: Pin<Box<dyn Stream<Item = Step> + Send>>,
     cursor: Cursor,
     completion: Arc<CompletionDetail>,
+    follows_gap: bool,
 }
 
 struct Step {
     position: Position,
     event: Event,
+    follows_gap: bool,
     /// Set with each sync event.
     completion: Option<Arc<CompletionDetail>>,
 }
@@ -60,6 +63,7 @@ impl Watch {
         events: EventStream,
         entries: bool,
         delivered: Option<Delivered>,
+        overlap: Option<Overlap>,
     ) -> Self {
         let from = cursor.position();
         let completion = Arc::clone(events.completion());
@@ -69,6 +73,9 @@ impl Watch {
             events,
             entries,
             delivered,
+            overlap,
+            has_gap: false,
+            confirmation: None,
             at: from,
             read: from,
             upto: from,
@@ -86,6 +93,7 @@ impl Watch {
                 Step {
                     position,
                     event,
+                    follows_gap: std::mem::take(&mut reader.has_gap),
                     completion,
                 },
                 reader,
@@ -95,6 +103,7 @@ impl Watch {
             events: Box::pin(events),
             cursor,
             completion,
+            follows_gap: false,
         }
     }
 
@@ -112,6 +121,12 @@ impl Watch {
     /// restored. Pass it to [`Topic::resume`](crate::Topic::resume).
     pub fn cursor(&self) -> Cursor {
         self.cursor
+    }
+
+    /// Whether entries may have been skipped just before the last event. That happens on a light or replay
+    /// node when more was written than it keeps, while the node was away or the reader was not reading.
+    pub fn follows_gap(&self) -> bool {
+        self.follows_gap
     }
 
     /// The evidence behind the last event that reported a phase.
@@ -133,6 +148,7 @@ impl Stream for Watch {
             _ => None,
         };
         self.cursor = self.cursor.advanced(step.position, entry);
+        self.follows_gap = step.follows_gap;
         if let Some(completion) = step.completion {
             self.completion = completion;
         }
@@ -154,6 +170,12 @@ struct Reader {
     entries: bool,
     /// Only on a light node.
     delivered: Option<Delivered>,
+    /// Only on a node that may drop entries.
+    overlap: Option<Overlap>,
+    /// Whether the next event follows a gap.
+    has_gap: bool,
+    /// Repeats that a state was synced, once the entries that it counts are delivered.
+    confirmation: Option<SyncEvent>,
     /// The last position delivered or skipped.
     at: Position,
     /// The last position read into `page`.
@@ -173,6 +195,9 @@ impl Reader {
         while !self.broken {
             if let Some(entry) = self.page.pop_front() {
                 let phase = self.phase(entry.0);
+                if let Some(overlap) = &mut self.overlap {
+                    overlap.deliver(&entry.1);
+                }
                 if self
                     .delivered
                     .as_mut()
@@ -187,19 +212,20 @@ impl Reader {
             }
             self.at = self.read;
             if self.read < self.upto {
-                match self.read_page().await {
-                    Ok(()) => {}
-                    Err(Error::Stopped) => return None,
-                    Err(error) => {
-                        self.broken = true;
-                        return Some((self.at, Event::Broken(error)));
-                    }
+                if let Err(error) = self.read_page().await {
+                    return self.fail(error);
                 }
-            } else if let Some(event) = self.waiting.take() {
+            } else if let Some(event) = self.waiting.take().or_else(|| self.confirmation.take()) {
                 if let (SyncEvent::Withdrawn { .. }, Some(delivered)) =
                     (&event, &mut self.delivered)
                 {
                     delivered.forget();
+                }
+                // A cache may skip a large burst whole, so that no page shows it.
+                if matches!(event, SyncEvent::HistorySynced(_))
+                    && let Err(error) = self.look_for_gap().await
+                {
+                    return self.fail(error);
                 }
                 return Some((self.at, Event::Sync(event)));
             } else {
@@ -218,7 +244,12 @@ impl Reader {
         self.upto = self.upto.max(Position::new(upto));
         match event {
             // A state is a summary, so it need not wait for entries.
-            SyncEvent::State(_) => return Some(event),
+            SyncEvent::State(ref state) => {
+                if self.entries && state.phase == TopicPhase::Synced {
+                    self.confirmation = state.synced.clone().map(SyncEvent::HistorySynced);
+                }
+                return Some(event);
+            }
             SyncEvent::Appended { from, upto, phase } => self.record_range(from, upto, phase),
             _ => self.waiting = Some(event),
         }
@@ -263,6 +294,8 @@ impl Reader {
         let log = LogReader::of(&node, self.topic)?;
         drop(node);
         let (mut entries, done) = log.arrival(self.read, PAGE_ENTRIES).await?;
+        // After the page, so that no pruning in between goes unnoticed.
+        self.look_for_gap().await?;
         self.read = match entries.last() {
             Some((last, _)) if !done => self.upto.min(*last),
             // Anything between the last entry and `upto` was pruned.
@@ -271,6 +304,25 @@ impl Reader {
         entries.retain(|(position, _)| *position <= self.upto);
         self.page.extend(entries);
         Ok(())
+    }
+
+    async fn look_for_gap(&mut self) -> Result<()> {
+        if let Some(overlap) = &mut self.overlap {
+            let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
+            let topic = self.topic;
+            let floor =
+                blocking(move || Ok(page::view(&store, topic)?.summary().coverage.floor())).await?;
+            self.has_gap |= floor.is_some_and(|floor| overlap.is_broken_by(floor.time));
+        }
+        Ok(())
+    }
+
+    fn fail(&mut self, error: Error) -> Option<(Position, Event)> {
+        self.broken = true;
+        match error {
+            Error::Stopped => None,
+            error => Some((self.at, Event::Broken(error))),
+        }
     }
 
     fn phase(&mut self, position: Position) -> EntryPhase {

@@ -9,7 +9,7 @@ use osier_core::{
 };
 use osier_policy::{Rank, Rule, TrustList, TrustSource};
 use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
-use osier_session::{Demand, Lsn, View};
+use osier_session::{Demand, Lsn, Source, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::TopicRecord;
 
@@ -19,7 +19,7 @@ use crate::{
     page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
-    stream::{Delivered, Watch},
+    stream::{Delivered, Overlap, Watch},
 };
 
 /// A topic that this node has joined. The handle is cheap to clone.
@@ -332,10 +332,9 @@ impl Topic {
     /// Streams the topic: first its current state, then all entries after `from` mixed with the events
     /// that say how complete the history is. The stream goes on as new entries arrive.
     ///
-    /// The confirmation comes in one of two ways. If the topic is synced already, it is in the first
-    /// event, [`SyncEvent::State`](crate::SyncEvent::State), and the stored entries follow it. Otherwise
-    /// [`SyncEvent::HistorySynced`](crate::SyncEvent::HistorySynced) comes later, after the entries that
-    /// it covers.
+    /// [`SyncEvent::HistorySynced`](crate::SyncEvent::HistorySynced) comes after the entries that it covers,
+    /// also if the first event, [`SyncEvent::State`](crate::SyncEvent::State), was synced already.
+    /// [`Topic::replay`] waits for it.
     ///
     /// ```
     /// # #[tokio::main]
@@ -360,9 +359,6 @@ impl Topic {
     ///                 messages.push(String::from_utf8_lossy(bytes).into_owned());
     ///             }
     ///         }
-    ///         Event::Sync(SyncEvent::State(state)) => {
-    ///             is_complete = state.synced.is_some_and(|synced| synced.coverage.is_complete());
-    ///         }
     ///         Event::Sync(SyncEvent::HistorySynced(synced)) => {
     ///             is_complete = synced.coverage.is_complete();
     ///         }
@@ -376,7 +372,7 @@ impl Topic {
     ///         _ => {}
     ///     }
     ///     // An application would redraw here, and go on.
-    ///     if is_complete && !messages.is_empty() {
+    ///     if is_complete {
     ///         break;
     ///     }
     /// }
@@ -411,6 +407,15 @@ impl Topic {
         if self.is_light()? {
             delivered = Some(self.read(move |view| Delivered::before(view, from)).await?);
         }
+        let mut overlap = None;
+        let store = self.inner.store()?;
+        if store
+            .topic(self.id)?
+            .is_some_and(|record| record.role == Role::Replay)
+            && !store.offloads(self.id)
+        {
+            overlap = Some(self.read(move |view| Overlap::at(view, from)).await?);
+        }
         let from = self.cursor(from).await?;
         let events = node.events(self.id).await?;
         Ok(Watch::new(
@@ -420,6 +425,7 @@ impl Topic {
             events,
             true,
             delivered,
+            overlap,
         ))
     }
 
@@ -431,7 +437,15 @@ impl Topic {
         let node = self.inner.running().ok_or(Error::Offline)?;
         let end = self.cursor(self.before_last(0).await?).await?;
         let events = node.events(self.id).await?;
-        Ok(Watch::new(&self.inner, self.id, end, events, false, None))
+        Ok(Watch::new(
+            &self.inner,
+            self.id,
+            end,
+            events,
+            false,
+            None,
+            None,
+        ))
     }
 
     /// A position that at most `entries` entries follow.

@@ -2,6 +2,7 @@
 
 mod clients;
 mod nodes;
+mod partial;
 mod privacy;
 
 use std::collections::BTreeSet;

@@ -237,3 +237,25 @@ fn a_deletion_that_no_topic_takes_hides_nothing() {
         assert_eq!(client.expect("OK", &note.id().to_string())[2], true);
     }
 }
+
+#[test]
+fn strangers_write_into_no_granted_topic_or_channel_unless_it_is_named() {
+    let granted: &[&[&str]] = &[&["topic", "new", "news", "--writing", "granted"]];
+    let channel: &[&[&str]] = &[
+        &["topic", "new", "news"],
+        &["space", "new", "club"],
+        &["space", "add", "club", "news"],
+    ];
+    for commands in [granted, channel] {
+        let folder = Folder::new();
+        for command in commands {
+            ok(&folder.path(), command);
+        }
+        let note = testing::note(1, 1, "uninvited");
+        let node = Node::start_in(folder);
+        let (is_taken, why) = Client::connect(&node).publish(&note);
+        assert!(!is_taken && why.contains("no topic"), "{why}");
+        let node = Node::start_with(node.stop(), &[("OSIER_RELAY_TOPIC", "news")]);
+        Client::connect(&node).publish_all([&note]);
+    }
+}

@@ -137,3 +137,41 @@ fn a_notice_refuses_a_count_without_the_long_wait() {
     );
     assert!(started.elapsed() < PATIENCE);
 }
+
+/// The guide's block runs as printed, with stand-ins for `strfry`, `sudo` and `systemctl`.
+#[test]
+#[cfg(unix)]
+fn the_guides_move_from_strfry_starts_the_relay_only_after_the_import() {
+    const STAND_INS: &str = r#"
+        strfry() { cat exported.jsonl; }
+        sudo() {
+            if [ "$1" = systemctl ]; then touch started; else shift 5; "$PROGRAM" --data-dir "$DATA" "$@"; fi
+        }
+    "#;
+    let guide = include_str!("../../../docs/guide/deploy.md");
+    let (_, section) = guide.split_once("## Move from strfry").unwrap();
+    let block = section
+        .split("\n\n")
+        .find(|block| block.contains("strfry export"))
+        .unwrap();
+    let folder = Folder::new();
+    let here = tempfile::tempdir().unwrap();
+    let has_started = || {
+        let mut shell = std::process::Command::new("sh");
+        shell
+            .arg("-c")
+            .arg(format!("{STAND_INS}\n{block}"))
+            .current_dir(&here);
+        shell
+            .env("PROGRAM", crate::support::program::binary())
+            .env("DATA", folder.path());
+        shell.output().unwrap();
+        here.path().join("started").exists()
+    };
+    assert!(!has_started(), "the export has failed");
+    let events = notes(1, 1..4);
+    let lines: Vec<&str> = events.iter().map(Event::json).collect();
+    fs::write(here.path().join("exported.jsonl"), lines.join("\n")).unwrap();
+    assert!(has_started());
+    assert_eq!(count(&Node::start_in(folder)), 3);
+}

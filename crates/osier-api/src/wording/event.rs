@@ -17,6 +17,7 @@ impl Event {
             | Self::HistoryTruncated { .. }
             | Self::Behind { .. }
             | Self::Withdrawn { .. }
+            | Self::Gap
             | Self::Lagged { .. } => Tone::Warn,
             Self::HistorySyncFailed { .. }
             | Self::Diverged { .. }
@@ -84,6 +85,9 @@ impl Display for Event {
             Self::Withdrawn { entries: n } => write!(f, "a revocation removed {}", entries(*n)),
             Self::ProviderUp { provider } => write!(f, "{provider:.8} can be reached"),
             Self::ProviderDown { provider } => write!(f, "{provider:.8} cannot be reached"),
+            Self::Gap => f.write_str(
+                "entries may have been skipped, because this node keeps only recent ones",
+            ),
             Self::Lagged { missed } => write!(f, "{missed} events were skipped"),
             Self::Broken { error } => write!(f, "the stream failed: {error}"),
         }

@@ -107,6 +107,8 @@ impl fmt::Display for SpaceMessage {
             Self::Entry { name, entry, .. } => {
                 write!(f, "a message of {} in {name:?}", entry.author.short())
             }
+            Self::Retracted { name, .. } => write!(f, "a message in {name:?} was retracted"),
+            Self::Gap { name, .. } => write!(f, "messages in {name:?} may have been skipped"),
             Self::Broken { error } => f.write_str(error),
         }
     }

@@ -31,6 +31,8 @@ impl Status {
         let completion = context.completion();
         if completion.duplicate_key {
             "another process runs with this key".clone_into(&mut brief);
+        } else if context.detail.refusal.is_some() {
+            "no room for new entries".clone_into(&mut brief);
         } else if completion.recovering {
             "recovering; writes are held back".clone_into(&mut brief);
         } else if let (BadgeKind::Failed, Some(until)) = (badge.kind, completion.complete_until) {
@@ -101,8 +103,31 @@ fn text(
     if context.detail.has_duplicate {
         return format!("{headline} {DUPLICATE_KEY}");
     }
+    if let Some(cause) = &context.detail.refusal {
+        return format!(
+            "This node refuses entries, because {cause}. Make room, or retract messages."
+        );
+    }
+    if context.detail.clock_error_ms != 0 {
+        causes.insert(
+            causes.len().min(1),
+            clock_error(context.detail.clock_error_ms),
+        );
+    }
     causes.extend(completion::withheld(context.detail.withheld_items));
     status_text(headline, causes, next_step::describe(context, state))
+}
+
+fn clock_error(lead_ms: i64) -> String {
+    let way = if lead_ms > 0 { "ahead of" } else { "behind" };
+    let span = match lead_ms.unsigned_abs().div_ceil(60_000) {
+        minutes @ ..180 => format!("{minutes} minutes"),
+        minutes @ ..4_320 => format!("{} hours", (minutes + 30) / 60),
+        minutes => format!("{} days", (minutes + 720) / 1_440),
+    };
+    format!(
+        "This node's clock is about {span} {way} an archive's, so messages may be out of order."
+    )
 }
 
 /// What follows the reasons in the text of a failure event.

@@ -19,6 +19,8 @@ use std::{
     path::Path,
 };
 
+use osier_daemon::nostr::destination::FIRST_TOPIC;
+
 use self::{
     events::EventWriter,
     lease::Lease,
@@ -31,6 +33,7 @@ use self::{
 use super::{Context, publish::open_file};
 use crate::{
     args::ImportArgs,
+    client::Client,
     failure::{Failure, Result},
     progress,
 };
@@ -58,7 +61,7 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
         |error| Failure::other(format!("cannot read {}", args.file.display())).because(error);
     let input = decode::decode(bar.wrap_read(input)).map_err(unreadable)?;
     let mut records = Scanner::new(input, !args.plain);
-    let node = context.connect()?;
+    let node = connect(context, &args.topic)?;
     let topic = node.topic(&args.topic)?;
     // The node may have started meanwhile.
     let _lease = match early_lease {
@@ -104,4 +107,20 @@ fn open(path: &Path) -> Result<(Box<dyn Read>, Option<u64>)> {
     let file = open_file(path)?;
     let regular = file.metadata().ok().filter(std::fs::Metadata::is_file);
     Ok((Box::new(file), regular.map(|metadata| metadata.len())))
+}
+
+/// Makes the topic that the first start would, so that a new relay is never public while it is empty.
+fn connect(context: &Context, topic: &str) -> Result<Client> {
+    if topic != FIRST_TOPIC {
+        return context.connect();
+    }
+    let node = context.connect_or_create()?;
+    if node.topics()?.topics.is_empty() {
+        let dir = context.config.data_dir.display();
+        context
+            .out
+            .note(format!("creating the topic {FIRST_TOPIC} in {dir}"));
+        node.post::<osier_api::Topic>("/v1/topics", &serde_json::json!({ "name": FIRST_TOPIC }))?;
+    }
+    Ok(node)
 }

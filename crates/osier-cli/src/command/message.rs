@@ -11,6 +11,9 @@ use crate::{
     text,
 };
 
+const AFTERMATH: &str = "Members remove the content as they sync. Nodes of releases without \
+                         retractions keep it, as may anybody who has read it.";
+
 pub(crate) fn tail(context: &Context, args: &LogArgs) -> Result {
     let out = context.out;
     let mut query = Vec::new();
@@ -45,7 +48,22 @@ pub(crate) fn retract(context: &Context, topic: &str, hash: &str) -> Result {
         escape(hash.trim())
     );
     let written: Written = context.connect()?.post(&path, &serde_json::json!({}))?;
-    let text = "Retracted. Members remove the content as they sync. Nodes of releases without \
-                retractions keep it, as may anybody who has read it.";
+    context
+        .out
+        .print(&written, format!("Retracted. {AFTERMATH}"))
+}
+
+pub(crate) fn retract_all(context: &Context, topic: &str, author: &str) -> Result {
+    let path = format!("{}/authors/{}/retract", topic_path(topic), escape(author));
+    let written: Written = context.connect()?.post(&path, &serde_json::json!({}))?;
+    let count = match &written {
+        Written::Hashes { hashes } => hashes.len() as u64,
+        Written::Lines { entries, .. } => *entries,
+    };
+    let text = match count {
+        0 => "That node has no message here that is not retracted.".to_owned(),
+        1 => format!("Retracted 1 message. {AFTERMATH}"),
+        _ => format!("Retracted {count} messages. {AFTERMATH}"),
+    };
     context.out.print(&written, text)
 }

@@ -18,8 +18,8 @@ pub(super) const REFERENCE: &str = include_str!("../../../../docs/reference/osie
 
 const DEFAULT_FILE: &str = "osier.toml";
 
-/// Variables that the program reads besides those of the settings.
-const OTHER_VARIABLES: [&str; 2] = ["OSIER_CONFIG", "OSIER_NOSTR_KEY"];
+/// Variables that the program or an SDK reads besides those of the settings.
+const OTHER_VARIABLES: [&str; 3] = ["OSIER_BIN", "OSIER_CONFIG", "OSIER_NOSTR_KEY"];
 
 /// Settings from the command line.
 #[derive(Debug, Clone, Default)]

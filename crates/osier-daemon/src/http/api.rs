@@ -46,14 +46,16 @@ pub(crate) fn guarded(shared: &Shared) -> OpenApiRouter<Shared> {
         .routes(routes!(control::remove_group))
         .routes(routes!(ticket_qr::ticket_qr))
         .routes(routes!(bucket::archive, bucket::stop_archiving))
-        .routes(routes!(bucket::check_archive))
         .routes(routes!(bucket::name_bucket))
         .routes(routes!(nostr::import))
         .routes(routes!(nostr::renew_import, nostr::end_import))
-        .routes(routes!(nostr::mirror))
         .routes(routes!(moderation::rules, moderation::act))
         .routes(routes!(moderation::log))
         .routes(routes!(moderation::reports))
+        .layer(axum::middleware::from_fn(osier_http::finish_changes))
+        // These can take hours and be repeated at any point, so they end with their clients.
+        .routes(routes!(nostr::mirror))
+        .routes(routes!(bucket::check_archive))
 }
 
 pub(crate) async fn not_found(uri: Uri) -> ApiError {

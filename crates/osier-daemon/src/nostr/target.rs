@@ -1,6 +1,6 @@
 //! Builds the relay's [`Target`]: the topic that receives published events, and the routes to others.
 
-use osier::{Osier, Topic};
+use osier::{Osier, Topic, Writing};
 use osier_relay::Target;
 
 use super::destination::{self, FIRST_TOPIC};
@@ -52,7 +52,11 @@ fn takes_events(config: &Config) -> bool {
 pub(super) fn default_topic(osier: &Osier, relay: &RelayConfig) -> Result<Option<Topic>> {
     let topics = destination::candidates(osier)?;
     match destination::default_topic(&topics, &relay.topics, &relay.topic) {
-        Ok(Some(id)) => Ok(Some(osier.topic(id)?)),
+        Ok(Some(id)) => {
+            let topic = osier.topic(id)?;
+            let is_implicit = relay.topic == FIRST_TOPIC;
+            Ok((!is_implicit || !belongs_to_an_app(osier, &topic)?).then_some(topic))
+        }
         Ok(None) => Ok(None),
         Err(why) => Err(DaemonError::NoTopic {
             key: "relay.topic",
@@ -60,6 +64,13 @@ pub(super) fn default_topic(osier: &Osier, relay: &RelayConfig) -> Result<Option
             why,
         }),
     }
+}
+
+/// Strangers' events go into such a topic only if the operator has named it.
+fn belongs_to_an_app(osier: &Osier, topic: &Topic) -> Result<bool> {
+    let is_fallback = topic.name() != FIRST_TOPIC;
+    Ok(is_fallback && topic.ticket()?.writing() == Writing::Granted
+        || osier.listed_in(topic.id())?.is_some())
 }
 
 /// Adds the configured routes to `default`, and checks that every topic is served.

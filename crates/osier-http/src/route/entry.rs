@@ -14,6 +14,7 @@ use tokio::sync::{RwLock, RwLockReadGuard};
 
 use super::event;
 use crate::{
+    code,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, TopicParam},
     limit,
@@ -103,7 +104,7 @@ where
 
 /// Appends entries, and responds once they are durable.
 ///
-/// `own_seq` makes the write conditional, and therefore safe to retry. A node that is recovering
+/// A `key` makes the write safe to retry, and `own_seq` conditional. A node that is recovering
 /// lost entries waits up to ten seconds, and then answers 503 with the code `recovering`.
 #[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
     params(PublishQuery),
@@ -116,19 +117,8 @@ pub(crate) async fn publish(
     Params(query): Params<PublishQuery>,
     request: Request,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
-    // Spawned so that the lock is held until the write is durable, even if the client
-    // disconnects.
-    let writing = osier_task::spawn(write(shared, topic, query, request));
-    let written = writing.await.unwrap_or_else(|_| {
-        let error = "the write was interrupted";
-        let hint = "read the topic's entries to see what was written";
-        Err(ApiError::new(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            error,
-            hint,
-        ))
-    });
-    Ok((StatusCode::CREATED, Json(written?)))
+    let written = write(shared, topic, query, request).await?;
+    Ok((StatusCode::CREATED, Json(written)))
 }
 
 async fn write(
@@ -162,13 +152,47 @@ async fn append(
     content: Content,
     writes: Option<&RwLock<()>>,
 ) -> ApiResult<Written> {
-    let entries = match content {
+    let (entries, key) = match content {
         Content::Lines(body) => return lines::append(topic, body, writes).await,
-        Content::Entries(entries) => entries,
+        Content::Entries(entries, key) => (entries, key),
     };
+    check_sizes(&entries)?;
     let _writing = read_lock(writes).await;
-    let hashes = topic.publish_many(entries).await?.iter().map(hex).collect();
-    Ok(Written::Hashes { hashes })
+    let hashes = match key {
+        Some(key) => topic.publish_once(&key, entries).await?,
+        None => topic.publish_many(entries).await?,
+    };
+    Ok(Written::Hashes {
+        hashes: hashes.iter().map(hex).collect(),
+    })
+}
+
+fn check_sizes(entries: &[Bytes]) -> ApiResult<()> {
+    let largest = entries.iter().map(Bytes::len).max().unwrap_or(0);
+    let error = if entries.len() > limit::REQUEST_ENTRIES_MAX {
+        format!(
+            "a request has at most {} entries, not {}",
+            limit::REQUEST_ENTRIES_MAX,
+            entries.len()
+        )
+    } else if largest > limit::ENTRY_BYTES_MAX {
+        format!("an entry holds at most 1 MiB, not {largest} bytes")
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::bad(error, "split it").with_code(code::TOO_LARGE))
+}
+
+fn check_key(key: &str) -> ApiResult<()> {
+    if (1..=limit::WRITE_KEY_BYTES_MAX).contains(&key.len()) {
+        return Ok(());
+    }
+    let error = format!(
+        "a key has 1 to {} bytes, not {}",
+        limit::WRITE_KEY_BYTES_MAX,
+        key.len()
+    );
+    Err(ApiError::bad(error, "a random UUID will do"))
 }
 
 async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
@@ -187,7 +211,8 @@ struct Binary(Bytes);
 enum Content {
     /// One entry per line, streamed.
     Lines(body::Body),
-    Entries(Vec<Bytes>),
+    /// With the key of the write, if it has one.
+    Entries(Vec<Bytes>, Option<String>),
 }
 
 impl Content {
@@ -200,12 +225,13 @@ impl Content {
                     let hint = "an entry holds at most 1 MiB";
                     ApiError::new(rejection.status(), rejection.body_text(), hint)
                 })?;
-                Ok(Self::Entries(vec![body]))
+                Ok(Self::Entries(vec![body], None))
             }
             _ => {
-                let Body(Publish { entries }) = Body::from_request(request, &()).await?;
+                let Body(Publish { entries, key }) = Body::from_request(request, &()).await?;
                 let entries = entries.into_iter().map(decode);
-                Ok(Self::Entries(entries.collect::<ApiResult<_>>()?))
+                key.as_deref().map(check_key).transpose()?;
+                Ok(Self::Entries(entries.collect::<ApiResult<_>>()?, key))
             }
         }
     }
@@ -218,7 +244,7 @@ impl Content {
                 let all = all.map_err(|error| lines::truncated_body(0, &error))?;
                 Ok(Self::Lines(all.into()))
             }
-            entries @ Self::Entries(_) => Ok(entries),
+            entries @ Self::Entries(..) => Ok(entries),
         }
     }
 }

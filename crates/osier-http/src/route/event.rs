@@ -8,7 +8,10 @@ use axum::{
         sse::{self, Sse},
     },
 };
-use futures_util::{Stream, StreamExt, stream::unfold};
+use futures_util::{
+    Stream, StreamExt,
+    stream::{iter, unfold},
+};
 use osier::{Position, Topic, Watch};
 use osier_api::{Event, Message, StreamQuery};
 
@@ -29,22 +32,34 @@ use crate::{
     responses((status = 200, body = Message, content_type = "text/event-stream")))]
 pub(crate) async fn stream(
     State(shared): State<Shared>,
-    TopicParam(topic): TopicParam,
+    TopicParam(mut topic): TopicParam,
     Params(from): Params<StreamQuery>,
     headers: HeaderMap,
 ) -> ApiResult<Response> {
     let last = headers
         .get("last-event-id")
         .and_then(|value| value.to_str().ok());
+    let is_whole = from.whole == Some(true);
     let from = position(&topic, last, &from).await?;
+    if is_whole {
+        topic = topic.kept_whole().await?;
+    }
     let watch = topic.watch(from).await?;
     let events = unfold(Some((shared.clone(), topic, watch)), |state| async move {
         let (shared, topic, mut watch) = state?;
+        let before = watch.cursor();
         let message = next_message(&shared, &topic, &mut watch).await?;
         let is_last = matches!(message.event, Event::Broken { .. });
-        let event = sse::Event::default().id(&message.position);
+        let gap = watch
+            .follows_gap()
+            .then(|| Message::of(topic.id(), before, Event::Gap));
         let state = (!is_last).then_some((shared, topic, watch));
-        Some((event.json_data(message), state))
+        Some((iter(gap.into_iter().chain([message])), state))
+    });
+    let events = events.flatten().map(|message| {
+        sse::Event::default()
+            .id(&message.position)
+            .json_data(message)
     });
     respond(&shared, events)
 }

@@ -6,7 +6,7 @@ use osier_api::{Entry, MessagePage, MessagesQuery, TimelineMessage, TimelineStat
 
 use crate::{
     error::{ApiError, ApiResult, invalid},
-    extract::{HashParam, Params, TopicParam},
+    extract::{HashParam, NodeParam, Params, TopicParam},
     limit,
     shared::Shared,
     visible,
@@ -34,7 +34,12 @@ pub(crate) async fn page(
             return Err(ApiError::bad(error, "use one of them"));
         }
     };
-    let update = topic.timeline(window).await?.loaded().await?;
+    let mut timeline = topic.timeline(window).await?;
+    let update = if query.local == Some(true) {
+        timeline.next().await.ok_or(osier::Error::Stopped)??
+    } else {
+        timeline.loaded().await?
+    };
     let mut status = status(&shared, &topic, &update.status).await?;
     if update.status.unproven == Some(Unproven::NoSuchMessage) {
         let error = "the topic has no message with this hash";
@@ -89,6 +94,19 @@ pub(crate) async fn retract(
     // The record counts towards `own_seq`, so it must not slip between a check and its write.
     let _guard = shared.writes.read().await;
     let hashes = vec![hex(topic.retract(hash).await?)];
+    Ok((StatusCode::CREATED, Json(Written::Hashes { hashes })))
+}
+
+/// Retracts all messages that one author has written so far. Only that author and the topic's owner can.
+#[utoipa::path(post, path = "/v1/topics/{t}/authors/{node}/retract", tag = "entries",
+    responses((status = 201, body = Written)))]
+pub(crate) async fn retract_all(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    NodeParam(author): NodeParam,
+) -> ApiResult<(StatusCode, Json<Written>)> {
+    let _guard = shared.writes.read().await;
+    let hashes = topic.retract_all(author).await?.iter().map(hex).collect();
     Ok((StatusCode::CREATED, Json(Written::Hashes { hashes })))
 }
 

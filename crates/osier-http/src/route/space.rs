@@ -221,7 +221,13 @@ pub(crate) async fn stream(
     Params(query): Params<SpaceStreamQuery>,
 ) -> ApiResult<Response> {
     if query.messages {
-        return stream_with_messages(&shared, &space).await;
+        return stream_with_messages(&shared, &space, query.from.as_deref()).await;
+    }
+    if query.from.is_some() {
+        return Err(ApiError::bad(
+            "only a stream with messages can be resumed",
+            "add messages=true",
+        ));
     }
     let events = unfold(space.watch().await?, |mut watch| async move {
         let event = watch.next().await?;
@@ -231,8 +237,19 @@ pub(crate) async fn stream(
     event::respond(&shared, events)
 }
 
-async fn stream_with_messages(shared: &Shared, space: &Space) -> ApiResult<Response> {
-    let watch = space.watch_messages().await?;
+async fn stream_with_messages(
+    shared: &Shared,
+    space: &Space,
+    from: Option<&str>,
+) -> ApiResult<Response> {
+    let watch = match from {
+        Some(from) => {
+            space
+                .resume_messages(from.parse().map_err(invalid("leave it out to begin now"))?)
+                .await?
+        }
+        None => space.watch_messages().await?,
+    };
     let events = unfold(Some((shared.clone(), watch)), |state| async move {
         let (shared, mut watch) = state?;
         let message = next_message(&shared, &mut watch).await?;
@@ -244,12 +261,33 @@ async fn stream_with_messages(shared: &Shared, space: &Space) -> ApiResult<Respo
 }
 
 async fn next_message(shared: &Shared, watch: &mut SpaceMessageWatch) -> Option<SpaceMessage> {
-    let message = loop {
-        match watch.next().await? {
+    let (message, cursor) = loop {
+        let update = watch.next().await?;
+        let cursor = watch.cursor().to_string();
+        match update {
             SpaceUpdate::Event(event) => {
-                return Some(SpaceMessage::new(&event, watch.completion()));
+                let mut message = SpaceMessage::new(&event, watch.completion());
+                if let SpaceMessage::State(state) = &mut message {
+                    state.cursor = Some(cursor);
+                }
+                return Some(message);
             }
-            SpaceUpdate::Message(message) => break message,
+            SpaceUpdate::Retracted(topic, hash) => {
+                return Some(SpaceMessage::Retracted {
+                    topic: hex(topic.id()),
+                    name: topic.name().to_owned(),
+                    hash: hex(hash),
+                    cursor,
+                });
+            }
+            SpaceUpdate::Gap(topic) => {
+                return Some(SpaceMessage::Gap {
+                    topic: hex(topic.id()),
+                    name: topic.name().to_owned(),
+                    cursor,
+                });
+            }
+            SpaceUpdate::Message(message) => break (message, cursor),
             _ => {}
         }
     };
@@ -259,6 +297,7 @@ async fn next_message(shared: &Shared, watch: &mut SpaceMessageWatch) -> Option<
             name: message.topic.name().to_owned(),
             phase: message.phase,
             entry,
+            cursor,
         }),
         Err(osier::Error::Stopped) => None,
         Err(error) => Some(SpaceMessage::Broken {

@@ -137,8 +137,11 @@ impl RecordSource {
         let filter = &request.filter;
         let mut plan = Plan::new(snapshot, filter, &request.context.viewer, budget)?;
         let set = sets::for_filter(snapshot.db.settings(), filter);
+        // Order only matters when the client asks for the newest few.
+        let takes_all_rows =
+            filter.limit().is_none() && !request.context.viewer.checks_every_event();
         if let Some(set) = set
-            && filter.limit().is_none()
+            && takes_all_rows
             && !filter.matches_nothing()
         {
             plan.open.clear();
@@ -153,8 +156,7 @@ impl RecordSource {
         }
         let enough = request.cap.saturating_add(1);
         Ok(Self::Rows(Box::new(Rows {
-            // Order only matters when the client asks for the newest few.
-            walk: plan.take_walk(|_| filter.limit().is_none()),
+            walk: plan.take_walk(|_| takes_all_rows),
             merge: Merge::new(plan.cursors(snapshot)?),
             items_max: filter.limit().unwrap_or(u64::MAX).min(enough),
             items: Vec::new(),

@@ -96,7 +96,7 @@ impl QueryContext {
         candidate: &Candidate,
         budget: &mut WorkBudget,
     ) -> Result<bool, Cause> {
-        if !candidate.is_certain {
+        if !candidate.is_certain || self.viewer.checks_every_event() {
             return Ok(self.load_limited(filter, candidate, budget)?.is_some());
         }
         let expires = if let Some(row) = candidate.row {

@@ -35,7 +35,7 @@ impl Count {
         now: Seconds,
     ) -> Self {
         let strategy = match &filters[..] {
-            [filter] if filter.limit().is_none() => {
+            [filter] if filter.limit().is_none() && !viewer.checks_every_event() => {
                 Strategy::Single(Box::new(Single::new(filter.clone())))
             }
             _ => Strategy::Union(Union::new(filters)),

@@ -6,7 +6,14 @@
 //! The gate also applies the read rules of [`crate::groups`]. Refusals and hints depend only on the
 //! filter, the client's keys and its memberships, so they reveal no stored message (`NOS-210`).
 
-use std::{collections::BTreeSet, mem::take, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    mem::take,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use crate::{
     event::Event,
@@ -25,7 +32,21 @@ pub struct Gate {
     /// Shown only to their signer and recipients.
     kinds: BTreeSet<EventKind>,
     groups: Option<Groups>,
+    withholding: Withholding,
 }
+
+/// Set while the node may lack the records that say who reads a group (`NOS-260`). Clones share it.
+#[derive(Debug, Clone, Default)]
+struct Withholding(Arc<AtomicBool>);
+
+/// It is state, and no part of the settings that are compared.
+impl PartialEq for Withholding {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Withholding {}
 
 impl Default for Gate {
     /// Direct messages of NIP-04 and both kinds of gift wrap.
@@ -38,6 +59,7 @@ impl Default for Gate {
         Self {
             kinds: kinds.into(),
             groups: None,
+            withholding: Withholding::default(),
         }
     }
 }
@@ -48,6 +70,7 @@ impl Gate {
         Self {
             kinds: BTreeSet::new(),
             groups: None,
+            withholding: Withholding::default(),
         }
     }
 
@@ -59,6 +82,15 @@ impl Gate {
 
     pub fn groups(&self) -> Option<&Groups> {
         self.groups.as_ref()
+    }
+
+    /// Hides all group events from clients, whether groups are on or off.
+    pub fn set_withholds_groups(&self, withholds: bool) {
+        self.withholding.0.store(withholds, Ordering::SeqCst);
+    }
+
+    pub fn withholds_groups(&self) -> bool {
+        self.withholding.0.load(Ordering::SeqCst)
     }
 
     /// Whether groups are on and the event is subject to their rules.
@@ -159,6 +191,11 @@ impl Viewer {
         self.authenticated().next().is_none()
     }
 
+    /// Whether an event that the index does not list as gated may be hidden all the same.
+    pub fn checks_every_event(&self) -> bool {
+        self.gate.groups.is_none() && self.gate.withholds_groups()
+    }
+
     /// Whether any gated event could be visible.
     pub fn may_see_gated(&self) -> bool {
         !self.keys.is_empty() || self.gate.groups().is_some()
@@ -170,6 +207,12 @@ impl Viewer {
         // Both rules must allow it: being named in a direct message opens no private group.
         if self.gate.covers(event.kind()) && !self.is_involved(event) {
             return false;
+        }
+        if self.gate.withholds_groups() && groups::is_group_event(event) {
+            return self
+                .gate
+                .groups()
+                .is_some_and(|groups| self.keys.contains(&groups.relay()));
         }
         let Some(groups) = self.gate.groups() else {
             return true;

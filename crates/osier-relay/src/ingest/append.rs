@@ -142,6 +142,7 @@ impl Appender {
                 return NewEvents::new();
             }
         };
+        let floors = target.floors(&self.index);
         let mut fresh = NewEvents::new();
         for pending in batch {
             let event = &pending.event;
@@ -154,6 +155,8 @@ impl Appender {
             // event for stored, and the write can still fail. So it waits with the first.
             let answer = if admission.has_admitted(&event.id()) {
                 Ok(None)
+            } else if let Some(reason) = floors.refusal(topic, event) {
+                Ok(Some(Published::Refused(reason)))
             } else {
                 admission.admit(event).map(Admission::answer)
             };

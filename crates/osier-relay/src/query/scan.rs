@@ -60,9 +60,9 @@ pub(crate) enum Work {
     StartScan(Vec<Page>, Viewer),
     Scan(Box<Cursor>),
     StartCount(Vec<Filter>, Viewer),
-    /// With whether it leaves out group events that nobody is shown for now.
+    /// With whether events may be missing from it.
     Count(Box<Count>, bool),
-    SearchCount(Box<SearchCount>),
+    SearchCount(Box<SearchCount>, bool),
     NegOpen(Filter, Viewer, NegFrame),
     /// Collects the records needed to answer the opening frame.
     NegCollect(Box<RecordCollector>, Reservation, NegFrame),
@@ -136,7 +136,9 @@ impl Job for Read {
     fn is_quick(&self) -> bool {
         match &self.work {
             Work::StartCount(filters, viewer) => {
-                matches!(&filters[..], [filter] if is_simple(filter)) && !viewer.may_see_gated()
+                matches!(&filters[..], [filter] if is_simple(filter))
+                    && !viewer.may_see_gated()
+                    && !viewer.checks_every_event()
             }
             Work::StartScan(pages, _) => matches!(&pages[..], [page] if is_one_id(&page.filter)),
             _ => false,
@@ -171,7 +173,7 @@ impl Work {
             Self::StartScan(..) | Self::Scan(_) => {
                 |why| Reply::Scan(Vec::new(), Break(ScanEnd::Failed(why)))
             }
-            Self::StartCount(..) | Self::Count(..) | Self::SearchCount(_) => {
+            Self::StartCount(..) | Self::Count(..) | Self::SearchCount(..) => {
                 |why| Reply::Count(Err(why))
             }
             Self::NegOpen(..) | Self::NegCollect(..) | Self::NegAnswer(..) => {
@@ -239,19 +241,24 @@ impl Reader {
             }
             Work::Scan(cursor) => scan_step(cursor),
             Work::StartCount(filters, viewer) => {
+                let is_partial =
+                    !self.completion.is_complete() || self.imports.is_any(Instant::now());
                 let view = self.index.view()?;
                 let Some(index) = self.search_for(filters.iter()) else {
-                    let has_gap = self.may_hide_group_events(filters.iter());
+                    let has_gap = is_partial || self.may_hide_group_events(filters.iter());
                     let count = Box::new(view.start_count(filters, &viewer, now));
                     return self.first_step(handle, &view, Work::Count(count, has_gap));
                 };
                 let count = SearchCount::new(index, &view, filters, &viewer, now);
-                Ok(Continue(Work::SearchCount(Box::new(count))))
+                Ok(Continue(Work::SearchCount(Box::new(count), is_partial)))
             }
             Work::Count(count, has_gap) => count_step(count, has_gap),
-            Work::SearchCount(mut count) => Ok(match count.next(limit::STEP_ROWS)? {
-                Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
-                None => Continue(Work::SearchCount(count)),
+            Work::SearchCount(mut count, has_gap) => Ok(match count.next(limit::STEP_ROWS)? {
+                Some(mut answer) => {
+                    answer.approximate |= has_gap;
+                    Break(Reply::Count(Ok(Box::new(answer))))
+                }
+                None => Continue(Work::SearchCount(count, has_gap)),
             }),
             Work::NegOpen(filter, viewer, frame) => {
                 let view = self.index.view()?;
@@ -419,7 +426,7 @@ mod tests {
         Reader {
             index: fixture.index.clone(),
             search: None,
-            completion: Arc::new(Completion::new(watch::channel(0).1, 0)),
+            completion: Arc::new(Completion::new(watch::channel(0).1, 0, Gate::default())),
             imports: Arc::default(),
             clock: fixture.clock,
             neg_items_max: 10_000,

@@ -9,8 +9,11 @@ use std::{
     time::Duration,
 };
 
-use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
-use osier_nostr::groups::Groups;
+use osier::{
+    Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
+    internal::session::Source,
+};
+use osier_nostr::{groups::Groups, nip::nip17::Gate};
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -32,12 +35,22 @@ pub(crate) struct Completion {
     /// How many topics must be joined: all configured ones, and at least one.
     required: usize,
     suspension: Suspension,
+    gate: Gate,
 }
 
 #[derive(Debug)]
 struct ServedTopic {
     state: TopicCompletion,
     prunes: bool,
+    /// Whether it prunes without a bucket, and so never fetches old records.
+    skips_records: bool,
+    is_recovering: bool,
+}
+
+impl ServedTopic {
+    const fn may_lack_records(&self) -> bool {
+        self.is_recovering || self.skips_records && !self.state.is_complete()
+    }
 }
 
 /// From best to worst.
@@ -85,8 +98,9 @@ impl TopicCompletion {
 }
 
 impl Completion {
-    pub(crate) fn new(changes: watch::Receiver<u64>, configured: usize) -> Self {
+    pub(crate) fn new(changes: watch::Receiver<u64>, configured: usize, gate: Gate) -> Self {
         Self {
+            gate,
             topics: Mutex::default(),
             // Until the list has been read once, nothing is complete.
             version: AtomicU64::new(u64::MAX),
@@ -140,10 +154,12 @@ impl Completion {
         }
     }
 
-    fn set(&self, topic: TopicId, state: TopicCompletion) {
-        if let Some(served) = self.topics.lock().get_mut(&topic) {
-            served.state = state;
-        }
+    /// Changes the served topics, and withholds groups while one of them may lack records (`NOS-260`).
+    fn edit(&self, edit: impl FnOnce(&mut BTreeMap<TopicId, ServedTopic>)) {
+        let mut topics = self.topics.lock();
+        edit(&mut topics);
+        self.gate
+            .set_withholds_groups(topics.values().any(ServedTopic::may_lack_records));
     }
 }
 
@@ -174,12 +190,13 @@ impl TopicWatcher {
         served: Option<BTreeSet<TopicId>>,
         feed: Feed,
         inbound: Arc<Inbound>,
-        groups: Option<Groups>,
+        gate: Gate,
     ) -> osier::Result<Self> {
         let changes = osier.topic_changes();
         let configured = served.as_ref().map_or(0, BTreeSet::len);
+        let groups = gate.groups().cloned();
         let mut watcher = Self {
-            completion: Arc::new(Completion::new(changes.clone(), configured)),
+            completion: Arc::new(Completion::new(changes.clone(), configured, gate)),
             osier,
             served,
             changes,
@@ -257,7 +274,8 @@ impl TopicWatcher {
     }
 
     fn forget(&mut self, gone: impl Fn(&TopicId) -> bool) {
-        self.completion.topics.lock().retain(|id, _| !gone(id));
+        self.completion
+            .edit(|topics| topics.retain(|id, _| !gone(id)));
         self.watched.retain(|id, handle| {
             let gone = gone(id);
             if gone {
@@ -275,15 +293,22 @@ impl TopicWatcher {
         let served = ServedTopic {
             state: TopicCompletion::Pending,
             prunes: topic.role() == Role::Replay,
+            skips_records: topic.role() == Role::Replay && !self.osier.store()?.offloads(id),
+            is_recovering: false,
         };
         // Listed as pending before the first await, so that it withholds `finish` from here on.
-        self.completion.topics.lock().insert(id, served);
+        self.completion.edit(|topics| _ = topics.insert(id, served));
         let mut events = topic.events().await?;
         let Some((upto, event)) = events.next().await else {
             return Ok(());
         };
         note_dangling(self.groups.as_ref(), id, &event);
-        update_completion(&self.completion, id, &event);
+        update_completion(
+            &self.completion,
+            id,
+            &event,
+            events.completion().is_recovering,
+        );
         let before = self.fed.entry(id).or_default();
         if start == Start::Now {
             before.store(upto.get(), Ordering::SeqCst);
@@ -324,7 +349,7 @@ impl TopicWatcher {
                 };
                 feed_up_to(upto);
                 note_dangling(groups.as_ref(), id, &event);
-                update_completion(&completion, id, &event);
+                update_completion(&completion, id, &event, events.completion().is_recovering);
             }
         });
         self.watched.insert(id, handle);
@@ -351,7 +376,12 @@ fn note_dangling(groups: Option<&Groups>, topic: TopicId, event: &SyncEvent) {
     }
 }
 
-fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent) {
+fn update_completion(
+    completion: &Completion,
+    topic: TopicId,
+    event: &SyncEvent,
+    is_recovering: bool,
+) {
     let state = match event {
         SyncEvent::State(state) => TopicCompletion::of(state.phase, state.synced.as_ref()),
         SyncEvent::HistorySynced(synced) => TopicCompletion::synced(synced),
@@ -360,5 +390,10 @@ fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent)
         SyncEvent::Behind { .. } => TopicCompletion::Pending,
         _ => return,
     };
-    completion.set(topic, state);
+    completion.edit(|topics| {
+        if let Some(served) = topics.get_mut(&topic) {
+            served.state = state;
+            served.is_recovering = is_recovering;
+        }
+    });
 }

@@ -162,6 +162,7 @@ impl World {
     ) {
         if self.is_awake(index) {
             self.command(index, topic, |command, topic| Input::Publish {
+                key: None,
                 command,
                 topic,
                 kind,

@@ -5,6 +5,7 @@ mod bucket;
 mod canary;
 mod case;
 mod complete;
+mod conversation;
 mod copies;
 mod derived;
 mod grant;

@@ -68,3 +68,28 @@ fn a_future_message_stays_while_one_archive_has_its_text() {
 fn an_archive_that_lacked_an_entry_is_asked_for_its_text_again() {
     simulate("--from 993100000399 --seeds 1 --set mishaps=10");
 }
+
+#[test]
+fn a_past_outage_does_not_delay_the_retry_of_a_cut_session() {
+    simulate("--from 994100000281 --seeds 1 --set mishaps=10");
+}
+
+#[test]
+fn a_past_outage_does_not_delay_the_dial_of_a_neighbouring_archive() {
+    simulate("--from 994100001179 --seeds 1 --set mishaps=10");
+}
+
+#[test]
+fn an_archive_that_was_rolled_back_is_asked_for_text_again() {
+    simulate("--from 994200000289 --seeds 1 --set mishaps=10");
+}
+
+#[test]
+fn an_announcement_is_not_on_its_way_from_a_store_that_has_a_successor() {
+    simulate("--from 994200000360 --seeds 1 --set mishaps=10");
+}
+
+#[test]
+fn a_replay_node_drops_more_gap_tips_than_its_row_holds() {
+    simulate("--from 994200000598 --seeds 1 --set mishaps=10");
+}

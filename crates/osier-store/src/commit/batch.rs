@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Entry, EntryHash, ForkProof, NodeId, Note, TopicId, Verified};
+use osier_core::{Entry, EntryHash, ForkProof, NodeId, Note, Retraction, TopicId, Verified};
 use osier_session::{CacheEdit, Lsn, MissingText, StoreId, StorePoint, Summary, Token};
 
 use crate::{
     schema::row::TopicStats,
     topic::{control::ControlRow, trust::TrustRow},
 };
+
+/// Any member can write entries of any kind, so a larger one counts as a message.
+const RECORD_BYTES_MAX: usize = 4096;
 
 /// Entries and metadata for any number of topics, written in one transaction with one sync.
 ///
@@ -144,6 +147,18 @@ impl Batch {
     /// The entries of a topic in the order of [`CommittedTopic::entries`].
     pub fn entries(&self, topic: &TopicId) -> &[Verified<Entry>] {
         self.topics.get(topic).map_or(&[], |topic| &topic.entries)
+    }
+
+    /// Whether it has only what an owner needs to clean up: the owner's control records, and other small
+    /// records such as retractions. Those are taken when there is no room for messages (`STO-204`).
+    pub fn has_only_records(&self) -> bool {
+        self.topics.values().all(|part| {
+            part.entries.iter().all(|entry| {
+                let is_control = || part.controls.iter().any(|row| row.hash == entry.hash());
+                !Retraction::is_retractable(entry.header().kind())
+                    && (entry.size() <= RECORD_BYTES_MAX || is_control())
+            })
+        })
     }
 
     /// The entries, if they are of one topic and the batch has nothing else.

@@ -105,17 +105,14 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         let no = self.no;
         let mut dropped = Vec::new();
         let mut items = Vec::new();
-        let mut retractions = Vec::new();
         for &lsn in lsns {
             let (header, hash) = self.tables.header_at(no, lsn)?;
             if !self.store.projections().is_empty() {
                 let entry = self.tables.local_entry_at(no, lsn)?;
                 dropped.extend(entry.map(|entry| (lsn, entry)));
             }
-            if header.kind() == Kind::RETRACTION
-                && let Some(target) = retraction::unlist(self, lsn)?
-            {
-                retractions.push((target, header.author()));
+            if header.kind() == Kind::RETRACTION {
+                retraction::unlist(self, lsn)?;
             }
             let (author, _) = self.author(header.author())?;
             ensure(!author.new, HeadRow::NAME)?;
@@ -126,11 +123,6 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             items.push(range_item(&OrderKey { time, hash }));
         }
         self.report_dropped(&dropped, is_revocation)?;
-        if is_revocation {
-            for (target, signer) in retractions {
-                retraction::undo(self, target, signer)?;
-            }
-        }
         items.sort_unstable();
         self.edit_order(&[], &items)
     }

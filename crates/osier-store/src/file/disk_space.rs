@@ -9,6 +9,9 @@ use crate::error::{Result, StoreFault};
 /// MiB of index pages.
 pub const FREE_BYTES_MIN: u64 = 128 * 1024 * 1024;
 
+/// Records need only this fraction of it, so that an owner can still remove what has filled the disk.
+pub(crate) const RESERVE_SHARE: u64 = 8;
+
 /// Passes if the system does not report free space.
 pub(crate) fn check(path: &Path, least: u64) -> Result<(), StoreFault> {
     match osier_fs::free_bytes(path).filter(|free| least > 0 && *free < least) {

@@ -130,6 +130,17 @@ impl Author {
         tips.filter(|(seq, _)| seq < latest).collect()
     }
 
+    /// Removes them, also those that have overflowed, and returns them.
+    pub(crate) fn remove_gap_tips(&mut self, table: &mut TipTable<'_>) -> Result<Vec<Tip>> {
+        let mut removed = Vec::new();
+        // Each removal may bring another tip out of overflow.
+        while let Some(&(seq, hash)) = self.gap_tips().first() {
+            self.remove_tip(table, &hash, Some(seq))?;
+            removed.push((seq, hash));
+        }
+        Ok(removed)
+    }
+
     pub(crate) fn record_seq(&mut self, seq: Seq) {
         self.changed |= seq.get() > self.row.max_seq;
         self.row.max_seq = self.row.max_seq.max(seq.get());

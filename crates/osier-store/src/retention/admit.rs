@@ -39,8 +39,7 @@ pub(crate) fn link_or_reject(
     // The entries in a gap are either below the floor and never arrive, or arrive and supersede the
     // tip anyway.
     for (id, author) in &mut topic.authors {
-        for (seq, hash) in author.gap_tips() {
-            author.remove_tip(&mut topic.tables.tip, &hash, Some(seq))?;
+        for (seq, hash) in author.remove_gap_tips(&mut topic.tables.tip)? {
             if let Some(&at) = pending.positions.get(&hash) {
                 superseded[at] = true;
             } else {

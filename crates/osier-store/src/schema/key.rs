@@ -131,6 +131,10 @@ pub(crate) fn retraction(no: TopicNo, target: &EntryHash, signer: &NodeId, lsn: 
     fixed(&(no, *target, *signer, lsn))
 }
 
+pub(crate) fn write_key(no: TopicNo, seq: u64, name: [u8; 16]) -> [u8; 28] {
+    fixed(&(no, seq, name))
+}
+
 pub(crate) fn spare(no: TopicNo, author: AuthorNo) -> [u8; 8] {
     fixed(&(no, author))
 }

@@ -46,6 +46,20 @@ fn a_nearly_full_disk_refuses_commits_but_allows_reads() {
     assert!(store.remove_topic(topic()).unwrap(), "room can be made");
 }
 
+/// STO-204.
+#[test]
+fn a_nearly_full_disk_takes_retractions() {
+    let folder = tempfile::tempdir().unwrap();
+    let free = osier_fs::free_bytes(folder.path()).unwrap();
+    let options = StoreOptions::new().leaves_free(3 * free);
+    let store = options.open(&folder.path().join("store"), ID).unwrap();
+    let messages = batch(1, 1);
+    assert!(store.commit(&messages).unwrap_err().is_disk_full());
+    let mut records = Batch::new();
+    records.push(osier_core::testing::Chain::new(2).retract(messages.entries(&topic())[0].hash()));
+    assert_eq!(store.commit(&records).unwrap().new_entries(), 1);
+}
+
 /// Later callers see the original failure (`STO-205`).
 #[test]
 fn a_failed_store_reports_the_original_failure() {

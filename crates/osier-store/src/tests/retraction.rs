@@ -208,7 +208,7 @@ fn a_retracted_message_is_not_deferred() {
 
 /// RET-5: a record that a revocation excludes explains nothing.
 #[test]
-fn a_revoked_record_gives_the_text_back() {
+fn a_revoked_record_gives_no_text_back() {
     let store = in_memory(Writing::Granted, Retention::All);
     let mut owner = Chain::new(OWNER);
     let mut say = |control: Control| owner.next_of(Kind::CONTROL, vec![control.to_bytes().into()]);
@@ -231,9 +231,9 @@ fn a_revoked_record_gives_the_text_back() {
         last: Some((message.header().seq(), message.hash())),
     };
     commit(&store, &[say(revocation)]);
-    assert_eq!((rows(&store).0, missing(&store)), (0, 1));
+    assert_eq!((rows(&store).0, missing(&store)), (0, 0));
     commit(&store, from_ref(&message));
-    assert!(has_text(&store, &message));
+    assert!(!has_text(&store, &message));
     assert_clean(&store);
 }
 

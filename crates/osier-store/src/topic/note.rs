@@ -140,6 +140,8 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
                 evict_peer(tables, no)?;
             }
         }
+        // It depends on what becomes of the entries.
+        Note::Written(_) => {}
         Note::Runs(changes) => {
             for (run, change) in changes {
                 let key = key::run(no, run);

@@ -103,7 +103,7 @@ impl Store {
         };
         // Once per backlog is enough, because a backlog is small.
         if waiting == 0 {
-            self.check_disk_space()?;
+            self.check_disk_space(batch)?;
         }
 
         // The writer gets the chain back only after the record is durable. Every early return below

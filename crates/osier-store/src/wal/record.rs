@@ -1,6 +1,8 @@
 //! The bytes of the write-ahead log (`STO-217`).
 
-use osier_core::{NodeId, Note, TopicId, WireEntry, decode_canonical, encode_canonical};
+use osier_core::{
+    KeyedWrite, NodeId, Note, TopicId, WireEntry, decode_canonical, encode_canonical,
+};
 use osier_session::StoreId;
 use serde::{Deserialize, Serialize};
 
@@ -89,6 +91,7 @@ struct Payload {
 enum NoteRow {
     Completeness([u8; 17]),
     Peer(NodeId, Vec<u8>),
+    Written(KeyedWrite),
 }
 
 /// The payload for a batch, if it is small and has nothing but entries and notes (`STO-218`).
@@ -108,6 +111,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
             let row = match note {
                 Note::Completeness(record) => NoteRow::Completeness(note::encode(record)),
                 Note::Peer(peer) => NoteRow::Peer(peer.node, note::encode_peer(peer)),
+                Note::Written(write) => NoteRow::Written(write.clone()),
                 Note::Ledger(_) | Note::Runs(_) => return None,
             };
             payload.notes.push((topic, row));
@@ -135,6 +139,7 @@ pub(super) fn decode(payloads: Vec<Vec<u8>>) -> Result<Vec<Batch>> {
         for (topic, row) in payload.notes {
             let note = match row {
                 NoteRow::Completeness(row) => Note::Completeness(note::decode(row)?),
+                NoteRow::Written(write) => Note::Written(write),
                 NoteRow::Peer(node, row) => Note::Peer(note::decode_peer(node, &row)?),
             };
             batch.keep_note(topic, note);

@@ -25,7 +25,7 @@ pub(crate) mod text;
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    Account, AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof,
+    Account, AgreementGroup, Contiguous, CutReason, Facts, Failure, Fallback, LocalFacts, Proof,
     ProviderFacts, ProviderWait, Reason, Verdict, Voucher, next_to_ask, no_provider_at, verdict,
     wake_at,
 };
@@ -236,7 +236,16 @@ impl Topic {
         let fallback = self.fallback(&facts, &verdict, cx.me);
         let was_complete = self.completion.is_complete();
         let was_stuck = self.is_stuck();
-        self.report_verdict(verdict, fallback, cx);
+        if self.refusal.is_some() {
+            let failed = Verdict::Failed {
+                failure: Failure::Exhausted,
+                reasons: Vec::new(),
+                still_pending: verdict.still_pending(),
+            };
+            self.report_verdict(failed, None, cx);
+        } else {
+            self.report_verdict(verdict, fallback, cx);
+        }
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself(cx.me) {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
@@ -535,10 +544,19 @@ impl Topic {
         if self.completion.is_failed() {
             return (Report::Failed, Vec::new());
         }
+        let refusal = self.refusal.as_ref().map(|refusal| {
+            (
+                me,
+                DegradedReason::LocalDisk {
+                    cause: refusal.cause.clone(),
+                },
+            )
+        });
         let reasons = reasons
             .iter()
             .map(|(node, reason)| (*node, self.degraded_reason(*node, reason)))
             .chain(self.bucket_failures(me))
+            .chain(refusal)
             .collect();
         (
             Report::Failed,

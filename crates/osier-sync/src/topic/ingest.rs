@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    CompletenessRecord, Entry, EntryHash, Head, NodeId, Note, OrderKey, Timestamp, Verified,
+    CompletenessRecord, Entry, EntryHash, Head, KeyedWrite, NodeId, Note, OrderKey, Timestamp,
+    Verified,
 };
 use osier_policy::LedgerWrite;
 use osier_session::{BucketEvidence, CacheEdit, LogEnd, Summary, Token, ViewError, cache_coverage};
@@ -24,7 +25,7 @@ use crate::{
 /// The source of a batch, which is notified of the result.
 #[derive(Debug)]
 pub(super) enum Origin {
-    Own,
+    Own(Vec<KeyedWrite>),
     Gossip,
     /// A session, its own batch number, and the resume token.
     Session((NodeId, SessionKey), u64, Option<Token>),
@@ -104,6 +105,7 @@ impl Topic {
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);
         self.recent = self.recent.max(recent.max());
+        self.note_message_times(&entries, cx);
         let mut token = None;
         let mut trust = None;
         let mut cache = None;
@@ -120,7 +122,11 @@ impl Topic {
             Origin::Edit(_, edit) => cache = Some(edit.clone()),
             Origin::BucketRead(..) | Origin::Subscription(..) => {}
             Origin::Notes | Origin::Ledger => notes.push(Note::Completeness(self.completeness)),
-            Origin::Own | Origin::Gossip | Origin::Delivered(..) => {
+            Origin::Own(keyed) => {
+                notes.extend(self.completeness_due());
+                notes.extend(keyed.iter().cloned().map(Note::Written));
+            }
+            Origin::Gossip | Origin::Delivered(..) => {
                 notes.extend(self.completeness_due());
             }
         }
@@ -142,7 +148,7 @@ impl Topic {
         };
         let control = self.control_records(&entries);
         let live = match origin {
-            Origin::Own => BTreeSet::new(),
+            Origin::Own(_) => BTreeSet::new(),
             _ => self.live.among(&entries, cx.wall),
         };
         let pending = Batch {
@@ -185,7 +191,7 @@ impl Topic {
     /// The commit of local entries in flight; there is at most one.
     pub(crate) fn own_batch(&self) -> Option<BatchId> {
         let mut batches = self.batches.iter();
-        batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own).then_some(*id))
+        batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own(_)).then_some(*id))
     }
 
     pub(super) fn entries_in_flight(&self) -> u64 {
@@ -236,9 +242,15 @@ impl Topic {
         match result {
             Ok(reports) => {
                 let report = reports.into_iter().find(|report| report.topic == self.id());
+                self.end_refusal(&pending.links);
                 self.on_committed(pending, report, cx);
             }
-            Err(error) => self.on_commit_failed(&pending.origin, &error, cx),
+            Err(error) => {
+                if !pending.links.is_empty() && !matches!(pending.origin, Origin::Own(_)) {
+                    self.note_refusal(&pending.links, &error, cx);
+                }
+                self.on_commit_failed(&pending.origin, &error, cx);
+            }
         }
         self.cover_reported();
         self.end_settled_sessions(cx);
@@ -254,7 +266,7 @@ impl Topic {
             self.ledger.mark_stored(write);
         }
         let is_live = match &pending.origin {
-            Origin::Own | Origin::Gossip | Origin::Subscription(..) => true,
+            Origin::Own(_) | Origin::Gossip | Origin::Subscription(..) => true,
             Origin::Delivered(_, to_gossip) => !to_gossip.is_empty(),
             _ => false,
         };
@@ -272,7 +284,7 @@ impl Topic {
             withheld = std::mem::take(&mut report.withheld);
             // What was neither appended nor withheld was already here, or lies below the floor.
             known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
-            if matches!(pending.origin, Origin::Own) {
+            if matches!(pending.origin, Origin::Own(_)) {
                 dropped = not_appended(&pending, &report, &withheld);
             }
             if let Origin::Delivered(_, to_gossip) = &mut pending.origin {
@@ -291,7 +303,7 @@ impl Topic {
         self.note_stored_records(&pending.control);
         self.apply_control(pending.control, cx);
         match pending.origin {
-            Origin::Own => self.on_own_committed(&withheld, &dropped, cx),
+            Origin::Own(_) => self.on_own_committed(&withheld, &dropped, cx),
             Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
             Origin::Gossip | Origin::Notes | Origin::Ledger => {}
             Origin::Edit(Some(session), _) => self.on_refresh_stored(session, cx),
@@ -372,7 +384,7 @@ impl Topic {
                 });
             }
         }
-        let is_written_here = matches!(pending.origin, Origin::Own);
+        let is_written_here = matches!(pending.origin, Origin::Own(_));
         if !matches!(pending.origin, Origin::Edit(..) | Origin::Subscription(..)) {
             self.note_own_entries(&pending.links, &report.appended, is_written_here, cx);
         }
@@ -402,7 +414,7 @@ impl Topic {
     fn on_commit_failed(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
         let failed = || Err(CommandError::from(error));
         match *origin {
-            Origin::Own => {
+            Origin::Own(_) => {
                 for (command, _) in self.own.abandon() {
                     cx.reply(command, failed());
                 }

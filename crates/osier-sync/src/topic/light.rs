@@ -29,6 +29,7 @@ use crate::{
     input::{CommandId, TopicSetup},
     limit,
     output::{Output, Reply},
+    routes::Side,
 };
 
 #[derive(Debug)]
@@ -258,12 +259,17 @@ impl Topic {
         self.is_light() && was_reached && !self.is_shown() && self.pending_entries(me) == 0
     }
 
-    /// Whether a dial should wait until another topic's timeline has got through.
+    /// Whether a dial should wait. The topics that are not shown return after the timelines, and two at
+    /// a time, so that an archive which has restarted serves every member's screen first.
     pub(crate) fn yields_to_screen(&self, node: NodeId, cx: &Context<'_>) -> bool {
-        self.is_in_background(node, cx.me)
+        let running = |side| cx.routes.count(side, Some(node));
+        let is_busy = cx.routes.is_screen_waiting(node, cx.now)
+            || running(Side::ExcerptClient) > 0
+            || running(Side::Client) >= limit::BACKGROUND_REFRESHES_MAX;
+        is_busy
+            && self.is_in_background(node, cx.me)
             && self.is_archive(node)
             && !self.peers[&node].is_connected()
-            && cx.routes.is_screen_waiting(node, cx.now)
     }
 
     /// Handles what an archive says in a subscription.

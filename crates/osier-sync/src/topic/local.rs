@@ -49,13 +49,22 @@ impl Topic {
         if self.holds_writes() {
             return;
         }
-        let written = self.own.next_commit(cx.secret, self.stamp(cx.wall));
+        let of_records = self.stamp(cx.wall);
+        let of_messages = self.stamp(self.message_time(cx));
+        let date = |kind| {
+            if kind == Kind::APPLICATION {
+                of_messages
+            } else {
+                of_records
+            }
+        };
+        let written = self.own.next_commit(cx.secret, date);
         for (command, error) in written.refused {
             cx.reply(command, Err(error));
         }
         if !written.entries.is_empty() {
             self.own_in_flight.clone_from(&written.entries);
-            self.commit(written.entries, Origin::Own, cx);
+            self.commit(written.entries, Origin::Own(written.keyed), cx);
         }
     }
 

@@ -358,6 +358,7 @@ impl Harness {
 
     pub(crate) fn publish(&mut self, body: Vec<u8>) {
         self.input(Input::Publish {
+            key: None,
             command: CommandId(1),
             topic: self.topic,
             kind: Kind::APPLICATION,

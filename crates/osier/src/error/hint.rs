@@ -27,7 +27,14 @@ impl Error {
             Self::NotOwner { .. } => "ask the topic's owner",
             Self::UnknownEntry(_) => "check the hash, or wait until the topic has synced",
             Self::MayNotRetract { .. } => "ask its author or the topic's owner to retract it",
-            Self::NotAMessage { .. } => "name an entry of kind 0 or 1",
+            Self::NotAMessage { .. } => "name an entry of kind 0",
+            Self::NostrEntry(_) => "have the relay's moderator remove the event",
+            Self::KeyReused => "use a new key for each message",
+            Self::NotUpToDate { .. } => "try again when this node has synced with that archive",
+            Self::PartialHistory => "join the topic as a peer first, or ask its owner",
+            Self::Node(NodeError::Command(CommandError::TopicFull(_))) => {
+                "retract messages, or raise the limit"
+            }
             Self::NotItsEntry { .. } => "name an entry that the node has written in this topic",
             Self::Listed { .. } => {
                 "leave the space first, or ask its owner to take the topic off the list"

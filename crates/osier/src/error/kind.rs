@@ -63,6 +63,9 @@ impl Error {
             Self::Ticket(_)
             | Self::NotItsEntry { .. }
             | Self::NotAMessage { .. }
+            | Self::NostrEntry(_)
+            | Self::KeyReused
+            | Self::PartialHistory
             | Self::Listed { .. }
             | Self::Manifest(_)
             | Self::Causal(_)
@@ -74,7 +77,7 @@ impl Error {
             Self::NotOwner { .. } | Self::MayNotRetract { .. } => ErrorKind::NotPermitted,
             Self::PositionBeyond { .. } | Self::OtherLog(_) => ErrorKind::StartOver,
             Self::TooManyTopics { .. } => ErrorKind::LimitReached,
-            Self::EntryOutOfReach(_) => ErrorKind::Network,
+            Self::EntryOutOfReach(_) | Self::NotUpToDate { .. } => ErrorKind::Network,
             Self::Offline => ErrorKind::Offline,
             Self::Stopped => ErrorKind::Stopped,
             Self::TooOpen { .. }
@@ -125,7 +128,9 @@ fn of_command(error: &CommandError) -> ErrorKind {
         CommandError::UnknownTopic(_) => ErrorKind::NotFound,
         CommandError::MayNotWrite(_) => ErrorKind::NotPermitted,
         CommandError::Invalid(_) => ErrorKind::InvalidInput,
-        CommandError::Overloaded | CommandError::OutboxFull => ErrorKind::LimitReached,
+        CommandError::Overloaded | CommandError::OutboxFull | CommandError::TopicFull(_) => {
+            ErrorKind::LimitReached
+        }
         CommandError::Recovering => ErrorKind::Recovering,
         CommandError::DiskFull(_) => ErrorKind::DiskFull,
         CommandError::Disk(_) => ErrorKind::Storage,

@@ -61,7 +61,7 @@ impl Space {
     /// # Errors
     /// If this node does not own the space, or the disk fails.
     pub async fn share_grants(&self) -> Result<()> {
-        self.as_owner(|space| async move { space.copy_grants(space.grants()?).await })
+        self.as_owner(|space| async move { space.copy_grants(space.grants()?, None).await })
             .await
     }
 
@@ -155,18 +155,32 @@ impl Space {
     }
 
     /// Publishes a grant or a revocation in the control topic, and copies it if the space shares them.
-    pub(crate) async fn publish_access(&self, record: Control) -> Result<EntryHash> {
+    pub(crate) async fn publish_access(
+        &self,
+        record: Control,
+        erased: Option<NodeId>,
+    ) -> Result<EntryHash> {
         self.as_owner(move |space| async move {
             // If a copy is unfinished already, so is the task that retries it.
             let is_retried = space.grants()?.is_copy_unfinished();
             let hash = space.control.publish_control(&record).await?;
-            let copied = space.finish_copy().await;
+            let copied = space.finish_copy(erased).await;
             if copied.is_err() && !is_retried {
                 space.retry_copy();
             }
             copied.map(|()| hash)
         })
         .await
+    }
+
+    /// Waits in all topics before a revocation begins, so that it is refused as a whole.
+    pub(crate) async fn await_entries_of(&self, node: NodeId) -> Result<()> {
+        if self.shares_grants()? {
+            for topic in self.owned_topics().await? {
+                topic.await_entries_of(node).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes all entries of a revoked node from the granted topics in which it is revoked.
@@ -191,28 +205,28 @@ impl Space {
     pub(super) async fn share_grants_with(&self, topic: &Topic) -> Result<()> {
         let grants = self.grants()?;
         if grants.is_shared() && topic.owner() == self.node.id() {
-            copy_into(topic, Arc::new(grants)).await?;
+            copy_into(topic, Arc::new(grants), None).await?;
         }
         Ok(())
     }
 
-    async fn finish_copy(&self) -> Result<()> {
+    async fn finish_copy(&self, erased: Option<NodeId>) -> Result<()> {
         let grants = self.grants()?;
         if !grants.is_copy_unfinished() {
             return Ok(());
         }
-        self.copy_grants(grants).await
+        self.copy_grants(grants, erased).await
     }
 
     /// Copies what the topics lack, and then records that nothing is left to copy.
-    async fn copy_grants(&self, grants: SpaceGrants) -> Result<()> {
+    async fn copy_grants(&self, grants: SpaceGrants, erased: Option<NodeId>) -> Result<()> {
         let grants = Arc::new(grants);
         let mut results = Vec::new();
         // A topic that cannot be written must not keep a revocation from the others.
         for topics in self.owned_topics().await?.chunks(TOPICS_AT_ONCE) {
             let copies = topics
                 .iter()
-                .map(|topic| copy_into(topic, Arc::clone(&grants)));
+                .map(|topic| copy_into(topic, Arc::clone(&grants), erased));
             results.extend(join_all(copies).await);
         }
         results.into_iter().collect::<Result<()>>()?;
@@ -281,17 +295,22 @@ async fn repair(node: &Weak<Inner>, id: TopicId) -> Result<()> {
                     return Err(NodeError::Command(CommandError::Recovering).into());
                 }
             }
-            space.finish_copy().await
+            space.finish_copy(None).await
         })
         .await
 }
 
-async fn copy_into(topic: &Topic, grants: Arc<SpaceGrants>) -> Result<()> {
+/// The node `erased` is to keep no entries, so its revocation need not wait for any.
+async fn copy_into(topic: &Topic, grants: Arc<SpaceGrants>, erased: Option<NodeId>) -> Result<()> {
     let reader = topic.clone();
     let missing = blocking(move || Ok(grants.missing_in(&reader.access_list()?))).await?;
     let mut records = Vec::new();
     for (node, access) in missing {
-        records.push(topic.record_for(node, access).await?);
+        if erased == Some(node) && access == Access::Revoked {
+            records.push(Control::Revoke { node, last: None });
+        } else {
+            records.push(topic.record_for(node, access).await?);
+        }
     }
     for batch in records.chunks(BATCH_RECORDS_MAX) {
         topic.publish_controls(batch).await?;

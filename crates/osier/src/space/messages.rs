@@ -1,9 +1,9 @@
 //! A space's stream with the messages of all its topics.
 
-use osier_core::{Entry, Verified};
+use osier_core::{Entry, EntryHash, Verified};
 use osier_status::EntryPhase;
 
-use super::{Space, SpaceCompletion, SpaceEvent, SpaceWatch};
+use super::{Space, SpaceCompletion, SpaceCursor, SpaceEvent, SpaceWatch};
 use crate::{error::Result, position::Position, topic::Topic};
 
 /// The stream of a space, with its messages.
@@ -18,6 +18,11 @@ pub enum SpaceUpdate {
     Event(SpaceEvent),
     /// A message has arrived in a listed topic.
     Message(Box<SpaceMessage>),
+    /// This message of this topic was retracted.
+    Retracted(Box<Topic>, EntryHash),
+    /// Messages of this topic may have been skipped, as [`Watch::follows_gap`](crate::Watch::follows_gap)
+    /// explains.
+    Gap(Box<Topic>),
 }
 
 /// An entry with application data or Nostr events, in a topic of a space.
@@ -65,7 +70,21 @@ impl Space {
     /// # Errors
     /// As [`Space::watch`].
     pub async fn watch_messages(&self) -> Result<SpaceMessageWatch> {
-        Ok(SpaceMessageWatch(SpaceWatch::start(self, true).await?))
+        let mut now = SpaceCursor::START;
+        for topic in self.joined_topics()? {
+            now.set(topic.id(), topic.cursor(topic.before_last(0).await?).await?);
+        }
+        self.resume_messages(now).await
+    }
+
+    /// Like [`Space::watch_messages`], with the messages after an earlier [`SpaceMessageWatch::cursor`].
+    ///
+    /// # Errors
+    /// As [`Topic::resume`] and [`Space::watch`].
+    pub async fn resume_messages(&self, from: SpaceCursor) -> Result<SpaceMessageWatch> {
+        Ok(SpaceMessageWatch(
+            SpaceWatch::start(self, Some(from)).await?,
+        ))
     }
 }
 
@@ -74,6 +93,11 @@ impl SpaceMessageWatch {
     /// no message that the node still holds.
     pub async fn next(&mut self) -> Option<SpaceUpdate> {
         self.0.next_update().await
+    }
+
+    /// The point from which a later stream neither repeats nor misses an update.
+    pub fn cursor(&self) -> &SpaceCursor {
+        &self.0.delivered
     }
 
     /// Whether the space was complete at the last event.

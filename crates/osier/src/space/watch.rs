@@ -7,7 +7,7 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use osier_core::{Control, Kind, TopicId};
+use osier_core::{Control, Kind, Retraction, TopicId};
 use osier_policy::{
     Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
     WithdrawReason, space_change, space_verdict,
@@ -17,7 +17,7 @@ use osier_task::{JoinSet, sleep};
 use tokio::sync::mpsc;
 
 use super::{
-    Space, SpaceCompletion, SpaceMessage, SpaceUpdate,
+    Space, SpaceCompletion, SpaceCursor, SpaceMessage, SpaceUpdate,
     completion::{Observed, PENDING, history_in, history_when},
     tickets_in,
 };
@@ -109,7 +109,8 @@ pub struct SpaceMember {
 enum Change {
     History(TopicId, TopicHistory),
     Manifest,
-    Message(Box<SpaceMessage>),
+    /// For a stream with messages, with its topic and the resume point after it.
+    Update(TopicId, Cursor, Box<SpaceUpdate>),
     Broken(Error),
 }
 
@@ -125,6 +126,8 @@ pub struct SpaceWatch {
     has_messages: bool,
     /// Where each topic's next stream of messages begins. For one that is missing, at its start.
     cursors: BTreeMap<TopicId, Cursor>,
+    /// How far the reader has got, which is behind the topics' streams.
+    pub(super) delivered: SpaceCursor,
     observed: Observed,
     /// Whether `observed` may differ from what was reported. A message does not change it.
     is_report_due: bool,
@@ -140,12 +143,13 @@ impl Space {
     /// # Errors
     /// If the node is offline, or there are too many watchers.
     pub async fn watch(&self) -> Result<SpaceWatch> {
-        SpaceWatch::start(self, false).await
+        SpaceWatch::start(self, None).await
     }
 }
 
 impl SpaceWatch {
-    pub(super) async fn start(space: &Space, has_messages: bool) -> Result<Self> {
+    /// Only a stream with messages has a point to start `from`.
+    pub(super) async fn start(space: &Space, from: Option<SpaceCursor>) -> Result<Self> {
         let (sender, changes) = mpsc::channel(CHANGES_WAITING_MAX);
         let mut watch = Self {
             space: space.clone(),
@@ -153,7 +157,8 @@ impl SpaceWatch {
             sender,
             streams: JoinSet::new(),
             followed: BTreeSet::new(),
-            has_messages,
+            has_messages: from.is_some(),
+            delivered: SpaceCursor::START,
             cursors: BTreeMap::new(),
             observed: Observed::default(),
             is_report_due: true,
@@ -162,10 +167,13 @@ impl SpaceWatch {
             waiting: None,
             broken: false,
         };
-        if has_messages {
+        if let Some(from) = from {
             for topic in space.joined_topics()? {
-                let end = topic.cursor(topic.before_last(0).await?).await?;
-                watch.cursors.insert(topic.id(), end);
+                if let Some(cursor) = from.get(topic.id()) {
+                    topic.resume(cursor).await?;
+                    watch.cursors.insert(topic.id(), cursor);
+                    watch.delivered.set(topic.id(), cursor);
+                }
             }
         }
         let control = watch.watch_control().await?;
@@ -205,7 +213,7 @@ impl SpaceWatch {
                 }
             };
             match taken {
-                Ok(Some(message)) => return Some(SpaceUpdate::Message(message)),
+                Ok(Some(update)) => return Some(*update),
                 Ok(None) => {}
                 Err(error) => {
                     self.broken = true;
@@ -286,8 +294,8 @@ impl SpaceWatch {
         SpaceEvent::State(state.clone())
     }
 
-    /// Applies a change, or returns the message that it carries.
-    async fn take(&mut self, change: Change) -> Result<Option<Box<SpaceMessage>>> {
+    /// Applies a change, or returns the update that it carries.
+    async fn take(&mut self, change: Change) -> Result<Option<Box<SpaceUpdate>>> {
         match change {
             Change::History(id, history) => {
                 self.is_report_due = true;
@@ -301,9 +309,11 @@ impl SpaceWatch {
                 }
             }
             Change::Manifest => self.read_manifest().await?,
-            Change::Message(message) => {
-                return Ok(self.is_listed(message.topic.id()).then_some(message));
+            Change::Update(id, cursor, update) if self.is_listed(id) => {
+                self.delivered.set(id, cursor);
+                return Ok(Some(update));
             }
+            Change::Update(..) => {}
             Change::Broken(error) => return Err(error),
         }
         Ok(None)
@@ -422,11 +432,23 @@ impl SpaceWatch {
         let sender = self.sender.clone();
         self.followed.insert(id);
         self.streams.spawn(async move {
-            while let Some(event) = watch.next().await {
-                if let Some(change) = change_in(&topic, event)
-                    && sender.send(change).await.is_err()
+            let mut before = watch.cursor();
+            'stream: while let Some(event) = watch.next().await {
+                let gap = watch.follows_gap().then(|| {
+                    Change::Update(
+                        id,
+                        before,
+                        Box::new(SpaceUpdate::Gap(Box::new(topic.clone()))),
+                    )
+                });
+                before = watch.cursor();
+                for change in gap
+                    .into_iter()
+                    .chain(change_in(&topic, before, event).await)
                 {
-                    break;
+                    if sender.send(change).await.is_err() {
+                        break 'stream;
+                    }
                 }
             }
             (id, Some(watch.cursor()))
@@ -434,7 +456,8 @@ impl SpaceWatch {
     }
 }
 
-fn change_in(topic: &Topic, event: Event) -> Option<Change> {
+async fn change_in(topic: &Topic, at: Cursor, event: Event) -> Option<Change> {
+    let update = |update| Some(Change::Update(topic.id(), at, Box::new(update)));
     match event {
         Event::Entry {
             entry,
@@ -442,12 +465,26 @@ fn change_in(topic: &Topic, event: Event) -> Option<Change> {
             phase,
         } => {
             if matches!(entry.header().kind(), Kind::APPLICATION | Kind::NOSTR) {
-                return Some(Change::Message(Box::new(SpaceMessage {
+                return update(SpaceUpdate::Message(Box::new(SpaceMessage {
                     topic: topic.clone(),
                     entry,
                     position,
                     phase,
                 })));
+            }
+            if let Some(record) = Retraction::of(&entry) {
+                return match topic.may_retract(entry.signer(), record.target()).await {
+                    Ok(true) => update(SpaceUpdate::Retracted(
+                        Box::new(topic.clone()),
+                        record.target(),
+                    )),
+                    Ok(false) => None,
+                    // Only an archive could say who wrote the target.
+                    Err(Error::EntryOutOfReach(_)) => {
+                        update(SpaceUpdate::Gap(Box::new(topic.clone())))
+                    }
+                    Err(error) => Some(Change::Broken(error)),
+                };
             }
             // Reading the list again for each of a thousand grants would take quadratic time.
             matches!(Control::of(&entry), Some(Control::Space(_))).then_some(Change::Manifest)

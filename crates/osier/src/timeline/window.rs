@@ -106,8 +106,8 @@ fn check(window: Window) -> Result<()> {
         0 => "a timeline needs at least one message".to_owned(),
         1..=TIMELINE_MESSAGES_MAX => return Ok(()),
         _ => format!(
-            "a timeline has at most {TIMELINE_MESSAGES_MAX} messages on each side; to go further, \
-             open another one around its first or last message"
+            "a timeline has at most {TIMELINE_MESSAGES_MAX} messages on each side, and the one that it \
+             names counts as newer; to go further, open another one around its first or last message"
         ),
     };
     Err(Error::Node(NodeError::Command(CommandError::Invalid(

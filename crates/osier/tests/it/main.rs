@@ -2,8 +2,10 @@
 
 mod error_kind;
 mod key;
+mod keyed;
 mod light;
 mod released;
+mod replay;
 mod space;
 mod timeline;
 mod topic_limit;

@@ -114,7 +114,7 @@ impl<'a> TextWriter<'a> {
             base64: BASE64.encode(text),
         };
         let entries = self.batch.iter().map(draft).collect();
-        let body = serde_json::to_vec(&Publish { entries }).expect("drafts are strings");
+        let body = serde_json::to_vec(&Publish { entries, key: None }).expect("drafts are strings");
         let written: Option<Written> = self.node.post_bytes_if(&path, "application/json", &body)?;
         Ok(written.is_some())
     }

@@ -12,6 +12,7 @@ use super::*;
 mod advice;
 mod description;
 mod page;
+mod refusal;
 mod space;
 
 const TOKEN: &str = "secret";

@@ -88,6 +88,7 @@ impl LineWriter<'_> {
         if self.batch.is_empty() {
             return Ok(());
         }
+        super::check_sizes(&self.batch)?;
         let _writing = super::read_lock(self.writes).await;
         let hashes = self
             .topic

@@ -76,7 +76,7 @@ fn case_ir_09_the_last_stamp_of_all_drags_no_clock_along() {
     stamps_stay_right(&mut world, 2, None);
 }
 
-/// Each node keeps stamping entries by its own clock. Node 0's is right, node 1's is off.
+/// Node 0's clock is right, and node 1's is off. That node uses its own, or corrects it (`TML-17`).
 fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
     let right = world.node_id(0);
     let wrong = world.node_id(1);
@@ -91,16 +91,19 @@ fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
     let stamps = world.stamps(1, 0);
     let of = |node| stamps.iter().filter(move |(author, _)| *author == node);
     assert_eq!(of(right).count(), 5);
+    // An answer follows a message that is only slightly ahead.
+    let followed_ms = off_ms.filter(|ms| (0..60_000).contains(ms)).unwrap_or(0) + 1;
     for (_, stamp) in of(right) {
         assert!(
-            (0..=elapsed_ms).contains(&since_first(*stamp)),
+            (0..=elapsed_ms + followed_ms).contains(&since_first(*stamp)),
             "{stamps:?}"
         );
     }
     for (_, stamp) in of(wrong) {
         let by_ms = off_ms.expect("it has written only after its clock was set");
         let is_own = stamp.as_millis() == 0 || (since_first(*stamp) - by_ms).abs() <= elapsed_ms;
-        assert!(is_own, "{stamps:?}");
+        let is_corrected = (0..=elapsed_ms).contains(&since_first(*stamp));
+        assert!(is_own || is_corrected, "{stamps:?}");
     }
     let states = [0, 1].map(|node| world.state(node, 0).expect("it runs"));
     assert_eq!(states[0].state_hash, states[1].state_hash);

@@ -235,6 +235,26 @@ fn members_go_on_talking_without_their_archive() {
 }
 
 #[test]
+fn a_crowd_waits_out_a_restart_before_it_forms_a_swarm() {
+    let mut specs = vec![NodeSpec::archive()];
+    specs.extend(vec![NodeSpec::light(KEPT); 8]);
+    let mut world = joined_through(&[ARCHIVE], specs);
+    world.start(ARCHIVE);
+    let timelines: Vec<_> = (1..=8).map(|node| join(&mut world, node)).collect();
+    world.stop(ARCHIVE);
+    world.publish(8, 0, 1);
+    world.run_for(15 * SEC);
+    assert!(world.screen(timelines[0]).messages.is_empty());
+
+    world.run_for(45 * SEC);
+    let before = world.screen(timelines[0]).messages.len();
+    world.publish(8, 0, 1);
+    world.run_for(SEC);
+    assert_eq!(world.screen(timelines[0]).messages.len(), before + 1);
+    no_violation(&world);
+}
+
+#[test]
 #[ignore = "takes long"]
 fn members_spread_over_three_archives_and_survive_the_loss_of_one() {
     const MEMBERS: std::ops::Range<usize> = 3..63;

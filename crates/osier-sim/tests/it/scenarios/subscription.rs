@@ -11,7 +11,8 @@ const ARCHIVE: usize = 0;
 const REPLAY: usize = 1;
 const PEER: usize = 2;
 
-const HOUR_MS: i64 = 3_600_000;
+/// More than a member makes up for (`TML-17`).
+const UNCORRECTED_MS: i64 = 48 * 3_600_000;
 
 fn write(world: &mut World, node: usize, count: u64) {
     for _ in 0..count {
@@ -74,7 +75,7 @@ fn late_messages_appear_although_their_tip_came_first() {
 #[test]
 fn a_slow_clock_hides_neither_messages_nor_retractions() {
     let (mut world, first) = three_nodes();
-    set_clock(&mut world, PEER, -HOUR_MS);
+    set_clock(&mut world, PEER, -UNCORRECTED_MS);
     let timeline = open_below_the_floor(&mut world);
     world.retract(PEER, 0, first);
     world.publish(PEER, 0, 3);
@@ -148,7 +149,7 @@ fn an_update_that_takes_too_long_suspends_the_proof() {
 #[test]
 fn a_retracted_message_from_the_future_leaves_the_newest_window() {
     let (mut world, _) = three_nodes();
-    set_clock(&mut world, PEER, 24 * HOUR_MS);
+    set_clock(&mut world, PEER, UNCORRECTED_MS);
     let timeline = open_below_the_floor(&mut world);
     write(&mut world, PEER, 1);
     assert_shows(&mut world, timeline, 32);

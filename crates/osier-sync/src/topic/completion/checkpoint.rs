@@ -313,6 +313,7 @@ impl Topic {
             self.fall_behind(BehindCause::NewProvider, cx);
         }
         if is_fresh {
+            self.read_clock_of(heard.node, heard.checkpoint.time, opened, cx.now);
             self.ledger.meet(heard);
         } else {
             self.ledger.learn(heard);

@@ -34,6 +34,8 @@ impl Topic {
         detail.has_duplicate = self.has_duplicate(now.at);
         detail.pending_entries = self.pending_entries(me);
         detail.light_members = self.subscribers.members();
+        detail.refusal = self.refusal.as_ref().map(|refusal| refusal.cause.clone());
+        detail.clock_error_ms = self.clock_error_ms(me, now);
         detail.next_step = self.next_step(me);
         detail
     }
@@ -48,7 +50,7 @@ impl Topic {
     }
 
     fn next_step(&self, me: NodeId) -> Option<NextStep> {
-        if !self.is_stuck() {
+        if !self.is_stuck() || self.refusal.is_some() {
             return None;
         }
         if self.is_unreadable {

@@ -2,19 +2,25 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use osier_core::{Entry, Head, NodeId, Verified};
+use osier_core::{Entry, Head, Instant, NodeId, Verified};
 use osier_session::PeerAddress;
 
 use crate::{
     context::Context,
-    limit::{GOSSIP_PAYLOAD_BYTES_MAX, LIVE_AUTHORS_MAX, OWN_ENTRIES_REPEATED_MAX},
+    limit::{
+        GOSSIP_PAYLOAD_BYTES_MAX, LIVE_AUTHORS_MAX, MEMBERS_INTRODUCED_MAX,
+        OWN_ENTRIES_REPEATED_MAX, SWARM_OF_CROWD_AFTER,
+    },
     output::Output,
+    schedule::TopicTimer,
     topic::{Topic, peers::peer::SessionLink},
 };
 
 #[derive(Debug)]
 pub(super) struct Swarm {
     is_joined: bool,
+    /// When to join it, unless an archive is back by then.
+    join_at: Option<Instant>,
     /// Whom to join it through, as the home archive has said.
     pub(super) members: Vec<PeerAddress>,
     /// The authors that an archive has lately counted. A cache lacks their grants.
@@ -27,10 +33,29 @@ impl Swarm {
     pub(super) fn new(heads: &[Head]) -> Self {
         Self {
             is_joined: false,
+            join_at: None,
             members: Vec::new(),
             writers: heads.iter().map(|head| head.author).collect(),
             written: VecDeque::new(),
         }
+    }
+
+    /// Whether it is time to be in a swarm that `is_needed`.
+    fn is_due(&mut self, is_needed: bool, cx: &mut Context<'_>) -> bool {
+        if !is_needed {
+            self.join_at = None;
+            return false;
+        }
+        if self.is_joined || self.members.len() < MEMBERS_INTRODUCED_MAX {
+            return true;
+        }
+        let at = *self
+            .join_at
+            .get_or_insert_with(|| cx.after_jittered(SWARM_OF_CROWD_AFTER));
+        if cx.now < at {
+            cx.wake_at(TopicTimer::Swarm, at);
+        }
+        at <= cx.now
     }
 
     pub(super) fn set_writers(&mut self, writers: &[NodeId]) {
@@ -55,9 +80,12 @@ impl Topic {
         let archives = self.peers_where(|node, peer| {
             peer.link == SessionLink::Up && self.is_archive(node) && !peer.has_left_topic()
         });
-        // A server that only restarts is back before the topic fails.
-        let has_waited = self.is_in_swarm() || self.completion.is_failed();
-        let is_wanted = archives.is_empty() && has_waited && self.is_shown();
+        let has_failed = self.is_in_swarm() || self.completion.is_failed();
+        let is_needed = archives.is_empty() && has_failed && self.is_shown();
+        let is_wanted = self
+            .light
+            .as_mut()
+            .is_some_and(|light| light.swarm.is_due(is_needed, cx));
         if is_wanted == self.is_in_swarm() {
             return;
         }

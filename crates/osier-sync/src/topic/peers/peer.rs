@@ -84,6 +84,8 @@ pub(crate) struct Peer {
     /// One for watermarks and announcements, one for role messages.
     replay_filters: [ReplayFilter; 2],
     pub(crate) backoff: Backoff,
+    /// For sessions that it has answered in vain. The failed dials of a past outage do not count here.
+    pub(crate) cut_backoff: Backoff,
     /// The earliest time for the next session.
     pub(crate) retry_at: Option<Instant>,
     pub(crate) comparison: Comparison,
@@ -113,6 +115,7 @@ impl Peer {
             claimed_role: Role::Peer,
             replay_filters: [ReplayFilter::default(); 2],
             backoff: Backoff::default(),
+            cut_backoff: Backoff::default(),
             retry_at: None,
             comparison: Comparison::new(now),
             ephemeral: TokenBucket::default(),

@@ -12,7 +12,10 @@ use osier_status::{DegradedReason, ProviderOutcome, SyncEvent};
 use super::outbound::OutboundSession;
 use crate::{
     context::Context,
-    limit::{OVERLOADED_RETRY_MS, REDUNDANT_RETRY, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
+    limit::{
+        OVERLOADED_RETRY_MS, REDIAL_FOR_NEIGHBOR, REDUNDANT_RETRY, SUPERSEDED_RETRY_MAX_MS,
+        SUPERSEDED_RETRY_MS,
+    },
     proof::Drained,
     reason,
     schedule::TopicTimer,
@@ -141,14 +144,22 @@ impl Topic {
             }
             SessionResult::Lost(cause) => {
                 let down = SessionLink::Down { reported: true };
-                let retry_at = backoff(None);
+                let mut retry_at = backoff(None);
+                // Gossip shows that it is back, however long the outage before has made the backoff.
+                if peer.neighbor
+                    && session.and_then(OutboundSession::granted).is_none()
+                    && self.is_archive(node)
+                {
+                    retry_at = retry_at.min(Some(cx.after_jittered(REDIAL_FOR_NEIGHBOR)));
+                }
                 self.update_link(node, |peer| peer.link = down, cx);
                 // Failed redials belong to the same outage, and are not reported again.
                 let degraded = (link != down).then_some(DegradedReason::ProviderLost { cause });
                 (Outcome::Lost, degraded, retry_at)
             }
             SessionResult::Cut(reason, degraded) => {
-                (Outcome::Cut(reason), Some(degraded), backoff(None))
+                let retry_at = peer.cut_backoff.failed(now, None, random);
+                (Outcome::Cut(reason), Some(degraded), Some(retry_at))
             }
             SessionResult::Silent => {
                 let phase = session
@@ -244,6 +255,7 @@ impl Topic {
         let last_loss = self.completion.last_loss;
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
+        peer.cut_backoff.up(cx.now);
         if agrees {
             peer.comparison.agreed = Some(cx.now);
         }
@@ -254,7 +266,7 @@ impl Topic {
             // Another session like this one would achieve nothing either.
             let has_advanced = has_skipped || proof.evidence.text_asked() > session.text_after;
             if needs_text && !has_advanced {
-                let at = peer.backoff.failed(cx.now, None, cx.random_u64());
+                let at = peer.cut_backoff.failed(cx.now, None, cx.random_u64());
                 self.retry_at(node, at, cx);
             }
             return;

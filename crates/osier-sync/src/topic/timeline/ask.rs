@@ -293,6 +293,7 @@ impl Topic {
                 cx,
             );
         };
+        self.note_message_times(excerpt.messages().values(), cx);
         if request.purpose == Purpose::Start {
             let start = LogPrefix::from(&checkpoint.checkpoint);
             let upkeep = self.subscribe(node, start, excerpt, cx);

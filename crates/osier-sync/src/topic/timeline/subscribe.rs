@@ -160,6 +160,7 @@ impl Topic {
         for inquiry in self.timelines.inquiries_of(node) {
             has_room &= inquiry.follow(&appended, owner);
         }
+        self.note_message_times(&appended.entries, cx);
         self.confirm_by_subscription(node, &appended);
         // A new archive must be asked too, however late the store gets its grant.
         self.apply_unstored_control(&appended.entries, cx);

@@ -186,6 +186,7 @@ const APART: &[(&str, &str)] = &[
     ("get", "/v1/topics/{t}/messages"),
     ("get", "/v1/topics/{t}/entries/{hash}"),
     ("post", "/v1/topics/{t}/entries/{hash}/retract"),
+    ("post", "/v1/topics/{t}/authors/{node}/retract"),
     ("get", "/v1/topics/{t}/events"),
     ("get", "/v1/spaces/{s}/events"),
     ("get", "/v1/topics/{t}/ephemeral"),
@@ -400,12 +401,15 @@ async fn timelines_and_messages_answer_as_they_are_described() {
     for (method, path, expected) in [
         ("get", "/v1/topics/{t}/entries/{hash}", 200),
         ("post", "/v1/topics/{t}/entries/{hash}/retract", 201),
+        ("post", "/v1/topics/{t}/authors/{node}/retract", 201),
         ("get", "/v1/topics/{t}/messages", 200),
         ("post", "/v1/timelines/{id}/older", 404),
         ("post", "/v1/timelines/{id}/newer", 404),
     ] {
         let request = path.replace("{t}", "lobby").replace("{hash}", hash);
-        let request = request.replace("{id}", "none");
+        let request = request
+            .replace("{id}", "none")
+            .replace("{node}", &rig.osier.id().to_string());
         let body = (method == "post").then_some(r#"{"count": 1}"#);
         let (status, media, text) = send(&rig, method, &request, body, true);
         assert_eq!(status, expected, "{method} {path}: {text}");

@@ -1,0 +1,58 @@
+//! The `code` of each refusal, by which a program tells the causes apart.
+
+use axum::http::StatusCode;
+use osier::{CommandError, Error, ErrorKind, NodeError, NotGrantedBecause};
+use osier_api::ErrorBody;
+
+pub(crate) const TOO_LARGE: &str = "too_large";
+
+pub(crate) fn of_error(error: &Error) -> &'static str {
+    match error {
+        Error::Node(NodeError::Command(CommandError::MayNotWrite(refusal))) => match refusal.why {
+            NotGrantedBecause::NeverGranted => "not_granted",
+            _ => "revoked",
+        },
+        Error::Node(NodeError::Command(CommandError::OutboxFull)) => ErrorBody::OUTBOX_FULL,
+        Error::Node(NodeError::Command(CommandError::TopicFull(_))) => "topic_full",
+        Error::KeyReused => "key_reused",
+        Error::NotUpToDate { .. } => "not_up_to_date",
+        _ => of_kind(error.kind()),
+    }
+}
+
+fn of_kind(kind: ErrorKind) -> &'static str {
+    match kind {
+        ErrorKind::InvalidInput => "invalid_input",
+        ErrorKind::NotFound => "not_found",
+        ErrorKind::NotPermitted => "not_permitted",
+        ErrorKind::Recovering => ErrorBody::RECOVERING,
+        ErrorKind::StartOver => ErrorBody::START_OVER,
+        ErrorKind::LimitReached => "limit_reached",
+        ErrorKind::Offline => "offline",
+        ErrorKind::Stopped => "stopped",
+        ErrorKind::DiskFull => "disk_full",
+        ErrorKind::Locked => "locked",
+        ErrorKind::Damaged => "damaged",
+        ErrorKind::Key => "key",
+        ErrorKind::Storage => "storage",
+        ErrorKind::Network => "network",
+        ErrorKind::Bucket => "bucket",
+        ErrorKind::Unsupported => "unsupported",
+        _ => "other",
+    }
+}
+
+/// For the refusals that the API makes itself.
+pub(crate) fn of_status(status: StatusCode) -> &'static str {
+    match status {
+        StatusCode::UNAUTHORIZED => "unauthorized",
+        StatusCode::CONFLICT => "conflict",
+        StatusCode::PAYLOAD_TOO_LARGE => TOO_LARGE,
+        StatusCode::SERVICE_UNAVAILABLE => "unavailable",
+        StatusCode::FORBIDDEN => of_kind(ErrorKind::NotPermitted),
+        StatusCode::NOT_FOUND => of_kind(ErrorKind::NotFound),
+        StatusCode::TOO_MANY_REQUESTS => of_kind(ErrorKind::LimitReached),
+        _ if status.is_client_error() => of_kind(ErrorKind::InvalidInput),
+        _ => of_kind(ErrorKind::Other),
+    }
+}

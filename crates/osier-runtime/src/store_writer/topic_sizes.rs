@@ -1,0 +1,97 @@
+//! Keeps each topic within a limit in bytes, so that one cannot fill the disk for all (`STO-230`).
+
+use std::collections::BTreeMap;
+
+use osier_core::TopicId;
+use osier_store::{Store, StoreError};
+use osier_sync::{Commit, DiskError};
+use osier_task::Instant;
+
+/// A topic is measured again only after this many times as long as that last took. So a member who
+/// keeps writing to a full topic costs the other topics little.
+const REST_PER_MEASUREMENT: u32 = 20;
+
+#[derive(Debug)]
+pub(super) struct TopicSizes {
+    bytes_max: u64,
+    topics: BTreeMap<TopicId, Size>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Size {
+    /// An upper bound, since it counts duplicates and no removals.
+    bytes: u64,
+    measure_after: Instant,
+}
+
+impl TopicSizes {
+    pub(super) const fn new(bytes_max: u64) -> Self {
+        Self {
+            bytes_max,
+            topics: BTreeMap::new(),
+        }
+    }
+
+    /// Counts the commits' entries, or fails and counts none. Records alone may exceed the limit.
+    pub(super) fn admit(
+        &mut self,
+        store: &Store,
+        commits: &[Commit],
+        has_only_records: bool,
+    ) -> Result<(), DiskError> {
+        let mut added = BTreeMap::<TopicId, u64>::new();
+        for entry in commits.iter().flat_map(|commit| &commit.entries) {
+            *added.entry(entry.header().topic()).or_default() += entry.size() as u64;
+        }
+        // Twice the limit has room to retract every message, and still bounds a flood of records.
+        let most = if has_only_records {
+            self.bytes_max.saturating_mul(2)
+        } else {
+            self.bytes_max
+        };
+        for (topic, bytes) in &added {
+            let held = self.bytes(store, *topic, most.saturating_sub(*bytes));
+            let held = held.map_err(|error| DiskError::Other(error.to_string()))?;
+            if held + bytes > most && !(has_only_records && is_by_owner(store, *topic, commits)) {
+                return Err(DiskError::TopicFull(self.bytes_max));
+            }
+        }
+        for (topic, bytes) in added {
+            if let Some(size) = self.topics.get_mut(&topic) {
+                size.bytes += bytes;
+            }
+        }
+        Ok(())
+    }
+
+    /// Measures the topic if it is new, or seems to have more than `expected`.
+    fn bytes(&mut self, store: &Store, topic: TopicId, expected: u64) -> Result<u64, StoreError> {
+        let began = Instant::now();
+        if let Some(size) = self.topics.get(&topic)
+            && (size.bytes <= expected || began < size.measure_after)
+        {
+            return Ok(size.bytes);
+        }
+        let bytes = store.topic_bytes(topic)?;
+        let measure_after = began + began.elapsed() * REST_PER_MEASUREMENT;
+        self.topics.insert(
+            topic,
+            Size {
+                bytes,
+                measure_after,
+            },
+        );
+        Ok(bytes)
+    }
+}
+
+/// An owner can clean up even a topic that was far larger when the limit was set.
+fn is_by_owner(store: &Store, topic: TopicId, commits: &[Commit]) -> bool {
+    let Ok(owner) = store.owner(topic) else {
+        return false;
+    };
+    let of_topic = commits.iter().filter(|commit| commit.topic == topic);
+    of_topic
+        .flat_map(|commit| &commit.entries)
+        .all(|entry| entry.signer() == owner)
+}

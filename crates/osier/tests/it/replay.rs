@@ -1,0 +1,180 @@
+//! A stream says when it has delivered everything, and when it has skipped something (`CMP-227`).
+
+use std::{path::Path, time::Duration};
+
+use osier::{
+    Event, Kind, Osier, Position, Role, SpaceCursor, SpaceMessageWatch, SpaceUpdate, SyncEvent,
+    Topic, Watch, Writing,
+    internal::{JoinRole, core::Retraction},
+};
+use tokio::time::{sleep, timeout};
+
+const PATIENCE: Duration = Duration::from_mins(1);
+
+const PARTIAL: [JoinRole; 2] = [JoinRole::Light, JoinRole::Replica(Role::Replay)];
+
+async fn open(folder: &Path, name: &str) -> Osier {
+    let builder = Osier::builder()
+        .data_dir(folder.join(name))
+        .replay_entries(20);
+    builder.open().await.expect("it opens")
+}
+
+async fn write(topic: &Topic, count: usize) {
+    let batch = count.div_ceil(300).max(1);
+    for _ in 0..count / batch {
+        topic
+            .publish_many(vec!["text".into(); batch])
+            .await
+            .expect("it may write");
+        sleep(Duration::from_millis(1)).await;
+    }
+}
+
+/// Returns the number of entries, and whether there was a gap.
+async fn until_synced(watch: &mut Watch) -> (usize, bool) {
+    let mut entries = 0;
+    let mut has_gap = false;
+    loop {
+        let event = timeout(PATIENCE, watch.next()).await.expect("it syncs");
+        has_gap |= watch.follows_gap();
+        match event.expect("the stream goes on") {
+            Event::Entry { .. } => entries += 1,
+            Event::Sync(SyncEvent::HistorySynced(_)) => return (entries, has_gap),
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_ends_after_the_whole_history_in_every_role_and_state() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let original = owner.create_topic("document").await.unwrap();
+    write(&original, 300).await;
+    for role in PARTIAL.into_iter().chain([JoinRole::Replica(Role::Peer)]) {
+        for has_synced in [false, true] {
+            let member = open(folder.path(), &format!("{role} {has_synced}")).await;
+            let topic = member
+                .join_in(&original.ticket().unwrap(), Some(role), false)
+                .await
+                .unwrap();
+            if has_synced {
+                until_synced(&mut topic.watch(Position::START).await.unwrap()).await;
+            }
+            let mut entries = 0;
+            let replay =
+                topic.replay(|event| entries += usize::from(matches!(event, Event::Entry { .. })));
+            timeout(PATIENCE, replay).await.unwrap().unwrap();
+            assert_eq!(entries, 300, "{role} {has_synced}");
+            member.shutdown().await;
+        }
+    }
+    owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resumed_stream_reports_a_gap_exactly_if_it_has_skipped_entries() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let original = owner.create_topic("chat").await.unwrap();
+    write(&original, 200).await;
+    for role in PARTIAL {
+        let mut member = open(folder.path(), &role.to_string()).await;
+        let topic = member
+            .join_in(&original.ticket().unwrap(), Some(role), false)
+            .await
+            .unwrap();
+        let mut watch = topic.watch(Position::START).await.unwrap();
+        until_synced(&mut watch).await;
+        for missed in [0, 5, 3_000, 5] {
+            member.shutdown().await;
+            write(&original, missed).await;
+            member = open(folder.path(), &role.to_string()).await;
+            let topic = member.topic(topic.id()).unwrap();
+            watch = topic
+                .watch(topic.resume(watch.cursor()).await.unwrap())
+                .await
+                .unwrap();
+            let (entries, has_gap) = until_synced(&mut watch).await;
+            assert_eq!(
+                (entries < missed, has_gap),
+                (missed > 20, missed > 20),
+                "{role}: {entries} of {missed}"
+            );
+        }
+        member.shutdown().await;
+    }
+    owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn joining_again_leaves_a_synced_topics_streams_open() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let member = open(folder.path(), "member").await;
+    let original = owner.create_topic("chat").await.unwrap();
+    let ticket = original.ticket().unwrap();
+    let mut watch = member
+        .join(&ticket)
+        .await
+        .unwrap()
+        .replay(drop)
+        .await
+        .unwrap();
+    member.join(&ticket).await.unwrap();
+    write(&original, 1).await;
+    while !matches!(
+        timeout(PATIENCE, watch.next()).await.unwrap().unwrap(),
+        Event::Entry { .. }
+    ) {}
+    member.shutdown().await;
+    owner.shutdown().await;
+}
+
+async fn next_update(watch: &mut SpaceMessageWatch) -> String {
+    loop {
+        match timeout(PATIENCE, watch.next())
+            .await
+            .expect("an update is due")
+            .expect("the stream goes on")
+        {
+            SpaceUpdate::Message(message) => return format!("message {}", message.entry.hash()),
+            SpaceUpdate::Retracted(_, hash) => return format!("retracted {hash}"),
+            _ => {}
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spaces_stream_resumes_and_reports_only_valid_retractions() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let space = owner.create_space("club").await.unwrap();
+    let topic = space.create_topic(Writing::Open, "general").await.unwrap();
+    let first = topic.publish("first").await.unwrap();
+    let second = topic.publish("second").await.unwrap();
+    let mut watch = space.resume_messages(SpaceCursor::START).await.unwrap();
+    assert_eq!(next_update(&mut watch).await, format!("message {first}"));
+    let saved = watch.cursor().to_string();
+
+    topic.retract(first).await.unwrap();
+    let stranger = open(folder.path(), "stranger").await;
+    let joined = stranger.join(&topic.ticket().unwrap()).await.unwrap();
+    let forged = vec![vec![Retraction::new(second).to_bytes().into()]];
+    joined
+        .publish_entries(Kind::RETRACTION, forged)
+        .await
+        .unwrap();
+    let third = joined.publish("third").await.unwrap();
+    let mut watch = space.resume_messages(saved.parse().unwrap()).await.unwrap();
+    for expected in [
+        format!("message {second}"),
+        format!("retracted {first}"),
+        format!("message {third}"),
+    ] {
+        assert_eq!(next_update(&mut watch).await, expected);
+    }
+    stranger.shutdown().await;
+    owner.shutdown().await;
+}

@@ -1,0 +1,53 @@
+//! A node that lacks old records shows nothing that they might hide (`NOS-260`).
+
+use osier_nostr::testing;
+use serde_json::json;
+
+use super::{MEMBER, STRANGER, create, event, found, start};
+use crate::support::{
+    client::{Client, now},
+    node::{Folder, Node},
+    wait_until,
+};
+
+#[test]
+fn replay_and_light_nodes_show_no_private_group_and_take_no_deleted_event() {
+    let archive = start(Folder::new());
+    let mut admin = create(&archive, &[&["private"]]);
+    let deleted = testing::note(STRANGER, now() - 60, "regretted");
+    let deletion = testing::event(STRANGER, now(), 5, &[&["e", &deleted.id().to_string()]], "");
+    admin.publish_all([&deleted, &deletion]);
+    for n in 0..200 {
+        admin.publish_all([&testing::note(STRANGER, now(), &n.to_string())]);
+    }
+    let private = event(MEMBER, 9, &[]);
+    admin.publish_all([&private]);
+
+    for role in ["replay", "light"] {
+        let ticket = archive.ticket("lobby");
+        let node = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "20")]);
+        node.ok(&["topic", "leave", "lobby"]);
+        node.join_as(&ticket, role);
+        node.until_status("lobby", |status| status["phase"] == "synced");
+        let mut client = Client::connect(&node);
+        let shown = found(&mut client, &json!({}));
+        assert!(
+            shown.len() > 10 && !shown.contains(&private.id().to_string()),
+            "{role}"
+        );
+        assert!(
+            found(&mut client, &json!({ "#h": ["g"] })).is_empty(),
+            "{role}"
+        );
+        assert_eq!(
+            client.count(&[json!({ "kinds": [1] })])["approximate"],
+            true
+        );
+        let (is_taken, why) = client.publish(&deleted);
+        assert!(!is_taken && why.contains("recent history"), "{role}: {why}");
+        client.publish_all([&testing::note(STRANGER, now(), role)]);
+        wait_until("the status warns", || {
+            node.ok(&["status"]).contains("shows no group events")
+        });
+    }
+}

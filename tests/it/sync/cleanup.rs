@@ -1,0 +1,106 @@
+//! An owner can always clean up, and removes no more than it names.
+
+use osier_nostr::testing;
+use serde_json::Value;
+
+use crate::support::{
+    client::Client,
+    fails, json,
+    node::{Folder, Node, is_complete, lines},
+    wait_until,
+};
+
+const TOPIC: &str = "news";
+
+fn newest_hash(node: &Node, topic: &str) -> String {
+    let message = json(&node.data(), &["log", topic, "--tail", "1"]);
+    message["hash"].as_str().expect("a hash").to_owned()
+}
+
+fn has(entries: u64) -> impl Fn(&Value) -> bool {
+    move |status| is_complete(status) && status["entries"] == entries
+}
+
+/// ENT-240, RET-5.
+#[test]
+fn a_revocation_waits_for_the_archives_and_brings_no_text_back() {
+    let [owner, archive, writer] = [(); 3].map(|()| Node::start());
+    owner.ok(&["topic", "new", TOPIC, "--writing", "granted"]);
+    let granted = owner.ok(&["grant", TOPIC, &archive.id()]);
+    assert!(
+        granted.contains("believe it") && granted.contains("`writer`"),
+        "{granted}"
+    );
+    owner.ok(&["grant", TOPIC, &writer.id(), "--role", "writer"]);
+    archive.join_as(&owner.ticket(TOPIC), "archive");
+    archive.until_status(TOPIC, has(2));
+    writer.join(&archive.ticket(TOPIC));
+    writer.until_status(TOPIC, has(2));
+    writer.ok(&["publish", TOPIC, "--text", "secret"]);
+    let secret = newest_hash(&writer, TOPIC);
+    owner.until_status(TOPIC, has(3));
+    let folder = owner.stop();
+    writer.ok(&["retract", TOPIC, &secret]);
+    writer.publish_lines(TOPIC, &lines("later", 20));
+    archive.until_status(TOPIC, has(24));
+
+    let (_, error) = fails(&folder.path(), &["revoke", TOPIC, &writer.id()]);
+    assert!(error.contains("nothing was changed"), "{error}");
+    let owner = Node::start_in(folder);
+    owner.until_status(TOPIC, has(24));
+    owner.ok(&["revoke", TOPIC, &writer.id()]);
+    archive.until_status(TOPIC, has(25));
+
+    owner.ok(&["revoke", TOPIC, &writer.id(), "--after", &secret]);
+    let newcomer = Node::start();
+    newcomer.join(&owner.ticket(TOPIC));
+    for node in [&owner, &archive, &newcomer] {
+        node.until_status(TOPIC, has(6));
+        assert_eq!(
+            json(&node.data(), &["log", TOPIC, "--tail", "9"])["removed"],
+            "retracted"
+        );
+    }
+}
+
+/// STO-230.
+#[test]
+fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {
+    let owner = Node::start_with(Folder::new(), &[("OSIER_LIMITS_TOPIC_BYTES_MAX", "100000")]);
+    let bot = Node::start();
+    bot.join(&owner.new_topic(TOPIC));
+    owner.ok(&["publish", TOPIC, "--text", "kept"]);
+    let spam = "spam".repeat(5_000);
+    bot.publish_lines(TOPIC, &lines(&spam, 4));
+    owner.until_status(TOPIC, has(5));
+    bot.publish_lines(TOPIC, &lines(&spam, 2));
+    owner.until_status(TOPIC, |status| {
+        !is_complete(status)
+            && status["status"]["text"]
+                .to_string()
+                .contains("limit of 100000 bytes")
+    });
+    let (_, error) = fails(&owner.data(), &["publish", TOPIC, "--text", &spam]);
+    assert!(error.contains("limits.topic_bytes_max"), "{error}");
+    owner.ok(&["publish", "lobby", "--text", &spam]);
+
+    fails(&bot.data(), &["retract", TOPIC, "--author", &owner.id()]);
+    let retract_all = || owner.ok(&["retract", TOPIC, "--author", &bot.id()]);
+    assert!(retract_all().contains("Retracted 4 messages"));
+    owner.until_status(TOPIC, has(11));
+    assert!(retract_all().contains("Retracted 2 messages"));
+    wait_until("only the owner's text is left", || {
+        bot.ok(&["export", TOPIC]).trim() == "kept"
+    });
+}
+
+#[test]
+fn an_entry_of_nostr_events_is_not_retracted() {
+    let node = Node::start();
+    Client::connect(&node).publish_all([&testing::note(1, 1, "kept")]);
+    let (_, error) = fails(
+        &node.data(),
+        &["retract", "lobby", &newest_hash(&node, "lobby")],
+    );
+    assert!(error.contains("osier moderate remove event"), "{error}");
+}
