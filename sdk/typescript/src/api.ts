@@ -84,9 +84,24 @@ export interface Space extends SpaceStatus {
   shares_grants: boolean;
 }
 
+interface SpaceCursor {
+  /** Where a later stream can resume. Absent if the node is of an earlier release. */
+  cursor?: string;
+}
+
+interface InTopic extends SpaceCursor {
+  /** The id of the topic. */
+  topic: string;
+  name: string;
+}
+
 export type SpaceMessage =
-  | ({ type: "state" } & SpaceStatus)
-  | { type: "entry"; topic: string; name: string; phase: Schemas["When"]; entry: Entry }
+  | ({ type: "state" } & SpaceStatus & SpaceCursor)
+  | ({ type: "entry"; phase: Schemas["When"]; entry: Entry } & InTopic)
+  /** The message with this hash was retracted. */
+  | ({ type: "retracted"; hash: string } & InTopic)
+  /** Messages or retractions of this topic may have been skipped. */
+  | ({ type: "gap" } & InTopic)
   | {
       type: "space_synced";
       version: number;

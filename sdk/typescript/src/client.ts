@@ -1,7 +1,10 @@
 import type { JoinRole, Message, Space, Status, Topic } from "./api.js";
 import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
+import { Handle } from "./handle.js";
+import { NODE_LANE, WriteQueue } from "./queue.js";
 import { awaitList, SpaceHandle } from "./space.js";
+import { wellFormed } from "./text.js";
 import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } from "./topic.js";
 import { spacePath, type Transport, topicPath } from "./transport.js";
 
@@ -21,30 +24,34 @@ export interface JoinSpaceOptions extends JoinOptions {
 }
 
 /** The calls on a node, however it is reached. Topics and spaces go by name, id or id prefix. */
-export class Client {
+export class Client extends Handle {
   readonly #transport: Transport;
+  readonly #writes: WriteQueue;
 
-  constructor(transport: Transport) {
+  /** `newKey` makes the keys of writes. Node.js 18 needs its own, because it has no global `crypto`. */
+  constructor(transport: Transport, newKey: () => string = () => crypto.randomUUID()) {
+    super();
     this.#transport = transport;
+    this.#writes = new WriteQueue(transport, newKey);
   }
 
   /** Creates a topic that this node owns. */
   async createTopic(name: string, { writing }: CreateTopicOptions = {}): Promise<TopicHandle> {
-    const topic = await this.#transport.request<Topic>("POST", "/v1/topics", { name, writing });
-    return new TopicHandle(this.#transport, topic);
+    const topic = await this.#create<Topic>("/v1/topics", { name: wellFormed(name), writing });
+    return new TopicHandle(this.#transport, this.#writes, topic);
   }
 
   /** Joins a topic, and resolves without waiting for its history. Joining again does no harm. */
   async joinTopic(ticket: string, options: JoinOptions = {}): Promise<TopicHandle> {
     const body = joining(ticket, options);
     const topic = await this.#transport.request<Topic>("POST", "/v1/topics", body);
-    return new TopicHandle(this.#transport, topic);
+    return new TopicHandle(this.#transport, this.#writes, topic);
   }
 
   /** A topic that the node already has. */
   async topic(name: string): Promise<TopicHandle> {
     const topic = await this.#transport.request<Topic>("GET", topicPath(name));
-    return new TopicHandle(this.#transport, topic);
+    return new TopicHandle(this.#transport, this.#writes, topic);
   }
 
   /** All of the node's topics, each with its sync state. */
@@ -54,8 +61,8 @@ export class Client {
 
   /** Creates an empty space that this node owns. */
   async createSpace(name: string): Promise<SpaceHandle> {
-    const space = await this.#transport.request<Space>("POST", "/v1/spaces", { name });
-    return SpaceHandle.open(this.#transport, space);
+    const space = await this.#create<Space>("/v1/spaces", { name: wellFormed(name) });
+    return SpaceHandle.open(this.#transport, this.#writes, space);
   }
 
   /**
@@ -66,13 +73,13 @@ export class Client {
     const body = joining(ticket, options);
     const joined = await this.#transport.request<Space>("POST", "/v1/spaces", body);
     const listed = await awaitList(this.#transport, joined, options.signal);
-    return SpaceHandle.open(this.#transport, listed);
+    return SpaceHandle.open(this.#transport, this.#writes, listed);
   }
 
   /** A space that the node already has, with the list that it has. It waits for no other node. */
   async space(name: string): Promise<SpaceHandle> {
     const space = await this.#transport.request<Space>("GET", spacePath(name));
-    return SpaceHandle.open(this.#transport, space);
+    return SpaceHandle.open(this.#transport, this.#writes, space);
   }
 
   /** All of the node's spaces, each with its sync state. */
@@ -90,9 +97,8 @@ export class Client {
   publish(topic: string, ...entries: Content[]): Promise<string[]>;
   publish(topic: string, ...args: (Content | PublishOptions)[]): Promise<string[]> {
     const last = args.at(-1);
-    if (isOptions(last))
-      return publish(this.#transport, topic, args.slice(0, -1) as Content[], last);
-    return publish(this.#transport, topic, args as Content[], {});
+    if (isOptions(last)) return publish(this.#writes, topic, args.slice(0, -1) as Content[], last);
+    return publish(this.#writes, topic, args as Content[], {});
   }
 
   /**
@@ -103,19 +109,26 @@ export class Client {
     return followTopic(this.#transport, topic, options);
   }
 
-  /** Ends all timelines and streams. Later calls fail with the code `"closed"`. */
+  /** Finishes the writes, and ends all timelines and streams. Later calls fail as `"closed"`. */
   async close(): Promise<void> {
+    const drained = this.#writes.close();
+    // Without writes, the streams end before this call returns.
+    if (!this.#writes.isEmpty) await drained;
     this.#transport.close();
+  }
+
+  #create<T>(path: string, body: object): Promise<T> {
+    return this.#writes.change(NODE_LANE, { method: "POST", path, body });
   }
 }
 
 function joining(ticket: string, { role, useRelay }: JoinOptions): object {
   // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
-  return { ticket, role, use_relay: useRelay || undefined };
+  return { ticket: wellFormed(ticket), role, use_relay: useRelay || undefined };
 }
 
 /** Any other object stays an entry, so that a mistaken one fails instead of being left out. */
 function isOptions(value: unknown): value is PublishOptions {
   if (Object.prototype.toString.call(value) !== "[object Object]") return false;
-  return Object.keys(value as object).every((key) => key === "force");
+  return Object.keys(value as object).every((key) => key === "force" || key === "key");
 }

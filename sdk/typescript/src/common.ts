@@ -18,11 +18,12 @@ export type {
 } from "./api.js";
 export type { JoinOptions, JoinSpaceOptions } from "./client.js";
 export type { Content, Payload, TimelineMessage, TopicMessage } from "./content.js";
-export { texts } from "./content.js";
+export { contents, texts } from "./content.js";
 export { OsierError } from "./error.js";
 export type { Disconnected, FollowOptions, StreamOptions } from "./follow.js";
 export type { GrantOptions, LeaveOptions, RevokeOptions } from "./membership.js";
 export type { NodeState, OpenOptions, Settings, StartOptions } from "./options.js";
+export type { Replay, ReplayMessage, ReplayOptions, ReplayStatus } from "./replay.js";
 export type { SpaceHandle } from "./space.js";
 export type { Timeline, TimelineOptions, TimelineView } from "./timeline.js";
 export type {

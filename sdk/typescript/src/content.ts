@@ -1,7 +1,8 @@
 // Converts between the API's items and an app's text and bytes.
 
 import type { Entry, Item, RawTimelineMessage, Removal } from "./api.js";
-import { OsierError } from "./error.js";
+import { invalidInput } from "./error.js";
+import { wellFormed } from "./text.js";
 
 /** What an app can publish. */
 export type Content = string | Uint8Array;
@@ -43,6 +44,15 @@ export function texts(entry: Pick<Entry, "kind" | "items">): string[] {
   return entry.items.flatMap((item) => ("text" in item ? [item.text] : []));
 }
 
+/** The bytes of an entry's items, whether they arrived as text or not. Only messages have any. */
+export function contents(entry: Pick<Entry, "kind" | "items">): Uint8Array[] {
+  if (!isMessage(entry)) return [];
+  return entry.items.flatMap((item) => {
+    const { bytes } = decode([item]);
+    return bytes ? [bytes] : [];
+  });
+}
+
 export function isMessage({ kind }: Pick<Entry, "kind">): boolean {
   return kind === PLAIN_KIND || kind === NOSTR_KIND;
 }
@@ -58,7 +68,7 @@ export function timelineMessage(raw: RawTimelineMessage): TimelineMessage {
 }
 
 export function encode(content: Content): Item {
-  if (typeof content === "string") return { text: content };
+  if (typeof content === "string") return { text: wellFormed(content) };
   const bytes = toBytes(content);
   let binary = "";
   for (const byte of bytes) binary += String.fromCharCode(byte);
@@ -84,7 +94,7 @@ function toBytes(content: unknown): Uint8Array {
   }
   if (Array.isArray(content) && content.every(Number.isInteger)) return Uint8Array.from(content);
   const hint = "pass a string or a Uint8Array; JSON.stringify turns an object into a string";
-  throw new OsierError(`cannot send a value of the type ${typeof content}`, hint);
+  throw invalidInput(`cannot send a value of the type ${typeof content}`, hint);
 }
 
 function removal(kind: number, items: Item[]): Removal {

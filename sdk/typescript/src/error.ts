@@ -1,4 +1,4 @@
-/** A failed request. `status` is the HTTP status, or undefined if the node was not reached. */
+/** A failed request. `status` is the HTTP status, or undefined if the node did not refuse it. */
 export class OsierError extends Error {
   override name = "OsierError";
 
@@ -6,12 +6,14 @@ export class OsierError extends Error {
     error: string,
     hint?: string,
     readonly status?: number,
-    /** Set if an app may want to handle this error specially. The README lists the codes. */
-    readonly code?: string,
+    /** The cause, for programs. The README lists the codes. */
+    readonly code: string = codeOfStatus(status),
   ) {
     super(hint ? `${error}; ${hint}` : error);
   }
 }
+
+export const UPGRADE_HINT = "the node is of an earlier release, so upgrade it";
 
 /** The error that a reply with this HTTP status and body stands for. */
 export function refusal(status: number, body: string): OsierError {
@@ -21,8 +23,27 @@ export function refusal(status: number, body: string): OsierError {
   } catch {
     // The status alone has to do.
   }
-  const { error, hint, code } = fields;
-  return new OsierError(error ?? `unexpected HTTP ${status}`, hint, status, code);
+  const { error = `unexpected HTTP ${status}`, hint, code } = fields;
+  // Only a node of an earlier release leaves out the code.
+  if (!code && /unknown field `/.test(error)) {
+    return new OsierError(error, UPGRADE_HINT, status, "unsupported");
+  }
+  return new OsierError(error, hint, status, code);
+}
+
+export function invalidInput(error: string, hint: string): OsierError {
+  return new OsierError(error, hint, undefined, "invalid_input");
+}
+
+export function closed(what = "this Osier object"): OsierError {
+  return new OsierError(`${what} is closed`, undefined, undefined, "closed");
+}
+
+/** A change was sent, and no reply says whether the node has made it. */
+export function unknownOutcome(why: string): OsierError {
+  const error = `this may or may not have been written: ${why}`;
+  const hint = "look whether it is there before you repeat it, unless you gave it a `key`";
+  return new OsierError(error, hint, undefined, "unknown_outcome");
 }
 
 export function hasCode(error: unknown, code: string): boolean {
@@ -31,4 +52,17 @@ export function hasCode(error: unknown, code: string): boolean {
 
 export function hasStatus(error: unknown, status: number): boolean {
   return error instanceof OsierError && error.status === status;
+}
+
+const CODES: Record<number, string> = {
+  401: "unauthorized",
+  403: "not_permitted",
+  404: "not_found",
+  409: "conflict",
+  413: "too_large",
+};
+
+function codeOfStatus(status: number | undefined): string {
+  if (status === undefined || status >= 500) return "other";
+  return CODES[status] ?? "invalid_input";
 }

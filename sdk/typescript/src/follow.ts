@@ -1,9 +1,9 @@
 // Streams that outlast a restart of the node.
 
-import type { Message } from "./api.js";
-import { hasCode, OsierError } from "./error.js";
+import type { Message, SpaceMessage } from "./api.js";
+import { hasCode, OsierError, UPGRADE_HINT } from "./error.js";
 import { sleep } from "./sleep.js";
-import { type Transport, topicPath, withQuery } from "./transport.js";
+import { spacePath, type Transport, topicPath, withQuery } from "./transport.js";
 
 /** The stream lost the node. Completeness is unknown until the next `state` message. */
 export type Disconnected = { type: "disconnected"; text: string };
@@ -39,6 +39,42 @@ export async function* followTopic(
   }
 }
 
+export async function* followSpace(
+  transport: Transport,
+  space: string,
+  { after, signal }: FollowOptions,
+): AsyncGenerator<SpaceMessage | Disconnected, void> {
+  const isResumed = after !== undefined && after !== "now";
+  let from = isResumed ? after : undefined;
+  let hasLostPlace = false;
+  const path = (): string => withQuery(`${spacePath(space)}/events`, { messages: true, from });
+  for (;;) {
+    try {
+      for await (const message of reconnecting<SpaceMessage>(transport, path, signal)) {
+        // A node of an earlier release sends no cursor and ignores `from`, so it skips messages.
+        if (message.type === "state" && !message.cursor && isResumed) throw cannotResume();
+        if ("cursor" in message) from = message.cursor;
+        yield message;
+        if (message.type === "state" && hasLostPlace) {
+          hasLostPlace = false;
+          const { topics, cursor } = message;
+          for (const { id, name } of topics) yield { type: "gap", topic: id, name, cursor };
+        }
+      }
+      return;
+    } catch (error) {
+      // An app that has named no start only wants the news, also from a node that was restored.
+      if (after !== undefined || from === undefined || !hasCode(error, "start_over")) throw error;
+      from = undefined;
+      hasLostPlace = true;
+    }
+  }
+}
+
+function cannotResume(): OsierError {
+  return new OsierError("cannot resume a space's stream", UPGRADE_HINT, undefined, "unsupported");
+}
+
 /** Opens `path()` again whenever the node is lost. A failure of the first connection is thrown. */
 export async function* reconnecting<T extends { type: string }>(
   transport: Transport,
@@ -51,7 +87,8 @@ export async function* reconnecting<T extends { type: string }>(
     let reason = "the node closed the stream";
     try {
       for await (const message of transport.stream<T | Broken>(path(), signal)) {
-        if (isBroken(message)) throw new OsierError(message.error, "run `osier check`", 500);
+        if (isBroken(message))
+          throw new OsierError(message.error, "run `osier check`", 500, "storage");
         connected = true;
         started = true;
         yield message;

@@ -1,8 +1,9 @@
 // The requests that topics and spaces have in common. `path` is that of the topic or the space.
 
 import type { GrantRole } from "./api.js";
-import { OsierError } from "./error.js";
-import { type Transport, withQuery } from "./transport.js";
+import { invalidInput } from "./error.js";
+import { escapeValue, type Transport, withQuery } from "./transport.js";
+import type { Change } from "./write.js";
 
 export interface GrantOptions {
   role: GrantRole;
@@ -24,39 +25,23 @@ export async function ticket(transport: Transport, path: string): Promise<string
   return (await transport.request<{ ticket: string }>("GET", `${path}/ticket`)).ticket;
 }
 
-export async function grant(
-  transport: Transport,
-  path: string,
-  node: string,
-  options: GrantOptions,
-): Promise<{ text: string }> {
+export function grant(path: string, node: string, options: GrantOptions): Change {
   // The API's default is `archive`, which is too much trust to give by a slip in JavaScript.
   if (!options?.role) {
-    throw new OsierError("a grant needs a role", 'pass { role: "writer" } or { role: "archive" }');
+    throw invalidInput("a grant needs a role", 'pass { role: "writer" } or { role: "archive" }');
   }
-  return transport.request("PUT", grantPath(path, node), {
-    role: options.role,
-    rank: options.rank,
-  });
+  const body = { role: options.role, rank: options.rank };
+  return { method: "PUT", path: grantPath(path, node), body };
 }
 
-export function revoke(
-  transport: Transport,
-  path: string,
-  node: string,
-  { after }: RevokeOptions,
-): Promise<{ text: string }> {
-  return transport.request("DELETE", withQuery(grantPath(path, node), { after }));
+export function revoke(path: string, node: string, { after }: RevokeOptions): Change {
+  return { method: "DELETE", path: withQuery(grantPath(path, node), { after }) };
 }
 
-export async function leave(
-  transport: Transport,
-  path: string,
-  { deleteHistory }: LeaveOptions,
-): Promise<void> {
-  await transport.request("DELETE", withQuery(path, { delete_history: deleteHistory }));
+export function leave(path: string, { deleteHistory }: LeaveOptions): Change {
+  return { method: "DELETE", path: withQuery(path, { delete_history: deleteHistory }) };
 }
 
 function grantPath(path: string, node: string): string {
-  return `${path}/grants/${encodeURIComponent(node)}`;
+  return `${path}/grants/${escapeValue(node)}`;
 }

@@ -24,6 +24,11 @@ export interface OpenOptions {
   relays?: string[];
   /** How many bytes of messages to cache, in all `light` topics together. The default is 32 MiB. */
   cacheBytes?: number;
+  /** Where you serve `osier-client/worker` and `osier-client/module.wasm`, if no bundler does. */
+  files?: {
+    worker: string | { readonly href: string };
+    module: string | { readonly href: string };
+  };
   /** What the node writes to the browser's console. */
   log?: "off" | "error" | "warn" | "info";
   /** Called at once, and whenever the state changes. */

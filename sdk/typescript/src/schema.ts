@@ -354,6 +354,24 @@ export interface components {
                 floor: components["schemas"]["Floor"];
             };
         };
+        /** @description This node keeps only recent entries, and some may have been skipped before the next message. */
+        GapEvent: {
+            /** @enum {string} */
+            type: "gap";
+        };
+        GapMessage: components["schemas"]["GapEvent"] & {
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
+            position: string;
+            /** @description The event in words; empty for entries. */
+            text: string;
+            tone: components["schemas"]["Tone"];
+            topic: components["schemas"]["Hex"];
+        };
         /** @description An item that was dropped for a known reason. */
         Gone: {
             hash: components["schemas"]["Hex"];
@@ -531,7 +549,7 @@ export interface components {
             topic: components["schemas"]["Hex"];
         };
         /** @description One message of a stream. */
-        Message: components["schemas"]["StateMessage"] | components["schemas"]["EntryMessage"] | components["schemas"]["AppendedMessage"] | components["schemas"]["SyncStartedMessage"] | components["schemas"]["ProgressMessage"] | components["schemas"]["SyncEndedMessage"] | components["schemas"]["HistorySyncedMessage"] | components["schemas"]["HistorySyncDegradedMessage"] | components["schemas"]["HistorySyncFailedMessage"] | components["schemas"]["HistoryTruncatedMessage"] | components["schemas"]["DivergedMessage"] | components["schemas"]["BehindMessage"] | components["schemas"]["CaughtUpMessage"] | components["schemas"]["AuthorForkedMessage"] | components["schemas"]["WithdrawnMessage"] | components["schemas"]["ProviderUpMessage"] | components["schemas"]["ProviderDownMessage"] | components["schemas"]["LaggedMessage"] | components["schemas"]["BrokenMessage"];
+        Message: components["schemas"]["StateMessage"] | components["schemas"]["EntryMessage"] | components["schemas"]["AppendedMessage"] | components["schemas"]["SyncStartedMessage"] | components["schemas"]["ProgressMessage"] | components["schemas"]["SyncEndedMessage"] | components["schemas"]["HistorySyncedMessage"] | components["schemas"]["HistorySyncDegradedMessage"] | components["schemas"]["HistorySyncFailedMessage"] | components["schemas"]["HistoryTruncatedMessage"] | components["schemas"]["DivergedMessage"] | components["schemas"]["BehindMessage"] | components["schemas"]["CaughtUpMessage"] | components["schemas"]["AuthorForkedMessage"] | components["schemas"]["WithdrawnMessage"] | components["schemas"]["ProviderUpMessage"] | components["schemas"]["ProviderDownMessage"] | components["schemas"]["LaggedMessage"] | components["schemas"]["GapMessage"] | components["schemas"]["BrokenMessage"];
         /**
          * @description How a session finds the difference.
          * @enum {string}

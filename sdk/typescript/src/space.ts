@@ -1,6 +1,7 @@
 import type { Space, SpaceMessage, SpaceStatus, Topic } from "./api.js";
 import { hasStatus, OsierError } from "./error.js";
-import { type Disconnected, reconnecting, type StreamOptions } from "./follow.js";
+import { type Disconnected, type FollowOptions, followSpace } from "./follow.js";
+import { Handle } from "./handle.js";
 import {
   type GrantOptions,
   grant,
@@ -9,7 +10,9 @@ import {
   revoke,
   ticket,
 } from "./membership.js";
+import type { WriteQueue } from "./queue.js";
 import { sleep } from "./sleep.js";
+import { wellFormed, withoutLineEnd } from "./text.js";
 import { type CreateTopicOptions, TopicHandle } from "./topic.js";
 import { spacePath, type Transport, topicPath } from "./transport.js";
 
@@ -23,25 +26,28 @@ const FAILURE_GRACE_MS = 3000;
 const JOIN_WAIT_MS = 10_000;
 
 /** A space that the node has joined: a list of topics with common grants. */
-export class SpaceHandle {
+export class SpaceHandle extends Handle {
   readonly id: string;
   readonly name: string;
   readonly #transport: Transport;
+  readonly #writes: WriteQueue;
   readonly #path: string;
   #topics = new Map<string, TopicHandle>();
   /** The version of the list in `#topics`. A reply that is late must not bring back an older one. */
   #version = 0;
 
-  private constructor(transport: Transport, { id, name }: Space) {
+  private constructor(transport: Transport, writes: WriteQueue, { id, name }: Space) {
+    super();
     this.id = id;
     this.name = name;
     this.#transport = transport;
+    this.#writes = writes;
     this.#path = spacePath(id);
   }
 
   /** @internal */
-  static async open(transport: Transport, space: Space): Promise<SpaceHandle> {
-    const handle = new SpaceHandle(transport, space);
+  static async open(transport: Transport, writes: WriteQueue, space: Space): Promise<SpaceHandle> {
+    const handle = new SpaceHandle(transport, writes, space);
     await handle.#adopt(space);
     return handle;
   }
@@ -54,7 +60,8 @@ export class SpaceHandle {
   /** One of `topics()`, by its name or id. */
   topic(name: string): TopicHandle {
     const topics = this.topics();
-    const [found, second] = topics.filter((topic) => topic.name === name || topic.id === name);
+    const wanted = wellFormed(withoutLineEnd(name));
+    const [found, second] = topics.filter((topic) => topic.name === wanted || topic.id === wanted);
     if (found && !second) return found;
     const space = `the space ${JSON.stringify(this.name)}`;
     if (second) {
@@ -68,10 +75,12 @@ export class SpaceHandle {
 
   /** As the owner, creates a topic and lists it. Every member then joins it. */
   async createTopic(name: string, { writing }: CreateTopicOptions = {}): Promise<TopicHandle> {
-    const body = { name, writing };
-    const topic = await this.#transport.request<Topic>("POST", `${this.#path}/topics`, body);
-    await this.status();
-    return new TopicHandle(this.#transport, topic);
+    const path = `${this.#path}/topics`;
+    const body = { name: wellFormed(name), writing };
+    const topic = await this.#writes.change<Topic>(this.id, { method: "POST", path, body });
+    // The topic exists, so the call must not fail if the node is lost now. The list then lags.
+    await this.status().catch(() => {});
+    return new TopicHandle(this.#transport, this.#writes, topic);
   }
 
   /** Whether the list and all of its topics are `complete` right now. If not, `text` says why. */
@@ -82,12 +91,11 @@ export class SpaceHandle {
   }
 
   /**
-   * Yields the `state`, then its changes, and an `entry` for each message that arrives in any of
-   * the topics. Messages that arrive while it is `disconnected` are not repeated.
+   * Yields the `state`, then its changes, and each `entry`, `retracted` and `gap` in any of the
+   * topics. It begins now, unless `after` says otherwise, and resumes if the node restarts.
    */
-  async *follow(options: StreamOptions = {}): AsyncGenerator<SpaceMessage | Disconnected, void> {
-    const path = (): string => `${this.#path}/events?messages=true`;
-    for await (const message of reconnecting<SpaceMessage>(this.#transport, path, options.signal)) {
+  async *follow(options: FollowOptions = {}): AsyncGenerator<SpaceMessage | Disconnected, void> {
+    for await (const message of followSpace(this.#transport, this.id, options)) {
       // The stream sends a state only after it has joined the topics in it.
       if (message.type === "state") this.#setList(message);
       yield message;
@@ -100,18 +108,18 @@ export class SpaceHandle {
   }
 
   /** As the owner, gives a node a role in all topics, including later ones. */
-  grant(node: string, options: GrantOptions): Promise<{ text: string }> {
-    return grant(this.#transport, this.#path, node, options);
+  async grant(node: string, options: GrantOptions): Promise<{ text: string }> {
+    return this.#writes.change(this.id, grant(this.#path, node, options));
   }
 
   /** As the owner, ends a grant. `text` says what that does and does not prevent. */
-  revoke(node: string): Promise<{ text: string }> {
-    return revoke(this.#transport, this.#path, node, {});
+  async revoke(node: string): Promise<{ text: string }> {
+    return this.#writes.change(this.id, revoke(this.#path, node, {}));
   }
 
   /** Leaves the space and its topics, and deletes this node's copy of them. */
-  leave(options: LeaveOptions = {}): Promise<void> {
-    return leave(this.#transport, this.#path, options);
+  async leave(options: LeaveOptions = {}): Promise<void> {
+    await this.#writes.change(this.id, leave(this.#path, options));
   }
 
   /** Takes over the list, once the node has joined the topics that are new in it. */
@@ -128,7 +136,10 @@ export class SpaceHandle {
     if (version === null || version < this.#version) return;
     const handles = new Map<string, TopicHandle>();
     for (const topic of topics) {
-      handles.set(topic.id, this.#topics.get(topic.id) ?? new TopicHandle(this.#transport, topic));
+      handles.set(
+        topic.id,
+        this.#topics.get(topic.id) ?? new TopicHandle(this.#transport, this.#writes, topic),
+      );
     }
     this.#topics = handles;
     this.#version = version;

@@ -1,7 +1,8 @@
 import type { TimelineStatus, TimelineUpdate } from "./api.js";
 import { type TimelineMessage, timelineMessage } from "./content.js";
-import { hasCode, hasStatus, OsierError } from "./error.js";
+import { closed, hasCode, hasStatus, OsierError } from "./error.js";
 import { type Broken, RETRY_MS } from "./follow.js";
+import { Handle } from "./handle.js";
 import { sleep } from "./sleep.js";
 import { type Transport, topicPath, withQuery } from "./transport.js";
 import { applyUpdate, disconnected, OPENING, reopening } from "./window.js";
@@ -29,7 +30,7 @@ interface Waiter {
 }
 
 /** A live, ordered window on a topic. It keeps the program running until you close it. */
-export class Timeline {
+export class Timeline extends Handle {
   readonly #transport: Transport;
   readonly #topic: string;
   readonly #options: TimelineOptions;
@@ -46,6 +47,7 @@ export class Timeline {
   #onOpened: () => void = () => {};
 
   constructor(transport: Transport, topic: string, options: TimelineOptions) {
+    super();
     this.#transport = transport;
     this.#topic = topic;
     this.#options = options;
@@ -93,7 +95,7 @@ export class Timeline {
   close(): void {
     this.#listeners.clear();
     this.#abort.abort();
-    this.#lose(new OsierError("the timeline is closed", undefined, undefined, "closed"), false);
+    this.#lose(closed("the timeline"), false);
   }
 
   async #extend(direction: "older" | "newer", count: number): Promise<TimelineView> {
@@ -149,10 +151,11 @@ export class Timeline {
     try {
       for await (const update of this.#transport.stream<TimelineUpdate | Broken>(path, signal)) {
         if (signal.aborted) break;
-        if (update.type === "broken") return new OsierError(update.error, undefined, 500);
+        if (update.type === "broken")
+          return new OsierError(update.error, undefined, 500, "storage");
         if (update.type === "timeline") this.#apply(update);
       }
-      return new OsierError("the node closed the stream");
+      return new OsierError("the node closed the stream", undefined, undefined, "unreachable");
     } catch (error) {
       return error instanceof OsierError ? error : new OsierError(String(error));
     }

@@ -27,6 +27,7 @@ import {
   reconnecting,
   type StreamOptions,
 } from "./follow.js";
+import { Handle } from "./handle.js";
 import {
   type GrantOptions,
   grant,
@@ -36,8 +37,11 @@ import {
   revoke,
   ticket,
 } from "./membership.js";
+import type { WriteQueue } from "./queue.js";
+import { Replay, type ReplayCallback, type ReplayOptions } from "./replay.js";
+import { wellFormed } from "./text.js";
 import { Timeline, type TimelineOptions } from "./timeline.js";
-import { type Transport, topicPath, withQuery } from "./transport.js";
+import { escapeValue, type Transport, topicPath, withQuery } from "./transport.js";
 
 export interface CreateTopicOptions {
   /** With `"granted"`, only the owner and the nodes that it grants may write. */
@@ -47,6 +51,11 @@ export interface CreateTopicOptions {
 export interface PublishOptions {
   /** Writes even if the node is recovering lost entries, which may fork its chain. */
   force?: boolean;
+  /**
+   * Makes the call safe to repeat, also after your app has restarted: with the same key, it returns
+   * the first call's result and writes nothing. It has 1 to 128 bytes.
+   */
+  key?: string;
 }
 
 /** `before` and `after` take a hash or a mark. Without either, the page is the newest one. */
@@ -54,6 +63,8 @@ export interface PageOptions {
   limit?: number;
   before?: string;
   after?: string;
+  /** Answers at once with what this node has, proven or not. */
+  local?: boolean;
 }
 
 export interface Page {
@@ -68,16 +79,23 @@ export type EphemeralMessage = { type: "listening" } | ({ type: "ephemeral" } & 
 type RawEphemeral = { type: "listening" } | { type: "ephemeral"; item: Item };
 
 /** A topic that the node has joined. */
-export class TopicHandle {
+export class TopicHandle extends Handle {
   readonly id: string;
   readonly name: string;
   readonly #transport: Transport;
+  readonly #writes: WriteQueue;
   readonly #path: string;
 
-  constructor(transport: Transport, { id, name }: { id: string; name: string }) {
+  constructor(
+    transport: Transport,
+    writes: WriteQueue,
+    { id, name }: { id: string; name: string },
+  ) {
+    super();
     this.id = id;
     this.name = name;
     this.#transport = transport;
+    this.#writes = writes;
     this.#path = topicPath(id);
   }
 
@@ -86,15 +104,30 @@ export class TopicHandle {
     return new Timeline(this.#transport, this.id, options);
   }
 
-  /** Appends a message, and resolves once it is on this node's disk. */
+  /**
+   * Passes each message that has content to `callback`, in order of arrival, and waits for a
+   * promise that it returns. A light or replay node keeps all of this topic from now on.
+   */
+  replay(callback: ReplayCallback, options: ReplayOptions = {}): Replay {
+    return new Replay(this.#transport, this.id, callback, options);
+  }
+
+  /** Appends a message after those of earlier calls, and resolves once it is on this node's disk. */
   async publish(content: Content, options: PublishOptions = {}): Promise<{ hash: string }> {
-    const [hash] = await publish(this.#transport, this.id, [content], options);
+    const [hash] = await publish(this.#writes, this.id, [content], options);
     return { hash: hash as string };
   }
 
   /** Removes a message's content on every node. Only its author and the topic's owner may. */
   async retract(hash: string): Promise<void> {
-    await this.#transport.request("POST", `${this.#entryPath(hash)}/retract`);
+    const path = `${this.#entryPath(hash)}/retract`;
+    await this.#writes.change(this.id, { method: "POST", path, isRepeatable: true });
+  }
+
+  /** Retracts all messages that a node has written so far. Only that node and the owner may. */
+  async retractAll(author: string): Promise<void> {
+    const path = `${this.#path}/authors/${escapeValue(author)}/retract`;
+    await this.#writes.change(this.id, { method: "POST", path, isRepeatable: true });
   }
 
   /** The message with this hash, or null if this node does not hold one. */
@@ -111,9 +144,9 @@ export class TopicHandle {
   }
 
   /** Reads one page, once the node has proven it or has failed to. `status` says which. */
-  async messages({ limit, before, after }: PageOptions = {}): Promise<Page> {
+  async messages({ limit, before, after, local }: PageOptions = {}): Promise<Page> {
     type RawPage = { messages: RawTimelineMessage[]; status: TimelineStatus };
-    const path = withQuery(`${this.#path}/messages`, { limit, before, after });
+    const path = withQuery(`${this.#path}/messages`, { limit, before, after, local });
     const { messages, status } = await this.#transport.request<RawPage>("GET", path);
     return { messages: messages.map(timelineMessage), status };
   }
@@ -159,32 +192,33 @@ export class TopicHandle {
   }
 
   /** As the owner, gives a node a role in this topic. `text` says what has happened. */
-  grant(node: string, options: GrantOptions): Promise<{ text: string }> {
-    return grant(this.#transport, this.#path, node, options);
+  async grant(node: string, options: GrantOptions): Promise<{ text: string }> {
+    return this.#writes.change(this.id, grant(this.#path, node, options));
   }
 
   /** As the owner, ends a grant. `text` says what that does and does not prevent. */
-  revoke(node: string, options: RevokeOptions = {}): Promise<{ text: string }> {
-    return revoke(this.#transport, this.#path, node, options);
+  async revoke(node: string, options: RevokeOptions = {}): Promise<{ text: string }> {
+    return this.#writes.change(this.id, revoke(this.#path, node, options));
   }
 
   /** Leaves the topic, and deletes this node's copy of it. */
-  leave(options: LeaveOptions = {}): Promise<void> {
-    return leave(this.#transport, this.#path, options);
+  async leave(options: LeaveOptions = {}): Promise<void> {
+    await this.#writes.change(this.id, leave(this.#path, options));
   }
 
   #entryPath(hash: string): string {
-    return `${this.#path}/entries/${encodeURIComponent(hash)}`;
+    return `${this.#path}/entries/${escapeValue(hash)}`;
   }
 }
 
 export async function publish(
-  transport: Transport,
+  writes: WriteQueue,
   topic: string,
   contents: Content[],
-  { force }: PublishOptions,
+  { force = false, key }: PublishOptions,
 ): Promise<string[]> {
-  const path = withQuery(`${topicPath(topic)}/entries`, { force });
-  const body = { entries: contents.map(encode) };
-  return (await transport.request<{ hashes: string[] }>("POST", path, body)).hashes;
+  const entries = contents.map(encode);
+  // A null from JavaScript would reach the node as no key, and a retry would then write twice.
+  const ownKey = key === undefined || key === null ? undefined : wellFormed(key);
+  return writes.publish(topic, { entries, force, key: ownKey });
 }

@@ -8,6 +8,9 @@ import type { TimelineOptions } from "./timeline.js";
 const SIZE_DEFAULT = 50;
 const SIZE_MAX = 10_000;
 
+/** The message that `around` names counts as one of the newer side. */
+const SIDE_MAX = SIZE_MAX - 1;
+
 const OPENING_TEXT = "Waiting for this node to open the timeline.";
 
 /** The status before the node's first update. */
@@ -66,6 +69,6 @@ export function reopening(
   if (options.around === undefined && !status.has_newer) {
     return { newest: Math.min(Math.max(options.newest ?? SIZE_DEFAULT, dated.length), SIZE_MAX) };
   }
-  const size = Math.min(Math.max(options.size ?? SIZE_DEFAULT, half + 1), SIZE_MAX);
+  const size = Math.min(Math.max(options.size ?? SIZE_DEFAULT, half + 1), SIDE_MAX);
   return { around: middle.mark, size };
 }

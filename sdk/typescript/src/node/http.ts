@@ -1,8 +1,9 @@
 import { readFile } from "node:fs/promises";
-import { type ClientRequest, type IncomingMessage, request } from "node:http";
+import { Agent, ClientRequest, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { json, text } from "node:stream/consumers";
-import { OsierError, refusal } from "../error.js";
+import { urlToHttpOptions } from "node:url";
+import { closed, OsierError, refusal, unknownOutcome } from "../error.js";
 import { parseEvents } from "../sse.js";
 import type { Method, Transport } from "../transport.js";
 import type { NodeProcess } from "./process.js";
@@ -10,27 +11,53 @@ import type { NodeProcess } from "./process.js";
 /** A connection that is silent for this long has failed. An idle stream sends a line every 15 s. */
 const TIMEOUT_MS = 60_000;
 
+/** These requests store nothing, so a lost reply leaves nothing in doubt. */
+const UNSTORED = /^\/v1\/(timelines\/|topics\/[^/]+\/ephemeral$)/;
+
+interface Exchange {
+  method: Method;
+  path: string;
+  body?: object;
+  signal?: AbortSignal;
+  /** Set once there is a connection, from when on the node may have read the request. */
+  isSent?: boolean;
+}
+
 /** Reaches the node whose address and token are in a data directory. */
 export class HttpTransport implements Transport {
   /** The node's process, if this program has started it. */
   process: NodeProcess | undefined;
   readonly #open = new Set<ClientRequest>();
+  /**
+   * The global agent may lead to a proxy, which must see neither the token nor a message. This one
+   * also reuses no connection, so a node that has gone fails a request before it is sent.
+   */
+  readonly #agent = new Agent({ keepAlive: false });
   #isClosed = false;
 
   constructor(readonly dataDir: string) {}
 
   async request<T>(method: Method, path: string, body?: object): Promise<T> {
+    const exchange: Exchange = { method, path, body };
     try {
-      return (await json(await this.#send(method, path, body))) as T;
+      return (await json(await this.#send(exchange))) as T;
     } catch (cause) {
-      throw this.explain(cause);
+      const isChange = method !== "GET" && !UNSTORED.test(path);
+      if (cause instanceof OsierError || !isChange || !exchange.isSent) throw this.explain(cause);
+      const why = this.#isClosed ? closed().message : (this.process?.ending ?? cause);
+      throw unknownOutcome(`the node on ${this.dataDir} did not answer (${why})`);
     }
   }
 
   async *stream<T>(path: string, signal?: AbortSignal): AsyncGenerator<T, void> {
     try {
-      const response = await this.#send("GET", path, undefined, signal);
-      yield* parseEvents<T>(response.setEncoding("utf8"));
+      const response = await this.#send({ method: "GET", path, signal });
+      for await (const message of parseEvents<T>(response.setEncoding("utf8"))) {
+        // Messages that were read ahead must not outlast the stream.
+        if (this.#isClosed) throw closed();
+        signal?.throwIfAborted();
+        yield message;
+      }
     } catch (cause) {
       throw this.explain(cause);
     }
@@ -43,20 +70,16 @@ export class HttpTransport implements Transport {
 
   explain(cause: unknown): OsierError {
     if (cause instanceof OsierError) return cause;
-    if (this.#isClosed) {
-      return new OsierError("this Osier object is closed", undefined, undefined, "closed");
-    }
+    if (this.#isClosed) return closed();
     const error = `cannot reach a node on ${this.dataDir} (${this.process?.ending ?? cause})`;
-    if (!this.process) return new OsierError(error, "start one with `osier run`");
-    return new OsierError(error, "if it has stopped, call Osier.start again");
+    let hint = "start one with `osier run`";
+    if (this.process) hint = "if it has stopped, call Osier.start again";
+    if (cause instanceof Silence) hint = "it runs, but is paused or waits for its disk";
+    return new OsierError(error, hint, undefined, "unreachable");
   }
 
-  async #send(
-    method: Method,
-    path: string,
-    body?: object,
-    signal?: AbortSignal,
-  ): Promise<IncomingMessage> {
+  async #send(exchange: Exchange): Promise<IncomingMessage> {
+    const { method, path, body, signal } = exchange;
     // Read for each request, because both change when the node restarts.
     const { api } = JSON.parse(await readFile(join(this.dataDir, "run.json"), "utf8"));
     if (!api) throw new Error("its API is off");
@@ -64,7 +87,10 @@ export class HttpTransport implements Transport {
     if (this.#isClosed) throw new Error("closed");
     // Unlike `fetch`, `node:http` has an idle timeout, which suits streams.
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const outgoing = request(`http://${api}`, {
+      // Packages that force a proxy on a program replace the function `request`.
+      const outgoing = new ClientRequest({
+        ...urlToHttpOptions(new URL(`http://${api}`)),
+        agent: this.#agent,
         path,
         method,
         headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
@@ -72,8 +98,13 @@ export class HttpTransport implements Transport {
         signal,
       });
       this.#open.add(outgoing);
+      outgoing.on("socket", (socket) => {
+        socket.once("connect", () => {
+          exchange.isSent = true;
+        });
+      });
       outgoing.on("close", () => this.#open.delete(outgoing));
-      outgoing.on("timeout", () => outgoing.destroy(new Error("timed out")));
+      outgoing.on("timeout", () => outgoing.destroy(new Silence("timed out")));
       outgoing.on("response", resolve).on("error", reject).end(JSON.stringify(body));
     });
     const status = response.statusCode ?? 500;
@@ -81,3 +112,5 @@ export class HttpTransport implements Transport {
     throw refusal(status, await text(response).catch(() => ""));
   }
 }
+
+class Silence extends Error {}

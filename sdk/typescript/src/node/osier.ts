@@ -1,8 +1,9 @@
+import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { Client } from "../client.js";
-import { OsierError } from "../error.js";
+import { invalidInput, OsierError } from "../error.js";
 import type { OpenOptions, StartOptions } from "../options.js";
 import { HttpTransport } from "./http.js";
 import { NodeProcess } from "./process.js";
@@ -17,7 +18,7 @@ export class Osier extends Client {
   /** Like `connect`, but does not check that the node runs. */
   constructor(dataDir: string = defaultDataDir()) {
     const transport = new HttpTransport(expandHome(dataDir));
-    super(transport);
+    super(transport, randomUUID);
     this.dataDir = transport.dataDir;
     this.#transport = transport;
   }
@@ -27,7 +28,7 @@ export class Osier extends Client {
     // The default directory is not used, because it belongs to the user's own `osier run`.
     if (!options?.dataDir) {
       const hint = 'pass the directory for its key and history, as in { dataDir: "data" }';
-      throw new OsierError("cannot start a node without a data directory", hint);
+      throw invalidInput("cannot start a node without a data directory", hint);
     }
     const dataDir = resolve(expandHome(options.dataDir));
     const process = await NodeProcess.start({ ...options, dataDir });
@@ -60,7 +61,7 @@ export class Osier extends Client {
     }
   }
 
-  /** Ends all timelines and streams. If `start` made the node, this waits until it has stopped. */
+  /** Finishes the writes, and ends all timelines and streams. If `start` made the node, stops it. */
   override async close(): Promise<void> {
     await super.close();
     await this.#transport.process?.stop();

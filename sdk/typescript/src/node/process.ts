@@ -2,7 +2,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { devNull } from "node:os";
 import { createInterface } from "node:readline";
-import { hasCode, OsierError } from "../error.js";
+import { hasCode, invalidInput, OsierError } from "../error.js";
 import type { Settings, StartOptions } from "../options.js";
 import { sleep } from "../sleep.js";
 import { cannotRun, findBinary } from "./binary.js";
@@ -83,7 +83,7 @@ export class NodeProcess {
     const unknown = names.find((name) => !(name in known));
     if (unknown === undefined) return;
     const hint = "`osier run --print-config` prints every setting";
-    throw new OsierError(`cannot start a node: there is no setting ${unknown}`, hint);
+    throw invalidInput(`cannot start a node: there is no setting ${unknown}`, hint);
   }
 
   async stop(): Promise<void> {
@@ -107,7 +107,7 @@ export class NodeProcess {
   #startError(): OsierError {
     if (this.#spawnError) return this.#spawnError;
     const log = this.#log.join("\n").replace(/^osier: /gm, "");
-    const code = log.includes("another osier is using it") ? "in_use" : undefined;
+    const code = log.includes("another osier is using it") ? "in_use" : "start_failed";
     return new OsierError(`cannot start a node: ${log || this.ending}`, undefined, undefined, code);
   }
 
