@@ -5,12 +5,14 @@
 """
 
 from ._blocking.node import Osier
+from ._blocking.replay import Replay
 from ._blocking.space import SpaceHandle
 from ._blocking.timeline import Timeline
 from ._blocking.topic import TopicHandle
 from ._core.error import OsierError
 from ._core.events import Disconnected, EphemeralEvent, Space, SpaceEvent
-from ._core.messages import Sent, TimelineMessage, TopicMessage, texts
+from ._core.messages import ReplayMessage, Sent, TimelineMessage, TopicMessage, contents, texts
+from ._core.replay import ReplayStatus
 from ._core.window import Snapshot, TimelineStatus
 from .schema import Entry, Message, Status, Topic
 
@@ -21,6 +23,9 @@ __all__ = [
     "Message",
     "Osier",
     "OsierError",
+    "Replay",
+    "ReplayMessage",
+    "ReplayStatus",
     "Sent",
     "Snapshot",
     "Space",
@@ -33,5 +38,6 @@ __all__ = [
     "Topic",
     "TopicHandle",
     "TopicMessage",
+    "contents",
     "texts",
 ]

@@ -46,6 +46,10 @@ Convergence: TypeAlias = Convergence1 | Convergence2 | Convergence3
 Camp1: TypeAlias = str
 
 
+class GapEvent(TypedDict):
+    type: Literal["gap"]
+
+
 Hex: TypeAlias = str
 
 
@@ -400,6 +404,14 @@ FromCoverage = TypedDict(
 )
 
 
+class GapMessage(GapEvent):
+    cursor: str
+    position: str
+    text: str
+    tone: Tone
+    topic: Hex
+
+
 class Gone(TypedDict):
     hash: Hex
     why: str
@@ -692,5 +704,6 @@ Message: TypeAlias = (
     | ProviderUpMessage
     | ProviderDownMessage
     | LaggedMessage
+    | GapMessage
     | BrokenMessage
 )

@@ -77,8 +77,8 @@ class Osier:
 
     def create_topic(self, name: str, *, writing: Writing | None = None) -> TopicHandle:
         """Creates a topic that this node owns. With "granted", only granted nodes may write."""
-        label = self._transport.run(calls.add("topics", name=name, writing=writing))
-        return TopicHandle(self._transport, label)
+        created = self._transport.writer.write(calls.create("topics", name=name, writing=writing))
+        return TopicHandle(self._transport, calls.label(created))
 
     def join_topic(
         self, ticket: str, *, role: calls.JoinRole | None = None, use_relay: bool = False
@@ -99,8 +99,8 @@ class Osier:
         return self._transport.run(calls.topics())
 
     def create_space(self, name: str) -> SpaceHandle:
-        label = self._transport.run(calls.add("spaces", name=name))
-        return SpaceHandle(self._transport, label)
+        created = self._transport.writer.write(calls.create("spaces", name=name))
+        return SpaceHandle(self._transport, calls.label(created))
 
     def join_space(
         self,
@@ -130,12 +130,14 @@ class Osier:
         """Whether the history is `complete` right now. If not, `text` says why."""
         return self._transport.run(calls.topic_status(topic))
 
-    def publish(self, topic: str, *entries: str | bytes, force: bool = False) -> list[str]:
+    def publish(
+        self, topic: str, *entries: str | bytes, force: bool = False, key: str | None = None
+    ) -> list[str]:
         """Appends all entries or none, and returns their hashes once they are durable.
 
-        `force` writes even if the node is recovering lost entries, which may fork its chain.
+        `force` and `key` are as for `TopicHandle.publish`.
         """
-        return self._transport.run(calls.publish(topic, entries, force))
+        return list(self._transport.writer.write(calls.publish(topic, entries, force, key)))
 
     def follow(
         self, topic: str, after: str = "start"
@@ -148,7 +150,7 @@ class Osier:
         return self._transport.follow(TopicStream(topic, after))
 
     def close(self) -> None:
-        """Ends all timelines and streams. Stops the node if `start` has started it."""
+        """Finishes the writes, and ends all streams. Stops the node if `start` has started it."""
         try:
             self._transport.close()
         finally:

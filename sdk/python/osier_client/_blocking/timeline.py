@@ -31,7 +31,7 @@ class Timeline:
     @classmethod
     def _open(cls, transport: Transport, window: Window) -> Self:
         timeline = cls(transport, window)
-        transport.timelines.add(timeline.close)
+        transport.closers.add(timeline.close)
         threading.Thread(target=timeline._receive, name="osier-timeline", daemon=True).start()
         try:
             timeline._wait_for(lambda: window.has_opened or window.has_ended)
@@ -114,7 +114,7 @@ class Timeline:
             self._changed.notify_all()
             subscribers = self._subscribers.copy()
         self._interrupt.trigger()
-        self._transport.timelines.discard(self.close)
+        self._transport.closers.discard(self.close)
         if threading.current_thread() not in subscribers:
             for thread in subscribers:
                 thread.join(_CALLBACK_TIMEOUT_S)

@@ -1,14 +1,16 @@
 """The handle of a topic."""
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 
 from .._core import calls
 from .._core.calls import GrantRole, Label
 from .._core.events import Disconnected, EphemeralEvent
-from .._core.messages import Sent, TopicMessage
+from .._core.messages import ReplayMessage, Sent, TopicMessage
+from .._core.replay import ReplayState, ReplayStatus
 from .._core.streams import EphemeralStream, TopicStream
 from .._core.window import Snapshot, Window
 from ..schema import Message, Status, Topic
+from .replay import Replay
 from .timeline import Timeline
 from .transport import Transport
 
@@ -30,30 +32,59 @@ class TopicHandle:
         """Opens a live window, which the node syncs before the rest of the topic.
 
         It has the `newest` messages, or `size` on each side of the hash or mark `around`. Both
-        numbers are 50 by default, and at most 10,000. The window may still be loading on return.
+        are 50 by default, and at most 10,000 and 9,999. The window may still be loading on return.
         """
         return Timeline._open(self._transport, Window(self.id, newest, around, size))
 
-    def publish(self, content: str | bytes, *, force: bool = False) -> Sent:
-        """Returns once the message is durable on this node.
+    def replay(
+        self,
+        callback: Callable[[ReplayMessage], object],
+        *,
+        on_status: Callable[[ReplayStatus], object] | None = None,
+    ) -> Replay:
+        """Passes each message that has content to `callback`, in order of arrival.
+
+        The calls come from a thread of their own.
+        A light or replay node keeps all of this topic from now on.
+        """
+        return Replay(self._transport, ReplayState(self.id), callback, on_status)
+
+    def publish(self, content: str | bytes, *, force: bool = False, key: str | None = None) -> Sent:
+        """Appends a message after those of earlier calls, and returns once it is durable here.
+
+        A `key` of 1 to 128 bytes makes the call safe to repeat, also after the app has restarted:
+        with the same key, it returns the first call's result and writes nothing.
 
         `force` writes even if the node is recovering lost entries, which may fork its chain.
         """
-        return self._transport.run(calls.publish_one(self.id, content, force))
+        hashes = self._transport.writer.write(calls.publish(self.id, (content,), force, key))
+        return Sent(hashes[0])
 
     def retract(self, hash: str) -> None:
         """Removes a message's content. Only its author and the topic's owner may do that."""
-        self._transport.run(calls.retract(self.id, hash))
+        self._transport.writer.write(calls.retract(self.id, hash))
+
+    def retract_all(self, author: str) -> None:
+        """Retracts all messages that a node has written so far. Only it and the owner may."""
+        self._transport.writer.write(calls.retract_all(self.id, author))
 
     def message(self, hash: str) -> TopicMessage | None:
         """Returns None if this node does not hold a message with that hash."""
         return self._transport.run(calls.message(self.id, hash))
 
     def messages(
-        self, limit: int = 50, *, before: str | None = None, after: str | None = None
+        self,
+        limit: int = 50,
+        *,
+        before: str | None = None,
+        after: str | None = None,
+        local: bool = False,
     ) -> Snapshot:
-        """Reads one page: the newest messages, or those next to a hash or mark."""
-        return self._transport.run(calls.messages(self.id, limit, before, after))
+        """Reads one page: the newest messages, or those next to a hash or mark.
+
+        With `local`, it answers at once with what this node has, proven or not.
+        """
+        return self._transport.run(calls.messages(self.id, limit, before, after, local))
 
     def status(self) -> Status:
         """Whether the history is `complete` right now. If not, `text` says why."""
@@ -84,7 +115,8 @@ class TopicHandle:
 
         Returns a sentence that says what happened.
         """
-        return self._transport.run(calls.grant("topics", self.id, node, role, rank))
+        reply = self._transport.writer.write(calls.grant("topics", self.id, node, role, rank))
+        return str(reply["text"])
 
     def revoke(self, node: str, *, after: str | None = None) -> str:
         """As the owner, ends a grant. The returned text says what that does not prevent.
@@ -92,8 +124,9 @@ class TopicHandle:
         With granted writing, the node's entries after the hash `after` leave the history. With
         "none", all of them do. By default, those that the owner holds stay.
         """
-        return self._transport.run(calls.revoke("topics", self.id, node, after))
+        reply = self._transport.writer.write(calls.revoke("topics", self.id, node, after))
+        return str(reply["text"])
 
     def leave(self, *, delete_history: bool = False) -> None:
         """Deletes this node's copy. An archive must confirm that with `delete_history`."""
-        self._transport.run(calls.leave("topics", self.id, delete_history))
+        self._transport.writer.write(calls.leave("topics", self.id, delete_history))

@@ -13,14 +13,16 @@ from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, refusal
 from .._core.error import OsierError
 from .._core.steps import Pause, Request, Steps, T
 from .._core.streams import RETRY_S, Stream
+from .writer import Writer
 
 
 class Transport:
     def __init__(self, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
         self._http = httpx.Client(**CLIENT_OPTIONS)
-        # The method `close` of each open timeline.
-        self.timelines: set[Callable[[], None]] = set()
+        self.writer = Writer(self.run)
+        # The method `close` of each open timeline and replay.
+        self.closers: set[Callable[[], None]] = set()
 
     def run(self, steps: Steps[T]) -> T:
         try:
@@ -48,9 +50,12 @@ class Transport:
                     with self._request(Request("GET", stream.route())) as response:
                         interrupt.attach(response)
                         for event in EventSource(response).iter_sse():
+                            # Events that were read ahead must not outlast the stream.
+                            if interrupt.event.is_set():
+                                break
                             # A keep-alive arrives as an event without data.
                             if event.data:
-                                yield stream.receive(event.json())
+                                yield from stream.receive(event.json())
                 except OsierError as error:
                     failure = error
                 if interrupt.event.is_set():
@@ -62,9 +67,12 @@ class Transport:
 
     def close(self) -> None:
         # Subscribers may still make calls while they handle their last snapshot.
-        for close_timeline in self.timelines.copy():
-            close_timeline()
-        self.endpoint.close()
+        for close in self.closers.copy():
+            close()
+        try:
+            self.writer.close()
+        finally:
+            self.endpoint.close()
 
     def _perform(self, step: Request | Pause) -> Any:
         if isinstance(step, Pause):
@@ -81,4 +89,4 @@ class Transport:
                     raise refusal(response.status_code, response.read())
                 yield response
         except httpx.TransportError as error:
-            raise self.endpoint.unreachable(error) from error
+            raise self.endpoint.lost(request, error) from error

@@ -17,14 +17,16 @@ def find_binary(named: str | Path | None) -> str:
         found = shutil.which(Path(named).expanduser().absolute()) or shutil.which(named)
         if found is None:
             hint = "check the argument `binary` and the variable OSIER_BIN"
-            raise OsierError(f"cannot start a node: {named} is not an executable file", hint)
+            error = f"cannot start a node: {named} is not an executable file"
+            raise OsierError(error, hint, code="no_binary")
         return found
     if _BUNDLED.exists():
         return str(_BUNDLED)
     found = shutil.which("osier")
     if found is None:
         error = "cannot start a node: the program `osier` is neither in this package nor on PATH"
-        raise OsierError(error, "install the wheel for your platform, or set OSIER_BIN to its path")
+        hint = "install the wheel for your platform, or set OSIER_BIN to its path"
+        raise OsierError(error, hint, code="no_binary")
     return found
 
 

@@ -4,9 +4,11 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 
 from ..schema import Status, Topic
 from .error import OsierError
-from .messages import Sent, TopicMessage, encode_item, parse_entry, parse_timeline_message
+from .messages import TopicMessage, encode_item, parse_entry, parse_timeline_message
+from .queue import NODE_LANE, Write
 from .steps import Request, Steps, path
 from .window import Snapshot, parse_status
+from .write import Change, Publication
 
 Collection: TypeAlias = Literal["topics", "spaces"]
 JoinRole: TypeAlias = Literal["archive", "replay", "peer", "light"]
@@ -38,15 +40,15 @@ def find(collection: Collection, named: str) -> Steps[Label]:
     return label(described)
 
 
-def add(collection: Collection, **fields: object) -> Steps[Label]:
-    """Creates or joins a topic, or creates a space."""
-    described = yield Request("POST", path(collection), without_none(**fields))
-    return label(described)
+def create(collection: Collection, **fields: object) -> Write:
+    return Write(NODE_LANE, Change(Request("POST", path(collection), without_none(**fields))))
 
 
 def join(collection: Collection, ticket: str, role: str | None, use_relay: bool) -> Steps[Label]:
     # Left out unless set, because a node of an earlier release refuses a field that it lacks.
-    return add(collection, ticket=ticket, role=role, use_relay=use_relay or None)
+    body = without_none(ticket=ticket, role=role, use_relay=use_relay or None)
+    described = yield Request("POST", path(collection), body)
+    return label(described)
 
 
 def ticket(collection: Collection, id: str) -> Steps[str]:
@@ -54,21 +56,17 @@ def ticket(collection: Collection, id: str) -> Steps[str]:
     return str(response["ticket"])
 
 
-def grant(
-    collection: Collection, id: str, node: str, role: GrantRole, rank: int | None
-) -> Steps[str]:
+def grant(collection: Collection, id: str, node: str, role: GrantRole, rank: int | None) -> Write:
     body = without_none(role=role, rank=rank)
-    response = yield Request("PUT", path(collection, id, "grants", node), body)
-    return str(response["text"])
+    return Write(id, Change(Request("PUT", path(collection, id, "grants", node), body)))
 
 
-def revoke(collection: Collection, id: str, node: str, after: str | None = None) -> Steps[str]:
-    response = yield Request("DELETE", path(collection, id, "grants", node, after=after))
-    return str(response["text"])
+def revoke(collection: Collection, id: str, node: str, after: str | None = None) -> Write:
+    return Write(id, Change(Request("DELETE", path(collection, id, "grants", node, after=after))))
 
 
-def leave(collection: Collection, id: str, delete_history: bool) -> Steps[None]:
-    yield Request("DELETE", path(collection, id, delete_history=delete_history))
+def leave(collection: Collection, id: str, delete_history: bool) -> Write:
+    return Write(id, Change(Request("DELETE", path(collection, id, delete_history=delete_history))))
 
 
 def topics() -> Steps[list[Topic]]:
@@ -87,19 +85,18 @@ def topic_status(topic: str) -> Steps[Status]:
     return described["status"]
 
 
-def publish(topic: str, entries: tuple[str | bytes, ...], force: bool) -> Steps[list[str]]:
-    body = {"entries": [encode_item(entry) for entry in entries]}
-    written = yield Request("POST", path("topics", topic, "entries", force=force), body)
-    return list(written["hashes"])
+def publish(topic: str, entries: tuple[str | bytes, ...], force: bool, key: str | None) -> Write:
+    return Write(topic, Publication([encode_item(entry) for entry in entries], force, key))
 
 
-def publish_one(topic: str, content: str | bytes, force: bool) -> Steps[Sent]:
-    hashes = yield from publish(topic, (content,), force)
-    return Sent(hashes[0])
+def retract(topic: str, hash: str) -> Write:
+    request = Request("POST", path("topics", topic, "entries", hash, "retract"))
+    return Write(topic, Change(request, is_repeatable=True))
 
 
-def retract(topic: str, hash: str) -> Steps[None]:
-    yield Request("POST", path("topics", topic, "entries", hash, "retract"))
+def retract_all(topic: str, author: str) -> Write:
+    request = Request("POST", path("topics", topic, "authors", author, "retract"))
+    return Write(topic, Change(request, is_repeatable=True))
 
 
 def message(topic: str, hash: str) -> Steps[TopicMessage | None]:
@@ -115,8 +112,10 @@ def message(topic: str, hash: str) -> Steps[TopicMessage | None]:
     return None
 
 
-def messages(topic: str, limit: int, before: str | None, after: str | None) -> Steps[Snapshot]:
-    route = path("topics", topic, "messages", limit=limit, before=before, after=after)
+def messages(
+    topic: str, limit: int, before: str | None, after: str | None, local: bool
+) -> Steps[Snapshot]:
+    route = path("topics", topic, "messages", limit=limit, before=before, after=after, local=local)
     page = yield Request("GET", route)
     found = tuple(parse_timeline_message(message) for message in page["messages"])
     return Snapshot(found, parse_status(page["status"]))

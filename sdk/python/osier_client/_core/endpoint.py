@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import threading
 from collections.abc import Iterator
@@ -11,9 +12,10 @@ from typing import Any
 
 import httpx
 
-from .error import OsierError
+from .error import UPGRADE_HINT, OsierError, closed, unknown_outcome
 from .process import NodeProcess
 from .steps import Request
+from .text import well_formed
 
 CLIENT_OPTIONS: dict[str, Any] = {
     # An idle stream carries a keep-alive every 15 s.
@@ -23,6 +25,9 @@ CLIENT_OPTIONS: dict[str, Any] = {
     # Without idle connections there is nothing to close.
     "limits": httpx.Limits(max_keepalive_connections=0),
 }
+
+# These requests store nothing, so a lost reply leaves nothing in doubt.
+_UNSTORED = re.compile("/v1/(timelines/|topics/[^/]+/ephemeral$)")
 
 
 def resolve_data_dir(data_dir: str | Path | None) -> Path:
@@ -41,7 +46,7 @@ class Endpoint:
     def arguments(self, request: Request) -> dict[str, Any]:
         """The request, as httpx takes it."""
         if self._is_closed:
-            raise OsierError(f"the client of the node on {self.data_dir} is closed", "")
+            raise closed(f"the client of the node on {self.data_dir}")
         # Read for each request, because both change when the node restarts.
         try:
             address = json.loads((self.data_dir / "run.json").read_text())["api"]
@@ -50,19 +55,34 @@ class Endpoint:
             raise self.unreachable(error) from error
         if not address:
             raise self.unreachable("its API is off")
+        content = None
+        if request.body is not None:
+            content = well_formed(json.dumps(request.body, ensure_ascii=False)).encode()
         return {
             "method": request.method,
             "url": f"http://{address}{request.path}",
-            "headers": {"Authorization": f"Bearer {token}"},
-            "json": request.body,
+            "headers": {"Authorization": f"Bearer {token}", "Content-Type": "application/json"},
+            "content": content,
         }
 
+    def lost(self, request: Request, cause: httpx.TransportError) -> OsierError:
+        """The error of a request that has no complete reply."""
+        is_change = request.method != "GET" and not _UNSTORED.match(request.path)
+        is_sent = not isinstance(cause, httpx.ConnectError | httpx.ConnectTimeout)
+        if is_change and is_sent:
+            why = (self.process and self.process.describe_exit()) or _describe(cause)
+            return unknown_outcome(f"the node on {self.data_dir} did not answer ({why})")
+        return self.unreachable(cause)
+
     def unreachable(self, cause: object) -> OsierError:
-        # The timeouts of httpx may have no text.
-        error = f"cannot reach a node on {self.data_dir} ({str(cause) or type(cause).__name__})"
-        if self.process is None:
-            return OsierError(error, "start one with `osier run`")
-        return OsierError(error, self.process.describe_exit() or "")
+        error = f"cannot reach a node on {self.data_dir} ({_describe(cause)})"
+        if isinstance(cause, httpx.TimeoutException):
+            hint = "it runs, but is paused or waits for its disk"
+        elif self.process is None:
+            hint = "start one with `osier run`"
+        else:
+            hint = self.process.describe_exit() or ""
+        return OsierError(error, hint, code="unreachable")
 
     @contextmanager
     def interrupt_on_close(self, interrupt: "Interrupt") -> Iterator[None]:
@@ -82,9 +102,17 @@ class Endpoint:
 def refusal(status: int, body: bytes) -> OsierError:
     try:
         fields = json.loads(body)
+        # Only a node of an earlier release leaves out the code.
+        if "code" not in fields and "unknown field `" in fields["error"]:
+            return OsierError(fields["error"], UPGRADE_HINT, status, "unsupported")
         return OsierError(fields["error"], fields["hint"], status, fields.get("code"))
     except (ValueError, KeyError, TypeError):
         return OsierError(f"unexpected HTTP {status}", "", status)
+
+
+def _describe(cause: object) -> str:
+    # The timeouts of httpx may have no text.
+    return str(cause) or type(cause).__name__
 
 
 class Interrupt:

@@ -1,7 +1,7 @@
 """The types of a space's status, and of the events that are not in `schema`."""
 
 import builtins
-from typing import Literal, TypeAlias, TypedDict
+from typing import Literal, NotRequired, TypeAlias, TypedDict
 
 from ..schema import Badge, Entry, Role, When
 
@@ -65,7 +65,10 @@ class Space(SpaceStatus):
 
 
 class SpaceState(SpaceStatus):
+    """A later stream can resume at `cursor`. A stream without messages has none."""
+
     type: Literal["state"]
+    cursor: NotRequired[str]
 
 
 class SpaceSynced(TypedDict):
@@ -91,6 +94,34 @@ class SpaceEntry(TypedDict):
     name: str
     phase: When
     entry: Entry
+    cursor: NotRequired[str]
 
 
-SpaceEvent: TypeAlias = SpaceState | SpaceSynced | SpaceWithdrawn | SpaceEntry | Disconnected
+class SpaceRetracted(TypedDict):
+    """The message with this hash was retracted."""
+
+    type: Literal["retracted"]
+    topic: str
+    name: str
+    hash: str
+    cursor: str
+
+
+class SpaceGap(TypedDict):
+    """Messages or retractions of this topic may have been skipped."""
+
+    type: Literal["gap"]
+    topic: str
+    name: str
+    cursor: str
+
+
+SpaceEvent: TypeAlias = (
+    SpaceState
+    | SpaceSynced
+    | SpaceWithdrawn
+    | SpaceEntry
+    | SpaceRetracted
+    | SpaceGap
+    | Disconnected
+)

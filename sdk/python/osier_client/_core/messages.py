@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
 from ..schema import Entry, Item
+from .error import OsierError
 
 Removal: TypeAlias = Literal["retracted", "deleted", "vanished", "replaced", "expired", "withheld"]
 
@@ -54,6 +55,16 @@ class TimelineMessage(TopicMessage):
     pending: bool = False
 
 
+@dataclass(frozen=True, kw_only=True)
+class ReplayMessage(TopicMessage):
+    """A message that has its content."""
+
+    @property
+    def bytes(self) -> builtins.bytes:
+        """The first item that is left."""
+        return super().bytes or b""
+
+
 @dataclass(frozen=True)
 class Sent:
     """A message that is safely on this node's disk."""
@@ -66,6 +77,15 @@ def texts(entry: Entry) -> list[str]:
     if entry["kind"] not in MESSAGE_KINDS:
         return []
     return [text for item in entry["items"] if isinstance(text := item.get("text"), str)]
+
+
+def contents(entry: Entry) -> list[bytes]:
+    """The bytes of a message's items, whether they arrived as text or not."""
+    if entry["kind"] not in MESSAGE_KINDS:
+        return []
+    decoded = [decode_item(item) for item in entry["items"]]
+    held = [content for content in decoded if content is not None]
+    return [content.encode() if isinstance(content, str) else content for content in held]
 
 
 def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
@@ -86,10 +106,22 @@ def parse_entry(entry: Mapping[str, Any]) -> TopicMessage | None:
     return TopicMessage(**_entry_fields(entry), removed=_removal(entry["kind"], entry["items"]))
 
 
+def parse_replay_message(entry: Mapping[str, Any]) -> ReplayMessage | None:
+    """Returns None for an entry that is not a message, or has no content."""
+    if entry["kind"] not in MESSAGE_KINDS or _first_content(entry["items"]) is None:
+        return None
+    return ReplayMessage(**_entry_fields(entry), removed=None)
+
+
 def encode_item(content: str | bytes) -> dict[str, str]:
     if isinstance(content, str):
         return {"text": content}
-    return {"base64": base64.b64encode(content).decode()}
+    try:
+        return {"base64": base64.b64encode(content).decode()}
+    except TypeError as cause:
+        error = f"cannot send a value of the type {type(content).__name__}"
+        hint = "pass str or bytes; json.dumps turns an object into a str"
+        raise OsierError(error, hint, code="invalid_input") from cause
 
 
 def decode_item(item: Mapping[str, Any]) -> str | bytes | None:

@@ -60,7 +60,7 @@ class NodeProcess:
         except OSError as error:
             self._settings_dir.cleanup()
             hint = "check that it was built for this platform"
-            raise OsierError(f"cannot run {program} ({error})", hint) from error
+            raise OsierError(f"cannot run {program} ({error})", hint, code="no_binary") from error
         assert self._child.stdin
         self._lifeline = self._child.stdin
         _lifelines.add(self._lifeline)
@@ -80,7 +80,9 @@ class NodeProcess:
             return str(json.loads(banner)["node"])
         except (ValueError, KeyError, TypeError):
             self.stop()
-        raise OsierError(f"cannot start a node on {self._data_dir}", self.describe_exit() or "")
+        why = self.describe_exit() or ""
+        code = "in_use" if "another osier is using it" in why else "start_failed"
+        raise OsierError(f"cannot start a node on {self._data_dir}", why, code=code)
 
     def stop(self) -> None:
         """Blocks until the node has ended, so that its directory is free."""

@@ -7,7 +7,10 @@ from . import calls
 from .calls import Label, label, without_none
 from .error import OsierError
 from .events import Space
+from .queue import Write
 from .steps import Pause, Request, Steps, path
+from .text import well_formed, without_line_end
+from .write import Change
 
 # The node gives up on unreachable providers sooner. This only ends a transfer that crawls.
 LIST_TIMEOUT_S = 60.0
@@ -54,6 +57,7 @@ def join(
 
 def topic(space: Label, named: str) -> Steps[Label]:
     """Finds a listed topic by its name or id, and waits if the list or the topic is on its way."""
+    named = well_formed(without_line_end(named))
     for pause in _pauses(LIST_TIMEOUT_S):
         state = yield from status(space.id)
         found = _listed(space, state, named)
@@ -78,14 +82,13 @@ def topics(space: str) -> Steps[list[Label]]:
     return sorted(listed, key=lambda topic: (topic.name, topic.id))
 
 
-def create_topic(space: str, name: str, writing: Writing | None) -> Steps[Label]:
+def create_topic(space: str, name: str, writing: Writing | None) -> Write:
     body = without_none(name=name, writing=writing)
-    described = yield Request("POST", path("spaces", space, "topics"), body)
-    return label(described)
+    return Write(space, Change(Request("POST", path("spaces", space, "topics"), body)))
 
 
-def share_grants(space: str) -> Steps[None]:
-    yield Request("POST", path("spaces", space, "share-grants"))
+def share_grants(space: str) -> Write:
+    return Write(space, Change(Request("POST", path("spaces", space, "share-grants"))))
 
 
 def _has_list(state: Space) -> Steps[bool]:

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
+from .text import well_formed, without_line_end
+
 T = TypeVar("T")
 
 
@@ -34,10 +36,14 @@ def path(*segments: str, **query: str | int | None) -> str:
         if value is True:
             parameters[name] = "true"
         elif value is not None and value is not False:
-            parameters[name] = str(value)
+            parameters[name] = _clean(str(value))
     return f"{route}?{urlencode(parameters)}" if parameters else route
 
 
 def _escape(segment: str) -> str:
     # An argument of "." or ".." would otherwise be resolved like a directory, to another route.
-    return quote(segment, safe="").replace(".", "%2E")
+    return quote(_clean(segment), safe="").replace(".", "%2E")
+
+
+def _clean(value: str) -> str:
+    return well_formed(without_line_end(value))

@@ -16,6 +16,9 @@ _SIZE_DEFAULT = 50
 # The most messages that the node opens a timeline with. A larger window shrinks on reconnecting.
 _SIZE_MAX = 10_000
 
+# The message that `around` names counts as one of the newer side.
+_SIDE_MAX = _SIZE_MAX - 1
+
 # Bounds the memory of a reader that has stopped reading. Beyond it, the oldest are forgotten.
 _LIVE_MAX = 10_000
 
@@ -118,7 +121,8 @@ class Window:
         if shown and (around is not None or self.snapshot.status.has_newer):
             around = shown[len(shown) // 2].mark
         needed = len(shown) if around is None else len(shown) // 2
-        size = max(self._size, min(needed, _SIZE_MAX)) if shown else self._size
+        size_max = _SIZE_MAX if around is None else _SIDE_MAX
+        size = min(max(self._size, needed), size_max) if shown else self._size
         if around is None:
             return path("topics", self._topic, "timeline", newest=size)
         return path("topics", self._topic, "timeline", around=around, size=size)
@@ -205,8 +209,12 @@ class Window:
 
     def _page_error(self) -> OsierError:
         if self._id is not None:
-            return OsierError("the stream broke before the page arrived", "ask for it again")
-        return OsierError(f"cannot load a page. {self.snapshot.status.reason}", "")
+            error = "the stream broke before the page arrived"
+            return OsierError(error, "ask for it again", code="unreachable")
+        code = "closed" if self.has_ended else "unreachable"
+        if isinstance(self.error, OsierError):
+            code = self.error.code
+        return OsierError(f"cannot load a page. {self.snapshot.status.reason}", "", code=code)
 
 
 _OPENING = TimelineStatus(

@@ -1,8 +1,9 @@
 """The calls of `osier_client` for asyncio. Errors, messages and statuses are the same types."""
 
 from ._node import Osier
+from ._replay import Replay
 from ._space import SpaceHandle
 from ._timeline import Timeline
 from ._topic import TopicHandle
 
-__all__ = ["Osier", "SpaceHandle", "Timeline", "TopicHandle"]
+__all__ = ["Osier", "Replay", "SpaceHandle", "Timeline", "TopicHandle"]

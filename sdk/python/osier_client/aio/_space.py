@@ -34,19 +34,24 @@ class SpaceHandle:
 
     async def create_topic(self, name: str, *, writing: Writing | None = None) -> TopicHandle:
         """As the owner, creates a topic and lists it. All members then join it."""
-        label = await self._transport.run(space_calls.create_topic(self.id, name, writing))
-        return TopicHandle(self._transport, label)
+        created = await self._transport.writer.write(
+            space_calls.create_topic(self.id, name, writing)
+        )
+        return TopicHandle(self._transport, calls.label(created))
 
     async def status(self) -> Space:
         """Whether the list and all topics are `complete` right now. If not, `text` says why."""
         return await self._transport.run(space_calls.status(self.id))
 
-    def follow(self, *, messages: bool = True) -> AsyncGenerator[SpaceEvent, None]:
-        """Yields the state, its changes, and each message that arrives in any topic of the space.
+    def follow(
+        self, *, messages: bool = True, after: str | None = None
+    ) -> AsyncGenerator[SpaceEvent, None]:
+        """Yields the state, its changes, and each entry, retraction and gap in any of the topics.
 
-        It reconnects if the node restarts, and skips the messages that arrived in between.
+        It begins now, unless `after` is "start" or the `cursor` of an earlier event. It resumes if
+        the node restarts.
         """
-        return self._transport.follow(SpaceStream(self.id, messages))
+        return self._transport.follow(SpaceStream(self.id, messages, after))
 
     async def ticket(self) -> str:
         """Whoever has the ticket can join the space and read all of its topics."""
@@ -54,16 +59,18 @@ class SpaceHandle:
 
     async def grant(self, node: str, role: GrantRole, *, rank: int | None = None) -> str:
         """Like `TopicHandle.grant`, for all present and later topics of the space."""
-        return await self._transport.run(calls.grant("spaces", self.id, node, role, rank))
+        reply = await self._transport.writer.write(calls.grant("spaces", self.id, node, role, rank))
+        return str(reply["text"])
 
     async def revoke(self, node: str) -> str:
         """As the owner, ends a grant. The returned text says what that does not prevent."""
-        return await self._transport.run(calls.revoke("spaces", self.id, node))
+        reply = await self._transport.writer.write(calls.revoke("spaces", self.id, node))
+        return str(reply["text"])
 
     async def share_grants(self) -> None:
         """Makes the grants of a space from an earlier release apply to its topics."""
-        await self._transport.run(space_calls.share_grants(self.id))
+        await self._transport.writer.write(space_calls.share_grants(self.id))
 
     async def leave(self, *, delete_history: bool = False) -> None:
         """Deletes this node's copy of all topics. An archive must confirm with `delete_history`."""
-        await self._transport.run(calls.leave("spaces", self.id, delete_history))
+        await self._transport.writer.write(calls.leave("spaces", self.id, delete_history))

@@ -31,7 +31,7 @@ class Timeline:
     @classmethod
     async def _open(cls, transport: Transport, window: Window) -> Self:
         timeline = cls(transport, window)
-        transport.timelines.add(timeline.close)
+        transport.closers.add(timeline.close)
         try:
             await timeline._wait_for(lambda: window.has_opened or window.has_ended)
         except BaseException:
@@ -131,7 +131,7 @@ class Timeline:
 
     def _end(self) -> None:
         self._window.close()
-        self._transport.timelines.discard(self.close)
+        self._transport.closers.discard(self.close)
         self._notify()
 
     async def _extend(self, side: Literal["older", "newer"], count: int) -> Snapshot:

@@ -13,14 +13,16 @@ from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, refusal
 from .._core.error import OsierError
 from .._core.steps import Pause, Request, Steps, T
 from .._core.streams import RETRY_S, Stream
+from ._writer import Writer
 
 
 class Transport:
     def __init__(self, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
         self._http = httpx.AsyncClient(**CLIENT_OPTIONS)
-        # The method `close` of each open timeline.
-        self.timelines: set[Callable[[], Awaitable[None]]] = set()
+        self.writer = Writer(self.run)
+        # The method `close` of each open timeline and replay.
+        self.closers: set[Callable[[], Awaitable[None]]] = set()
 
     async def run(self, steps: Steps[T]) -> T:
         try:
@@ -36,9 +38,11 @@ class Transport:
             value: T = stop.value
             return value
 
-    async def follow(self, stream: Stream) -> AsyncGenerator[Any, None]:
-        """Yields events and reconnects, until the client is closed."""
-        interrupt = Interrupt()
+    async def follow(
+        self, stream: Stream, interrupt: Interrupt | None = None
+    ) -> AsyncGenerator[Any, None]:
+        """Yields events and reconnects, until it is interrupted or the client is closed."""
+        interrupt = interrupt or Interrupt()
         with self.endpoint.interrupt_on_close(interrupt):
             while not interrupt.event.is_set():
                 failure = None
@@ -46,9 +50,13 @@ class Transport:
                     async with self._request(Request("GET", stream.route())) as response:
                         interrupt.attach(response)
                         async for event in EventSource(response).aiter_sse():
+                            # Events that were read ahead must not outlast the stream.
+                            if interrupt.event.is_set():
+                                break
                             # A keep-alive arrives as an event without data.
                             if event.data:
-                                yield stream.receive(event.json())
+                                for received in stream.receive(event.json()):
+                                    yield received
                 except OsierError as error:
                     failure = error
                 if interrupt.event.is_set():
@@ -60,9 +68,12 @@ class Transport:
 
     async def close(self) -> None:
         # Subscribers may still make calls while they handle their last snapshot.
-        for close_timeline in self.timelines.copy():
-            await close_timeline()
-        self.endpoint.close()
+        for close in self.closers.copy():
+            await close()
+        try:
+            await self.writer.close()
+        finally:
+            self.endpoint.close()
 
     async def _perform(self, step: Request | Pause) -> Any:
         if isinstance(step, Pause):
@@ -79,4 +90,4 @@ class Transport:
                     raise refusal(response.status_code, await response.aread())
                 yield response
         except httpx.TransportError as error:
-            raise self.endpoint.unreachable(error) from error
+            raise self.endpoint.lost(request, error) from error

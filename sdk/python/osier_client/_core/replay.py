@@ -1,0 +1,81 @@
+"""The state of a replay. It does no I/O and takes no locks."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from .error import OsierError
+from .messages import ReplayMessage, parse_replay_message
+from .steps import path
+from .streams import Stream
+
+_OPENING_TEXT = "Waiting for this node to open the topic."
+_READING_TEXT = "Reading the stored messages."
+_COMPLETE_TEXT = "The whole history is here."
+
+# After these events, the history is not known to be complete.
+_SETBACKS = ("disconnected", "behind", "diverged", "history_sync_failed")
+
+# These events say what a replay is waiting for.
+_STEPS = ("sync_started", "progress", "history_sync_degraded", "history_truncated")
+
+
+@dataclass(frozen=True)
+class ReplayStatus:
+    complete: bool
+    """The callback has had the whole history, and the node is up to date right now."""
+    text: str
+    """One line to show. Unless `complete`, it says what the replay waits for, or why it ended."""
+    error: Exception | None = None
+    """Why the replay has ended, or None while it runs."""
+
+
+class ReplayState(Stream):
+    """Applies the events of a topic's stream, over any number of connections."""
+
+    def __init__(self, topic: str) -> None:
+        super().__init__(path("topics", topic, "events", whole=True))
+        self._topic = topic
+        self._has_delivered = False
+        self.status = ReplayStatus(False, _OPENING_TEXT)
+        self.was_complete = False
+
+    def apply(self, event: Mapping[str, Any]) -> ReplayMessage | None:
+        """Returns the message to pass to the app, if the event has one."""
+        kind = event["type"]
+        if kind != "disconnected":
+            after = {"from": event["cursor"]}
+            self._route = path("topics", self._topic, "events", whole=True, **after)
+        if kind == "entry":
+            message = parse_replay_message(event["entry"])
+            self._has_delivered |= message is not None
+            return message
+        if kind == "state":
+            # A state comes before the entries that it counts.
+            status = event["status"]
+            self._show(False, _READING_TEXT if status["complete"] else status["text"])
+        elif kind == "history_synced":
+            is_complete = event["coverage"] == "complete" and not event.get("as_of")
+            self._show(is_complete, _COMPLETE_TEXT if is_complete else event["text"])
+        elif kind in ("gap", "withdrawn") and self._has_delivered:
+            hint = "discard what the replay has built, and call replay again"
+            raise OsierError(event["text"], hint, code="start_over")
+        elif kind in _SETBACKS or (kind in _STEPS and not self.status.complete):
+            self._show(False, event["text"])
+        return None
+
+    def end(self, error: Exception) -> None:
+        """Only the first reason counts."""
+        if self.status.error is None:
+            self.status = ReplayStatus(False, f"Not updated any more: {error}", error)
+
+    def is_settled(self) -> bool:
+        """Whether the history has been complete. Raises an error if it cannot be any more."""
+        if not self.was_complete and self.status.error is not None:
+            raise self.status.error
+        return self.was_complete
+
+    def _show(self, complete: bool, text: str) -> None:
+        if self.status.error is None:
+            self.status = ReplayStatus(complete, text)
+            self.was_complete |= complete
