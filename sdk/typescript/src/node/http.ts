@@ -85,11 +85,13 @@ export class HttpTransport implements Transport {
     if (!api) throw new Error("its API is off");
     const token = (await readFile(join(this.dataDir, "api.token"), "utf8")).trim();
     if (this.#isClosed) throw new Error("closed");
+    const { hostname, port } = urlToHttpOptions(new URL(`http://${api}`));
     // Unlike `fetch`, `node:http` has an idle timeout, which suits streams.
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       // Packages that force a proxy on a program replace the function `request`.
       const outgoing = new ClientRequest({
-        ...urlToHttpOptions(new URL(`http://${api}`)),
+        hostname,
+        port,
         agent: this.#agent,
         path,
         method,
