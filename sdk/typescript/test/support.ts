@@ -5,13 +5,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Osier, type StartOptions, type Timeline, type TimelineView } from "osier-client";
 
-export const binary = process.env.OSIER_BIN ?? assert.fail("set OSIER_BIN");
+export { LIMIT, numbers, until } from "./wait.js";
 
-/** Only a test that hangs reaches this. */
-export const LIMIT = { timeout: 600_000 };
+export const binary = process.env.OSIER_BIN ?? assert.fail("set OSIER_BIN");
 
 export const LOOPBACK = "127.0.0.1:0";
 
@@ -31,14 +29,6 @@ export async function start(t: TestContext, options: Partial<StartOptions> = {})
 
 export function runFile(dataDir: string): { pid: number; api: string; relay: string | null } {
   return JSON.parse(readFileSync(join(dataDir, "run.json"), "utf8"));
-}
-
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + 90_000;
-  while (!(await holds())) {
-    assert(Date.now() < deadline, `waited in vain until ${what}`);
-    await sleep(20);
-  }
 }
 
 /** The first item that passes `isWanted`. The stream stays open. */
@@ -62,9 +52,4 @@ export function collectLive(timeline: Timeline): (string | null)[] {
 
 export function shown({ messages }: Pick<TimelineView, "messages">): (string | null)[] {
   return messages.map((message) => message.text);
-}
-
-/** `"first"` to `"last"`, as strings. */
-export function numbers(first: number, last: number): string[] {
-  return Array.from({ length: last - first + 1 }, (_, index) => `${first + index}`);
 }
