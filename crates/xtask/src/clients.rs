@@ -6,17 +6,25 @@ use crate::{process::Cmd, released, report, system, workspace::Workspace};
 
 const DIR: &str = "sdk";
 
+/// Release 0.2.0, whose node has no keys for writes.
+const RELEASED_BIN: &str = "osier-efb00b8";
+
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     system::node()?;
     system::python()?;
     let venv = workspace.target.join("clients-python");
     // The other tests run even if this clone lacks the release.
-    let released = released::sdks(workspace);
+    let released = released::provide(workspace).and_then(|()| released::sdks(workspace));
     let run = |mut cmd: Cmd| {
         if let Ok(sdks) = &released {
-            cmd = cmd.env("RELEASED_SDKS", sdks);
+            cmd = cmd
+                .env("RELEASED_SDKS", sdks)
+                .env("RELEASED_BIN", workspace.binary(RELEASED_BIN));
         }
-        cmd.env("OSIER_BIN", workspace.binary("osier")).run()
+        // The behaviours that all SDKs share run under npm, also those of Python.
+        cmd.env("SDK_PYTHON", venv.join("bin/python"))
+            .env("OSIER_BIN", workspace.binary("osier"))
+            .run()
     };
     let npm = |line| run(Cmd::new(line).dir(format!("{DIR}/typescript")));
     let python = |module: &str| {
