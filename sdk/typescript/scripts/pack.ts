@@ -19,6 +19,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PLATFORM_PACKAGE, PROGRAM } from "../src/node/binary.js";
+import { embedWorker } from "./embed.js";
 
 /** The SDK's directory, seen from the compiled script in `build/scripts`. */
 const SDK = fileURLToPath(new URL("../..", import.meta.url));
@@ -46,6 +47,8 @@ function main(): void {
   try {
     stageSdk(join(stage, "sdk"), manifest);
     stageModule(join(stage, "sdk/wasm"), moduleDir);
+    // The copy must have the bindings of the module that is packed.
+    embedWorker(join(stage, "sdk"));
     stageProgram(join(stage, "program"), manifest, binary);
     const pack = ["pack", "--loglevel=warn", "--pack-destination", out, "./sdk", "./program"];
     execFileSync("npm", pack, { cwd: stage, stdio: "inherit" });

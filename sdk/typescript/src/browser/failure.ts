@@ -6,14 +6,21 @@ import { OsierError } from "../error.js";
 export interface Failure {
   code: Code;
   what: string;
+  /** Replaces the code's usual advice. */
+  advice?: string;
+}
+
+/** Carries a failure through a rejected promise. */
+export class FailureError extends Error {
+  constructor(readonly failure: Failure) {
+    super(failure.what);
+  }
 }
 
 const ADVICE = {
   unsupported: "serve the page over HTTPS or from localhost, and use a current browser",
   no_storage: "allow this site to store data, or leave private browsing",
-  no_module:
-    "check that the package's files are served from the page's origin, " +
-    "and that its Content-Security-Policy allows workers and 'wasm-unsafe-eval'",
+  no_module: "serve the worker's script and the module of one version, and reload the page",
   invalid: "check the options of Osier.open",
   in_use: "close or reload the other tabs of this site",
   quota: "free some disk space, or leave a topic",
@@ -22,7 +29,6 @@ const ADVICE = {
   crashed: "it is started again",
   stopped: "it goes on in a tab that is open and not frozen",
   unresponsive: "if that lasts, close the other tabs of this site",
-  unknown_outcome: "look whether it is there before you repeat it",
   closed: undefined,
 };
 
@@ -33,10 +39,12 @@ export const EVICTED: Failure = {
   what: "the browser has deleted this site's data, with the node's key and history",
 };
 
+export const IN_USE: Failure = { code: "in_use", what: "another tab keeps the node's store open" };
+
 export const HANDED_OVER: Failure = { code: "stopped", what: "the node has stopped with its tab" };
 
-export function toError({ code, what }: Failure): OsierError {
-  return new OsierError(what, ADVICE[code], undefined, code);
+export function toError({ code, what, advice }: Failure): OsierError {
+  return new OsierError(what, advice ?? ADVICE[code], undefined, code);
 }
 
 export function describe(cause: unknown): string {
@@ -45,13 +53,12 @@ export function describe(cause: unknown): string {
 
 /** For an error of the browser's file system or lock manager. */
 export function storageFailure(cause: unknown): Failure {
+  if (cause instanceof FailureError) return cause.failure;
   const name = cause instanceof Error ? cause.name : "";
   if (name === "QuotaExceededError") {
     return { code: "quota", what: "the browser has no room for the node's store" };
   }
-  if (name === "NoModificationAllowedError") {
-    return { code: "in_use", what: "another tab keeps the node's store open" };
-  }
+  if (name === "NoModificationAllowedError") return IN_USE;
   return { code: "no_storage", what: `the browser gives no storage (${describe(cause)})` };
 }
 

@@ -2,13 +2,16 @@
 // key never signs again after it has lost its chain.
 
 import { sleep } from "../sleep.js";
-import { storageFailure } from "./failure.js";
+import { FailureError, IN_USE } from "./failure.js";
 
 const FILE_NAME = "store.redb";
 
 /** The last leader's file can be released a little later than its lock. */
 const IN_USE_RETRIES = 200;
 const IN_USE_RETRY_MS = 25;
+
+/** How the standard reports a locked file, and how Safari does. */
+const IN_USE_ERRORS = ["NoModificationAllowedError", "InvalidStateError"];
 
 export class StoreFile {
   private constructor(
@@ -24,7 +27,8 @@ export class StoreFile {
       try {
         return new StoreFile(await handle.createSyncAccessHandle(), directory);
       } catch (cause) {
-        if (storageFailure(cause).code !== "in_use" || retries === IN_USE_RETRIES) throw cause;
+        if (!(cause instanceof Error && IN_USE_ERRORS.includes(cause.name))) throw cause;
+        if (retries === IN_USE_RETRIES) throw new FailureError(IN_USE);
       }
       await sleep(IN_USE_RETRY_MS);
     }

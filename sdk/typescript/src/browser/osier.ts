@@ -1,6 +1,7 @@
 import { Client } from "../client.js";
 import { OsierError } from "../error.js";
 import type { OpenOptions } from "../options.js";
+import { checkLocation, type Files } from "./assets.js";
 import { type Failure, toError } from "./failure.js";
 import { storeName } from "./protocol.js";
 import { Tab } from "./tab.js";
@@ -27,8 +28,10 @@ export class Osier extends Client {
     const { name = "default", relays, cacheBytes, log, onState } = options;
     const failure = checkBrowser() ?? checkName(name);
     if (failure) throw toError(failure);
+    const files = locate(options.files);
     const store = storeName(name);
-    const tab = new Tab(store, JSON.stringify({ relays, log, cache_bytes: cacheBytes }), onState);
+    const settings = JSON.stringify({ relays, log, cache_bytes: cacheBytes });
+    const tab = new Tab({ store, settings, files }, onState);
     try {
       await tab.connected();
     } catch (error) {
@@ -47,8 +50,9 @@ export class Osier extends Client {
   }
 
   /** If this tab runs the node, this waits until it has stopped. Another tab then takes over. */
-  override close(): Promise<void> {
-    return this.#tab.close();
+  override async close(): Promise<void> {
+    await super.close();
+    await this.#tab.close();
   }
 }
 
@@ -75,6 +79,29 @@ function checkName(name: string): Failure | undefined {
   if (NAME.test(name)) return undefined;
   const rule = "1 to 64 letters, digits, dots, dashes or underscores";
   return { code: "invalid", what: `the name ${JSON.stringify(name)} does not consist of ${rule}` };
+}
+
+/** Makes the URLs absolute, because an app may change its own URL before the node restarts. */
+function locate(files: OpenOptions["files"]): Files | undefined {
+  if (!files) {
+    const failure = checkLocation();
+    if (failure) throw toError(failure);
+    return undefined;
+  }
+  return {
+    worker: absoluteUrl("worker", files.worker),
+    module: absoluteUrl("module", files.module),
+  };
+}
+
+function absoluteUrl(name: string, url: unknown): string {
+  const invalid = toError({ code: "invalid", what: `the option files.${name} is not a URL` });
+  if (typeof url !== "string" && !(url instanceof URL)) throw invalid;
+  try {
+    return new URL(url, globalThis.document?.baseURI ?? location.href).href;
+  } catch {
+    throw invalid;
+  }
 }
 
 function onlyInNode(call: string): OsierError {

@@ -50,7 +50,12 @@ export type Start = {
 
 /** From a worker to its own tab. After `ended`, the tab terminates the worker. */
 export type Report =
-  { type: "phase"; phase: "standby" | "opening" | "running" } | { type: "ended"; failure: Failure };
+  | { type: "loaded"; build: string }
+  | { type: "phase"; phase: Phase }
+  | { type: "ended"; failure: Failure };
+
+/** The worker waits for the leader's lock, opens the file, starts the node, and runs it. */
+export type Phase = "standby" | "opening" | "starting" | "running";
 
 export type Question =
   | { type: "request"; method: Method; path: string; body: string | undefined }
@@ -58,6 +63,10 @@ export type Question =
   | { type: "pull"; stream: number }
   | { type: "cancel"; stream: number }
   | { type: "ping" };
+
+export function isWrite(question: Question): boolean {
+  return question.type === "request" && question.method !== "GET";
+}
 
 /** From a connection to the leader. */
 export type Call = Question & { connection: string; call: number };
@@ -70,4 +79,7 @@ export type Answer =
   | { type: "declined" };
 
 /** From the leader to a connection. Nothing follows `ended`. */
-export type Delivery = (Answer & { call: number }) | { type: "ended"; failure: Failure };
+export type Delivery = (Answer & { call: number }) | Ended;
+
+/** The node has not looked at any call after `lastBegun`. A leader of 0.2.0 does not say that. */
+export type Ended = { type: "ended"; failure: Failure; lastBegun?: number };

@@ -8,6 +8,7 @@ import {
   type Answer,
   type Call,
   type Delivery,
+  isWrite,
   type LobbyMessage,
   PROTOCOL_VERSION,
 } from "./protocol.js";
@@ -15,7 +16,7 @@ import {
 /** A node that stops gives the writes in flight this long. Their outcome is unknown after that. */
 const DRAIN_WAIT_MS = 2000;
 
-/** It then gives the tabs this long to read their last answers. A busy tab misses them. */
+/** It then gives the tabs this long to read their last answers. A busy tab reads them later. */
 const GOODBYE_WAIT_MS = 250;
 
 /** What the leader keeps for one connection. */
@@ -23,6 +24,8 @@ interface Session {
   channel: BroadcastChannel;
   /** A stream has no body while it is being opened. */
   streams: Map<number, Body | undefined>;
+  /** The number of the last call that was not declined. Calls arrive in order. */
+  lastBegun: number;
   ended: Promise<void>;
 }
 
@@ -38,7 +41,8 @@ export class Server {
   readonly #lobby: BroadcastChannel;
   readonly #calls: BroadcastChannel;
 
-  private constructor(node: WebNode, file: StoreFile, store: string, worker: string, id: string) {
+  /** Announces the node, whose id is `id`, to the tabs. */
+  constructor(node: WebNode, file: StoreFile, store: string, worker: string, id: string) {
     this.#node = node;
     this.#file = file;
     const { signal } = this.#stopping;
@@ -53,16 +57,6 @@ export class Server {
       if (data.type === "who") void this.#announce(running);
     };
     this.#lobby.postMessage(running);
-  }
-
-  static async start(
-    node: WebNode,
-    file: StoreFile,
-    store: string,
-    worker: string,
-  ): Promise<Server> {
-    const about = await new Body(await node.request("GET", "/v1/node")).all();
-    return new Server(node, file, store, worker, JSON.parse(about).node);
   }
 
   /** Declines further calls. Only the first reason counts. */
@@ -80,7 +74,9 @@ export class Server {
     this.#lobby.close();
     await Promise.race([Promise.all(this.#writes), sleep(DRAIN_WAIT_MS)]);
     const sessions = [...this.#sessions.values()];
-    for (const session of sessions) deliver(session, { type: "ended", failure });
+    for (const session of sessions) {
+      deliver(session, { type: "ended", failure, lastBegun: session.lastBegun });
+    }
     await Promise.race([Promise.all(sessions.map(({ ended }) => ended)), sleep(GOODBYE_WAIT_MS)]);
     return failure;
   }
@@ -95,7 +91,7 @@ export class Server {
       // The module reports every ordinary failure as a reply.
       (cause) => this.stop(crash(describe(cause))),
     );
-    if (call.type === "request" && call.method !== "GET") {
+    if (isWrite(call)) {
       this.#writes.add(answered);
       void answered.then(() => this.#writes.delete(answered));
     }
@@ -115,14 +111,16 @@ export class Server {
         resolve();
       });
     });
-    const session = { channel, streams, ended };
+    const session = { channel, streams, lastBegun: 0, ended };
     this.#sessions.set(connection, session);
     return session;
   }
 
   /** Without an answer, the call fails when the connection ends. */
-  async #answer({ streams }: Session, call: Call): Promise<Answer | undefined> {
+  async #answer(session: Session, call: Call): Promise<Answer | undefined> {
     if (this.#stopping.signal.aborted) return { type: "declined" };
+    session.lastBegun = call.call;
+    const { streams } = session;
     switch (call.type) {
       case "request": {
         const body = new Body(await this.#node.request(call.method, call.path, call.body));

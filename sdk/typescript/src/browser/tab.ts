@@ -2,7 +2,7 @@ import type { NodeState } from "../options.js";
 import { Connection } from "./connection.js";
 import { EVICTED, type Failure, toError } from "./failure.js";
 import { type Failed, type LobbyMessage, PROTOCOL_VERSION, type Running } from "./protocol.js";
-import { Supervisor } from "./supervisor.js";
+import { type Setup, Supervisor } from "./supervisor.js";
 
 // Waits are counted in ticks, and not by the clock. A tab that has slept or was busy itself then
 // does not blame the leader.
@@ -22,6 +22,10 @@ const FROZEN: Failure = { code: "stopped", what: "this tab is frozen" };
 const SILENT: Failure = {
   code: "unresponsive",
   what: "the tab that runs the node does not respond",
+};
+const LOCKED: Failure = {
+  code: "unresponsive",
+  what: "another tab holds the node's lock, and does not respond",
 };
 const OTHER_VERSION: Failure = {
   code: "in_use",
@@ -53,12 +57,14 @@ export class Tab {
   #silent: { worker: string; ticks: number } | undefined;
   /** Why there will never be a connection again. */
   #final: Failure | undefined;
+  /** The slow step that the app was last told of. */
+  #shownStep: string | undefined;
   #stopped: Promise<void> = Promise.resolve();
 
-  constructor(store: string, settings: string, onState?: (state: NodeState) => void) {
-    this.#store = store;
+  constructor(setup: Setup, onState?: (state: NodeState) => void) {
+    this.#store = setup.store;
     this.#onState = onState;
-    this.#supervisor = new Supervisor(store, settings, (failed, wasLeading) => {
+    this.#supervisor = new Supervisor(setup, (failed, wasLeading) => {
       // The others find that out by themselves. A tab that was loaded since is not affected.
       if (failed.failure.code === "evicted") return this.#end(failed.failure);
       if (wasLeading) this.#post(failed);
@@ -141,6 +147,7 @@ export class Tab {
     this.#connection = connection;
     this.#failure = undefined;
     this.#silent = undefined;
+    this.#shownStep = undefined;
     for (const waiter of this.#waiters) waiter.resolve(connection);
     this.#waiters.clear();
     this.#show({ running: true, error: null, text: "The node is running." });
@@ -165,6 +172,7 @@ export class Tab {
   }
 
   #tick(): void {
+    this.#supervisor.tick();
     if (this.#connection) {
       if (this.#connection.unanswered < UNRESPONSIVE_TICKS) this.#connection.ping();
       else this.#connection.end(SILENT);
@@ -172,17 +180,38 @@ export class Tab {
     }
     this.#post({ type: "who" });
     this.#countSilence();
+    this.#showSlowStep();
     // The first start takes as long as this tab's own download and the store's recovery need.
-    const { phase } = this.#supervisor;
-    if (!this.node && (phase === "loading" || phase === "opening")) return;
+    const { step, doing } = this.#supervisor;
+    const isStarting = step !== undefined && step !== "standby" && step !== "running";
+    if (!this.node && isStarting) return;
     for (const waiter of this.#waiters) {
       waiter.ticks += 1;
       if (waiter.ticks < WAIT_TICKS) continue;
       this.#waiters.delete(waiter);
+      if (isStarting && doing) {
+        const what = `this tab is still ${doing}`;
+        waiter.reject(toError({ code: "unresponsive", what, advice: "try again later" }));
+        continue;
+      }
       // If nobody has taken over by now, a plain stop is not the reason any more.
-      if (!this.#failure || this.#failure.code === "stopped") this.#setFailure(SILENT);
+      if (!this.#failure || this.#failure.code === "stopped") {
+        this.#setFailure(step === "standby" ? LOCKED : SILENT);
+      }
       waiter.reject(toError(this.#failure ?? SILENT));
     }
+  }
+
+  #showSlowStep(): void {
+    const { step, doing } = this.#supervisor;
+    // A known failure of the leader says more than that this tab waits for it.
+    if (step === "standby" && this.#failure && this.#failure.code !== "stopped") return;
+    if (!doing || doing === this.#shownStep) return;
+    const text = `Still ${doing}.`;
+    // An app that only awaits `open` has no other way to learn why it waits.
+    if (!this.#onState && (step !== "download" || !this.#shownStep)) console.warn(`Osier: ${text}`);
+    this.#shownStep = doing;
+    this.#show({ running: false, error: this.#failure ? toError(this.#failure) : null, text });
   }
 
   #countSilence(): void {
@@ -203,6 +232,7 @@ export class Tab {
   #setFailure(failure: Failure): void {
     if (this.#failure?.what === failure.what) return;
     this.#failure = failure;
+    this.#shownStep = undefined;
     const error = toError(failure);
     this.#show({ running: false, error, text: `The node is not running: ${error.message}.` });
   }

@@ -1,4 +1,4 @@
-import { type OsierError, refusal } from "../error.js";
+import { refusal, unknownOutcome } from "../error.js";
 import { parseEvents } from "../sse.js";
 import type { Method, Transport } from "../transport.js";
 import type { Connection } from "./connection.js";
@@ -31,9 +31,11 @@ export class WorkerTransport implements Transport {
       }
       const failure = await ending(connection);
       // A timeline's id means nothing to the next leader.
-      if (isFinal(failure) || path.startsWith("/v1/timelines/")) throw toError(failure);
-      if (outcome.type === "lost" && !isRepeatable(method, body)) throw unknownOutcome(failure);
-      if (attempt === ATTEMPTS_MAX) throw toError(failure);
+      if (path.startsWith("/v1/timelines/")) throw toError(failure);
+      // What was written to a deleted store is gone with it.
+      const mayBeStored = outcome.type === "lost" && failure.code !== "evicted";
+      if (mayBeStored && !isRepeatable(method, body)) throw unknownOutcome(failure.what);
+      if (isFinal(failure) || attempt === ATTEMPTS_MAX) throw toError(failure);
     }
   }
 
@@ -97,13 +99,6 @@ function isFinal({ code }: Failure): boolean {
 /** Reading and joining do no harm if they happen twice. */
 function isRepeatable(method: Method, body: object | undefined): boolean {
   return method === "GET" || (body !== undefined && "ticket" in body);
-}
-
-function unknownOutcome({ what }: Failure): OsierError {
-  return toError({
-    code: "unknown_outcome",
-    what: `this may or may not have been written: ${what}`,
-  });
 }
 
 function unlessAborted<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {

@@ -2,6 +2,8 @@
 
 import init, { WebNode } from "../../wasm/osier_web.js";
 import { sleep } from "../sleep.js";
+import { Body } from "./body.js";
+import { BUILD } from "./build.js";
 import {
   crash,
   describe,
@@ -20,6 +22,7 @@ import { Server } from "./server.js";
 const EVICTION_CHECK_MS = 2000;
 
 let server: Server | undefined;
+let hasEnded = false;
 
 self.onmessage = ({ data: order }: MessageEvent<Order>): void => {
   if (order.type === "start") {
@@ -37,6 +40,8 @@ self.onunhandledrejection = ({ reason }: PromiseRejectionEvent): void => {
   if (reason instanceof WebAssembly.RuntimeError) end(crash(reason.message));
 };
 
+report({ type: "loaded", build: BUILD });
+
 /** Resolves with the reason why the node has stopped, or did not start. */
 async function run({ worker, tab, store, settings, module }: Start): Promise<Failure> {
   let file: StoreFile;
@@ -52,6 +57,7 @@ async function run({ worker, tab, store, settings, module }: Start): Promise<Fai
   } catch (cause) {
     return storageFailure(cause);
   }
+  report({ type: "phase", phase: "starting" });
   try {
     await init({ module_or_path: module });
   } catch (cause) {
@@ -63,7 +69,10 @@ async function run({ worker, tab, store, settings, module }: Start): Promise<Fai
   } catch (cause) {
     return nodeFailure(cause);
   }
-  server = await Server.start(node, file, store, worker);
+  const about = await new Body(await node.request("GET", "/v1/node")).all();
+  // The tab terminates this worker at any moment now, so it must not take a call.
+  if (hasEnded) return HANDED_OVER;
+  server = new Server(node, file, store, worker, JSON.parse(about).node);
   report({ type: "phase", phase: "running" });
   void watchNode(node, file, server);
   void watchFile(file, server);
@@ -84,6 +93,7 @@ async function watchFile(file: StoreFile, server: Server): Promise<void> {
 }
 
 function end(failure: Failure): void {
+  hasEnded = true;
   report({ type: "ended", failure });
 }
 

@@ -1,0 +1,4 @@
+// `scripts/embed.ts` writes this module into `dist`.
+
+/** A hash of the worker's script, with the module's bindings. */
+export const BUILD: string;
