@@ -75,7 +75,10 @@ function readAll(path, directory) {
 function securityPolicy(page) {
   const importMap = /<script type="importmap">(.*?)<\/script>/s.exec(page)?.[1] ?? "";
   const scripts = `script-src 'self' 'wasm-unsafe-eval' 'sha256-${sha256(importMap)}'`;
-  return `default-src 'self'; ${scripts}; connect-src 'self' ws://127.0.0.1:* http://127.0.0.1:*`;
+  // Without this server, the node restarts from a copy of its script that the page has in memory.
+  const workers = "worker-src 'self' blob:";
+  const relays = "connect-src 'self' ws://127.0.0.1:* http://127.0.0.1:*";
+  return `default-src 'self'; ${scripts}; ${workers}; ${relays}`;
 }
 
 /** @param {string | Buffer} content */

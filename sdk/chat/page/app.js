@@ -16,6 +16,8 @@ const buttons = new Map();
 /** @type {{ topic: TopicHandle, leave: AbortController } | undefined} */
 let current;
 
+let hasAskedToPersist = false;
+
 addEventListener("hashchange", () => location.reload());
 main().catch((error) => showStatus("failed", error.message));
 
@@ -123,13 +125,22 @@ composer.addEventListener("submit", async (event) => {
   if (!text || !current) return;
   input.value = "";
   showProblem("");
-  find("#messages", HTMLElement).scrollIntoView(false);
+  const history = find("#history", HTMLElement);
+  history.scrollTop = history.scrollHeight;
   try {
     // This resolves once the message is on this browser's disk, with or without a network.
     await current.topic.publish(text);
+    askToPersist();
   } catch (error) {
     // The text returns to the box, and its author decides whether to send it again.
     input.value = `${text}\n${input.value}`.trim();
     showProblem(error);
   }
 });
+
+/** Some browsers put the question to the user, so it waits until there is something to lose. */
+function askToPersist() {
+  if (hasAskedToPersist) return;
+  hasAskedToPersist = true;
+  navigator.storage.persist?.().catch(showProblem);
+}

@@ -6,6 +6,7 @@ import { find, showAuthor, showProblem, showStatus } from "./dom.js";
 
 const scroller = find("#history", HTMLElement);
 const list = find("#messages", HTMLOListElement);
+const fold = find("#future", HTMLButtonElement);
 const template = find("#message", HTMLTemplateElement);
 
 /** The next page is fetched when the reader is this close to the window's edge. */
@@ -38,16 +39,27 @@ export function showHistory(topic, timeline, me, signal) {
   /** @type {WeakMap<TimelineMessage, HTMLElement>} */
   const rows = new WeakMap();
   let isPaging = false;
+  let showsFuture = false;
   list.replaceChildren();
   scroller.addEventListener("scroll", page, { signal });
+  fold.onclick = () => {
+    showsFuture = !showsFuture;
+    show();
+  };
+  timeline.subscribe(show);
 
-  timeline.subscribe(({ messages, status }) => {
+  function show() {
+    const { messages, status } = timeline;
+    // Messages from a wrong clock sort last, and would push the conversation out of sight.
+    const present = messages.filter((message) => !message.future);
+    const shown = showsFuture ? messages : present;
     keepingPlace(() => {
       showKnowledge(status, topic.name);
-      showRows(messages.map((message, index) => rowOf(message, messages[index - 1])));
+      showRows(shown.map((message, index) => rowOf(message, shown[index - 1])));
+      showFold(messages.length - present.length, status.has_newer, showsFuture);
     });
     void page();
-  });
+  }
 
   /**
    * A message that changes is a new object, and so gets a new row.
@@ -99,6 +111,19 @@ function showKnowledge({ proven, loading, has_older, text }, channel) {
   else if (proven)
     start = has_older ? "Earlier messages…" : `This is the beginning of #${channel}.`;
   find("#start", HTMLElement).textContent = start;
+}
+
+/**
+ * @param {number} count How many messages are dated in the future.
+ * @param {boolean} hasMore
+ * @param {boolean} isOpen
+ */
+function showFold(count, hasMore, isOpen) {
+  const verb = isOpen ? "Hide" : "Show";
+  const noun = count === 1 ? "message" : "messages";
+  const rest = hasMore ? " (there are more)" : "";
+  fold.hidden = count === 0;
+  fold.textContent = `${verb} ${count} ${noun} dated in the future${rest}`;
 }
 
 /**
