@@ -8,15 +8,17 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import axe from "axe-core";
-import { binary } from "./support/archive.js";
+import { Archive, binary } from "./support/archive.js";
 import { visitor } from "./support/browser.js";
 import { openChat, say, texts, untilLast, untilStatus } from "./support/chat.js";
 import { emptyDir } from "./support/files.js";
+import { WebServer } from "./support/server.js";
+import { joinedTab, publish } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
 /**
  * @param {import("node:test").TestContext} t
- * @returns {Promise<string>} The link that the command prints.
+ * @returns {Promise<{ link: string, stop: () => Promise<void> }>} `link` is what the command prints.
  */
 async function serve(t) {
   const script = fileURLToPath(new URL("../../sdk/chat/serve.js", import.meta.url));
@@ -29,21 +31,44 @@ async function serve(t) {
     },
   );
   const ended = once(child, "exit");
-  t.after(async () => {
+  const stop = async () => {
     child.kill();
     await ended;
-  });
+  };
+  t.after(stop);
   for await (const line of createInterface(child.stdout)) {
-    if (line.startsWith("http://127.0.0.1:")) return line;
+    if (line.startsWith("http://127.0.0.1:")) return { link: line, stop };
   }
   return assert.fail("the command has printed no link");
 }
 
 test("the chat", LIMIT, async (t) => {
-  const link = await serve(t);
+  const { link, stop } = await serve(t);
   const one = await openChat(await visitor(t), link);
   const narrow = { colorScheme: "dark", viewport: { width: 360, height: 640 } };
   const two = await openChat(await visitor(t, narrow), link);
+
+  await t.test("the first message asks the browser to keep the data", async () => {
+    const page = await openChat(one.context(), link);
+    await page.evaluate(() => {
+      globalThis.requests = 0;
+      navigator.storage.persist = async () => {
+        requests += 1;
+        return false;
+      };
+    });
+    await page.getByRole("button", { name: "random" }).click();
+    await say(page, "first");
+    await say(page, "second");
+    await until("it has asked", () => page.evaluate(() => requests > 0));
+    assert.equal(await page.evaluate(() => requests), 1);
+    await page.close();
+    for (const member of [one, two]) {
+      await member.locator("nav .unread", { hasText: "random" }).click();
+      await member.getByRole("button", { name: "general" }).click();
+      await untilStatus(member, "proven");
+    }
+  });
 
   await t.test("two browsers talk through one node", async () => {
     assert.equal(await one.textContent("#start"), "This is the beginning of #general.");
@@ -112,4 +137,35 @@ test("the chat", LIMIT, async (t) => {
       assert.match(await page.textContent("#status"), /ticket/);
     }
   });
+
+  await t.test("a tab that was frozen writes after the command has ended", async () => {
+    await stop();
+    await two.evaluate(() => {
+      document.dispatchEvent(new Event("freeze"));
+      document.dispatchEvent(new Event("resume"));
+    });
+    await say(two, "without a server");
+  });
+});
+
+test("the chat folds messages from the future into one line", LIMIT, async (t) => {
+  const archive = await Archive.of(t);
+  const browser = await visitor(t);
+  const wrongClock = await WebServer.of(t);
+  wrongClock.inWorkers(() => {
+    const { now } = Date;
+    Date.now = () => now() + 365 * 24 * 3_600_000;
+  });
+  const ahead = await joinedTab(browser, archive.ticket, wrongClock.origin);
+  for (let count = 1; count <= 40; count += 1) await publish(ahead, `ahead ${count}`);
+  await until("the archive has them", async () => (await archive.general.info()).entries >= 43);
+
+  const page = await openChat(browser, `${(await WebServer.of(t)).origin}/#${archive.ticket}`);
+  await say(page, "now");
+  assert.deepEqual(await texts(page), ["1", "2", "3", "now"]);
+  const line = page.getByRole("button", { name: "Show 40 messages dated in the future" });
+  await line.click();
+  await untilLast(page, "ahead 40");
+  await page.getByRole("button", { name: "Hide 40 messages dated in the future" }).click();
+  await untilLast(page, "now");
 });

@@ -1,14 +1,15 @@
-// A channel with 100,000 messages.
+// A long channel.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Archive, numbers } from "./support/archive.js";
-import { visitor } from "./support/browser.js";
+import { IS_FIREFOX, visitor } from "./support/browser.js";
 import { openChat, pending, say, texts, untilLast, untilStatus } from "./support/chat.js";
 import { blankTab, site } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
-const COUNT = 100_000;
+/** Firefox runs the same module, so a shorter history shows as much there, and saves a minute. */
+const COUNT = IS_FIREFOX ? 10_000 : 100_000;
 
 test("a long channel", LIMIT, async (t) => {
   const archive = await Archive.of(t, COUNT);

@@ -2,11 +2,13 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import esbuild from "esbuild";
 import { build, createServer, preview } from "vite";
 import { serveSite } from "../../sdk/chat/site.js";
 import { Archive, binary } from "./support/archive.js";
@@ -77,11 +79,36 @@ test("the package", LIMIT, async (t) => {
   const config = { root, configFile: false, logLevel: "warn", server: loopback, preview: loopback };
 
   /** @param {import("node:http").Server} server */
-  async function works(server) {
+  async function result(server) {
     const page = await browser.newPage();
     await page.goto(`http://127.0.0.1:${server.address().port}/#${archive.ticket}`);
-    assert.equal(await page.textContent("option"), "true 1,2,3");
+    const text = await page.textContent("option");
     await page.close();
+    return text;
+  }
+
+  /** @param {import("node:http").Server} server */
+  async function works(server) {
+    assert.equal(await result(server), "true 1,2,3");
+  }
+
+  /**
+   * Bundles an app with esbuild, and serves only the bundles and what `add` puts beside them.
+   * @param {import("node:test").TestContext} t
+   * @param {string} source
+   * @param {import("esbuild").BuildOptions} options
+   * @param {(outdir: string) => void} add
+   */
+  async function bundled(t, source, options, add = () => {}) {
+    const outdir = emptyDir();
+    writeFileSync(join(root, "bundled.js"), source);
+    const entryPoints = { app: "./bundled.js", ...options.entryPoints };
+    await esbuild.build({ absWorkingDir: root, bundle: true, outdir, ...options, entryPoints });
+    writeFileSync(join(outdir, "index.html"), PAGE);
+    add(outdir);
+    const { server } = await serveSite({ "/": pathToFileURL(`${outdir}/`) }, 0);
+    t.after(() => server.close());
+    return server;
   }
 
   await t.test("has types for a browser, without those of Node.js", async () => {
@@ -103,6 +130,25 @@ test("the package", LIMIT, async (t) => {
     t.after(() => server.close());
     await works(server.httpServer);
   });
+
+  for (const format of ["iife", "esm"]) {
+    await t.test(
+      `names the bundler if esbuild leaves its files behind, as ${format}`,
+      async (t) => {
+        const text = await result(await bundled(t, APP, { format }));
+        assert.match(text, /^OsierError: .* if a bundler has left .* the option `files`$/);
+      },
+    );
+
+    await t.test(`works with esbuild as the guide shows it, as ${format}`, async (t) => {
+      const files = 'files: { worker: "/osier-worker.js", module: "/osier.wasm" }';
+      const source = APP.replace("Osier.open({", `Osier.open({ ${files},`);
+      const entryPoints = { "osier-worker": "osier-client/worker" };
+      const module = createRequire(join(root, "app.js")).resolve("osier-client/module.wasm");
+      const addModule = (outdir) => copyFileSync(module, join(outdir, "osier.wasm"));
+      await works(await bundled(t, source, { format, entryPoints }, addModule));
+    });
+  }
 
   await t.test("works as a plain module script", async (t) => {
     const importMap = `<script type="importmap">${IMPORT_MAP}</script>`;

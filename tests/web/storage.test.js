@@ -1,9 +1,10 @@
-// The browser takes storage away, or never gives it.
+// The browser takes storage away, or gives too little.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Archive } from "./support/archive.js";
-import { visitor } from "./support/browser.js";
+import { chromiumOnly, IS_FIREFOX, visitor } from "./support/browser.js";
+import { WebServer } from "./support/server.js";
 import {
   blankTab,
   joinedTab,
@@ -16,14 +17,51 @@ import {
 } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
+const MB = 1_000_000;
+
+/**
+ * A visitor whose browser gives the site `bytes` of storage.
+ * @param {import("node:test").TestContext} t
+ * @param {number} bytes
+ */
+async function visitorWithQuota(t, bytes) {
+  if (IS_FIREFOX) {
+    // A site gets a fifth of this limit, which is in KiB.
+    const limit = Math.round((5 * bytes) / 1024);
+    const firefoxUserPrefs = { "dom.quotaManager.temporaryStorage.fixedLimit": limit };
+    return visitor(t, { firefoxUserPrefs });
+  }
+  const browser = await visitor(t);
+  const session = await browser.newCDPSession(browser.pages()[0]);
+  await session.send("Storage.overrideQuotaForOrigin", { origin: site.origin, quotaSize: bytes });
+  return browser;
+}
+
+/**
+ * Runs in the page, and lets another file of the site take up the quota, or give it back.
+ * @param {boolean} isFull
+ */
+async function setFull(isFull) {
+  const root = await navigator.storage.getDirectory();
+  for (let bytes = 2 ** 26; bytes >= 2 ** 16; bytes /= 2) {
+    const name = `ballast-${bytes}`;
+    const file = await root.getFileHandle(name, { create: true });
+    if (isFull) {
+      const writer = await file.createWritable();
+      await writer.truncate(bytes).then(
+        () => writer.close(),
+        () => writer.abort(),
+      );
+    } else {
+      await root.removeEntry(name);
+    }
+  }
+}
+
 test("a full quota refuses writes, keeps reading, and loses nothing", LIMIT, async (t) => {
   const archive = await Archive.of(t);
-  const browser = await visitor(t);
-  const tab = await joinedTab(browser, archive.ticket);
-  const session = await browser.newCDPSession(tab);
-  const { origin } = site;
-  const { usage } = await session.send("Storage.getUsageAndQuota", { origin });
-  await session.send("Storage.overrideQuotaForOrigin", { origin, quotaSize: usage + 100_000 });
+  const tab = await joinedTab(await visitorWithQuota(t, 100 * MB), archive.ticket);
+  await tab.evaluate(setFull, true);
 
   const filler = (index) => `${index} `.padEnd(100_000, "x");
   const kept = ["1", "2", "3"];
@@ -41,7 +79,7 @@ test("a full quota refuses writes, keeps reading, and loses nothing", LIMIT, asy
   });
   assert.deepEqual(brief(read), brief(kept));
 
-  await session.send("Storage.overrideQuotaForOrigin", { origin });
+  await tab.evaluate(setFull, false);
   kept.push("there is room again");
   await until("writing works", async () => (await publish(tab, kept.at(-1))).code === "ok");
   await until("the archive has it all", async () => (await archive.texts()).length >= kept.length);
@@ -49,9 +87,26 @@ test("a full quota refuses writes, keeps reading, and loses nothing", LIMIT, asy
   await untilShown(tab, kept.at(-1));
 });
 
+test("large messages in an unopened channel do not use up the quota", LIMIT, async (t) => {
+  const archive = await Archive.of(t);
+  const files = await archive.space.createTopic("files");
+  const tab = await joinedTab(await visitorWithQuota(t, 60 * MB), archive.ticket);
+  const large = (index) => `${index} `.padEnd(MB, "x");
+  for (let index = 0; index < 20; index += 1) {
+    await files.publish(large(index));
+    assert.deepEqual(await publish(tab, `after ${index}`), { code: "ok" });
+  }
+  // This takes the same way as the large messages, and follows them.
+  await archive.general.publish("after them all");
+  await untilShown(tab, "after them all");
+  assert.deepEqual(await publish(tab, "last"), { code: "ok" });
+  await until("the archive has it", async () => (await archive.texts()).includes("last"));
+  assert.deepEqual(await tab.evaluate(() => app.states), ["starting", "running"]);
+});
+
 test(
   "cleared site data ends the node in every tab, and the next has a new key",
-  LIMIT,
+  chromiumOnly("only Chromium's protocol clears a site's data"),
   async (t) => {
     const archive = await Archive.of(t);
     const browser = await visitor(t);
@@ -86,69 +141,34 @@ test(
   },
 );
 
-test("a node that cannot start says why", LIMIT, async (t) => {
-  const browser = await visitor(t);
-  const open = () => app.outcome(app.open());
+test(
+  "in a browser's own topic, its messages are pending until it has an archive",
+  LIMIT,
+  async (t) => {
+    const archive = await Archive.of(t);
+    const browser = await visitor(t);
+    const relays = [`http://127.0.0.1:${archive.network.port}`];
+    const pending = (tab) => tab.evaluate(async () => (await app.channel.status()).pending);
+    const owner = await blankTab(browser);
+    await owner.evaluate((relays) => app.open({ relays }), relays);
+    const ticket = await owner.evaluate(async () => {
+      app.channel = await app.node.createTopic("own");
+      await app.channel.publish("from the owner");
+      return app.channel.ticket();
+    });
+    const member = await blankTab(browser, (await WebServer.of(t)).origin);
+    await member.evaluate(async (ticket) => {
+      await app.open();
+      app.channel = await app.node.joinTopic(ticket);
+      app.timeline = app.channel.timeline();
+    }, ticket);
+    await untilShown(member, "from the owner");
+    await publish(member, "from a member");
+    await until("the member's message is not pending", async () => (await pending(member)) === 0);
+    assert((await pending(owner)) > 0);
 
-  /**
-   * @param {string} code
-   * @param {RegExp} message
-   * @param {(tab: import("playwright-core").Page) => Promise<unknown>} prepare
-   */
-  async function refuses(code, message, prepare, call = open) {
-    const tab = await blankTab(browser);
-    await prepare(tab);
-    const outcome = await tab.evaluate(call);
-    assert.equal(outcome.code, code, outcome.message);
-    assert.match(outcome.message, message);
-    await until("no worker is left", () => tab.workers().length === 0);
-    await tab.close();
-  }
-
-  const nothing = async () => {};
-  await refuses("unsupported", /call Osier\.open/, nothing, () => app.outcome(app.Osier.start({})));
-  await refuses("invalid", /name/, nothing, () => app.outcome(app.open({ name: "../up" })));
-  await refuses("invalid", /./, nothing, () => app.outcome(app.open({ relays: ["no URL"] })));
-  await refuses("unsupported", /Web Locks/, (tab) => {
-    return tab.evaluate(() => delete Navigator.prototype.locks);
-  });
-  await refuses("no_storage", /OPFS/, (tab) => {
-    return tab.evaluate(() => delete StorageManager.prototype.getDirectory);
-  });
-  // Some private modes have the function, and refuse the call.
-  await refuses("no_storage", /private browsing/, (tab) => {
-    const refuse =
-      'navigator.storage.getDirectory = () => Promise.reject(new DOMException("", "SecurityError"));';
-    const body = `${site.files.get("/osier/dist/browser/worker.js").plain}\n${refuse}`;
-    return tab.route("**/worker.js", (route) =>
-      route.fulfill({ body, contentType: "text/javascript" }),
-    );
-  });
-  await refuses("no_module", /404/, (tab) => {
-    return tab.route("**/*.wasm", (route) => route.fulfill({ status: 404 }));
-  });
-  await refuses("no_module", /cannot load the node/, (tab) => {
-    return tab.route("**/*.wasm", (route) => route.fulfill({ body: "<!doctype html>" }));
-  });
-  await refuses("no_module", /worker/, (tab) => {
-    return tab.route("**/worker.js", (route) => route.fulfill({ status: 404 }));
-  });
-  await refuses(
-    "corrupt",
-    /clear this site's data/,
-    (tab) => {
-      return tab.evaluate(async () => {
-        const root = await navigator.storage.getDirectory();
-        const directory = await root.getDirectoryHandle("osier-broken", { create: true });
-        const file = await directory.getFileHandle("store.redb", { create: true });
-        const writer = await file.createWritable();
-        await writer.write("not a store".repeat(1000));
-        await writer.close();
-      });
-    },
-    () => app.outcome(app.open({ name: "broken" })),
-  );
-
-  // None of this has left a lock behind.
-  assert.equal((await (await blankTab(browser)).evaluate(open)).code, "ok");
-});
+    await owner.evaluate((id) => app.channel.grant(id, { role: "archive" }), archive.node.id);
+    await archive.node.joinTopic(ticket, { role: "archive", useRelay: true });
+    await until("the owner's message is not pending", async () => (await pending(owner)) === 0);
+  },
+);

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Archive } from "./support/archive.js";
-import { freezable, visitor } from "./support/browser.js";
+import { chromiumOnly, freezable, visitor } from "./support/browser.js";
+import { WebServer } from "./support/server.js";
 import {
   blankTab,
   joinedTab,
@@ -18,13 +19,35 @@ import { LIMIT, until } from "./support/wait.js";
 
 /** @import { Page } from "playwright-core" */
 
+const IN_WORKER = chromiumOnly("only Chromium's protocol evaluates code in a worker");
+const FREEZE = chromiumOnly("only Chromium freezes tabs");
+const CACHE = chromiumOnly("only Chromium's protocol reaches a page that returns from the cache");
+
 /** @param {import("node:test").TestContext} t */
 async function twoTabs(t, launch = visitor) {
   const archive = await Archive.of(t);
+  const web = await WebServer.of(t);
   const browser = await launch(t);
-  const leader = await joinedTab(browser, archive.ticket);
-  const other = await joinedTab(browser, archive.ticket);
-  return { archive, browser, leader, other };
+  const leader = await joinedTab(browser, archive.ticket, web.origin);
+  const other = await joinedTab(browser, archive.ticket, web.origin);
+  return { archive, web, browser, leader, other };
+}
+
+/** Runs in a worker, which then panics or hangs when a page tells it to. */
+function obeyMishaps() {
+  globalThis.mishaps = new BroadcastChannel("mishaps");
+  mishaps.onmessage = ({ data }) => {
+    if (data === "panic") osierPanicked("on purpose");
+    if (data === "hang") for (const end = Date.now() + 120_000; Date.now() < end; );
+  };
+}
+
+/**
+ * @param {Page} tab
+ * @param {"panic" | "hang"} mishap
+ */
+function cause(tab, mishap) {
+  return tab.evaluate((mishap) => new BroadcastChannel("mishaps").postMessage(mishap), mishap);
 }
 
 /**
@@ -68,7 +91,7 @@ async function writeThrough(tab, archive, disturb) {
 }
 
 test("tabs share one node, and another name is another node", LIMIT, async (t) => {
-  const { browser, leader, other } = await twoTabs(t);
+  const { web, browser, leader, other } = await twoTabs(t);
   const id = await leader.evaluate(() => app.node.id);
   assert.match(id, /^[0-9a-f]{64}$/);
   assert.equal(await other.evaluate(() => app.node.id), id);
@@ -78,12 +101,12 @@ test("tabs share one node, and another name is another node", LIMIT, async (t) =
   await untilShown(other, "from tab two");
   assert.deepEqual(await shown(other), ["1", "2", "3", "from tab one", "from tab two"]);
 
-  const apart = await blankTab(browser);
+  const apart = await blankTab(browser, web.origin);
   assert.notEqual(await apart.evaluate(() => app.open({ name: "second" })), id);
   assert.deepEqual(await apart.evaluate(() => app.node.spaces()), []);
 });
 
-test("a stream waits for its reader, and is freed when its tab goes away", LIMIT, async (t) => {
+test("a stream waits for its reader, and is freed when its tab goes away", IN_WORKER, async (t) => {
   const { leader, other } = await twoTabs(t);
   const [worker] = leader.workers();
   await worker.evaluate(async () => {
@@ -118,7 +141,7 @@ test("a stream waits for its reader, and is freed when its tab goes away", LIMIT
 });
 
 test("a closed leader hands over, and streams resume without a gap", LIMIT, async (t) => {
-  const { archive, leader, other } = await twoTabs(t);
+  const { archive, web, leader, other } = await twoTabs(t);
   await other.evaluate(() => {
     app.followed = [];
     (async () => {
@@ -129,7 +152,7 @@ test("a closed leader hands over, and streams resume without a gap", LIMIT, asyn
     })();
   });
   // The tab that takes over must need nothing from the web server.
-  await other.context().route(`${site.origin}/**`, (route) => route.abort());
+  web.stop();
   const outcomes = await writeThrough(other, archive, () => leader.close());
 
   await until("the stream has it all", () => other.evaluate(() => app.followed.includes("last")));
@@ -142,11 +165,48 @@ test("a closed leader hands over, and streams resume without a gap", LIMIT, asyn
 
 test("a leader that calls close finishes the other tabs' writes", LIMIT, async (t) => {
   const { archive, leader, other } = await twoTabs(t);
-  await writeThrough(other, archive, () => leader.evaluate(() => app.node.close()));
+  const close = () => leader.evaluate(() => app.node.close());
+  assert.deepEqual(new Set(await writeThrough(other, archive, close)), new Set(["ok"]));
   assert.equal((await publish(leader, "too late")).code, "closed");
 });
 
-test("a frozen leader counts as stopped, and rejoins", LIMIT, async (t) => {
+test("after an orderly hand-over, the outcome of each call is known", LIMIT, async (t) => {
+  const tab = await blankTab(await visitor(t));
+
+  await t.test("when a page opens twice and closes the first, as React's effects do", async () => {
+    for (let round = 0; round < 8; round += 1) {
+      const result = await tab.evaluate(async (name) => {
+        const closed = app.Osier.open({ name }).then((first) => first.close());
+        const second = await app.Osier.open({ name });
+        const outcome = await app.outcome(second.createTopic("notes"));
+        const topics = (await second.topics()).map((topic) => topic.name);
+        await Promise.all([closed, second.close()]);
+        return { ...outcome, topics };
+      }, `round-${round}`);
+      assert.deepEqual(result, { code: "ok", topics: ["notes"] });
+    }
+  });
+
+  await t.test("when the caller's tab is busy all through it", async () => {
+    const leader = await blankTab(tab.context());
+    await leader.evaluate(async () => {
+      await app.open();
+      app.orders = new BroadcastChannel("close");
+      app.orders.onmessage = () => app.node.close();
+    });
+    const result = await tab.evaluate(async () => {
+      await app.open();
+      await app.node.topics();
+      new BroadcastChannel("close").postMessage("now");
+      for (const end = Date.now() + 2000; Date.now() < end; );
+      const outcome = await app.outcome(app.node.createTopic("notes"));
+      return { ...outcome, topics: (await app.node.topics()).map((topic) => topic.name) };
+    });
+    assert.deepEqual(result, { code: "ok", topics: ["notes"] });
+  });
+});
+
+test("a frozen leader counts as stopped, and rejoins", FREEZE, async (t) => {
   const { archive, browser, leader, other } = await twoTabs(t, freezable);
   const session = await browser.newCDPSession(leader);
   const become = (state) => session.send("Page.setWebLifecycleState", { state });
@@ -158,7 +218,7 @@ test("a frozen leader counts as stopped, and rejoins", LIMIT, async (t) => {
   assert.equal((await publish(leader, "thawed")).code, "ok");
 });
 
-test("a leader in the back-forward cache counts as stopped, and rejoins", LIMIT, async (t) => {
+test("a leader in the back-forward cache counts as stopped, and rejoins", CACHE, async (t) => {
   const { archive, leader, other } = await twoTabs(t);
   const session = await leader.context().newCDPSession(leader);
   await writeThrough(other, archive, () => leader.goto(`${site.origin}/icon.svg`));
@@ -178,15 +238,14 @@ test("a leader in the back-forward cache counts as stopped, and rejoins", LIMIT,
 
 test("a killed worker is replaced, and a panic is reported", LIMIT, async (t) => {
   const archive = await Archive.of(t);
-  const tab = await joinedTab(await visitor(t), archive.ticket);
-  await writeThrough(tab, archive, () => tab.workers()[0].evaluate(() => void setTimeout(close)));
+  const web = await WebServer.of(t);
+  web.inWorkers(obeyMishaps);
+  const tab = await joinedTab(await visitor(t), archive.ticket, web.origin);
+  await writeThrough(tab, archive, () => tab.evaluate(() => app.killWorker()));
   await untilState(tab, "crashed");
 
   await tab.evaluate(() => app.states.splice(0));
-  await tab
-    .workers()
-    .at(-1)
-    .evaluate(() => void setTimeout(() => osierPanicked("on purpose")));
+  await cause(tab, "panic");
   await untilState(tab, "running");
   assert.deepEqual(await tab.evaluate(() => app.states), ["crashed", "running"]);
 });
@@ -194,8 +253,11 @@ test("a killed worker is replaced, and a panic is reported", LIMIT, async (t) =>
 test("a leader that hangs is named as the reason, and then replaced", LIMIT, async (t) => {
   const archive = await Archive.of(t);
   const browser = await visitor(t);
-  const leader = await joinedTab(browser, archive.ticket);
-  const other = await blankTab(browser);
+  const web = await WebServer.of(t);
+  web.inWorkers(obeyMishaps);
+  const leader = await joinedTab(browser, archive.ticket, web.origin);
+  web.rules.clear();
+  const other = await blankTab(browser, web.origin);
   // This tab's seconds pass twenty times as fast once the leader hangs.
   await other.evaluate(() => {
     const every = setInterval;
@@ -208,13 +270,16 @@ test("a leader that hangs is named as the reason, and then replaced", LIMIT, asy
   await other.evaluate((ticket) => app.join(ticket), archive.ticket);
   await untilProven(other);
 
-  await leader.workers()[0].evaluate(() => {
-    setTimeout(() => {
-      for (const end = Date.now() + 120_000; Date.now() < end; );
+  await cause(leader, "hang");
+  await until("the leader has stopped answering", () => {
+    return other.evaluate(() => {
+      const silence = new Promise((resolve) => setTimeout(resolve, 1000, true));
+      return Promise.race([app.outcome(app.node.topics()).then(() => false), silence]);
     });
   });
   const seen = await other.evaluate(async () => {
-    const write = app.outcome(app.channel.publish("unanswered"));
+    // Unlike a message, this has no key with which the SDK could repeat it.
+    const write = app.outcome(app.node.createTopic("unanswered"));
     app.isFast = true;
     const { code, message } = await write;
     const read = await app.outcome(app.channel.status());

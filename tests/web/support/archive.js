@@ -75,6 +75,7 @@ export class Archive {
 /** The browsers' way to the relay. Playwright's offline mode does not cut a worker's WebSocket. */
 class Network {
   isDown = false;
+  isStalled = false;
   /** @type {Set<import("node:net").Socket>} */
   sockets = new Set();
 
@@ -99,6 +100,10 @@ class Network {
       near.destroy();
       return;
     }
+    if (this.isStalled) {
+      this.sockets.add(near.on("error", () => {}));
+      return;
+    }
     const far = connect({ port, host: "127.0.0.1", noDelay: true });
     this.sockets.add(near);
     for (const socket of [near, far]) {
@@ -117,8 +122,14 @@ class Network {
     for (const socket of this.sockets) socket.destroy();
   }
 
+  /** New connections are accepted, and never answered. */
+  stall() {
+    this.isStalled = true;
+  }
+
   mend() {
     this.isDown = false;
+    this.isStalled = false;
   }
 
   close() {

@@ -1,4 +1,4 @@
-// A real Chromium with a profile on disk. A private window would keep its files in memory.
+// A real browser with a profile on disk. A private window would keep its files in memory.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -6,13 +6,29 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
-import { chromium } from "playwright-core";
+import { chromium, firefox } from "playwright-core";
 import { emptyDir } from "./files.js";
-import { PATIENCE_MS } from "./wait.js";
+import { LIMIT, PATIENCE_MS } from "./wait.js";
 
 /** @import { BrowserContext } from "playwright-core" */
 
-const NAMES = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
+const PROGRAMS = {
+  chromium: {
+    variable: "OSIER_CHROMIUM",
+    names: ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"],
+  },
+  firefox: { variable: "OSIER_FIREFOX", names: ["firefox-esr", "firefox"] },
+};
+
+const BROWSER = process.env.OSIER_BROWSER ?? "chromium";
+assert(BROWSER in PROGRAMS, "OSIER_BROWSER must be chromium or firefox");
+
+export const IS_FIREFOX = BROWSER === "firefox";
+
+const VIOLATION = /Content.Security.Policy|^Security Error/;
+
+/** Firefox lists a script that it could not load among the page's uncaught errors. */
+const NOT_LOADED = /^Loading Worker from /;
 
 /** Chromium must look for nobody: the tests are on loopback only. */
 const QUIET = [
@@ -24,12 +40,36 @@ const QUIET = [
   "--disable-sync",
 ];
 
+/** The same for Firefox, on top of what Playwright turns off. */
+const QUIET_PREFERENCES = {
+  "app.normandy.enabled": false,
+  "app.update.auto": false,
+  "browser.region.update.enabled": false,
+  "network.captive-portal-service.enabled": false,
+  "network.dns.disabled": true,
+  "network.proxy.type": 0,
+  "network.trr.mode": 5,
+  "toolkit.telemetry.unified": false,
+};
+
+/** @type {WeakSet<BrowserContext>} */
+const mayViolate = new WeakSet();
+
+/**
+ * The options of a test that Firefox leaves out. The test's line in the report has the reason.
+ * @param {string} reason
+ */
+export function chromiumOnly(reason) {
+  return { ...LIMIT, skip: IS_FIREFOX && `not in Firefox: ${reason}` };
+}
+
 /** @returns {string} */
 function executable() {
-  if (process.env.OSIER_CHROMIUM) return process.env.OSIER_CHROMIUM;
+  const { variable, names } = PROGRAMS[BROWSER];
+  if (process.env[variable]) return process.env[variable];
   const folders = (process.env.PATH ?? "").split(delimiter);
-  const paths = NAMES.flatMap((name) => folders.map((folder) => join(folder, name)));
-  const advice = "no Chromium: on Debian `apt-get install chromium`, or set OSIER_CHROMIUM";
+  const paths = names.flatMap((name) => folders.map((folder) => join(folder, name)));
+  const advice = `no ${BROWSER}: on Debian \`apt-get install ${names[0]}\`, or set ${variable}`;
   return paths.find((path) => existsSync(path)) ?? assert.fail(advice);
 }
 
@@ -38,14 +78,35 @@ function executable() {
  * @returns {Promise<BrowserContext>}
  */
 export async function launch(options = {}) {
-  const context = await chromium.launchPersistentContext(emptyDir(), {
+  const context = await (IS_FIREFOX ? launchFirefox(options) : launchChromium(options));
+  context.setDefaultTimeout(PATIENCE_MS);
+  return context;
+}
+
+/** @param {object} options */
+function launchChromium(options) {
+  return chromium.launchPersistentContext(emptyDir(), {
     executablePath: executable(),
     args: QUIET,
     ignoreDefaultArgs: ["--disable-back-forward-cache"],
     ...options,
   });
-  context.setDefaultTimeout(PATIENCE_MS);
-  return context;
+}
+
+/** @param {object} options */
+function launchFirefox(options) {
+  return firefox.launchPersistentContext(emptyDir(), {
+    // This channel speaks WebDriver BiDi, and so needs no patched build.
+    channel: "moz-firefox",
+    executablePath: executable(),
+    ...options,
+    firefoxUserPrefs: {
+      ...QUIET_PREFERENCES,
+      // Playwright's own option has no effect here.
+      "ui.systemUsesDarkTheme": options.colorScheme === "dark" ? 1 : 0,
+      ...options.firefoxUserPrefs,
+    },
+  });
 }
 
 /**
@@ -56,15 +117,28 @@ export async function launch(options = {}) {
 export async function visitor(t, options = {}) {
   const context = await launch(options);
   const complaints = [];
-  context.on("weberror", (event) => complaints.push(String(event.error())));
+  // Firefox reports a violation as an error, and Chromium on the console.
+  context.on("weberror", (event) => {
+    const text = String(event.error());
+    if (NOT_LOADED.test(text)) return;
+    if (!(mayViolate.has(context) && VIOLATION.test(text))) complaints.push(text);
+  });
   context.on("console", (message) => {
-    if (message.text().includes("Content Security Policy")) complaints.push(message.text());
+    if (!mayViolate.has(context) && VIOLATION.test(message.text())) complaints.push(message.text());
   });
   t.after(async () => {
     await context.close();
     assert.deepEqual(complaints, []);
   });
   return context;
+}
+
+/**
+ * For a visitor whose pages are meant to violate their security policy.
+ * @param {BrowserContext} context
+ */
+export function expectViolations(context) {
+  mayViolate.add(context);
 }
 
 /**

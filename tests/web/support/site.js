@@ -9,9 +9,9 @@ export const site = await serveSite({ ...CHAT, "/sdk/": new URL("page/", import.
 site.server.unref();
 
 /** @param {BrowserContext} browser */
-export async function blankTab(browser) {
+export async function blankTab(browser, origin = site.origin) {
   const tab = await browser.newPage();
-  await tab.goto(`${site.origin}/sdk/index.html`);
+  await tab.goto(`${origin}/sdk/index.html`);
   return tab;
 }
 
@@ -20,8 +20,8 @@ export async function blankTab(browser) {
  * @param {BrowserContext} browser
  * @param {string} ticket
  */
-export async function joinedTab(browser, ticket) {
-  const tab = await blankTab(browser);
+export async function joinedTab(browser, ticket, origin = site.origin) {
+  const tab = await blankTab(browser, origin);
   await tab.evaluate(() => app.open());
   await tab.evaluate((ticket) => app.join(ticket), ticket);
   await untilProven(tab);

@@ -2,16 +2,25 @@
 
 import { Osier, OsierError } from "../osier/dist/browser.js";
 
+/** @type {Map<number, () => void>} The SDK counts its seconds with these. */
+const intervals = new Map();
+
 const app = {
   Osier,
   /** The error code of each state, or "running" or "starting". */
   states: [],
+  stateText: "",
+  /** The workers that have not been terminated. */
+  workers: new Set(),
   /** Whether the timeline was proven, at each of its changes and lifecycle events. */
   history: [],
 
   /** @param {object} options */
   async open(options = {}) {
-    const onState = ({ running, error }) => {
+    const onState = ({ running, error, text }) => {
+      app.stateText = text;
+      // Whether a step is slow depends on the machine.
+      if (text.startsWith("Still ")) return;
       app.states.push(running ? "running" : (error?.code ?? "starting"));
     };
     app.node = await Osier.open({ onState, ...options });
@@ -40,6 +49,23 @@ const app = {
     }
   },
 
+  freezeAndResume() {
+    document.dispatchEvent(new Event("freeze"));
+    document.dispatchEvent(new Event("resume"));
+  },
+
+  /** Ends the worker behind the SDK's back, as a browser that is short of memory does. */
+  killWorker() {
+    for (const worker of app.workers) worker.terminate();
+  },
+
+  /** @param {number} seconds */
+  passSeconds(seconds) {
+    for (let second = 0; second < seconds; second += 1) {
+      for (const tick of intervals.values()) tick();
+    }
+  },
+
   /** What an upgrade must keep of each message in the timeline. */
   summary() {
     return app.timeline.messages.map(({ hash, author, text, removed, pending }) => {
@@ -64,6 +90,29 @@ const app = {
     await app.writing;
     return app.written;
   },
+};
+
+globalThis.Worker = class extends Worker {
+  constructor(url, options) {
+    super(url, options);
+    app.workers.add(this);
+  }
+
+  terminate() {
+    app.workers.delete(this);
+    super.terminate();
+  }
+};
+
+const { setInterval: set, clearInterval: clear } = globalThis;
+globalThis.setInterval = (tick, ms) => {
+  const id = set(tick, ms);
+  if (ms === 1000) intervals.set(id, tick);
+  return id;
+};
+globalThis.clearInterval = (id) => {
+  intervals.delete(id);
+  clear(id);
 };
 
 // These come before the SDK's own listeners.
