@@ -8,6 +8,7 @@ pub(crate) mod lobby;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod program;
+pub(crate) mod random;
 pub(crate) mod strfry;
 pub(crate) mod watcher;
 
@@ -81,5 +82,15 @@ pub(crate) fn poll<T>(
             Err(problem) => assert!(Instant::now() < limit, "{problem}"),
         }
         thread::sleep(pause);
+    }
+}
+
+/// Searches the raw bytes of every file at or below `path`.
+pub(crate) fn files_have(path: &Path, text: &str) -> bool {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries
+            .flatten()
+            .any(|entry| files_have(&entry.path(), text)),
+        Err(_) => String::from_utf8_lossy(&std::fs::read(path).unwrap_or_default()).contains(text),
     }
 }

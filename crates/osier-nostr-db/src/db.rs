@@ -354,6 +354,9 @@ impl Projection for EventDb {
                 let event = event.trust_stored();
                 writer.forget_copy(&event, &position, change.is_revocation())?;
                 writer.dropped(&event, &position)?;
+                if change.is_revocation() {
+                    self.journal.record_deletion(&event);
+                }
             }
         }
         Ok(())
@@ -386,6 +389,7 @@ impl Projection for EventDb {
             let position = ItemLocation { topic, lsn, item };
             writer.forget_copy(&event, &position, false)?;
             writer.dropped(&event, &position)?;
+            self.journal.record_deletion(&event);
             if is_offloaded {
                 // The review finds that the body is gone, and removes the compact rows.
                 writer.mark_offloaded(&event.id())?;

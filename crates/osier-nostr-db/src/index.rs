@@ -67,8 +67,19 @@ impl EventIndex {
         lsn: Lsn,
         now: Seconds,
     ) -> Result<Option<Fresh>, EventDbError> {
-        self.read_fresh(topic, lsn, now)
-            .context("read new events from")
+        let doing = "read new events from";
+        let Some(mut fresh) = self.read_fresh(topic, lsn, now).context(doing)? else {
+            return Ok(None);
+        };
+        if self.db.settings().gate.lacks_records() {
+            let view = self.admission_view()?;
+            for event in std::mem::take(&mut fresh.events) {
+                if self.withholds(&view, topic, &event)?.is_none() {
+                    fresh.events.push(event);
+                }
+            }
+        }
+        Ok(Some(fresh))
     }
 
     fn read_fresh(&self, id: TopicId, lsn: Lsn, now: Seconds) -> Result<Option<Fresh>, Cause> {

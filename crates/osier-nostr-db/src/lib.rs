@@ -77,6 +77,7 @@ pub use self::{
         scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome},
         topic_view::TopicView,
         view::{Admission, EventView},
+        withheld::Withheld,
     },
     write::{build::RebuildReport, verify::verify_in_parallel},
 };

@@ -7,6 +7,7 @@
 //! | `cursor`, `merge`, `candidates` | read those paths in result order |
 //! | `walk` | reads them faster when order does not matter |
 //! | `context` | checks a candidate against the filter and the viewer |
+//! | `withheld` | leaves out what a record might hide that this node lacks |
 //! | `work_budget` | yields to other queries |
 //! | `scan`, `count` | `REQ` and `COUNT` |
 //! | `collect`, `records`, `overlay` | the sets that NIP-77 reconciles |
@@ -26,4 +27,5 @@ pub(crate) mod scan;
 pub(crate) mod topic_view;
 pub(crate) mod view;
 pub(crate) mod walk;
+pub(crate) mod withheld;
 pub(crate) mod work_budget;

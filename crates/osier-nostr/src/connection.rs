@@ -270,7 +270,7 @@ impl Connection {
         match &refusal.target {
             Target::Request(id) => self.end_all(id, out),
             Target::Negentropy(id) => self.neg_close(id, out),
-            Target::Event(_) | Target::Frame => {}
+            Target::Event(_) | Target::BadId(_) | Target::Frame => {}
         }
         send(&refusal.into_message(), out);
     }

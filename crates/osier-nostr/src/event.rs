@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 pub use draft::{EventDraft, EventKey};
 pub use parse::EventMalformed;
-pub(crate) use recover_id::recover_id;
+pub(crate) use recover_id::{recover_id, recover_id_text};
 use sha2::{Digest, Sha256};
 
 use crate::{

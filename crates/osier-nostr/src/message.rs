@@ -74,6 +74,11 @@ pub enum RelayMessage {
         accepted: bool,
         reason: Reason,
     },
+    /// An `OK` that refuses an event whose id is not valid. It is only sent, and never parsed.
+    BadId {
+        id: Box<str>,
+        reason: Reason,
+    },
     /// End of stored events. Live ones follow.
     Eose {
         id: SubscriptionId,

@@ -14,7 +14,7 @@ pub use self::{
 use crate::{Event, EventId, EventKind, PublicKey, UnverifiedEvent};
 
 /// The kind of entries that hold records. The entry's signature is the record's.
-pub const ENTRY_KIND: Kind = Kind::from_u16(86);
+pub const ENTRY_KIND: Kind = Kind::MODERATION;
 
 /// Bytes of a reason. Records are kept forever. Over it: the action is refused.
 pub const REASON_BYTES_MAX: usize = 1_024;

@@ -49,7 +49,7 @@ use self::{
 pub(crate) use self::{
     append::{Appender, no_topic},
     forward::EphemeralForwarder,
-    group::{GroupHost, warn_while_exposed, warn_while_withholding},
+    group::{GroupHost, warn_while_exposed},
 };
 use crate::{
     limit,

@@ -312,8 +312,8 @@ pub const IROH_READ_BUFFER_BYTES: usize = 4 * 1024;
 /// A smaller message of an iroh client counts as this much bandwidth, since it takes as much work.
 pub const IROH_MESSAGE_COST_BYTES_MIN: usize = 128;
 
-/// The lowest limit on bandwidth. A sender queues about a megabyte, and iroh reconnects if its ping
-/// waits behind that for five seconds.
+/// The lowest limit on bandwidth. iroh reconnects if a ping is not answered within three round trips,
+/// and between 0.5 and 5 s. So the packets that a sender has queued must not hold up a ping for long.
 pub const IROH_BYTES_PER_S_MIN: u32 = 512 * 1024;
 
 /// Unused bandwidth is saved for this many seconds, so that a short sync is not slowed at all.
@@ -335,3 +335,6 @@ pub const IROH_OWN_PACKETS_WAITING_MAX: usize = 4_096;
 
 /// Parsed node ids. Beyond this, the least recently used is parsed again.
 pub const IROH_KEYS_CACHED_MAX: usize = 4_096;
+
+/// How often a node asks whether the node that decides changes to groups is still there.
+pub const DECIDER_CHECK_EVERY: Duration = Duration::from_secs(15);

@@ -196,6 +196,10 @@ impl<'a> Transfer<'a> {
     }
 
     async fn run(mut self) -> Result<TransferReport> {
+        if self.link.is_partial && self.options.direction != Direction::Push {
+            let why = "it says that its history is not complete, so it may lack events";
+            self.report.reason(&self.link.url, why);
+        }
         let progress = Progress::open(&self.mirror.index, self.target, self.options, self.now())?;
         loop {
             let compared = match self.compare().await {
@@ -220,7 +224,9 @@ impl<'a> Transfer<'a> {
                 if self.report.withheld > 0 {
                     self.report.extent = Extent::AllServed;
                 } else if self.options.direction != Direction::Push {
-                    progress.cover_all()?;
+                    if !self.link.is_partial {
+                        progress.cover_all()?;
+                    }
                     self.report.extent = Extent::Everything;
                 }
                 break;

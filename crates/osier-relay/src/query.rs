@@ -7,6 +7,7 @@
 //! | `memory_budget` | limits the records that negentropy sessions hold |
 //! | `topics` | follows each topic's completion, on which `finish` depends, and its new entries |
 //! | `suspension` | notices that the process was suspended, which outdates that completion |
+//! | `withheld` | says what a node withholds because it lacks records |
 //! | `stored` | reads for the relay's own use |
 //! | `export` | the visibility rule for items read straight from the log |
 
@@ -17,3 +18,4 @@ pub(crate) mod search;
 pub(crate) mod stored;
 pub(crate) mod suspension;
 pub(crate) mod topics;
+pub(crate) mod withheld;

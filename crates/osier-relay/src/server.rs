@@ -47,7 +47,7 @@ use crate::{
     ingest::{
         Appender, EphemeralForwarder, GroupHost, ephemeral::Ephemeral, gossip::Inbound,
         import::Importer, purge, running_imports::RunningImports, target::Target,
-        warn_while_exposed, warn_while_withholding,
+        warn_while_exposed,
     },
     iroh::IrohRelay,
     limit,
@@ -61,6 +61,7 @@ use crate::{
         export::Exporter,
         search,
         topics::{Completion, Feed, TopicWatcher},
+        withheld,
     },
     relay::{Relay, cores},
     server::{connection_limiter::ConnectionLimiter, handle::Handle, workers::Workers},
@@ -318,7 +319,7 @@ impl Attached {
             iroh,
             completion: watcher.completion(),
         });
-        tasks.spawn(warn_while_withholding(Arc::clone(&relay)));
+        tasks.spawn(withheld::warn(Arc::clone(&relay), watcher.completion()));
         match frontend.groups.clone() {
             Some(host) => tasks.spawn(host.run(group_messages)),
             None => tasks.spawn(warn_while_exposed(Arc::clone(&relay))),

@@ -142,7 +142,8 @@ pub trait View: Send {
         Ok(None)
     }
 
-    /// The owner's control entries below `floor`, in chain order (`SES-209`).
+    /// The owner's control entries below `floor` in chain order, and then the entries there that have
+    /// moderation records (`SES-209`).
     fn control_below(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }

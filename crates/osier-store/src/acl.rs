@@ -26,6 +26,7 @@ use crate::{
         topic_txn::TopicTxn,
     },
     error::Result,
+    retraction,
     schema::{TableSet, Transaction, key, key::TopicNo, table::Scan},
 };
 
@@ -83,13 +84,25 @@ fn apply(
     // The owner may always write.
     authors.remove(&owner);
     let mut decision = AclDecision::default();
+    let mut erased = BTreeSet::new();
     for (id, batch) in &authors {
         decision.decide(topic, *id, batch)?;
+        if spared != Some(*id) && access::keeps_nothing(topic.tables, topic.no, id)? {
+            erased.insert(*id);
+        }
     }
 
-    let removed = revoke::remove(topic, &decision.revoked, spared)?;
+    let removed = revoke::remove(topic, &decision.revoked, spared, &erased)?;
     for entry in &decision.withheld {
-        quarantine::put(topic.tables, topic.no, entry, false)?;
+        if !erased.contains(&entry.signer()) {
+            quarantine::put(topic.tables, topic.no, entry, false)?;
+        }
+    }
+    for id in erased.iter().filter(|id| authors[id].access_changed) {
+        for entry in quarantine::entries(topic.tables, topic.no, *id)? {
+            quarantine::remove(topic.tables, topic.no, &entry)?;
+            retraction::mark_unscrubbed(topic)?;
+        }
     }
     for entry in &decision.released {
         quarantine::remove(topic.tables, topic.no, entry)?;
@@ -118,6 +131,11 @@ fn apply(
     report.removed = removed;
     report.missed = authors.values().any(|batch| batch.access_changed)
         && quarantine::usage(topic.tables, topic.no, &quarantine::TOTAL)?.missed;
+    for (id, batch) in &authors {
+        if batch.access_changed && !erased.contains(id) {
+            report.missed |= access::lacks_withheld(topic.tables, topic.no, id)?;
+        }
+    }
     Ok(report)
 }
 

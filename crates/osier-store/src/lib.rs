@@ -57,7 +57,7 @@ pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 // Types that projections need.
 pub use osier_session::LogRow;
 pub use osier_session::{Lsn, StoreId, View, ViewError};
-pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unreplicated};
+pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unreplicated, Unseen};
 pub use snapshot::Snapshot;
 pub use store::Store;
 pub use topic::{TOPIC_RECORD_BYTES_MAX, TopicRecord};

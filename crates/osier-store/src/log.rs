@@ -17,11 +17,13 @@
 //! | `item` | reads single items, for projections |
 //! | `drop_items` | removes the bytes of items |
 //! | `missing_text` | items that arrived without their bytes |
+//! | `search` | finds the records that an older release has not listed |
 //! | `want_text` | lists dropped text as missing |
 
 pub(crate) mod drop_items;
 pub(crate) mod item;
 pub(crate) mod missing_text;
+pub(crate) mod search;
 pub(crate) mod want_text;
 
 use std::ops::{Bound, RangeBounds};

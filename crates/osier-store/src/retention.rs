@@ -1,7 +1,8 @@
 //! Retention for *rings*, topics that keep only recent history (`STO-12`).
 //!
-//! Everything at or above the *floor* is kept. Below it only tips and control entries are, so a
-//! ring and an archive that are in sync have the same state hash. The floor never falls, but
+//! Everything at or above the *floor* is kept. Below it only tips, control entries and
+//! moderation records are, so a ring and an archive that are in sync have the same state hash and
+//! the same rules. The floor never falls, but
 //! `lift_floor` removes it from a topic that is to keep more. A ring with a bucket
 //! offloads instead (`TIE-1`).
 //!
@@ -10,15 +11,20 @@
 mod admit;
 mod floor;
 mod lift_floor;
+pub(crate) mod moderation;
+mod unseen;
 
 use std::collections::{BTreeSet, btree_map::Entry};
 
-use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
+use osier_core::{EntryHash, Kind, OrderKey, Timestamp, TopicId};
 use osier_session::{Lsn, MissingText, Summary};
 use serde::{Deserialize, Serialize};
 
-pub use self::floor::{FUTURE_SLACK_MS, Unreplicated};
 pub(crate) use self::{admit::link_or_reject, lift_floor::lift_floor};
+pub use self::{
+    floor::{FUTURE_SLACK_MS, Unreplicated},
+    unseen::Unseen,
+};
 use crate::{
     commit::topic_txn::TopicTxn,
     error::{Result, StoreError},
@@ -162,7 +168,9 @@ fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> 
     for author in topic.authors.values_mut() {
         for (_, hash) in author.remove_gap_tips(&mut tables.tip)? {
             let lsn = tables.lsn_of(no, &hash)?;
-            if tables.order_key_at(no, lsn)? < floor && !controls.contains(&hash) {
+            let is_record =
+                controls.contains(&hash) || tables.moderation_entry.contains(&key::log(no, lsn))?;
+            if tables.order_key_at(no, lsn)? < floor && !is_record {
                 evicted.push(lsn);
             }
         }
@@ -194,7 +202,7 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
             Entry::Occupied(slot) => slot.into_mut(),
             Entry::Vacant(slot) => slot.insert(Author::load(tables, no, &id)?),
         };
-        if controls.contains(&hash) {
+        if controls.contains(&hash) || header.kind() == Kind::MODERATION {
             continue;
         }
         if author.gap_tips().contains(&(seq, hash)) {

@@ -24,7 +24,7 @@ use osier_core::{
 use osier_session::Lsn;
 use redb::ReadableDatabase;
 
-pub(crate) use self::{due::is_any_due, search::advance};
+pub(crate) use self::due::is_any_due;
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},
     error::{Result, StoreError},
@@ -298,7 +298,19 @@ pub(crate) fn unlist(topic: &mut TopicTxn<'_, '_>, lsn: Lsn) -> Result<()> {
     Ok(())
 }
 
-fn mark_unscrubbed(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+/// Has the next scrub clear the text of entries that have left the log. A retraction could not reach it
+/// any more (`STO-220`).
+pub(crate) fn scrub_removed(topic: &mut TopicTxn<'_, '_>, lsns: &[Lsn]) -> Result<()> {
+    let mut sorted = lsns.to_vec();
+    sorted.sort_unstable();
+    // Only the pages at the two ends of a run stay in use, and one rebuild covers both.
+    for run in sorted.chunk_by(|earlier, later| earlier.get() + 1 == later.get()) {
+        due::add(topic, run[0])?;
+    }
+    mark_unscrubbed(topic)
+}
+
+pub(crate) fn mark_unscrubbed(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
     // Replay could happen without the projections, and the record could contain the text.
     topic.require_flush();
     topic.tables.meta.insert(UNSCRUBBED, [].as_slice())?;

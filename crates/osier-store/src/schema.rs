@@ -147,6 +147,10 @@ tables! {
     retraction_due: Fixed<12> => ();
     /// Topic to the lsn up to which its retractions are listed.
     retraction_searched: Fixed<4> => Fixed<8>;
+    /// Topic and lsn of an entry with moderation records.
+    moderation_entry: Fixed<12> => ();
+    /// Topic to the lsn up to which those entries are listed.
+    moderation_searched: Fixed<4> => Fixed<8>;
     /// Topic to its local settings.
     settings: Fixed<4> => Blob;
     /// Topic that is a light node's cache to where that begins.

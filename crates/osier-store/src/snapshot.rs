@@ -269,6 +269,7 @@ impl View for Snapshot {
                     below.push(hash);
                 }
             }
+            below.extend(self.tables.moderation_below(self.no, floor)?);
             Ok(below)
         })
     }

@@ -333,7 +333,7 @@ pub const OUTBOX_ENTRIES_MAX: u64 = 4_096;
 /// it would take more, none is spared.
 pub const UNREPLICATED_EXTRA_MAX: u64 = 65_536;
 
-/// How often a replay node repeats a survey that chose too few entries, for twice as many each time.
+/// How often a replay node repeats a survey that chose too few entries, for twice what it holds by then.
 /// An ordinary session follows then, so a provider cannot keep it surveying.
 pub const SURVEYS_REPEATED_MAX: u8 = 3;
 

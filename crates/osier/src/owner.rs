@@ -118,7 +118,8 @@ impl Topic {
     }
 
     /// Revokes a grant in a granted topic, and removes the node's entries after `last` (all for
-    /// `None`) on every member. A later grant restores those that some node still has. What the
+    /// `None`) on every member. A later grant restores those that some node still has, which after `None` is only
+    /// their author. What the
     /// node has retracted stays so. With `None`, the call does not wait for the archives.
     ///
     /// On the control topic of a space that shares its grants, `None` removes the node's entries from

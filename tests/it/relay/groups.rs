@@ -4,6 +4,7 @@ mod clients;
 mod nodes;
 mod partial;
 mod privacy;
+mod random;
 
 use std::collections::BTreeSet;
 

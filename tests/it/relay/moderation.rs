@@ -24,12 +24,8 @@ use crate::{
 const ILLEGAL: &str = "zqxcontraband";
 const SEARCH: (&str, &str) = ("OSIER_RELAY_SEARCH", "true");
 
-/// Searches the raw bytes of every file.
 fn is_on_disk(path: &Path) -> bool {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().any(|entry| is_on_disk(&entry.path())),
-        Err(_) => String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(ILLEGAL),
-    }
+    crate::support::files_have(path, ILLEGAL)
 }
 
 fn follower(of: &Node) -> Node {

@@ -231,3 +231,27 @@ fn the_document_shows_the_operators_details_and_retention() {
     assert_eq!(document["fees"], json!({ "publication": [fee] }));
     assert_eq!(document["retention"], json!([]));
 }
+
+/// NOS-202: a client that has reconciled asks for all missing ids at once.
+#[test]
+fn a_filter_by_ids_is_answered_whole() {
+    let node = Node::start_with(Folder::new(), &[("OSIER_RELAY_PAGE_EVENTS_MAX", "5")]);
+    let notes: Vec<_> = (1..=12).map(|at| testing::note(1, at, "")).collect();
+    let mut client = Client::connect(&node);
+    client.publish_all(&notes);
+    assert_eq!(client.req("all", &[json!({})]).ids.len(), 5);
+    let listed = client.req("ids", &[json!({ "ids": ids(&notes) })]);
+    assert_eq!(listed.ids, ids(notes.iter().rev()));
+}
+
+/// NOS-216.
+#[test]
+fn an_id_in_upper_case_is_refused_under_that_id() {
+    let node = Node::start();
+    let note = testing::note(1, 1, "");
+    let id = note.id().to_string();
+    let shouted = id.to_uppercase();
+    let text = note.json().replace(&id, &shouted);
+    let (is_taken, why) = Client::connect(&node).publish_text(&shouted, &text);
+    assert!(!is_taken && why.starts_with("invalid:"), "{why}");
+}

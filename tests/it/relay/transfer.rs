@@ -353,3 +353,19 @@ fn broken_negentropy_and_unrelated_malformed_messages_do_not_stop_a_pull() {
     assert_fields(&report, &json!({ "complete": true, "stored": 1 }));
     assert!(report["paged_because"].to_string().contains("not hex"));
 }
+
+#[test]
+fn a_pull_says_if_the_other_node_lacks_history() {
+    let owner = Node::start();
+    let ticket = owner.ticket("lobby");
+    let puller = Node::start();
+    let remarks = |from: &Node| {
+        let url = format!("ws://{}", from.relay());
+        nostr(&puller.data(), &["pull", &url])["reasons"].to_string()
+    };
+    owner.until_status("lobby", support::node::is_complete);
+    assert_eq!(remarks(&owner), "[]");
+    owner.stop();
+    let never_synced = Node::joined(&Program::present(), &ticket, "peer");
+    assert!(remarks(&never_synced).contains("history is not complete"));
+}

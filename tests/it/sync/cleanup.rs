@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::support::{
     client::Client,
-    fails, json,
+    fails, files_have, json,
     node::{Folder, Node, is_complete, lines},
     wait_until,
 };
@@ -103,4 +103,52 @@ fn an_entry_of_nostr_events_is_not_retracted() {
         &["retract", "lobby", &newest_hash(&node, "lobby")],
     );
     assert!(error.contains("osier moderate remove event"), "{error}");
+}
+
+/// ENT-212, STO-220.
+#[test]
+fn a_revocation_that_keeps_nothing_leaves_no_text_on_disk() {
+    const TEXT: &str = "words that must go";
+    let [owner, writer] = [(); 2].map(|()| Node::start());
+    owner.ok(&["topic", "new", TOPIC, "--writing", "granted"]);
+    owner.ok(&["grant", TOPIC, &writer.id(), "--role", "writer"]);
+    writer.join(&owner.ticket(TOPIC));
+    writer.until_status(TOPIC, has(1));
+    writer.publish_lines(TOPIC, &lines(TEXT, 50));
+    owner.until_status(TOPIC, has(51));
+    owner.ok(&["revoke", TOPIC, &writer.id(), "--after", "none"]);
+    writer.until_status(TOPIC, has(2));
+    let folder = owner.stop();
+    assert!(!files_have(&folder.path(), TEXT));
+
+    // The author still has them.
+    let owner = Node::start_in(folder);
+    owner.ok(&["grant", TOPIC, &writer.id(), "--role", "writer"]);
+    owner.until_status(TOPIC, has(53));
+}
+
+/// STO-220: a retraction cannot reach text that has left the log.
+#[test]
+fn pruned_and_evicted_text_leaves_the_disk() {
+    const TEXT: &str = "words that must go";
+    for role in ["replay", "light"] {
+        let owner = Node::start();
+        let ticket = owner.new_topic(TOPIC);
+        owner.publish_lines(TOPIC, &lines(TEXT, 5));
+        let member = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "20")]);
+        member.join_as(&ticket, role);
+        member.until_status(TOPIC, has(5));
+        let folder = member.stop();
+        assert!(files_have(&folder.path(), TEXT), "{role}");
+        for _ in 0..4 {
+            owner.publish_lines(TOPIC, &lines("later", 300));
+        }
+        owner.publish_lines(TOPIC, &lines("last", 10));
+        let member = Node::start_in(folder);
+        member.until_state(TOPIC, |state| {
+            state["phase"] == "synced" && !is_complete(state)
+        });
+        let folder = member.stop();
+        assert!(!files_have(&folder.path(), TEXT), "{role}");
+    }
 }

@@ -1,5 +1,7 @@
 //! Light nodes, where they meet the other features (`specs/20-light.md`).
 
+use std::fs;
+
 use osier_core::Ticket;
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
@@ -9,6 +11,7 @@ use crate::support::{
     fails,
     lobby::{TOPIC, entries, new_archive, new_owner, until_complete},
     node::{Folder, Node, is_complete, lines, reaches},
+    ok,
     program::Program,
     wait_until,
 };
@@ -244,5 +247,57 @@ fn a_light_member_is_a_replay_node_until_its_archive_is_upgraded() {
         member.join(&owner.ticket(TOPIC));
         owner.until_state(TOPIC, |state| state["light_members"] == 1);
         member.ok(&["check"]);
+    }
+}
+
+/// LGT-10. The keys are fixed, because they decide each member's home.
+#[test]
+#[ignore = "takes long"]
+fn members_spread_over_three_archives_and_lose_nothing_with_one() {
+    const MEMBERS: u8 = 24;
+    let with_key = |key: u8| {
+        let folder = Folder::new();
+        ok(&folder.path(), &["topic", "new", "scratch"]);
+        ok(&folder.path(), &["topic", "leave", "scratch"]);
+        folder.wipe();
+        fs::write(folder.path().join("key"), format!("{key:02x}").repeat(32)).unwrap();
+        folder
+    };
+    let joined = |key: u8, ticket: &str, role: &str| {
+        let folder = with_key(key);
+        ok(&folder.path(), &["topic", "join", ticket, "--role", role]);
+        Node::start_in(folder)
+    };
+    let mut archives = vec![Node::start_in(with_key(101))];
+    archives[0].publish_lines(TOPIC, &lines("old", 1_200));
+    archives[0].publish_lines(TOPIC, &lines("new", 60));
+    for key in [102, 103] {
+        let archive = joined(key, &archives[0].ticket(TOPIC), "archive");
+        archive.until_state(TOPIC, is_complete);
+        archives[0].ok(&["grant", TOPIC, &archive.id(), "--role", "archive"]);
+        archives.push(archive);
+    }
+    let ticket = archives[0].ticket(TOPIC);
+    let members: Vec<Node> = (1..=MEMBERS)
+        .map(|key| joined(key, &ticket, "light"))
+        .collect();
+    let served = |archive: &Node| archive.state(TOPIC)["light_members"].as_u64().unwrap_or(0);
+    wait_until("no archive serves more than half", || {
+        let counts: Vec<u64> = archives.iter().map(served).collect();
+        let all = u64::from(MEMBERS);
+        counts.iter().sum::<u64>() == all && counts.iter().all(|count| *count <= all / 2)
+    });
+
+    archives.sort_by_cached_key(served);
+    archives.pop().unwrap().kill();
+    for (n, member) in members.iter().enumerate() {
+        member.ok(&["publish", TOPIC, "--text", &format!("during {n}")]);
+    }
+    for member in &members {
+        wait_until("its screen is proven, with every message", || {
+            let screen = member.get(&format!("/v1/topics/{TOPIC}/messages?limit=50"));
+            let status = serde_json::from_str::<Value>(&screen).unwrap()["status"].clone();
+            status["proven"] == true && screen.matches("during ").count() == members.len()
+        });
     }
 }

@@ -22,7 +22,10 @@ pub(crate) fn run(context: &Context, command: GroupCommand) -> Result {
     let text = match &decider.node {
         None => "no node decides yet; the first that is asked for a change will".to_owned(),
         Some(_) if decider.is_this_node => "this node decides changes to groups".to_owned(),
-        Some(id) => format!("node {id} decides changes to groups"),
+        Some(id) => format!(
+            "node {id} decides changes to groups\nThey fail while it is out of reach, which `osier status` \
+             reports. If it is gone for good, run `osier group take-over`."
+        ),
     };
     context.out.print(&decider, text)
 }

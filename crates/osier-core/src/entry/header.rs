@@ -52,6 +52,9 @@ impl Kind {
     pub const CONTROL: Self = Self(2);
     /// A record that removes the items of one message.
     pub const RETRACTION: Self = Self(3);
+    /// Moderation records of the Nostr relay, one per item.
+    #[doc(hidden)]
+    pub const MODERATION: Self = Self(86);
 
     /// The kind with this number. Unknown kinds are carried and never interpreted.
     pub const fn from_u16(kind: u16) -> Self {

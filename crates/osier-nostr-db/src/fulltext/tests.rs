@@ -253,6 +253,22 @@ fn hidden_words_leave_the_files_and_private_ones_never_enter() {
     assert_eq!(fixture.search(&[query("kept")]), (vec![5, 2], true));
 }
 
+/// RET-9.
+#[test]
+fn retracted_words_leave_the_files_at_once() {
+    let mut fixture = Fixture::new();
+    let mut author = osier_core::testing::Chain::new(99);
+    let items = vec![note(1, 1, "regret").to_bytes()];
+    let entry = author.next_of(ENTRY_KIND, items);
+    fixture.commit(entry.clone());
+    fixture.store(&[note(1, 2, "kept")]);
+    fixture.follow();
+    assert!(fixture.files_have("regret"));
+    fixture.commit(author.retract(entry.hash()));
+    fixture.follow();
+    assert!(!fixture.files_have("regret") && fixture.files_have("kept"));
+}
+
 /// NOS-236: results are partial until a sweep has repaired what the journal lost.
 #[test]
 fn a_sweep_follows_a_restart_or_a_gap() {

@@ -113,7 +113,7 @@ impl<T: Transaction> TableSet<T> {
         Ok(in_force(&self.history_of(subject)?).map(|step| step.verb))
     }
 
-    pub(super) fn rules(
+    pub(crate) fn rules(
         &self,
         log: &impl ReadableTable<&'static Key, &'static [u8]>,
         category: Category,

@@ -67,7 +67,8 @@ impl QueryContext {
         budget.charge_event(&event);
         let is_visible = filter.matches(&event)
             && self.viewer.sees(&event)
-            && !nip40::is_expired(&event, self.now);
+            && !nip40::is_expired(&event, self.now)
+            && !snapshot.withholds(&event)?;
         Ok(is_visible.then_some(event))
     }
 

@@ -8,7 +8,7 @@ use osier_nostr::{
 };
 use osier_store::{ItemReader, RangeSet, Store};
 use parking_lot::Mutex;
-use redb::ReadTransaction;
+use redb::{ReadTransaction, ReadableTable};
 
 use crate::{
     db::EventDb,
@@ -18,7 +18,7 @@ use crate::{
         row::{EventRow, damaged},
     },
     offload::OffloadTables,
-    query::{collect::RecordCollector, count::Count, records::Records, scan::Scan},
+    query::{collect::RecordCollector, count::Count, records::Records, scan::Scan, withheld::Gaps},
     schema::ReadTables,
     write::{apply::read_event, deferred::Deferred},
 };
@@ -43,6 +43,7 @@ pub(crate) struct Snapshot {
     pub(crate) deferred: Arc<Mutex<Deferred>>,
     /// Whether the index is up to date with the log.
     pub(crate) is_caught_up: bool,
+    pub(crate) gaps: Gaps,
 }
 
 /// Whether an event may be appended.
@@ -87,6 +88,7 @@ impl EventView {
             commit: meta::commit(&tables.meta)?,
             purged: meta::purged(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
+            gaps: Gaps::default(),
             deferred,
             tables,
             txn,
@@ -107,6 +109,12 @@ impl EventView {
     /// approximate.
     pub fn is_caught_up(&self) -> bool {
         self.snapshot.is_caught_up
+    }
+
+    /// Whether any event is indexed, whoever may see it.
+    pub fn has_events(&self) -> Result<bool, EventDbError> {
+        let first = self.snapshot.tables.event.first();
+        Ok(first.context("read an event of")?.is_some())
     }
 
     /// Whether an event may be appended. Does not consider other events in the same batch.
@@ -146,7 +154,8 @@ impl EventView {
             return Ok(None);
         }
         let event = self.snapshot.load(id).context(doing)?;
-        Ok(viewer.sees(&event).then_some(event))
+        let is_shown = viewer.sees(&event) && !self.snapshot.withholds(&event).context(doing)?;
+        Ok(is_shown.then_some(event))
     }
 
     /// Starts a lazy scan: newest first, then lowest id, without duplicates (`NOS-202`).

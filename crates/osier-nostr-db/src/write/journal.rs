@@ -30,7 +30,7 @@ pub(crate) struct Changes {
     pub(crate) added: Vec<EventId>,
     /// Replaced, expired or pruned events.
     pub(crate) outdated: Vec<EventId>,
-    /// Events that their authors deleted.
+    /// Events that their authors deleted, or whose entries were retracted or revoked.
     pub(crate) deleted: Vec<EventId>,
     /// Events that moderators removed.
     pub(crate) removed: Vec<EventId>,
@@ -128,6 +128,18 @@ impl Recorder {
     /// Records that the open transaction changes events without naming them.
     pub(crate) fn record_gap(&self) {
         self.with(|recording| recording.open.has_gap = true);
+    }
+
+    /// Records that the text of an event must go, although no request has hidden it.
+    pub(crate) fn record_deletion(&self, event: &Event) {
+        self.with(|recording| {
+            if (recording.follows)(event.kind()) {
+                recording.open.append(Changes {
+                    deleted: vec![event.id()],
+                    ..Changes::default()
+                });
+            }
+        });
     }
 
     fn with<T: Default>(&self, run: impl FnOnce(&mut Recording) -> T) -> T {

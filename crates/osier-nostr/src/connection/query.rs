@@ -181,7 +181,12 @@ impl Connection {
 
     /// The page of stored events that answers a filter (`NOS-202`).
     fn page(&self, filter: &Filter) -> Page {
-        let cap = self.settings.page_events_max;
+        // A client that lists ids after a reconciliation has no time by which it could page.
+        let listed = filter.ids().map_or(0, <[_]>::len) as u64;
+        let cap = listed.clamp(
+            self.settings.page_events_max,
+            self.settings.extended_page_events_max,
+        );
         // A client that pages at our advertised maximum could otherwise never get past a second
         // with more events than that: `more` would lead it to the same page forever.
         let limit = filter

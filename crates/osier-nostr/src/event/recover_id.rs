@@ -6,6 +6,11 @@ use crate::key::EventId;
 ///
 /// The result is a guess, and is only echoed to the sender.
 pub(crate) fn recover_id(text: &str) -> Option<EventId> {
+    EventId::from_hex(recover_id_text(text)?)
+}
+
+/// The same as it was written: 64 hex digits, also in upper case.
+pub(crate) fn recover_id_text(text: &str) -> Option<&str> {
     let mut rest = text.get(text.find('{')? + 1..)?;
     let mut depth = 1_usize;
     let mut last = "";
@@ -21,10 +26,8 @@ pub(crate) fn recover_id(text: &str) -> Option<EventId> {
             ":" if depth == 1 && last == "id" => {
                 let value = rest.trim_start().strip_prefix('"')?;
                 let (hex, tail) = value.split_at_checked(64)?;
-                if !tail.starts_with('"') {
-                    return None;
-                }
-                return EventId::from_hex(hex);
+                let is_hex = hex.bytes().all(|digit| digit.is_ascii_hexdigit());
+                return (is_hex && tail.starts_with('"')).then_some(hex);
             }
             "{" | "[" => depth += 1,
             "}" | "]" => depth = depth.checked_sub(1).filter(|depth| *depth > 0)?,

@@ -4,7 +4,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 
 use super::{ClientMessage, RelayMessage, Writer, next};
 use crate::{
-    event::{EventMalformed, UnverifiedEvent, recover_id},
+    event::{EventMalformed, UnverifiedEvent, recover_id_text},
     filter::Filter,
     json::{Malformed, Reader},
     key::EventId,
@@ -18,6 +18,8 @@ use crate::{
 pub enum Target {
     /// A published event, or an authentication.
     Event(EventId),
+    /// An event whose id is not in lower case. The client waits for an answer under that text.
+    BadId(Box<str>),
     /// A subscription or a count.
     Request(SubscriptionId),
     Negentropy(SubscriptionId),
@@ -57,6 +59,7 @@ impl Refusal {
                 accepted: false,
                 reason,
             },
+            Target::BadId(id) => RelayMessage::BadId { id, reason },
             Target::Request(id) => RelayMessage::Closed { id, reason },
             Target::Negentropy(id) => RelayMessage::NegErr {
                 id,
@@ -149,7 +152,11 @@ fn event(reader: &mut Reader<'_>) -> Result<UnverifiedEvent, Refusal> {
     let event = read
         .and_then(|()| UnverifiedEvent::read(reader))
         .map_err(|why| {
-            let target = recover_id(rest).map_or(Target::Frame, Target::Event);
+            let target = match recover_id_text(rest) {
+                Some(text) => EventId::from_hex(text)
+                    .map_or_else(|| Target::BadId(text.into()), Target::Event),
+                None => Target::Frame,
+            };
             Refusal::invalid(target, &why)
         })?;
     let id = event.claimed_id();

@@ -44,6 +44,10 @@ impl RelayMessage {
                 .hex(id.as_bytes())
                 .json(if *accepted { "true" } else { "false" })
                 .string(reason.text()),
+            Self::BadId { id, reason } => Writer::new("OK")
+                .string(id)
+                .json("false")
+                .string(reason.text()),
             Self::Eose { id, hints } => Writer::with_id("EOSE", id).extend(hints.to_json()),
             Self::Closed { id, reason } => Writer::with_id("CLOSED", id).string(reason.text()),
             Self::Notice(reason) => Writer::new("NOTICE").string(reason.text()),

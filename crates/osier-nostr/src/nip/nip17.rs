@@ -35,7 +35,7 @@ pub struct Gate {
     withholding: Withholding,
 }
 
-/// Set while the node may lack the records that say who reads a group (`NOS-260`). Clones share it.
+/// Set while the node may lack records that hide events (`NOS-260`). Clones share it.
 #[derive(Debug, Clone, Default)]
 struct Withholding(Arc<AtomicBool>);
 
@@ -84,12 +84,13 @@ impl Gate {
         self.groups.as_ref()
     }
 
-    /// Hides all group events from clients, whether groups are on or off.
-    pub fn set_withholds_groups(&self, withholds: bool) {
-        self.withholding.0.store(withholds, Ordering::SeqCst);
+    /// While set, clients see no group events, whether groups are on or off, and the index withholds what
+    /// it cannot judge.
+    pub fn set_lacks_records(&self, lacks: bool) {
+        self.withholding.0.store(lacks, Ordering::SeqCst);
     }
 
-    pub fn withholds_groups(&self) -> bool {
+    pub fn lacks_records(&self) -> bool {
         self.withholding.0.load(Ordering::SeqCst)
     }
 
@@ -193,7 +194,7 @@ impl Viewer {
 
     /// Whether an event that the index does not list as gated may be hidden all the same.
     pub fn checks_every_event(&self) -> bool {
-        self.gate.groups.is_none() && self.gate.withholds_groups()
+        self.gate.lacks_records()
     }
 
     /// Whether any gated event could be visible.
@@ -208,7 +209,7 @@ impl Viewer {
         if self.gate.covers(event.kind()) && !self.is_involved(event) {
             return false;
         }
-        if self.gate.withholds_groups() && groups::is_group_event(event) {
+        if self.gate.lacks_records() && groups::is_group_event(event) {
             return self
                 .gate
                 .groups()

@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use osier_nostr::{Event, EventId, Ledger, Seconds, hidden_from_all};
-use osier_nostr_db::{Admission, EventDbError, EventIndex, EventView};
+use osier::TopicId;
+use osier_nostr::{Event, EventId, Ledger, Prefix, Reason, Seconds, hidden_from_all};
+use osier_nostr_db::{Admission, EventDbError, EventIndex, EventView, Withheld};
 
 pub(crate) struct BatchAdmission<'i> {
     index: &'i EventIndex,
@@ -29,6 +30,22 @@ impl<'i> BatchAdmission<'i> {
     /// Whether the event was new earlier in this batch.
     pub(crate) fn has_admitted(&self, id: &EventId) -> bool {
         self.admitted.contains(id)
+    }
+
+    /// Refuses an event that a record might hide which this node lacks (`NOS-260`).
+    pub(crate) fn refusal(
+        &self,
+        topic: TopicId,
+        event: &Event,
+    ) -> Result<Option<Reason>, EventDbError> {
+        let sentence = match self.index.withholds(&self.view, topic, event)? {
+            None => return Ok(None),
+            Some(Withheld::Old) => {
+                "this relay keeps only recent history, and the event is older than that"
+            }
+            Some(Withheld::Unmoderated) => "this relay lacks the rules of its moderator",
+        };
+        Ok(Some(Reason::new(Prefix::Blocked, sentence)))
     }
 
     /// A new event counts as stored for the rest of the batch.

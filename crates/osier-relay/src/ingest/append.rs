@@ -142,7 +142,6 @@ impl Appender {
                 return NewEvents::new();
             }
         };
-        let floors = target.floors(&self.index);
         let mut fresh = NewEvents::new();
         for pending in batch {
             let event = &pending.event;
@@ -155,8 +154,8 @@ impl Appender {
             // event for stored, and the write can still fail. So it waits with the first.
             let answer = if admission.has_admitted(&event.id()) {
                 Ok(None)
-            } else if let Some(reason) = floors.refusal(topic, event) {
-                Ok(Some(Published::Refused(reason)))
+            } else if let Some(refusal) = admission.refusal(topic, event).transpose() {
+                refusal.map(|reason| Some(Published::Refused(reason)))
             } else {
                 admission.admit(event).map(Admission::answer)
             };

@@ -28,7 +28,7 @@ use tokio::{
     task::{JoinSet, block_in_place},
 };
 
-pub(crate) use self::upkeep::{warn_while_exposed, warn_while_withholding};
+pub(crate) use self::upkeep::warn_while_exposed;
 use self::{forward::Forwarding, upkeep::Backlog};
 use super::append::{Pending, PendingQueue};
 use crate::{
@@ -76,6 +76,7 @@ impl GroupHost {
     pub(crate) async fn run(self: Arc<Self>, mut messages: mpsc::Receiver<Bytes>) {
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&self).keep_up());
+        tasks.spawn(Arc::clone(&self).watch_decider());
         loop {
             tokio::select! {
                 batch = self.waiting.take() => {

@@ -206,7 +206,6 @@ impl Importer {
     ) -> Result<Vec<Event>, RelayError> {
         let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
         let filled = target.filled_view(&self.index)?;
-        let floors = target.floors(&self.index);
         let lists = self.index.lists();
         let groups = self.index.db().settings().gate.groups();
         let mut seen = BTreeSet::new();
@@ -222,7 +221,7 @@ impl Importer {
             let refusal = match target.of(&event) {
                 Some(topic) => event_source
                     .refusal(&event, &lists, groups)
-                    .or_else(|| floors.refusal(topic, &event)),
+                    .or(admission.refusal(topic, &event)?),
                 None => Some(no_topic()),
             };
             if let Some(reason) = refusal {

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use osier::{Kind, Role, Topic, TopicId, internal::session::View};
-use osier_nostr::{Event, EventKind, Filter, Prefix, Reason, Routes, bodies};
+use osier::{Kind, Topic, TopicId};
+use osier_nostr::{Event, Filter, Routes, bodies};
 use osier_nostr_db::{EventDbError, EventIndex, TopicView};
 
 use crate::ingest::propagate;
@@ -15,21 +15,6 @@ pub struct Target {
     topics: Arc<BTreeMap<TopicId, Topic>>,
     /// The topic given to [`Target::fill`].
     pub(crate) filled: Option<TopicId>,
-}
-
-/// In seconds.
-pub(crate) struct Floors(BTreeMap<TopicId, u64>);
-
-impl Floors {
-    /// An older event may have been deleted or replaced in the part that this node lacks (`NOS-260`).
-    pub(crate) fn refusal(&self, topic: TopicId, event: &Event) -> Option<Reason> {
-        // Gift wraps are dated back on purpose.
-        let is_exempt =
-            [EventKind::DELETION, EventKind::VANISH, EventKind::GIFT_WRAP].contains(&event.kind());
-        let is_older = event.created_at().get() < *self.0.get(&topic)?;
-        let sentence = "this relay keeps only recent history, and the event is older than that";
-        (is_older && !is_exempt).then(|| Reason::new(Prefix::Blocked, sentence))
-    }
 }
 
 impl From<Topic> for Target {
@@ -81,24 +66,6 @@ impl Target {
 
     pub(crate) fn of(&self, event: &Event) -> Option<TopicId> {
         self.routes.topic_of(event)
-    }
-
-    /// Where each topic begins of which this node has skipped the start. An owner has seen all of its own.
-    pub(crate) fn floors(&self, index: &EventIndex) -> Floors {
-        let store = index.store();
-        let mut floors = BTreeMap::new();
-        // A store that cannot be read will not take the events either.
-        for topic in self.topics() {
-            if let Ok(Some(record)) = store.topic(topic.id())
-                && record.role == Role::Replay
-                && !topic.is_owned()
-                && let Ok(snapshot) = store.snapshot(topic.id())
-                && let Some(floor) = snapshot.summary().coverage.floor()
-            {
-                floors.insert(topic.id(), floor.time.as_millis() / 1000);
-            }
-        }
-        Floors(floors)
     }
 
     pub(crate) fn route_ids(&self) -> impl Iterator<Item = TopicId> + '_ {

@@ -21,7 +21,7 @@ use tokio_tungstenite::{
 };
 
 use super::{MirrorError, Result, reason_text};
-use crate::{clock::Clock, ingest::import::EventSource, limit};
+use crate::{clock::Clock, ingest::import::EventSource, limit, server::http::HISTORY_HEADER};
 
 /// How much of an unreadable answer its error quotes.
 const EXCERPT_CHARS: usize = 80;
@@ -31,6 +31,8 @@ const AUTH_ACTION: &str = "to accept our key";
 pub(super) struct RelayLink {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
     pub(super) url: String,
+    /// Whether the relay has said that it lacks part of its history.
+    pub(super) is_partial: bool,
     key: Option<EventKey>,
     own: BTreeSet<PublicKey>,
     pub(super) challenge: Option<Box<str>>,
@@ -75,10 +77,12 @@ impl RelayLink {
             .max_frame_size(bytes_max);
         let connecting = Box::pin(connect_async_with_config(url, Some(config), true));
         let connected = timeout(limit::MIRROR_CONNECT_TIMEOUT, connecting).await;
-        let (socket, _) = connected
+        let (socket, handshake) = connected
             .map_err(|_| failed("no answer in time; is the address right?".to_owned()))?
             .map_err(|error| failed(error.to_string()))?;
+        let history = handshake.headers().get(HISTORY_HEADER);
         let mut link = Self {
+            is_partial: history.is_some_and(|state| state != "complete" && state != "sole"),
             socket,
             url: url.to_owned(),
             own: key.iter().map(EventKey::pubkey).collect(),

@@ -154,12 +154,12 @@ impl Completion {
         }
     }
 
-    /// Changes the served topics, and withholds groups while one of them may lack records (`NOS-260`).
+    /// Changes the served topics, and tells the gate whether one of them may lack records (`NOS-260`).
     fn edit(&self, edit: impl FnOnce(&mut BTreeMap<TopicId, ServedTopic>)) {
         let mut topics = self.topics.lock();
         edit(&mut topics);
         self.gate
-            .set_withholds_groups(topics.values().any(ServedTopic::may_lack_records));
+            .set_lacks_records(topics.values().any(ServedTopic::may_lack_records));
     }
 }
 

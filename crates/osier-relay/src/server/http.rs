@@ -145,6 +145,9 @@ fn describe(frontend: &Frontend, request: &Request<Incoming>) -> HttpResponse {
     }
 }
 
+/// Repeats the state of the NIP-11 document in the handshake, for nodes that pull events (`NOS-224`).
+pub(crate) const HISTORY_HEADER: &str = "osier-history";
+
 const LANDING_TEXT: &str = "This is a Nostr relay: connect to this URL with a Nostr client.\n\
     For its description, send the header Accept: application/nostr+json.\n";
 
@@ -226,6 +229,8 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
             return plain(StatusCode::BAD_REQUEST, "invalid WebSocket handshake\n");
         }
     };
+    let history = HeaderValue::from_static(frontend.completion.worst_state());
+    switched.headers_mut().insert(HISTORY_HEADER, history);
     let mut deflate = None;
     if let Some((agreed, accepted)) = socket::negotiate(head.headers())
         && frontend.relay.settings().server.compression

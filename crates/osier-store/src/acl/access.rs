@@ -2,6 +2,7 @@
 
 use bytes::BufMut;
 use osier_core::{Control, EntryHash, NodeId, RevocationPoint, Seq, TopicId, WriteAccess};
+use redb::ReadableTable;
 
 use crate::{
     error::{Result, StoreError},
@@ -70,6 +71,33 @@ pub(super) fn write(
 ) -> Result<()> {
     tables.writer.insert(&key::node(no, node), &fixed(row))?;
     Ok(())
+}
+
+/// Whether a revocation has left the node none of its entries. They are then not quarantined (`ENT-212`).
+pub(super) fn keeps_nothing(tables: &Tables<'_>, no: TopicNo, node: &NodeId) -> Result<bool> {
+    let revoked = read(tables, no, node)?.filter(|row| row.revoked.is_some());
+    let Some((seq, hash)) = revoked.map(|row| row.record) else {
+        return Ok(false);
+    };
+    let Some(seq) = Seq::new(seq) else {
+        return Ok(false);
+    };
+    let Some(record) = tables.control.get(&key::control(no, seq, &hash))? else {
+        return Ok(false);
+    };
+    let control = Control::parse(record.value());
+    Ok(matches!(control, Ok(Control::Revoke { last: None, .. })))
+}
+
+/// Whether the node's latest entry that a revocation excluded is neither in the log nor in quarantine.
+pub(super) fn lacks_withheld(tables: &Tables<'_>, no: TopicNo, node: &NodeId) -> Result<bool> {
+    let (seq, hash) = read(tables, no, node)?.map_or(NONE, |row| row.last_withheld);
+    if seq == 0 || tables.find(no, &hash)?.is_some() {
+        return Ok(false);
+    }
+    Ok(!tables
+        .waiting
+        .contains(&key::waiting(no, node, seq, &hash))?)
 }
 
 /// The node and access that a control record sets, if it is a grant or revocation.

@@ -21,15 +21,20 @@ use crate::{
     },
 };
 
-/// Removes the entries, given in seq order per author, and returns their hashes.
+/// Removes the entries, given in seq order per author, and returns their hashes. Those of the `erased`
+/// authors are not quarantined.
 pub(super) fn remove(
     topic: &mut TopicTxn<'_, '_>,
     revoked: &BTreeMap<NodeId, Vec<Lsn>>,
     spared: Option<NodeId>,
+    erased: &BTreeSet<NodeId>,
 ) -> Result<Vec<EntryHash>> {
     let no = topic.no;
     let tables = &mut *topic.tables;
     for (author, lsns) in revoked {
+        if erased.contains(author) {
+            continue;
+        }
         let is_spared = spared == Some(*author);
         // One more than fits, so that the overflow is recorded.
         let most = if is_spared {

@@ -4,7 +4,8 @@ use std::{borrow::Cow, ops::Bound};
 
 use super::Stored;
 use crate::{
-    commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, retraction, schema::key,
+    commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, retention, retraction,
+    schema::key,
 };
 
 /// Appends entries with consecutive positions. The text of a retracted one is never written, and
@@ -22,7 +23,10 @@ pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Res
     for (at, _) in &retracted {
         missing_text::set(topic.tables, topic.no, stored[*at].0, &[])?;
     }
-    retraction::advance(topic.tables, topic.no, first, last)
+    retention::moderation::list_new(topic, &stored)?;
+    let tables = &mut *topic.tables;
+    log::search::advance(&mut tables.moderation_searched, topic.no, (first, last))?;
+    log::search::advance(&mut tables.retraction_searched, topic.no, (first, last))
 }
 
 /// Writes `log`, `body`, `by_hash`, `chain` and `missing_text`, then notifies the projections.

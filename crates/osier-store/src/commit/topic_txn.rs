@@ -123,6 +123,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             items.push(range_item(&OrderKey { time, hash }));
         }
         self.report_dropped(&dropped, is_revocation)?;
+        retraction::scrub_removed(self, lsns)?;
         items.sort_unstable();
         self.edit_order(&[], &items)
     }
@@ -140,6 +141,9 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         tables.chain.remove(&chain_key)?;
         tables.by_hash.remove(&key::by_hash(no, hash, lsn))?;
         tables.log.remove(&key::log(no, lsn))?;
+        if header.kind() == Kind::MODERATION {
+            tables.moderation_entry.remove(&key::log(no, lsn))?;
+        }
         remove_range(&mut tables.body, key::prefix((no, lsn)))?;
         missing_text::set(tables, no, lsn, &[])?;
         self.stats.set.remove(hash);

@@ -174,6 +174,8 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.retraction, no, budget)?;
     clear(&mut tables.retraction_due, no, budget)?;
     clear(&mut tables.retraction_searched, no, budget)?;
+    clear(&mut tables.moderation_entry, no, budget)?;
+    clear(&mut tables.moderation_searched, no, budget)?;
     clear(&mut tables.settings, no, budget)?;
     clear(&mut tables.write_key, no, budget)?;
     clear(&mut tables.cache, no, budget)?;

@@ -145,11 +145,13 @@ impl Store {
 
     /// Records that govern the topic must be readable while the bucket is not.
     fn pins(&self, entry: &Entry) -> bool {
-        matches!(entry.header().kind(), Kind::CONTROL | Kind::RETRACTION)
-            || self
-                .projections()
-                .iter()
-                .any(|projection| projection.pins(entry))
+        matches!(
+            entry.header().kind(),
+            Kind::CONTROL | Kind::RETRACTION | Kind::MODERATION
+        ) || self
+            .projections()
+            .iter()
+            .any(|projection| projection.pins(entry))
     }
 
     /// Returns the sweep after the step.

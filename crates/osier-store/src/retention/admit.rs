@@ -4,12 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{ForkProof, OrderKey};
+use osier_core::{Entry, ForkProof, Kind, OrderKey};
 
 use crate::{
     commit::{chain, pending::Pending, topic_txn::TopicTxn},
     error::{Cause, Result},
-    schema::key,
+    schema::{key, table::Scan},
     topic::control,
 };
 
@@ -21,17 +21,18 @@ pub(crate) fn link_or_reject(
     floor: OrderKey,
 ) -> Result<Vec<ForkProof>> {
     let controls = BTreeSet::from_iter(control::retained(topic.tables, topic.no)?);
-    let is_prunable = |key: OrderKey| key::clamp(&key) < floor && !controls.contains(&key.hash);
+    let is_old = |key: OrderKey| key::clamp(&key) < floor && !controls.contains(&key.hash);
+    let is_prunable =
+        |entry: &Entry| is_old(entry.order_key()) && entry.header().kind() != Kind::MODERATION;
 
     // These may have been pruned before, and must not come back as tips.
     pending.reject_if(|_, entry| {
         let header = entry.header();
-        is_prunable(entry.order_key())
-            && header.seq().get() <= topic.authors[&header.author()].row.dropped_seq
+        is_prunable(entry) && header.seq().get() <= topic.authors[&header.author()].row.dropped_seq
     });
     // Tips are known only after linking. A new entry below the floor is kept only if it is one.
     let mut superseded = chain::update_tips(topic, pending)?;
-    pending.reject_if(|at, entry| superseded[at] && is_prunable(entry.order_key()));
+    pending.reject_if(|at, entry| superseded[at] && is_prunable(entry));
     restore_last_tips(topic, pending)?;
 
     // Forks come before gap tips, so that an author who forks in this batch keeps all tips.
@@ -47,7 +48,7 @@ pub(crate) fn link_or_reject(
             }
         }
     }
-    pending.reject_if(|at, entry| superseded[at] && is_prunable(entry.order_key()));
+    pending.reject_if(|at, entry| superseded[at] && is_prunable(entry));
 
     // Remember the rejected seqs, so that a predecessor that arrives later is not taken for a tip.
     for entry in pending.rejected() {
@@ -57,7 +58,10 @@ pub(crate) fn link_or_reject(
     // Pruning starts at the floor and never sees these again, so this commit has to evict them.
     for (_, (_, hash)) in &pending.demoted {
         let lsn = topic.tables.lsn_of(topic.no, hash)?;
-        if is_prunable(topic.tables.order_key_at(topic.no, lsn)?) {
+        let row = key::log(topic.no, lsn);
+        if is_old(topic.tables.order_key_at(topic.no, lsn)?)
+            && !topic.tables.moderation_entry.contains(&row)?
+        {
             pending.evicted.push(lsn);
         }
     }

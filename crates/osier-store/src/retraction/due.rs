@@ -1,8 +1,8 @@
 //! Finishes retractions after their commit (`RET-6`).
 //!
 //! The table `retraction_due` lists two sorts of target. One that is offloaded has yet to be judged,
-//! because its header may be in the bucket only. One on disk has lost its items, but its page needs
-//! rebuilding, which only a later transaction can do.
+//! because its header may be in the bucket only. One on disk has lost its items or has left the log,
+//! but its page needs rebuilding, which only a later transaction can do.
 
 use std::sync::atomic::Ordering;
 

@@ -32,7 +32,7 @@ pub(crate) struct TopicStats {
     pub(crate) pruned: u64,
     /// The version of the order index, which keys its cache.
     pub(crate) version: u64,
-    /// Only tips and control entries are stored below it. `None` until something is pruned.
+    /// Only tips and records are stored below it. `None` until something is pruned.
     pub(crate) floor: Option<OrderKey>,
     /// Where a light node's cache begins. It is stored in `cache`, and only limits the coverage.
     pub(crate) cache_floor: Option<Timestamp>,

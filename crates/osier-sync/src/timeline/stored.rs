@@ -9,7 +9,7 @@ use osier_session::{
     Lsn, Mark, MarkRange, Selection, View, ViewError, is_message, messages_before, messages_from,
 };
 
-use super::message::Message;
+use super::message::{Message, Removal};
 use crate::limit::TIMELINE_BYTES_MAX;
 
 /// The log is read in pages of this size, so that memory stays bounded.
@@ -152,5 +152,10 @@ pub(super) fn stored_message(
 ) -> Result<Message, ViewError> {
     // Any member can pass an entry on without its text, and give any reason (`CMP-43`).
     let is_explained = entry.has_all_text() || view.missing_items(&entry.hash())?.is_empty();
-    Ok(Message::new(entry, is_explained))
+    let mut message = Message::new(entry, is_explained);
+    // In an entry of Nostr events, a retraction leaves the same reason as a deletion request.
+    if matches!(message.removed, Some(Removal::Dropped(_))) && view.is_retracted(&message.entry)? {
+        message.removed = Some(Removal::Retracted);
+    }
+    Ok(message)
 }

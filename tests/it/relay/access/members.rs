@@ -44,7 +44,7 @@ fn users_join_by_invite_and_leave() {
     let mut second = user(&node, 2);
     assert_refused(&mut first, &note(1, 1, ""), "restricted: ");
     assert_refused(&mut first, &join(1, "guess"), "not valid");
-    first.publish_all([&join(1, &code), &note(1, 1, "")]);
+    first.publish_all([&join(1, &format!("`{}`.", code.trim())), &note(1, 1, "")]);
     assert!(first.publish(&join(1, &code)).1.starts_with("duplicate: "));
     assert_refused(&mut second, &join(2, &code), "used up");
     first.ask(

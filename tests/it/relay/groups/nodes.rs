@@ -21,7 +21,7 @@ use crate::support::{
 const GROUPS: [(&str, &str); 1] = [("OSIER_RELAY_GROUPS", "true")];
 
 /// A data folder for another node of the same relay.
-fn beside(first: &Node) -> Folder {
+pub(super) fn beside(first: &Node) -> Folder {
     let folder = Folder::new();
     ok(
         &folder.path(),
@@ -277,4 +277,17 @@ fn share_a_group_with(release: &Program) {
         until_count(&mut login(node, MEMBER), &json!({ "kinds": [9] }), 0);
         assert_eq!(messages(node, STRANGER), 0);
     }
+}
+
+#[test]
+#[ignore = "takes long"]
+fn the_status_says_that_changes_fail_while_the_deciding_node_is_off() {
+    let first = start(Folder::new());
+    create(&first, &[]);
+    let second = joined(&first);
+    assert!(second.ok(&["group", "decider"]).contains("take-over"));
+    first.stop();
+    wait_until("the status warns", || {
+        second.ok(&["status"]).contains("osier group take-over")
+    });
 }

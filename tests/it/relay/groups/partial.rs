@@ -3,12 +3,14 @@
 use osier_nostr::testing;
 use serde_json::json;
 
-use super::{MEMBER, STRANGER, create, event, found, start};
+use super::{MEMBER, STRANGER, create, event, found, hex, start};
 use crate::support::{
     client::{Client, now},
     node::{Folder, Node},
     wait_until,
 };
+
+const BANNED: u8 = 4;
 
 #[test]
 fn replay_and_light_nodes_show_no_private_group_and_take_no_deleted_event() {
@@ -17,8 +19,11 @@ fn replay_and_light_nodes_show_no_private_group_and_take_no_deleted_event() {
     let deleted = testing::note(STRANGER, now() - 60, "regretted");
     let deletion = testing::event(STRANGER, now(), 5, &[&["e", &deleted.id().to_string()]], "");
     admin.publish_all([&deleted, &deletion]);
+    archive.ok(&["moderate", "ban", "key", &hex(BANNED)]);
+    // A node cannot judge the second in which its history begins.
+    let soon = now() + 120;
     for n in 0..200 {
-        admin.publish_all([&testing::note(STRANGER, now(), &n.to_string())]);
+        admin.publish_all([&testing::note(STRANGER, soon, &n.to_string())]);
     }
     let private = event(MEMBER, 9, &[]);
     admin.publish_all([&private]);
@@ -45,9 +50,23 @@ fn replay_and_light_nodes_show_no_private_group_and_take_no_deleted_event() {
         );
         let (is_taken, why) = client.publish(&deleted);
         assert!(!is_taken && why.contains("recent history"), "{role}: {why}");
-        client.publish_all([&testing::note(STRANGER, now(), role)]);
+        client.publish_all([&testing::note(STRANGER, soon, role)]);
         wait_until("the status warns", || {
             node.ok(&["status"]).contains("shows no group events")
         });
+
+        node.ok(&["moderate", "follow", &archive.id()]);
+        let (is_taken, why) = client.publish(&testing::note(BANNED, soon, role));
+        let expected = if role == "light" {
+            "lacks the rules"
+        } else {
+            "banned"
+        };
+        assert!(!is_taken && why.contains(expected), "{role}: {why}");
+        assert_eq!(
+            found(&mut client, &json!({ "kinds": [1] })).is_empty(),
+            role == "light"
+        );
+        node.ok(&["check"]);
     }
 }

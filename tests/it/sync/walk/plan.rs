@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use self::Who::{Member, Owner, Second, Stranger, Third};
+use crate::support::random::Random;
 
 /// The steps that are drawn one by one.
 const FREE_STEPS: usize = 10;
@@ -236,19 +237,5 @@ fn state_after(state: ProcessState, action: Action) -> Option<ProcessState> {
             Running | Stopped,
         ) => Some(state),
         _ => None,
-    }
-}
-
-/// `SplitMix64`, so that a seed means the same with every version of every dependency.
-struct Random(u64);
-
-impl Random {
-    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut bits = self.0;
-        bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        bits ^= bits >> 31;
-        choices[usize::try_from(bits >> 48).expect("16 bits") % choices.len()]
     }
 }

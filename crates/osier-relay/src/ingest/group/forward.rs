@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, panic::AssertUnwindSafe, sync::Arc};
 use futures_util::FutureExt;
 use osier::{NodeId, PassedOn};
 use osier_nostr::{
-    Event, EventId, Prefix, Published, Reason,
+    Event, EventId, Prefix, Published, Reason, Seconds,
     groups::{
         self,
         forward::{KIND, Message},
@@ -43,12 +43,7 @@ impl GroupHost {
         if let Standing::Answered(answer) = self.standing(event)? {
             return Ok(answer);
         }
-        let until = Instant::now() + limit::DECIDER_TIMEOUT;
-        let offer = |reply| match reply {
-            Message::Offer { from, at } if from == to => Some(at),
-            _ => None,
-        };
-        let Some(offered_at) = self.exchange(&Message::Ask { to }, until, offer).await? else {
+        let Some(offered_at) = self.ask_for_offer(to).await? else {
             return Err(Reason::new(Prefix::Error, OUT_OF_REACH));
         };
         let request = Message::Request {
@@ -74,6 +69,34 @@ impl GroupHost {
             }
             Some(other) => Ok(other),
         }
+    }
+
+    /// Tells the operator while changes to groups fail because the deciding node does not answer.
+    pub(super) async fn watch_decider(self: Arc<Self>) {
+        let health = self.relay.osier.health("groups", "decider");
+        loop {
+            sleep(limit::DECIDER_CHECK_EVERY).await;
+            match self.decider().filter(|decider| *decider != self.me()) {
+                Some(decider) if matches!(self.ask_for_offer(decider).await, Ok(None)) => {
+                    health.warn(format_args!(
+                        "the node {} decides changes to groups and is out of reach, so they fail; \
+                         start it, or run `osier group take-over` if it is gone for good",
+                        decider.short()
+                    ));
+                }
+                _ => health.succeed(),
+            }
+        }
+    }
+
+    /// The time at which the deciding node has offered to take a request, if it has.
+    async fn ask_for_offer(&self, to: NodeId) -> Result<Option<Seconds>, Reason> {
+        let until = Instant::now() + limit::DECIDER_TIMEOUT;
+        let offer = |reply| match reply {
+            Message::Offer { from, at } if from == to => Some(at),
+            _ => None,
+        };
+        self.exchange(&Message::Ask { to }, until, offer).await
     }
 
     /// Repeats a message until `pick` takes a reply. `None` if none comes in time, or no other node

@@ -5,11 +5,9 @@ use std::{collections::BTreeSet, mem::take, panic::AssertUnwindSafe, sync::Arc, 
 
 use futures_util::FutureExt;
 use osier_nostr::{
-    Event, Filter, Page, Prefix, Reason,
+    Event, Prefix, Reason,
     groups::{self, ListUpdate, Removal},
-    nip::nip17::Viewer,
 };
-use osier_nostr_db::Budget;
 use osier_nostr_db::EventDbError;
 use tokio::time::sleep;
 
@@ -161,42 +159,6 @@ pub(crate) async fn warn_while_exposed(relay: Arc<Relay>) {
         }
         sleep(EXPOSURE_CHECK_INTERVAL).await;
     }
-}
-
-/// Reports what a node that may lack records withholds, and what it cannot apply (`NOS-260`).
-pub(crate) async fn warn_while_withholding(relay: Arc<Relay>) {
-    let health = relay.osier.health("groups", "withheld");
-    let gate = &relay.index.db().settings().gate;
-    loop {
-        sleep(EXPOSURE_CHECK_INTERVAL).await;
-        if gate.withholds_groups() && has_events(&relay) {
-            health.warn(
-                "this node lacks part of the history, so its Nostr relay shows no group events, and \
-                 misses other nodes' bans from that part; a relay that needs those must keep all of it",
-            );
-        } else {
-            health.succeed();
-        }
-    }
-}
-
-/// Most light nodes have nothing to do with Nostr, and should not be warned.
-fn has_events(relay: &Relay) -> bool {
-    let first = on_index(|| {
-        let page = Page {
-            filter: Filter::default(),
-            events_max: 1,
-            whole_second: false,
-        };
-        let mut scan =
-            relay
-                .index
-                .view()?
-                .scan(vec![page], &Viewer::default(), relay.clock.now().wall);
-        scan.next(Budget::default())
-    });
-    relay.index.db().settings().gate.groups().is_some()
-        || first.is_ok_and(|chunk| !chunk.events.is_empty())
 }
 
 /// Lists are dated in seconds, so they cannot be replaced more often.

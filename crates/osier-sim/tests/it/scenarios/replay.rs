@@ -1,6 +1,6 @@
 //! A replay node downloads little more than it keeps (`SES-30`, `SES-31`, `SES-32`).
 
-use osier_core::{Control, Role, testing::Chain};
+use osier_core::{Control, Kind, Role, testing::Chain};
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
 
@@ -194,4 +194,45 @@ fn too_many_authors_for_heads_cost_only_their_tips_and_hide_no_retraction() {
     world.start(REPLAY);
     catch_up(&mut world);
     assert!(!world.has_text(REPLAY, world.topic(0), &tip));
+}
+
+/// The newest entries are all tips, so the first fetch has nothing to prune.
+#[test]
+fn many_visitors_who_write_once_cause_no_download_of_the_history() {
+    const VISITORS: u64 = 1_000;
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(KEPT)]);
+    let start = world.wall(0).as_millis() - 1_000_000;
+    let mut regular = Chain::in_topic(9_999, world.topic(0));
+    let mut history: Vec<_> = (0..8_000)
+        .map(|n| regular.at(start + n).next(b"old"))
+        .collect();
+    for visitor in 0..VISITORS {
+        let mut chain = Chain::in_topic(10_000 + visitor, world.topic(0));
+        history.push(chain.at(start + 8_000 + visitor).next(b"hello"));
+    }
+    world.preload(0, history);
+    world.start(0);
+    world.start(REPLAY);
+    let received = catch_up(&mut world);
+    assert!(received <= 4 * VISITORS, "{received}");
+}
+
+/// `STO-12`, `SES-209`.
+#[test]
+fn moderation_records_outlast_the_floor_and_reach_a_newcomer() {
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(KEPT)]);
+    let mut moderator = Chain::in_topic(9_999, world.topic(0));
+    moderator.at(world.wall(0).as_millis() - 1_000_000);
+    let record = moderator.next_of(Kind::MODERATION, vec!["a ban".into()]);
+    let hash = record.hash();
+    let later = [(); 2].map(|()| moderator.next(b"text"));
+    world.preload(0, [record].into_iter().chain(later).collect());
+    world.start(0);
+    write(&mut world, 0, 2_000);
+    world.start(REPLAY);
+    let received = catch_up(&mut world);
+    assert!(received <= RECEIVED_MAX, "{received}");
+    write(&mut world, 0, 500);
+    catch_up(&mut world);
+    assert!(world.has_text(REPLAY, world.topic(0), &hash));
 }

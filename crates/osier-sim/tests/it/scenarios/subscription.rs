@@ -161,7 +161,7 @@ fn a_retracted_message_from_the_future_leaves_the_newest_window() {
 /// `SES-209`: the message stays on the replay node as its author's tip, or because of its date.
 #[test]
 fn a_retraction_that_a_replay_node_skips_still_erases_the_text() {
-    for (ahead_ms, later_messages) in [(0, 0), (24 * HOUR_MS, 1)] {
+    for (ahead_ms, later_messages) in [(0, 0), (UNCORRECTED_MS, 1)] {
         let (mut world, _) = three_nodes();
         set_clock(&mut world, PEER, ahead_ms);
         write(&mut world, PEER, 1 + later_messages);

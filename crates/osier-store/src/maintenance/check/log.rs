@@ -96,6 +96,7 @@ impl TopicCheck<'_> {
             self.inconsistent(format!("{hash:?} is at {}, outside the log", lsn.get()));
         }
         if Some(key::clamp(&entry.order_key())) < self.stats.floor
+            && header.kind() != osier_core::Kind::MODERATION
             && !author.has_tip(&tables.tip, (header.seq(), hash))?
             && !tables
                 .control

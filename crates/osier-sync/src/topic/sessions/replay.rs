@@ -23,14 +23,14 @@ impl Topic {
     pub(crate) fn first_replay_step(&self, cx: &Context<'_>) -> Option<ReplayStep> {
         if self.held.summary.set.is_empty() {
             // An ordinary session would stream the whole log right after the handshake.
-            self.survey(1, cx)
+            self.survey(self.replay_keep(cx.me), cx)
         } else {
             self.replay_keep(cx.me).map(ReplayStep::Guarded)
         }
     }
 
-    /// Follows a fetch that has brought too little for the store to take a floor, because a survey's
-    /// counts are estimates. An ordinary session would now download everything.
+    /// Follows a fetch that has brought nothing to prune, so that the store has not taken its floor. An
+    /// ordinary session would now download everything.
     fn wider_survey(&mut self, provider: NodeId, cx: &Context<'_>) -> Option<ReplayStep> {
         let own_floor = self.held.summary.coverage.floor();
         let peer = self.peers.get_mut(&provider)?;
@@ -42,16 +42,15 @@ impl Topic {
             return None;
         }
         peer.surveys_repeated = repeats;
-        self.survey(1 << repeats, cx)
+        // A survey's counts are estimates, and all that it chose may be tips or records. The node has all
+        // of those by now, so twice as many entries include some that it can prune.
+        let entries = self.held.summary.set.count().saturating_mul(2);
+        self.survey(Some(Keep::Newest { entries }), cx)
     }
 
-    /// Looks for `factor` times what this node keeps.
-    fn survey(&self, factor: u64, cx: &Context<'_>) -> Option<ReplayStep> {
-        let mut keep = self.replay_keep(cx.me)?;
-        let (Keep::Newest { entries: size } | Keep::Within { ms: size }) = &mut keep;
-        *size = size.saturating_mul(factor);
+    fn survey(&self, keep: Option<Keep>, cx: &Context<'_>) -> Option<ReplayStep> {
         Some(ReplayStep::Survey(SurveyRequest {
-            keep,
+            keep: keep?,
             now: cx.wall,
             unreplicated: self.outbox_start(),
         }))
@@ -65,7 +64,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let step = match next {
-            ReplayNext::Survey => self.survey(1, cx),
+            ReplayNext::Survey => self.survey(self.replay_keep(cx.me), cx),
             ReplayNext::Fetch { floor, replicated } => {
                 self.mark_replicated(provider, replicated.min(self.last_own(cx.me)));
                 Some(ReplayStep::Fetch { floor })

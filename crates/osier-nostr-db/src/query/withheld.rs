@@ -1,0 +1,116 @@
+//! The events that a node withholds because a record that it lacks might hide them (`NOS-260`).
+//!
+//! A deletion or a newer version is written after the event that it hides. So a node that has a topic from
+//! some time on can judge the events that were created since then, and no others.
+
+use std::collections::BTreeMap;
+
+use osier_core::TopicId;
+use osier_nostr::{Event, EventKind, moderation::Category};
+use osier_store::{TopicNo, Unseen};
+use parking_lot::Mutex;
+
+use crate::{
+    error::{Context, EventDbError},
+    index::EventIndex,
+    moderation::table::LOG,
+    query::view::{EventView, Snapshot},
+    schema::open_if_exists,
+};
+
+/// Why a node cannot judge an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Withheld {
+    /// It is as old as the part of its topic that this node lacks.
+    Old,
+    /// This node follows a moderator, and is a light node of the topic.
+    Unmoderated,
+}
+
+/// What a snapshot lacks of each topic that it was asked about.
+#[derive(Debug, Default)]
+pub(crate) struct Gaps(Mutex<BTreeMap<TopicNo, Gap>>);
+
+#[derive(Debug, Clone, Copy)]
+enum Gap {
+    None,
+    /// The last second that is not whole.
+    UpTo(u64),
+    Moderation,
+}
+
+impl EventIndex {
+    /// Why this node would not show the event if it were stored in `topic`.
+    pub fn withholds(
+        &self,
+        view: &EventView,
+        topic: TopicId,
+        event: &Event,
+    ) -> Result<Option<Withheld>, EventDbError> {
+        let doing = "look an event up in";
+        let snapshot = view.snapshot();
+        if !snapshot.may_withhold() {
+            return Ok(None);
+        }
+        match self
+            .store
+            .topic_number(&snapshot.txn, &topic)
+            .context(doing)?
+        {
+            Some(topic) => snapshot.withholds_in(topic, event).context(doing),
+            None => Ok(None),
+        }
+    }
+}
+
+impl Snapshot {
+    /// Whether an indexed event is withheld.
+    pub(crate) fn withholds(&self, event: &Event) -> Result<bool, redb::Error> {
+        if !self.may_withhold() {
+            return Ok(false);
+        }
+        match self.row(&event.id())? {
+            Some(row) => Ok(self.withholds_in(row.position.topic, event)?.is_some()),
+            None => Ok(false),
+        }
+    }
+
+    fn may_withhold(&self) -> bool {
+        self.db.settings().gate.lacks_records()
+    }
+
+    fn withholds_in(&self, topic: TopicNo, event: &Event) -> Result<Option<Withheld>, redb::Error> {
+        if matches!(event.kind(), EventKind::DELETION | EventKind::VANISH) {
+            return Ok(None);
+        }
+        Ok(match self.gap(topic)? {
+            Gap::Moderation => Some(Withheld::Unmoderated),
+            // Gift wraps are dated back on purpose.
+            Gap::UpTo(_) if event.kind() == EventKind::GIFT_WRAP => None,
+            Gap::UpTo(second) if event.created_at().get() <= second => Some(Withheld::Old),
+            Gap::UpTo(_) | Gap::None => None,
+        })
+    }
+
+    fn gap(&self, topic: TopicNo) -> Result<Gap, redb::Error> {
+        if let Some(known) = self.gaps.0.lock().get(&topic) {
+            return Ok(*known);
+        }
+        let gap = match Unseen::read(&self.txn, topic, self.db.moderation.node())? {
+            None => Gap::None,
+            Some(unseen) if unseen.includes_moderation && self.follows_anybody()? => {
+                Gap::Moderation
+            }
+            Some(unseen) => Gap::UpTo(unseen.before.as_millis() / 1000),
+        };
+        self.gaps.0.lock().insert(topic, gap);
+        Ok(gap)
+    }
+
+    fn follows_anybody(&self) -> Result<bool, redb::Error> {
+        match open_if_exists(&self.txn, LOG)? {
+            Some(log) => Ok(!self.tables.rules(&log, Category::Node)?.is_empty()),
+            None => Ok(false),
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Lists the entries with moderation records. A ring keeps them below its floor, and a provider sends
+//! them there, because a ban applies to events that are written long after it (`STO-12`, `SES-209`).
+
+use osier_core::{EntryHash, Kind, OrderKey};
+use osier_session::Lsn;
+
+use crate::{
+    commit::{Stored, topic_txn::TopicTxn},
+    error::Result,
+    log, schema,
+    schema::{ReadTables, key, key::TopicNo, table::Scan},
+    store::Store,
+};
+
+/// The newest such entries that a provider sends from below a floor: half of what a session can queue.
+const SENT_MAX: usize = osier_session::limit::PLANNED_HASHES_MAX / 2;
+
+impl Store {
+    pub(crate) fn search_moderation(&self) -> Result<()> {
+        self.search_log(
+            schema::moderation_searched,
+            Kind::MODERATION,
+            |topic, found| {
+                for &lsn in found {
+                    list(topic, lsn)?;
+                }
+                let searched = &mut topic.tables.moderation_searched;
+                log::search::finish(searched, topic.no, topic.stats.last)
+            },
+        )
+    }
+}
+
+impl ReadTables {
+    pub(crate) fn moderation_below(&self, no: TopicNo, floor: &OrderKey) -> Result<Vec<EntryHash>> {
+        let mut below = Vec::new();
+        let listed = self.moderation_entry.keys::<Lsn>(key::prefix(no))?;
+        for lsn in listed.rev().take(SENT_MAX) {
+            let lsn = lsn?;
+            // An older release removes an entry without its row.
+            if !self.log.contains(&key::log(no, lsn))? {
+                continue;
+            }
+            let place = self.order_key_at(no, lsn)?;
+            if place < *floor {
+                below.push(place.hash);
+            }
+        }
+        Ok(below)
+    }
+}
+
+pub(crate) fn list_new(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
+    for &(lsn, entry) in stored {
+        if entry.header().kind() == Kind::MODERATION {
+            list(topic, lsn)?;
+        }
+    }
+    Ok(())
+}
+
+fn list(topic: &mut TopicTxn<'_, '_>, lsn: Lsn) -> Result<()> {
+    let key = key::log(topic.no, lsn);
+    topic.tables.moderation_entry.insert(&key, ())?;
+    Ok(())
+}
