@@ -10,6 +10,7 @@ pub(crate) mod light;
 pub(crate) mod local_network;
 pub(crate) mod members;
 pub(crate) mod outage;
+mod relay_proxy;
 pub(crate) mod replay;
 pub(crate) mod resume;
 pub(crate) mod retract;

@@ -191,6 +191,7 @@ async fn open(
         .keep_port(true)
         .announce(config.announce_p2p.iter().copied())
         .relays(config.discovery.relays.clone())
+        .relay_access(config.discovery.proxy(), config.discovery.ca_file())
         .dns(config.discovery.dns)
         .port_mapping(config.discovery.port_mapping)
         .advice(advice::FOR_BUCKETS)

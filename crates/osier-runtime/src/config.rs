@@ -106,6 +106,10 @@ pub struct Discovery {
     pub dns: bool,
     /// Ask the router to forward a port (`UPnP`, `NAT-PMP`, `PCP`).
     pub port_mapping: bool,
+    /// The URL of an HTTP proxy through which iroh relays are reached.
+    pub proxy: Option<String>,
+    /// A PEM file with further authorities that may certify an iroh relay.
+    pub ca_file: Option<std::path::PathBuf>,
 }
 
 /// An iroh relay that the node's own program serves.

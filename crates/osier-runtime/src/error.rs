@@ -30,6 +30,14 @@ pub enum NodeError {
         /// The text that was given.
         text: String,
     },
+    /// The proxy or the certificates for reaching iroh relays cannot be used.
+    #[error("cannot use {setting}: {cause}")]
+    RelaySetting {
+        /// What was configured.
+        setting: String,
+        /// What is wrong with it, and what to do.
+        cause: String,
+    },
     /// A configured relay URL is invalid.
     #[error("{text:?} is not the URL of a relay ({cause}); write it as https://relay.example/")]
     Relay {

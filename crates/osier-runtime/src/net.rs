@@ -3,6 +3,7 @@
 //! | module | what it holds |
 //! | --- | --- |
 //! | `endpoint`, `transport` | binding iroh's endpoint; dialling and QUIC limits |
+//! | `relay_access` | a proxy and further authorities for iroh relays |
 //! | `shared`, `outage` | replacing the endpoint when its relay is back after a long outage |
 //! | `congestion` | how much a connection may have in flight |
 //! | `address`, `local_network`, `own` | the addresses of peers, and those that this node advertises |
@@ -29,6 +30,8 @@ mod local_network;
 mod outage;
 mod own;
 mod pacer;
+#[cfg_attr(target_family = "wasm", path = "net/browser_relay_access.rs")]
+mod relay_access;
 mod relays;
 mod reporter;
 mod session;

@@ -200,6 +200,15 @@ impl Builder {
         self
     }
 
+    /// Reaches iroh relays through an HTTP proxy, and trusts the authorities in a PEM file for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn relay_access(mut self, proxy: Option<String>, ca_file: Option<PathBuf>) -> Self {
+        self.discovery.proxy = proxy;
+        self.discovery.ca_file = ca_file;
+        self
+    }
+
     /// Publishes and looks up home relays in n0's public DNS. Needs relays. Default: off.
     #[must_use]
     pub fn dns(mut self, on: bool) -> Self {

@@ -2,8 +2,10 @@
 
 use std::{
     collections::BTreeSet,
+    env,
     net::SocketAddr,
     num::{NonZeroU32, NonZeroUsize},
+    path::PathBuf,
 };
 
 use axum::http::Uri;
@@ -18,6 +20,8 @@ pub struct Discovery {
     pub relays: Vec<String>,
     pub dns: bool,
     pub port_mapping: bool,
+    proxy: String,
+    ca_file: PathBuf,
     pub serve_relay: bool,
     #[serde(deserialize_with = "super::optional_address")]
     pub relay_listen: Option<SocketAddr>,
@@ -31,6 +35,23 @@ pub struct Discovery {
     pub relay_bytes_per_s: Option<NonZeroU32>,
     #[serde(rename = "relay_total_kib_per_s", deserialize_with = "bandwidth")]
     pub relay_total_bytes_per_s: Option<NonZeroU32>,
+}
+
+impl Discovery {
+    pub(crate) fn proxy(&self) -> Option<String> {
+        let url = if self.proxy == "environment" {
+            env::var("HTTPS_PROXY")
+                .or_else(|_| env::var("https_proxy"))
+                .unwrap_or_default()
+        } else {
+            self.proxy.clone()
+        };
+        (!url.is_empty()).then_some(url)
+    }
+
+    pub(crate) fn ca_file(&self) -> Option<PathBuf> {
+        (!self.ca_file.as_os_str().is_empty()).then(|| self.ca_file.clone())
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

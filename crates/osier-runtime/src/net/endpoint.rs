@@ -9,8 +9,8 @@ use iroh::{
 };
 
 use super::{
-    AddressBook, GOSSIP_ALPN, OwnAddresses, Relays, SYNC_ALPN, SharedEndpoint, socket,
-    transport::accepted,
+    AddressBook, GOSSIP_ALPN, OwnAddresses, Relays, SYNC_ALPN, SharedEndpoint, relay_access,
+    socket, transport::accepted,
 };
 use crate::{config::NodeConfig, error::NodeError};
 
@@ -44,6 +44,7 @@ pub(super) async fn open(config: &NodeConfig, book: &AddressBook) -> Result<Endp
         cause,
     };
     let builder = builder(config, relays).address_lookup(book.clone());
+    let builder = relay_access::configure(builder, &config.discovery)?;
     let endpoint = socket::bind(builder, config).await.map_err(fail)?;
     #[cfg(feature = "mdns")]
     if config.uses_mdns() {

@@ -9,9 +9,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use iroh::{Endpoint, RelayUrl, Watcher, endpoint::RelayStatus};
 use osier_task::{sendable, sleep, timeout};
 
-use super::{Connections, endpoint::open, socket};
+use super::{Connections, endpoint::open, relay_access};
 use crate::{
-    config::NodeConfig,
+    config::{Discovery, NodeConfig},
     limit::{DIAL_TIMEOUT, RELAY_PROBE_EVERY, RELAY_PROBES_FAILED_MIN},
 };
 
@@ -20,7 +20,13 @@ pub(crate) async fn watch_outages(connections: Arc<Connections>, mut config: Nod
     let endpoint = connections.endpoint();
     // Tickets name the port that the system has chosen.
     config.listen = endpoint.socket_for(config.listen).unwrap_or(config.listen);
-    let outage = |current| sendable(until_relay_returns(current, &connections));
+    let outage = |current| {
+        sendable(until_relay_returns(
+            current,
+            &connections,
+            &config.discovery,
+        ))
+    };
     while endpoint.with(outage).await.is_some() {
         tracing::info!("the iroh relay answers again; reconnecting");
         let config = config.clone();
@@ -34,7 +40,7 @@ pub(crate) async fn watch_outages(connections: Arc<Connections>, mut config: Nod
     }
 }
 
-async fn until_relay_returns(endpoint: Endpoint, connections: &Connections) {
+async fn until_relay_returns(endpoint: Endpoint, connections: &Connections, discovery: &Discovery) {
     let relays = connections.book().relays();
     let mut added = relays.changes();
     let mut home = endpoint.home_relay_status();
@@ -54,7 +60,7 @@ async fn until_relay_returns(endpoint: Endpoint, connections: &Connections) {
             if !is_cut_off() {
                 break;
             }
-            if let Err(cause) = probe(&endpoint, url.clone()).await {
+            if let Err(cause) = probe(&endpoint, url.clone(), discovery).await {
                 relays.note_unreachable(&url, &cause);
                 *failures.entry(url).or_default() += 1;
             } else if failures.remove(&url) >= Some(RELAY_PROBES_FAILED_MIN) && is_cut_off() {
@@ -76,8 +82,8 @@ fn has_home(endpoint: &Endpoint) -> bool {
 }
 
 /// Connects to a relay and leaves again. The error is a message for the user.
-async fn probe(endpoint: &Endpoint, url: RelayUrl) -> Result<(), String> {
-    let client = socket::relay_client(endpoint, url)?;
+async fn probe(endpoint: &Endpoint, url: RelayUrl, discovery: &Discovery) -> Result<(), String> {
+    let client = relay_access::client(endpoint, url, discovery)?;
     let client = client.tls_client_config(endpoint.tls_config().clone());
     match timeout(DIAL_TIMEOUT, client.connect()).await {
         Ok(Ok(_)) => Ok(()),

@@ -8,11 +8,10 @@ use std::{
 };
 
 use iroh::{
-    Endpoint, RelayUrl,
+    Endpoint,
     address_lookup::{DnsAddressLookup, PkarrPublisher, PkarrResolver},
     endpoint::{BindOpts, Builder, PortmapperConfig},
 };
-use iroh_relay::client::ClientBuilder;
 use tokio::runtime::{self, Runtime};
 
 use crate::{config::NodeConfig, limit::SOCKET_CHECKED_EVERY};
@@ -43,15 +42,6 @@ pub(super) async fn bind(builder: Builder, config: &NodeConfig) -> Result<Endpoi
         binding.await
     };
     bound.map_err(|error| format!("{error:#}"))
-}
-
-pub(super) fn relay_client(endpoint: &Endpoint, url: RelayUrl) -> Result<ClientBuilder, String> {
-    let resolver = endpoint.dns_resolver().map_err(|error| error.to_string())?;
-    Ok(ClientBuilder::new(
-        url,
-        endpoint.secret_key().clone(),
-        resolver.clone(),
-    ))
 }
 
 fn configure(mut builder: Builder, config: &NodeConfig) -> Result<Builder, String> {

@@ -115,7 +115,9 @@ fn of_node(error: &NodeError) -> ErrorKind {
         NodeError::Command(error) => of_command(error),
         NodeError::Store { cause, .. } => of_store(cause),
         NodeError::StoreUnusable { .. } => ErrorKind::Storage,
-        NodeError::Address { .. } | NodeError::Relay { .. } => ErrorKind::InvalidInput,
+        NodeError::Address { .. } | NodeError::Relay { .. } | NodeError::RelaySetting { .. } => {
+            ErrorKind::InvalidInput
+        }
         NodeError::Bind { .. } | NodeError::Mdns(_) | NodeError::SocketLost => ErrorKind::Network,
         NodeError::TooManyWatchers(_) => ErrorKind::LimitReached,
         NodeError::Stopped | NodeError::Failed => ErrorKind::Stopped,
