@@ -22,6 +22,10 @@ pub(crate) fn make_private(_: &Path) -> io::Result<()> {
 
 pub(crate) fn hand_to_owner(_: &Path, _: SystemTime) {}
 
+pub(crate) fn is_root_for_another(_: &Path) -> bool {
+    false
+}
+
 pub(crate) fn sync_dir(_: &Path) -> io::Result<()> {
     unsupported()
 }

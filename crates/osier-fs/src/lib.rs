@@ -56,6 +56,11 @@ pub fn hand_to_owner(dir: &Path, since: SystemTime) {
     system::hand_to_owner(dir, since);
 }
 
+/// Whether this process is root, and `dir` belongs to another user.
+pub fn is_root_for_another(dir: &Path) -> bool {
+    system::is_root_for_another(dir)
+}
+
 /// Makes the name of a new or renamed file survive a power cut.
 pub fn sync_parent(path: &Path) -> io::Result<()> {
     system::sync_dir(&parent(path))

@@ -3,7 +3,10 @@
 use std::{
     fs::{self, DirBuilder, File, Metadata},
     io::{self, ErrorKind},
-    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
+    os::{
+        fd::OwnedFd,
+        unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
+    },
     path::Path,
     time::SystemTime,
 };
@@ -48,6 +51,12 @@ pub(crate) fn hand_to_owner(dir: &Path, since: SystemTime) {
     {
         hand_over(&dir, &owner, since, DEPTH_MAX);
     }
+}
+
+pub(crate) fn is_root_for_another(dir: &Path) -> bool {
+    // A new pipe belongs to this process's user.
+    let own = io::pipe().and_then(|(end, _)| File::from(OwnedFd::from(end)).metadata());
+    own.is_ok_and(|own| own.uid() == ROOT) && dir.metadata().is_ok_and(|dir| dir.uid() != ROOT)
 }
 
 /// The owner controls the directory, so nothing is reached by a path or through a link.

@@ -71,3 +71,7 @@ pub(crate) fn make_private(_: &Path) -> io::Result<()> {
 
 /// New files inherit their directory's access control list.
 pub(crate) fn hand_to_owner(_: &Path, _: std::time::SystemTime) {}
+
+pub(crate) fn is_root_for_another(_: &Path) -> bool {
+    false
+}

@@ -128,6 +128,13 @@ impl Home {
     pub fn has_bucket(&self, topic: TopicId) -> bool {
         Choices::in_data_dir(self.dir()).has_destination(topic)
     }
+
+    /// Where [`Topic::archive`] uploads the topic.
+    #[doc(hidden)]
+    pub fn bucket_url(&self, topic: TopicId) -> Option<BucketUrl> {
+        let chosen = Choices::in_data_dir(self.dir()).destination(topic);
+        chosen.ok().flatten().map(|destination| destination.url)
+    }
 }
 
 impl Builder {

@@ -122,7 +122,7 @@ impl Choices {
         read(&self.choice_path(topic, SOURCE))
     }
 
-    pub(super) fn destination(&self, topic: TopicId) -> Result<Option<Destination>> {
+    pub fn destination(&self, topic: TopicId) -> Result<Option<Destination>> {
         read(&self.choice_path(topic, DESTINATION))
     }
 

@@ -35,6 +35,7 @@ pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
             format!("stopped archiving {topic}; its objects stay at {url}"),
         );
     }
+    refuse_files_of_root(context, &node, topic, args)?;
     let request = ArchiveDestination {
         url: args.url.as_ref().map(ToString::to_string),
         read_url: args.read_url.as_ref().map(ToString::to_string),
@@ -51,6 +52,28 @@ pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
         ));
     }
     require_intact(&report)
+}
+
+/// The service could not replace such files, and root must not give away files wherever a setting points.
+fn refuse_files_of_root(
+    context: &Context,
+    node: &Client,
+    topic: &str,
+    args: &ArchiveArgs,
+) -> Result {
+    if node.is_running() || !osier_fs::is_root_for_another(&context.config.data_dir) {
+        return Ok(());
+    }
+    let chosen = node.topic(topic)?.id.as_str().parse().ok();
+    let chosen = chosen.and_then(|id| context.home().bucket_url(id));
+    let url = args.url.as_ref().or(chosen.as_ref());
+    if url.is_none_or(|url| !url.to_string().starts_with("file:")) {
+        return Ok(());
+    }
+    let what =
+        "nothing was uploaded: the node's user could not update a bucket that root has written";
+    let hint = "Run this command as the owner of the data directory, with `sudo -u`";
+    Err(Failure::new(Exit::Denied, what).hint(hint))
 }
 
 fn check_all(out: Output, node: &Client, args: &ArchiveArgs) -> Result {
