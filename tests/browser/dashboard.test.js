@@ -230,6 +230,14 @@ test("several topics as one", async (t) => {
   await page.getByText("gives access to all of its topics").waitFor();
 });
 
+test("the page opens on a topic, and not on the list of its space", async (t) => {
+  const node = await Node.start(t);
+  await node.osier("space", "new", "a team");
+  const page = await open(t, browser);
+  await page.goto(node.link);
+  await page.getByRole("heading", { name: "lobby" }).waitFor();
+});
+
 test("a stream that breaks resumes where it stopped", async (t) => {
   const node = await Node.start(t);
   await node.publish("lobby", lines(5, "before"));

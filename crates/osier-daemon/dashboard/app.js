@@ -135,7 +135,8 @@ const mainView = () => at(isModerating() ? "moderation" : "detail");
 function render() {
   const previous = selected?.id;
   const requested = topics.find((it) => it.id === requestedId());
-  selected = requested ?? topics.find((it) => it.id === previous) ?? topics[0];
+  const first = topics.find((it) => !sidebar.isSpace(it.id)) ?? topics[0];
+  selected = requested ?? topics.find((it) => it.id === previous) ?? first;
   // Returning to a topic then reads it afresh, without what was removed meanwhile.
   if (isModerating()) selected = undefined;
   at("moderation").hidden = !isModerating();

@@ -52,6 +52,9 @@ export function topics(all, selected) {
   if (changes.length) announce(changes.join(". "));
 }
 
+/** Whether a topic is only the list of a space. @param {string} id */
+export const isSpace = (id) => spaceIds.has(id);
+
 /** @param {Space[]} all */
 export function spaces(all) {
   spaceIds = new Set(all.map((it) => it.id));
