@@ -81,6 +81,16 @@ const FAILURES = {
     code: "no_storage",
     says: /private browsing/,
   },
+  "a file system without synchronous access, as in WebKitGTK": {
+    server: (web) => {
+      web.inWorkers(() => {
+        const lacking = new DOMException("", "NotSupportedError");
+        FileSystemFileHandle.prototype.createSyncAccessHandle = () => Promise.reject(lacking);
+      });
+    },
+    code: "no_storage",
+    says: /file system lacks what the node needs .* another browser/,
+  },
   "a file that stays locked, as Safari reports it": {
     server: (web) => {
       web.inWorkers(() => {

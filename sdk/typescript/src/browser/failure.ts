@@ -59,6 +59,10 @@ export function storageFailure(cause: unknown): Failure {
     return { code: "quota", what: "the browser has no room for the node's store" };
   }
   if (name === "NoModificationAllowedError") return IN_USE;
+  if (name === "NotSupportedError") {
+    const what = `this browser's file system lacks what the node needs (${describe(cause)})`;
+    return { code: "no_storage", what, advice: "use another browser" };
+  }
   return { code: "no_storage", what: `the browser gives no storage (${describe(cause)})` };
 }
 

@@ -25,7 +25,7 @@ export class StoreFile {
     const handle = await directory.getFileHandle(FILE_NAME, { create: true });
     for (let retries = 0; ; retries += 1) {
       try {
-        return new StoreFile(await handle.createSyncAccessHandle(), directory);
+        return new StoreFile(withQuotaErrors(await handle.createSyncAccessHandle()), directory);
       } catch (cause) {
         if (!(cause instanceof Error && IN_USE_ERRORS.includes(cause.name))) throw cause;
         if (retries === IN_USE_RETRIES) throw new FailureError(IN_USE);
@@ -43,4 +43,18 @@ export class StoreFile {
       return cause instanceof Error && cause.name === "NotFoundError";
     }
   }
+}
+
+/** Firefox has an error of its own for a file that may not grow. The node knows the standard one. */
+function withQuotaErrors(access: FileSystemSyncAccessHandle): FileSystemSyncAccessHandle {
+  const truncate = access.truncate.bind(access);
+  access.truncate = (length: number): void => {
+    try {
+      truncate(length);
+    } catch (cause) {
+      if ((cause as { name?: string }).name !== "NS_ERROR_FILE_NO_DEVICE_SPACE") throw cause;
+      throw new DOMException("the file may not grow", "QuotaExceededError");
+    }
+  };
+  return access;
 }

@@ -21,6 +21,7 @@ declare module "*/wasm/osier_web.js" {
 
 // TypeScript has these only in its library for workers, which conflicts with the one for pages.
 interface FileSystemSyncAccessHandle {
+  truncate(length: number): void;
   close(): void;
 }
 

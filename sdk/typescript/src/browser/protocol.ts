@@ -75,7 +75,7 @@ export type Answer =
   | { type: "reply"; status: number; text: string }
   | { type: "chunk"; text: string }
   | { type: "done" }
-  /** The node is stopping, and has not looked at the call. It is safe to repeat. */
+  /** The node is stopping, and the call has had no effect. It is safe to repeat. */
   | { type: "declined" };
 
 /** From the leader to a connection. Nothing follows `ended`. */

@@ -19,6 +19,9 @@ const DRAIN_WAIT_MS = 2000;
 /** It then gives the tabs this long to read their last answers. A busy tab reads them later. */
 const GOODBYE_WAIT_MS = 250;
 
+/** A store that has failed refuses reads a moment before the node stops. This covers that moment. */
+const FAILURE_WAIT_MS = 1000;
+
 /** What the leader keeps for one connection. */
 interface Session {
   channel: BroadcastChannel;
@@ -129,6 +132,11 @@ export class Server {
         if (call.method !== "GET" && (await this.#file.isDeleted())) {
           this.stop(EVICTED);
           return undefined;
+        }
+        if (call.method === "GET" && body.status >= 500) {
+          // The next node can answer this read, as after a write that has exceeded the quota.
+          await sleep(FAILURE_WAIT_MS, this.#stopping.signal);
+          if (this.#stopping.signal.aborted) return { type: "declined" };
         }
         return { type: "reply", status: body.status, text };
       }
