@@ -84,6 +84,13 @@ pub(crate) fn chromium() -> Result<()> {
     install_unless(present, "chromium fonts-dejavu-core")
 }
 
+pub(crate) fn firefox() -> Result<()> {
+    let present = env::var_os("OSIER_FIREFOX").is_some()
+        || works("firefox-esr --version")
+        || works("firefox --version");
+    install_unless(present, "firefox-esr fonts-dejavu-core")
+}
+
 fn install_unless(present: bool, packages: &str) -> Result<()> {
     if present {
         return Ok(());

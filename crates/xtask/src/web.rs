@@ -1,4 +1,4 @@
-//! The node for the browser: builds the WebAssembly module, lints it, and tests it in Chromium.
+//! The node for the browser: builds the WebAssembly module, lints it, and tests it in browsers.
 
 use anyhow::Result;
 
@@ -46,7 +46,13 @@ pub(crate) fn test(workspace: &Workspace) -> Result<()> {
             .run()
     };
     npm("npm ci --no-audit --no-fund --ignore-scripts")?;
-    report::all([npm("npm run lint"), npm("npm test")])
+    let in_chromium = report::all([npm("npm run lint"), npm("npm test")]);
+    // A machine without Firefox still tests in Chromium, and a failure there comes first.
+    if let Err(missing) = system::firefox() {
+        in_chromium?;
+        return Err(missing);
+    }
+    report::all([in_chromium, npm("npm run test:firefox")])
 }
 
 fn cargo(workspace: &Workspace, command: &str) -> Result<Cmd> {

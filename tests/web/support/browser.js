@@ -27,8 +27,8 @@ export const IS_FIREFOX = BROWSER === "firefox";
 
 const VIOLATION = /Content.Security.Policy|^Security Error/;
 
-/** Firefox lists a script that it could not load among the page's uncaught errors. */
-const NOT_LOADED = /^Loading Worker from /;
+/** Firefox lists a failed download or connection among the page's uncaught errors. */
+const NETWORK_NOTE = /^(Loading Worker from|Firefox can.t establish|The connection to ws)/;
 
 /** Chromium must look for nobody: the tests are on loopback only. */
 const QUIET = [
@@ -110,7 +110,7 @@ function launchFirefox(options) {
 }
 
 /**
- * A new visitor's browser. An uncaught error or a violated security policy fails the test.
+ * A new visitor's browser. An uncaught error or a violated security policy fails the test's file.
  * @param {import("node:test").TestContext} t
  * @param {object} options
  */
@@ -120,7 +120,7 @@ export async function visitor(t, options = {}) {
   // Firefox reports a violation as an error, and Chromium on the console.
   context.on("weberror", (event) => {
     const text = String(event.error());
-    if (NOT_LOADED.test(text)) return;
+    if (NETWORK_NOTE.test(text)) return;
     if (!(mayViolate.has(context) && VIOLATION.test(text))) complaints.push(text);
   });
   context.on("console", (message) => {
@@ -128,7 +128,11 @@ export async function visitor(t, options = {}) {
   });
   t.after(async () => {
     await context.close();
-    assert.deepEqual(complaints, []);
+    // A hook that throws would keep the later ones from closing their browsers and nodes.
+    for (const complaint of complaints) {
+      console.error(`not ok: a page of "${t.name}" has reported: ${complaint}`);
+      process.exitCode = 1;
+    }
   });
   return context;
 }
