@@ -1,17 +1,18 @@
-// A long channel.
+// A channel with 100,000 messages.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Archive, numbers } from "./support/archive.js";
-import { IS_FIREFOX, visitor } from "./support/browser.js";
+import { chromiumOnly, visitor } from "./support/browser.js";
 import { openChat, pending, say, texts, untilLast, untilStatus } from "./support/chat.js";
 import { blankTab, site } from "./support/site.js";
-import { LIMIT, until } from "./support/wait.js";
+import { until } from "./support/wait.js";
 
-/** Firefox runs the same module, so a shorter history shows as much there, and saves a minute. */
-const COUNT = IS_FIREFOX ? 10_000 : 100_000;
+const COUNT = 100_000;
 
-test("a long channel", LIMIT, async (t) => {
+const LONG = chromiumOnly("it takes long, and tests the module rather than the browser");
+
+test("a long channel", LONG, async (t) => {
   const archive = await Archive.of(t, COUNT);
 
   await t.test("a visitor reads, writes, reloads, goes offline and returns", async (t) => {

@@ -12,12 +12,13 @@ import esbuild from "esbuild";
 import { build, createServer, preview } from "vite";
 import { serveSite } from "../../sdk/chat/site.js";
 import { Archive, binary } from "./support/archive.js";
-import { visitor } from "./support/browser.js";
+import { chromiumOnly, visitor } from "./support/browser.js";
 import { emptyDir } from "./support/files.js";
 import { downloadBytes } from "./support/site.js";
-import { LIMIT } from "./support/wait.js";
 
 const run = promisify(execFile);
+
+const LONG = chromiumOnly("it takes long, and tests the bundlers rather than the browser");
 
 /** It is valid as JavaScript, and as strict TypeScript. */
 const APP = `
@@ -71,7 +72,7 @@ test("the download is at most 2.5 MB with gzip", () => {
   assert(bytes <= 2_500_000, `the download has ${bytes} bytes`);
 });
 
-test("the package", LIMIT, async (t) => {
+test("the package", LONG, async (t) => {
   const root = await install();
   const archive = await Archive.of(t);
   const browser = await visitor(t);

@@ -281,12 +281,14 @@ test("a node's start", LIMIT, async (t) => {
         archive.network[mishap]();
         const tab = await blankTab(browser, (await WebServer.of(t)).origin);
         await tab.evaluate(() => app.open());
-        const { code, message } = await tab.evaluate((ticket) => {
-          return app.outcome(app.node.joinSpace(ticket));
-        }, archive.ticket);
-        assert.equal(code, "no_list", message);
-        assert.match(message, new RegExp(`relay.*127\\.0\\.0\\.1:${archive.network.port}`));
-        t.diagnostic(message);
+        // A join can give up before the node's first attempt at its relay has timed out.
+        await until("a join names the relay", async () => {
+          const { code, message } = await tab.evaluate((ticket) => {
+            return app.outcome(app.node.joinSpace(ticket));
+          }, archive.ticket);
+          assert.equal(code, "no_list", message);
+          return message.includes(`relay http://127.0.0.1:${archive.network.port}/`);
+        });
         await tab.close();
       });
     });
