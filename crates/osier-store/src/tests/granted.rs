@@ -179,8 +179,10 @@ fn a_revocation_of_everything_leaves_no_author() {
     assert_eq!((done.removed.len(), done.summary.authors), (2, 2));
     let done = commit(&store, &chain(3, 1));
     assert_eq!(done.summary.authors, 3);
+    // `ENT-212`: its entries were not quarantined, so the grant asks for a sync.
     let done = commit(&store, &[owner.grant(1)]);
-    assert_eq!(done.summary.authors, 4);
+    assert_eq!((done.summary.authors, done.missed), (3, true));
+    assert_eq!(commit(&store, &chain(1, 2)).summary.authors, 4);
 }
 
 /// `ENT-40`: quarantine is bounded and records an overflow.
@@ -343,8 +345,13 @@ proptest! {
         model.store(&valid(&all));
         for keys in [&keys, &other] {
             let store = granted(Retention::All);
+            let mut has_missed = false;
             for batch in dealt(&all, keys) {
-                commit(&store, &batch);
+                has_missed |= commit(&store, &batch).missed;
+            }
+            // The node then syncs, which offers the entries again.
+            if has_missed {
+                commit(&store, &all);
             }
             let view = store.snapshot(topic()).unwrap();
             prop_assert_eq!(view.summary(), model.summary());

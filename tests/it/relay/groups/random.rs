@@ -174,7 +174,7 @@ impl World {
         let unique: &[&str] = &["alt", &text];
         match (step, earlier) {
             (Step::Profile, _) => {
-                self.publish(author, testing::event(author, now(), 0, &[], &text))
+                self.publish(author, testing::event(author, now(), 0, &[], &text));
             }
             (Step::GroupMessage, _) => self.publish(ADMIN, event(ADMIN, 9, &[unique])),
             (Step::PublishAgain, Some((by, old))) => self.publish(by, old),
@@ -193,7 +193,7 @@ impl World {
             (Step::RemoveKey, _) => self.moderate(&["remove", "key", &hex(10 + author % 2)]),
             (Step::BanKey, _) => self.moderate(&["ban", "key", &hex(12)]),
             (Step::AddMember, _) => {
-                self.publish(ADMIN, event(ADMIN, 9000, &[&["p", &user], unique]))
+                self.publish(ADMIN, event(ADMIN, 9000, &[&["p", &user], unique]));
             }
             (Step::RemoveMember, _) => {
                 self.publish(ADMIN, event(ADMIN, 9001, &[&["p", &user], unique]));
