@@ -281,14 +281,11 @@ test("a node's start", LIMIT, async (t) => {
         archive.network[mishap]();
         const tab = await blankTab(browser, (await WebServer.of(t)).origin);
         await tab.evaluate(() => app.open());
-        // A join can give up before the node's first attempt at its relay has timed out.
-        await until("a join names the relay", async () => {
-          const { code, message } = await tab.evaluate((ticket) => {
-            return app.outcome(app.node.joinSpace(ticket));
-          }, archive.ticket);
-          assert.equal(code, "no_list", message);
-          return message.includes(`relay http://127.0.0.1:${archive.network.port}/`);
-        });
+        const { code, message } = await tab.evaluate((ticket) => {
+          return app.outcome(app.node.joinSpace(ticket));
+        }, archive.ticket);
+        assert.equal(code, "no_list", message);
+        assert.ok(message.includes(`relay http://127.0.0.1:${archive.network.port}/`), message);
         await tab.close();
       });
     });

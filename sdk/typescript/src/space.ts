@@ -162,12 +162,21 @@ export async function awaitList(
       return space;
     } else {
       failedAt ??= Date.now();
-      if (Date.now() - failedAt > FAILURE_GRACE_MS) throw await noList(transport, space);
+      if (Date.now() - failedAt > FAILURE_GRACE_MS) {
+        if (!(await isReceiving(transport, space))) throw await noList(transport, space);
+        failedAt = undefined;
+      }
     }
     await sleep(POLL_MS, signal);
     signal?.throwIfAborted();
     space = await transport.request<Space>("GET", spacePath(space.id));
   }
+}
+
+/** A topic stays failed until the sync that mends it has ended. */
+async function isReceiving(transport: Transport, space: Space): Promise<boolean> {
+  const { providers } = await transport.request<Topic>("GET", topicPath(space.id));
+  return providers.some((it) => it.trusted && it.connected && it.outcome === "streaming");
 }
 
 async function noList(transport: Transport, space: Space): Promise<OsierError> {

@@ -61,8 +61,8 @@ pub(super) fn without_relay(own: &RelayUse) -> Option<String> {
 
 /// A browser cannot dial a provider's direct addresses.
 fn beyond_a_browser(addresses: &[String], own: &RelayUse) -> Option<String> {
-    if addresses.iter().any(|address| own.urls.contains(address)) {
-        return None;
+    if let Some(used) = addresses.iter().find(|address| own.urls.contains(address)) {
+        return relay_failure(used, own);
     }
     let text = "A browser reaches an archive only at an iroh relay that its ticket names.";
     Some(text.to_owned())

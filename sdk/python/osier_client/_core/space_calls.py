@@ -49,7 +49,7 @@ def join(
             return space
         if state["control"] != "pending":
             failing_s += pause.seconds
-            if failing_s > _FAILURE_GRACE_S:
+            if failing_s > _FAILURE_GRACE_S and not (yield from _is_receiving(space.id)):
                 break
         yield pause
     raise (yield from _no_list(space))
@@ -101,6 +101,15 @@ def _has_list(state: Space) -> Steps[bool]:
     control = yield from calls.topic_info(state["id"])
     return any(
         provider["trusted"] and provider["role"] == "archive" and provider["outcome"] == "drained"
+        for provider in control["providers"]
+    )
+
+
+def _is_receiving(space: str) -> Steps[bool]:
+    """A topic stays failed until the sync that mends it has ended."""
+    control = yield from calls.topic_info(space)
+    return any(
+        provider["trusted"] and provider["connected"] and provider["outcome"] == "streaming"
         for provider in control["providers"]
     )
 
