@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use osier_core::{NodeId, TopicId};
 use osier_session::Message;
 use osier_status::SyncEvent;
 use osier_sync::{Input, Inspection, OpenSession, Output, SessionEvent};
@@ -94,6 +95,11 @@ impl World {
             Output::Emit { topic, upto, event } => {
                 trace!(self, index, "-> {event:?} upto {}", upto.get());
                 self.tell_screens(index, topic, &event);
+                if let SyncEvent::ProviderDown { provider } = &event
+                    && self.was_last_provider(index, topic, *provider)
+                {
+                    self.checks.asked(self.now, index, topic);
+                }
                 if let SyncEvent::HistorySynced(synced) = &event {
                     self.check_status(index, topic, synced.coverage);
                     self.check_complete(index, topic, upto, synced);
@@ -121,6 +127,15 @@ impl World {
             inspection.run(&*self.nodes[index].storage.source())
         };
         self.push_input(index, found);
+    }
+
+    /// The wait for providers begins again when the last trusted one leaves (`POL-214`).
+    fn was_last_provider(&self, index: NodeIndex, topic: TopicId, gone: NodeId) -> bool {
+        let state = self.topic_state(index, topic).into_iter();
+        let providers = state.flat_map(|state| state.providers);
+        let trusted: Vec<_> = providers.filter(|provider| provider.trusted).collect();
+        trusted.iter().any(|provider| provider.node == gone)
+            && trusted.iter().all(|provider| !provider.connected)
     }
 
     fn open_session(&mut self, index: NodeIndex, open: Box<OpenSession>) {

@@ -93,3 +93,13 @@ fn an_announcement_is_not_on_its_way_from_a_store_that_has_a_successor() {
 fn a_replay_node_drops_more_gap_tips_than_its_row_holds() {
     simulate("--from 994200000598 --seeds 1 --set mishaps=10");
 }
+
+#[test]
+fn a_cache_is_checked_again_when_a_provider_is_revoked() {
+    simulate("--from 997200000049 --seeds 1");
+}
+
+#[test]
+fn the_wait_for_providers_begins_again_although_nobody_is_dialled() {
+    simulate("--from 997000000191 --seeds 1 --set mishaps=10");
+}

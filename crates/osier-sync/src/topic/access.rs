@@ -148,5 +148,6 @@ impl Topic {
             }
         }
         self.update_ledger_trust(&new_archives, cx);
+        self.recheck_cache_after_distrust(before, cx);
     }
 }

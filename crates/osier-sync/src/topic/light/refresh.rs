@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{Entry, EntryHash, NodeId, Retraction, Verified};
-use osier_policy::{Outcome, Proof};
+use osier_policy::{Outcome, Proof, TrustList};
 use osier_session::{
     Appended, CacheEdit, ClientEnd, LogEnd, LogPrefix, RefreshOrder, Refreshed, RefuseReason,
     cache_coverage,
@@ -286,6 +286,25 @@ impl Topic {
                     .records
                     .note(record.seq, record.hash, record.control.clone());
             }
+        }
+    }
+
+    /// A provider that has lost its trust may have sent entries that no archive counts (`LGT-7`).
+    pub(crate) fn recheck_cache_after_distrust(
+        &mut self,
+        before: &TrustList,
+        cx: &mut Context<'_>,
+    ) {
+        if !self.is_light() {
+            return;
+        }
+        let distrusted = self.peers_where(|node, peer| {
+            let has_sent = peer.session.is_some() || peer.proof().is_some();
+            has_sent && before.trusted(node).is_some() && !self.trusts(node)
+        });
+        if let Some(light) = self.light.as_mut().filter(|_| !distrusted.is_empty()) {
+            light.cache.matched.clear();
+            self.fall_behind(BehindCause::Gap, cx);
         }
     }
 
