@@ -73,6 +73,8 @@ fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {
     let spam = "spam".repeat(5_000);
     bot.publish_lines(TOPIC, &lines(&spam, 4));
     owner.until_status(TOPIC, has(5));
+    bot.publish_lines(TOPIC, &lines(&spam, 1));
+    owner.until_status(TOPIC, has(6));
     bot.publish_lines(TOPIC, &lines(&spam, 2));
     owner.until_status(TOPIC, |status| {
         !is_complete(status)
@@ -86,11 +88,28 @@ fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {
 
     fails(&bot.data(), &["retract", TOPIC, "--author", &owner.id()]);
     let retract_all = || owner.ok(&["retract", TOPIC, "--author", &bot.id()]);
-    assert!(retract_all().contains("Retracted 4 messages"));
-    owner.until_status(TOPIC, has(11));
+    assert!(retract_all().contains("Retracted 5 messages"));
+    owner.until_status(TOPIC, has(13));
     assert!(retract_all().contains("Retracted 2 messages"));
     wait_until("only the owner's text is left", || {
         bot.ok(&["export", TOPIC]).trim() == "kept"
+    });
+}
+
+/// STO-230.
+#[test]
+fn a_backlog_beyond_the_limit_can_be_retracted() {
+    let limit = [("OSIER_LIMITS_TOPIC_BYTES_MAX", "50000")];
+    let owner = Node::start_with(Folder::new(), &limit);
+    let bot = Node::start();
+    bot.join(&owner.new_topic(TOPIC));
+    bot.until_status(TOPIC, has(0));
+    let folder = owner.stop();
+    bot.publish_lines(TOPIC, &lines(&"spam".repeat(2_500), 8));
+    let owner = Node::start_with(folder, &limit);
+    wait_until("the backlog is retracted", || {
+        owner.ok(&["retract", TOPIC, "--author", &bot.id()]);
+        has(16)(&owner.status(TOPIC))
     });
 }
 

@@ -32,7 +32,8 @@ impl TopicSizes {
         }
     }
 
-    /// Counts the commits' entries, or fails and counts none. Records alone may exceed the limit.
+    /// Counts the commits' entries, or fails and counts none. Only a topic that is full already refuses
+    /// them: nobody could retract a backlog that never fits, and it may bring its own retractions.
     pub(super) fn admit(
         &mut self,
         store: &Store,
@@ -41,7 +42,7 @@ impl TopicSizes {
     ) -> Result<(), DiskError> {
         let mut added = BTreeMap::<TopicId, u64>::new();
         for entry in commits.iter().flat_map(|commit| &commit.entries) {
-            *added.entry(entry.header().topic()).or_default() += entry.size() as u64;
+            *added.entry(entry.header().topic()).or_default() += entry.to_wire().size() as u64;
         }
         // Twice the limit has room to retract every message, and still bounds a flood of records.
         let most = if has_only_records {
@@ -49,10 +50,10 @@ impl TopicSizes {
         } else {
             self.bytes_max
         };
-        for (topic, bytes) in &added {
-            let held = self.bytes(store, *topic, most.saturating_sub(*bytes));
+        for topic in added.keys() {
+            let held = self.bytes(store, *topic, most);
             let held = held.map_err(|error| DiskError::Other(error.to_string()))?;
-            if held + bytes > most && !(has_only_records && is_by_owner(store, *topic, commits)) {
+            if held > most && !(has_only_records && is_by_owner(store, *topic, commits)) {
                 return Err(DiskError::TopicFull(self.bytes_max));
             }
         }
