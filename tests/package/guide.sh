@@ -62,6 +62,7 @@ stop_all() {
   done
 }
 trap stop_all EXIT
+# shellcheck disable=SC2032,SC2033 # sudo is meant to run the program.
 osier() { sudo -u osier osier --config /etc/osier/osier.toml "$@"; }
 
 eval "$(block 'sudo apt install')"

@@ -55,7 +55,9 @@ pub fn for_error(error: &Error) -> String {
         Error::UnknownTopic(_) => "`osier topic ls` lists the topics",
         Error::Offline => "start the node with `osier run`",
         Error::Ticket(TicketInvalid::Prefix) => "`osier topic ticket` prints one",
-        Error::NotOwner { .. } => "ask its owner, or use this node's own list: `osier trust add`",
+        Error::NotOwner { .. } => {
+            "ask its owner; only whom this node trusts is its own choice, with `osier trust add`"
+        }
         Error::NotItsEntry { .. } => "`osier log TOPIC --json` shows entries with their hashes",
         Error::Listed { .. } => {
             "leave the space first (`osier space leave SPACE`), or take the topic off its list at \

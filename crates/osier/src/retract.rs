@@ -67,6 +67,8 @@ impl Topic {
     /// Retracts all messages that `author` has written so far, and returns the hashes of the records.
     /// Nostr events stay. If the call is interrupted, another one retracts the rest.
     ///
+    /// On the control topic of a space, it does so in every listed topic in which this node may.
+    ///
     /// # Errors
     /// If this node keeps only part of the topic, or cannot get up to date with its archives within ten
     /// seconds, and as for [`Topic::retract`].
@@ -74,6 +76,25 @@ impl Topic {
         if author != self.inner.id() {
             self.require_owner()?;
         }
+        let mut topics = vec![self.clone()];
+        if let Some(space) = self.as_space()? {
+            topics.extend(space.joined_topics()?);
+            topics.retain(|topic| topic.is_owned() || author == self.inner.id());
+        }
+        // All are searched first, so that the call is refused as a whole.
+        let mut found = Vec::new();
+        for topic in &topics {
+            found.push(topic.standing_messages(author).await?);
+        }
+        let mut records = Vec::new();
+        for (topic, targets) in topics.iter().zip(found) {
+            records.extend(topic.publish_retractions(&targets).await?);
+        }
+        Ok(records)
+    }
+
+    /// An author's messages that are not retracted yet.
+    async fn standing_messages(&self, author: NodeId) -> Result<Vec<EntryHash>> {
         // A node without room cannot get up to date until it has made some.
         if self
             .completion()
@@ -91,8 +112,7 @@ impl Topic {
                 entry.header().kind() == Kind::APPLICATION && !store.is_retracted(entry)?;
             Ok(is_standing.then(|| entry.hash()))
         };
-        let targets = self.search_chain(author, None, standing).await?;
-        self.publish_retractions(&targets).await
+        self.search_chain(author, None, standing).await
     }
 
     /// Whether a record of `signer` has effect. A target that has yet to arrive will come without its text.

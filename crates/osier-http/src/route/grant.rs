@@ -119,7 +119,14 @@ async fn revoke_in(
         }
     };
     let target = target(shared, topic, node).await?;
-    Ok(target.revoked(node, was_granted))
+    let mut answer = target.revoked(node, was_granted);
+    if let (Some(after), Some(text)) = (query.after.as_deref(), &mut answer.text) {
+        text.push_str(match after {
+            "none" => " Where writing needs a grant, all of its entries are removed.",
+            _ => " Where writing needs a grant, its later entries are removed.",
+        });
+    }
+    Ok(answer)
 }
 
 async fn target(shared: &Shared, topic: &Topic, node: NodeId) -> ApiResult<GrantTarget> {

@@ -135,7 +135,7 @@ impl Space {
         self.node.remove_topic(self.id()).await
     }
 
-    pub(super) fn joined_topics(&self) -> Result<Vec<Topic>> {
+    pub(crate) fn joined_topics(&self) -> Result<Vec<Topic>> {
         let mut topics = Vec::new();
         for listed in self.listed()? {
             match self.node.topic(listed.topic()) {

@@ -128,6 +128,8 @@ pub struct SpaceWatch {
     cursors: BTreeMap<TopicId, Cursor>,
     /// How far the reader has got, which is behind the topics' streams.
     pub(super) delivered: SpaceCursor,
+    /// Topics whose updates were left out while they were off the list.
+    skipped: BTreeSet<TopicId>,
     observed: Observed,
     /// Whether `observed` may differ from what was reported. A message does not change it.
     is_report_due: bool,
@@ -160,6 +162,7 @@ impl SpaceWatch {
             has_messages: from.is_some(),
             delivered: SpaceCursor::START,
             cursors: BTreeMap::new(),
+            skipped: BTreeSet::new(),
             observed: Observed::default(),
             is_report_due: true,
             reported: None,
@@ -197,6 +200,9 @@ impl SpaceWatch {
             }
             if let Some(event) = self.due_event() {
                 return Some(SpaceUpdate::Event(event));
+            }
+            if let Some(topic) = self.take_listed_again() {
+                return Some(SpaceUpdate::Gap(Box::new(topic)));
             }
             // This end of the channel is kept, so it does not close by itself.
             let taken = tokio::select! {
@@ -313,10 +319,16 @@ impl SpaceWatch {
                 self.delivered.set(id, cursor);
                 return Ok(Some(update));
             }
-            Change::Update(..) => {}
+            Change::Update(id, ..) => _ = self.skipped.insert(id),
             Change::Broken(error) => return Err(error),
         }
         Ok(None)
+    }
+
+    fn take_listed_again(&mut self) -> Option<Topic> {
+        let id = *self.skipped.iter().find(|id| self.is_listed(**id))?;
+        self.skipped.remove(&id);
+        self.space.node.topic(id).ok()
     }
 
     fn is_listed(&self, id: TopicId) -> bool {
@@ -459,6 +471,10 @@ impl SpaceWatch {
 async fn change_in(topic: &Topic, at: Cursor, event: Event) -> Option<Change> {
     let update = |update| Some(Change::Update(topic.id(), at, Box::new(update)));
     match event {
+        // The removed messages may have been delivered.
+        Event::Sync(SyncEvent::Withdrawn { .. }) => {
+            update(SpaceUpdate::Gap(Box::new(topic.clone())))
+        }
         Event::Entry {
             entry,
             position,

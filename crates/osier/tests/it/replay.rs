@@ -141,6 +141,7 @@ async fn next_update(watch: &mut SpaceMessageWatch) -> String {
         {
             SpaceUpdate::Message(message) => return format!("message {}", message.entry.hash()),
             SpaceUpdate::Retracted(_, hash) => return format!("retracted {hash}"),
+            SpaceUpdate::Gap(_) => return "gap".to_owned(),
             _ => {}
         }
     }
@@ -176,5 +177,39 @@ async fn a_spaces_stream_resumes_and_reports_only_valid_retractions() {
         assert_eq!(next_update(&mut watch).await, expected);
     }
     stranger.shutdown().await;
+    owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spaces_stream_reports_what_it_left_out_while_a_topic_was_off_the_list() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let space = owner.create_space("club").await.unwrap();
+    let topic = space.create_topic(Writing::Open, "general").await.unwrap();
+    let mut watch = space.watch_messages().await.unwrap();
+    let read_on = async |watch: &mut SpaceMessageWatch| {
+        let updates = timeout(Duration::from_secs(2), next_update(watch)).await;
+        assert!(updates.is_err(), "{updates:?}");
+    };
+    space.remove(topic.id()).await.unwrap();
+    read_on(&mut watch).await;
+    topic.publish("off the list").await.unwrap();
+    read_on(&mut watch).await;
+    space.add(&topic).await.unwrap();
+    assert_eq!(next_update(&mut watch).await, "gap");
+    owner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retracting_all_in_a_space_reaches_its_topics() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let space = owner.create_space("club").await.unwrap();
+    for name in ["one", "two"] {
+        let topic = space.create_topic(Writing::Open, name).await.unwrap();
+        write(&topic, 3).await;
+    }
+    let control = owner.topic(space.id()).unwrap();
+    assert_eq!(control.retract_all(owner.id()).await.unwrap().len(), 6);
     owner.shutdown().await;
 }
