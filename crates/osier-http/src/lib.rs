@@ -22,10 +22,10 @@ mod route;
 mod shared;
 mod visible;
 
-pub use self::finish::finish_changes;
 pub use self::{
     error::{ApiError, ApiResult, invalid},
     extract::{Body, NodeParam, Params, TopicParam},
+    finish::finish_changes,
     limit::REQUEST_BYTES_MAX,
     route::{Routes, routes},
     shared::Shared,
