@@ -7,7 +7,7 @@ use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
 use crate::support::{
-    client::{Client, ids},
+    client::{Client, ids, now},
     fails,
     lobby::{TOPIC, entries, new_archive, new_owner, until_complete},
     node::{Folder, Node, is_complete, lines, reaches},
@@ -137,7 +137,9 @@ fn a_light_member_learns_of_its_grant_and_its_revocation() {
 #[test]
 fn the_nostr_port_of_a_light_node_claims_only_what_is_cached() {
     let owner = Node::start();
-    let notes: Vec<Event> = (1..=3).map(|at| testing::note(1, at, "note")).collect();
+    // A cache withholds the events that are dated before its floor.
+    let dates = [1, now() + 120, now() + 121];
+    let notes: [Event; 3] = dates.map(|at| testing::note(1, at, "note"));
     Client::connect(&owner).publish_all(&notes[..1]);
     let member = light_member(&owner);
     let ask = |node: &Node| Client::connect(node).req("notes", &[json!({"kinds": [1]})]);
@@ -163,13 +165,13 @@ fn the_nostr_port_of_a_light_node_claims_only_what_is_cached() {
 fn the_last_own_note_is_erased_although_its_deletion_was_skipped() {
     let owner = large_owner(&Program::present());
     let member = light_member(&owner);
-    let note = testing::note(1, 1, "a secret");
+    let note = testing::note(1, now() + 120, "a secret");
     Client::connect(&member).publish_all([&note]);
     wait_until("the archive has it", || {
         owner.ok(&["--json", "log", TOPIC]).contains("a secret")
     });
     let folder = member.stop();
-    let deletion = testing::event(1, 2, 5, &[&["e", &note.id().to_string()]], "");
+    let deletion = testing::event(1, now() + 121, 5, &[&["e", &note.id().to_string()]], "");
     Client::connect(&owner).publish_all([&deletion]);
     wait_until("the archive erases it", || {
         !owner.ok(&["--json", "log", TOPIC]).contains("a secret")
