@@ -8,7 +8,8 @@ echo "127.0.0.1 localhost $(uname -n)" >/etc/hosts
 
 # Prints the guide's first indented block that contains $1.
 block() {
-  local found='' line
+  local - found='' line
+  set +x
   while IFS= read -r line; do
     if [[ $line == '    '* || -z $line ]]; then
       found+="$line"$'\n'
@@ -24,7 +25,8 @@ block() {
 
 # Repeats a command until its output contains $1.
 until_says() {
-  local text=$1
+  local - text=$1
+  set +x
   shift
   for _ in {1..300}; do
     if [[ $("$@" 2>&1) == *"$text"* ]]; then return; fi
@@ -53,7 +55,7 @@ chmod +x /usr/local/bin/systemctl /usr/local/bin/strfry
 stop_service() {
   kill "$(cat /service.pid)"
   while [[ -e /var/lib/osier/run.json ]]; do sleep 0.1; done
-  rm /service.pid
+  rm /service.pid /service.log
   sleep 1
 }
 stop_all() {
@@ -66,7 +68,7 @@ trap stop_all EXIT
 osier() { sudo -u osier osier --config /etc/osier/osier.toml "$@"; }
 
 eval "$(block 'sudo apt install')"
-until_says ws:// cat /service.log
+until_says 'running;' cat /service.log
 eval "$(block 'osier.toml status')"
 stop_service
 rm -r /var/lib/osier/*
@@ -79,7 +81,9 @@ cat /discovery.toml >>/etc/osier/osier.toml
 block 'strfry export' >/move.sh
 # shellcheck source=/dev/null
 . /move.sh
-until_says '3' osier nostr count '{}' ws://127.0.0.1:7777
+until_says 'running;' cat /service.log
+# One of the three events is a private message, which a stranger does not see.
+until_says '"count":2' osier --json nostr count ws://127.0.0.1:7777
 test "$(osier export lobby | wc -l)" = 3
 
 event=$(sed -n '1s/^{"id":"\([0-9a-f]*\)".*/\1/p' /events.jsonl)
