@@ -5,6 +5,7 @@ use std::path::Path;
 use indicatif::HumanBytes;
 use osier::{BucketUrl, RestoredTopic};
 use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, entries, time};
+use percent_encoding::percent_decode_str;
 use serde_json::json;
 
 use super::{Context, store::recovery_note};
@@ -67,13 +68,24 @@ fn refuse_files_of_root(
     let chosen = node.topic(topic)?.id.as_str().parse().ok();
     let chosen = chosen.and_then(|id| context.home().bucket_url(id));
     let url = args.url.as_ref().or(chosen.as_ref());
-    if url.is_none_or(|url| !url.to_string().starts_with("file:")) {
+    if !url.is_some_and(is_directory_of_another) {
         return Ok(());
     }
     let what =
         "nothing was uploaded: the node's user could not update a bucket that root has written";
     let hint = "Run this command as the owner of the data directory, with `sudo -u`";
     Err(Failure::new(Exit::Denied, what).hint(hint))
+}
+
+/// Whether the bucket is, or would be created in, a directory of another user than root.
+fn is_directory_of_another(url: &BucketUrl) -> bool {
+    let url = url.to_string();
+    let Some(encoded) = url.strip_prefix("file://") else {
+        return false;
+    };
+    let path = percent_decode_str(encoded).decode_utf8_lossy();
+    let nearest = Path::new(&*path).ancestors().find(|dir| dir.exists());
+    nearest.is_some_and(osier_fs::is_root_for_another)
 }
 
 fn check_all(out: Output, node: &Client, args: &ArchiveArgs) -> Result {
