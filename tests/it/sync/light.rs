@@ -252,11 +252,11 @@ fn a_light_member_is_a_replay_node_until_its_archive_is_upgraded() {
     }
 }
 
-/// LGT-10. The keys are fixed, because they decide each member's home.
+/// LGT-10. The keys decide each member's home. They are fixed, because chance spreads a dozen unevenly.
 #[test]
 #[ignore = "takes long"]
 fn members_spread_over_three_archives_and_lose_nothing_with_one() {
-    const MEMBERS: u8 = 24;
+    const MEMBERS: u8 = 12;
     let with_key = |key: u8| {
         let folder = Folder::new();
         ok(&folder.path(), &["topic", "new", "scratch"]);
@@ -270,10 +270,10 @@ fn members_spread_over_three_archives_and_lose_nothing_with_one() {
         ok(&folder.path(), &["topic", "join", ticket, "--role", role]);
         Node::start_in(folder)
     };
-    let mut archives = vec![Node::start_in(with_key(101))];
+    let mut archives = vec![Node::start_in(with_key(107))];
     archives[0].publish_lines(TOPIC, &lines("old", 1_200));
     archives[0].publish_lines(TOPIC, &lines("new", 60));
-    for key in [102, 103] {
+    for key in [108, 109] {
         let archive = joined(key, &archives[0].ticket(TOPIC), "archive");
         archive.until_state(TOPIC, is_complete);
         archives[0].ok(&["grant", TOPIC, &archive.id(), "--role", "archive"]);

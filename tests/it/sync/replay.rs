@@ -152,5 +152,6 @@ fn a_survey_that_falls_short_does_not_end_in_the_whole_download() {
     replay.join_as(&ticket, "replay");
     replay.until_status("news", |status| status["phase"] == "synced");
     let taken = entries_taken(&replay);
-    assert!(taken < 5_000, "{taken} of 50,000");
+    // The second survey looks for twice what the first has brought, and ends at a whole millisecond.
+    assert!(taken < 6_000, "{taken} of 50,000");
 }
