@@ -3,16 +3,16 @@
 use std::{
     fs::{self, DirBuilder, File, Metadata},
     io::{self, ErrorKind},
-    os::{
-        fd::OwnedFd,
-        unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
-    },
+    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
     path::Path,
     time::SystemTime,
 };
 
 pub(crate) use fs4::available_space;
-use rustix::fs::{Dir, Mode, OFlags, openat};
+use rustix::{
+    fs::{Dir, Mode, OFlags, openat},
+    process::geteuid,
+};
 
 use crate::Exposure;
 
@@ -54,9 +54,7 @@ pub(crate) fn hand_to_owner(dir: &Path, since: SystemTime) {
 }
 
 pub(crate) fn is_root_for_another(dir: &Path) -> bool {
-    // A new pipe belongs to this process's user.
-    let own = io::pipe().and_then(|(end, _)| File::from(OwnedFd::from(end)).metadata());
-    own.is_ok_and(|own| own.uid() == ROOT) && dir.metadata().is_ok_and(|dir| dir.uid() != ROOT)
+    geteuid().is_root() && dir.metadata().is_ok_and(|dir| dir.uid() != ROOT)
 }
 
 /// The owner controls the directory, so nothing is reached by a path or through a link.

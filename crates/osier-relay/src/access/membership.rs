@@ -103,10 +103,7 @@ impl Relay {
     }
 
     pub(crate) async fn revoke_invite(&self, code: &str) -> Result<bool, Reason> {
-        let invite = Invite::verify(
-            code.trim_matches(|letter: char| !letter.is_ascii_alphanumeric()),
-            self.signer.key()?,
-        );
+        let invite = Invite::verify(bare(code), self.signer.key()?);
         let invite = invite.ok_or_else(|| {
             Reason::new(
                 Prefix::Error,
@@ -153,11 +150,8 @@ impl Relay {
 
     fn claim(&self, request: &Event) -> Result<Invite, Reason> {
         let code = request.values("claim").next().unwrap_or_default();
-        let invite = Invite::verify(
-            code.trim_matches(|letter: char| !letter.is_ascii_alphanumeric()),
-            self.signer.key()?,
-        )
-        .ok_or_else(|| bad_code("is not valid here"))?;
+        let invite = Invite::verify(bare(code), self.signer.key()?)
+            .ok_or_else(|| bad_code("is not valid here"))?;
         let expires_at = invite
             .issued_at
             .after(self.settings().server.invite_lifetime_s);
@@ -246,6 +240,11 @@ pub(crate) async fn publish_lists(relay: Arc<Relay>) {
         // Each version needs a second of its own.
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
+}
+
+/// A pasted code may have quotes or spaces around it.
+fn bare(code: &str) -> &str {
+    code.trim_matches(|letter: char| !letter.is_ascii_alphanumeric())
 }
 
 fn bad_code(problem: &str) -> Reason {

@@ -71,14 +71,7 @@ impl ExcerptSession {
                 return Err(Fault::unexpected(message.name(), "awaiting successors"));
             };
             let judged = self.authenticate(&Links::of(headers, self.config.topic)?);
-            self.end(verify(
-                &self.config,
-                &self.extent,
-                &self.held,
-                marker,
-                judged,
-            )?);
-            return Ok(());
+            return self.finish(marker, judged);
         }
         match message {
             Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
@@ -86,13 +79,7 @@ impl ExcerptSession {
             Message::ExcerptEnd(signed) => {
                 let judged = self.authenticate(&Links::default());
                 if judged.waiting.is_empty() {
-                    self.end(verify(
-                        &self.config,
-                        &self.extent,
-                        &self.held,
-                        signed,
-                        judged,
-                    )?);
+                    self.finish(signed, judged)?;
                 } else {
                     self.channel
                         .push(SessionOutput::Send(successors::request(&judged.waiting)));
@@ -107,6 +94,12 @@ impl ExcerptSession {
             }
             other => return Err(Fault::unexpected(other.name(), "fetching an excerpt")),
         }
+        Ok(())
+    }
+
+    fn finish(&mut self, marker: Signed<ExcerptMarker>, judged: Authenticity) -> Result<(), Fault> {
+        let end = verify(&self.config, &self.extent, &self.held, marker, judged)?;
+        self.end(end);
         Ok(())
     }
 
