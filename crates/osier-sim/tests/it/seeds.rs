@@ -103,3 +103,8 @@ fn a_cache_is_checked_again_when_a_provider_is_revoked() {
 fn the_wait_for_providers_begins_again_although_nobody_is_dialled() {
     simulate("--from 997000000191 --seeds 1 --set mishaps=10");
 }
+
+#[test]
+fn an_archive_that_has_lost_its_grant_is_not_sent_to_a_complete_one() {
+    simulate("--from 998200000494 --seeds 1");
+}

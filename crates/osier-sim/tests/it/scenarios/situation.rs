@@ -2,6 +2,7 @@
 //! with real processes in `tests/it/sync/situation.rs`.
 
 use osier_core::{Control, Coverage, Role};
+use osier_policy::Rank;
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::{NextStep, Synced, TopicPhase};
 
@@ -187,6 +188,37 @@ fn an_archive_without_a_grant_leaves_the_decision_to_the_owner() {
         Some(NextStep::AskArchive(owner))
     );
     assert_eq!(next_step(&world, OWNER), Some(NextStep::DeclareComplete));
+}
+
+/// `CMP-210`: the owner does not wait for what such an archive has announced, and so never gives it up.
+#[test]
+fn an_archive_without_a_grant_decides_on_its_own_loss() {
+    let watcher = NodeSpec {
+        trust: vec![(ARCHIVE, Rank::DEFAULT, Role::Archive)],
+        ..NodeSpec::peer()
+    };
+    let specs = vec![NodeSpec::archive(), NodeSpec::archive(), watcher];
+    let mut world = made(specs, &[OWNER, ARCHIVE], |knobs| knobs.bandwidth_kib = 200);
+    start_all(&mut world);
+    world.publish(OWNER, 0, 5);
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: ARCHIVE });
+    world.stop(OWNER);
+    world.stop(MEMBER);
+    world.publish(ARCHIVE, 0, 4_000);
+    world.run_for(10 * SEC);
+    world.start(MEMBER);
+    world.run_while(30 * SEC, |world| entries(world, MEMBER) < 200);
+    world.crash(ARCHIVE);
+    world.restore(ARCHIVE);
+    world.start(OWNER);
+    world.start(ARCHIVE);
+    world.run_for(120 * SEC);
+    assert!(complete(&world, OWNER).is_some());
+    assert_eq!(next_step(&world, ARCHIVE), Some(NextStep::DeclareComplete));
+    world.declare_complete(ARCHIVE, 0);
+    world.run_for(30 * SEC);
+    assert!(complete(&world, ARCHIVE).is_some());
 }
 
 /// `CMP-210`: a declaration now would let the owner fork its chain.

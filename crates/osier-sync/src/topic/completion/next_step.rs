@@ -79,7 +79,7 @@ impl Topic {
     }
 
     /// Whether a declaration belongs here. An archive that the owner has not granted leaves it to
-    /// one that all members trust, if one is in reach.
+    /// one that all members trust, if one is in reach and has yet to decide.
     fn may_decide(&self, archives: &[NodeId], me: NodeId) -> bool {
         if !self.acts_as_archive(me) || !self.is_whole() {
             return false;
@@ -89,8 +89,15 @@ impl Topic {
             let is_granted = *node == self.ticket.owner() || self.access.grant(*node) == Some(true);
             is_granted && peer.proof().is_some() && peer.claimed_role == Role::Archive
         };
+        // No other archive waits for what this one has announced, so none will give that up.
+        let has_own_loss_left = self.archives_ahead(me) == [me]
+            && archives.iter().any(|node| {
+                let proof = self.peers[node].proof();
+                proof.is_some_and(|proof| proof.completeness.is_complete())
+            });
         self.is_archive(me)
             || archives.is_empty()
+            || has_own_loss_left
             || self.has_everything() && !archives.iter().any(decides_for_all)
     }
 
