@@ -35,6 +35,7 @@
 //! | `excerpt` | a few messages with a marker of their own, for a timeline |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
+//! | `omitted` | what a replay or light node has left out |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
@@ -58,6 +59,7 @@ mod liveness;
 mod marker;
 mod message;
 mod offloaded;
+mod omitted;
 mod output;
 mod peer_address;
 mod proof;
@@ -103,6 +105,7 @@ pub use message::{
     Refuse, RefuseReason, Summary, Verdict, Want, Window,
 };
 pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
+pub use omitted::{Omitted, Uncached};
 pub use osier_core::StoreId;
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;
@@ -126,6 +129,6 @@ pub use version::{
     WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
 };
 pub use view::{
-    LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,
+    Hole, LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,
 };
 pub use watermark::Watermark;

@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::inventory::Matched;
 pub use self::{client::RefreshClient, provider::RefreshProvider};
-use crate::message::Summary;
+use crate::{message::Summary, omitted::Uncached};
 
 /// What an application reads of a topic on a light node, and so what its cache holds (`LGT-3`). Each
 /// includes the one before. The variant order is the stored form.
@@ -152,10 +152,14 @@ pub struct Refreshed {
     pub erased: Vec<EntryHash>,
     /// Entries of other authors that the provider does not count.
     pub rejected: Vec<EntryHash>,
+    /// The same for own entries, which stay.
+    pub own_rejected: Vec<Seq>,
     /// The authors of the entries that it does count.
     pub writers: Vec<NodeId>,
     /// The pending positions of the own chain that the provider has passed, and that are empty here.
     pub own_evicted: Vec<RangeInclusive<Seq>>,
+    /// `None` if the store has it right.
+    pub uncached: Option<Uncached>,
     /// Whether the provider has chosen the floor anew.
     pub is_trimmed: bool,
     /// Whether own entries stay below the floor that the next refresh may evict or erase.
@@ -171,6 +175,7 @@ pub enum CacheEdit {
         evicted: Vec<EntryHash>,
         /// Removed as by a revocation.
         withdrawn: Vec<EntryHash>,
+        uncached: Option<Uncached>,
     },
     /// Turns a cache into a replica that has yet to fetch the rest.
     End,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     message::Summary,
     offloaded::{LogRow, RowPage},
+    omitted::Omitted,
 };
 
 /// An entry's position in this node's log of a topic, from 1. Not comparable between nodes.
@@ -55,6 +56,14 @@ pub struct LogPage {
     pub entries: Vec<(Lsn, WireEntry)>,
     /// Whether the snapshot holds nothing after the last of these.
     pub done: bool,
+}
+
+/// An entry that a stored one links to, and that has not arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hole {
+    Open,
+    /// It is below the floor, and will never be stored (`STO-223`).
+    Boundary,
 }
 
 /// A failure of the local store.
@@ -126,6 +135,15 @@ pub trait View: Send {
 
     /// Holes greater than `after` in hash order, at most `max`.
     fn holes(&self, after: Option<EntryHash>, max: usize) -> Result<Vec<EntryHash>, ViewError>;
+
+    /// `None` for an entry that is stored, or was when the link to it arrived.
+    fn hole(&self, _hash: &EntryHash) -> Result<Option<Hole>, ViewError> {
+        Ok(None)
+    }
+
+    fn omitted(&self) -> Result<Omitted, ViewError> {
+        Ok(Omitted::default())
+    }
 
     /// An author with a stored entry whose `prev` is `hash`.
     fn linked_by(&self, hash: &EntryHash) -> Result<Option<NodeId>, ViewError>;

@@ -4,7 +4,7 @@
 //! has decided which entries count, so write access is not checked here. And its coverage begins
 //! where the row in `cache` says.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, NodeId, Timestamp, TopicId};
 use osier_session::{CacheEdit, Lsn};
@@ -19,6 +19,7 @@ use crate::{
     },
     error::{Result, StoreError},
     retention,
+    retention::omitted,
     schema::{TableSet, Transaction, codec, codec::fixed, key, key::TopicNo, table::Scan},
     store::Store,
     topic::note,
@@ -70,9 +71,13 @@ pub(crate) fn commit(topic: &mut TopicTxn<'_, '_>, batch: &TopicBatch) -> Result
             floor,
             evicted,
             withdrawn,
+            uncached,
         }) => {
             set_floor(topic, *floor)?;
-            revoke::unstore(topic, &by_author(topic, evicted)?, false)?;
+            evict(topic, evicted, batch)?;
+            if uncached.is_some() {
+                omitted::note_uncached(topic, *uncached)?;
+            }
             removed = revoke::unstore(topic, &by_author(topic, withdrawn)?, true)?;
         }
         None => {}
@@ -97,9 +102,22 @@ fn set_floor(topic: &mut TopicTxn<'_, '_>, floor: Option<Timestamp>) -> Result<(
     Ok(())
 }
 
+fn evict(topic: &mut TopicTxn<'_, '_>, evicted: &[EntryHash], batch: &TopicBatch) -> Result<()> {
+    // A reader misses no entry that comes back at a later position.
+    let returning: BTreeSet<EntryHash> = batch.entries.iter().map(|entry| entry.hash()).collect();
+    let mut leaving = Vec::new();
+    for hash in evicted.iter().filter(|hash| !returning.contains(hash)) {
+        leaving.extend(topic.tables.find(topic.no, hash)?);
+    }
+    omitted::note_evicted(topic, leaving)?;
+    revoke::unstore(topic, &by_author(topic, evicted)?, false)?;
+    Ok(())
+}
+
 fn end(topic: &mut TopicTxn<'_, '_>, spared: Option<NodeId>) -> Result<CommittedTopic> {
     let was_cache = topic.tables.cache.remove(&key::topic(topic.no))?.is_some();
     topic.stats.cache_floor = None;
+    omitted::note_uncached(topic, None)?;
     match acl::owner(topic.tables, topic.no)? {
         Some(owner) if was_cache => acl::enforce(topic, owner, spared),
         _ => commit::insert(topic, &[]),

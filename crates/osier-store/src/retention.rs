@@ -12,6 +12,7 @@ mod admit;
 mod floor;
 mod lift_floor;
 pub(crate) mod moderation;
+pub(crate) mod omitted;
 mod unseen;
 
 use std::collections::{BTreeSet, btree_map::Entry};

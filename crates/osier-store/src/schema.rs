@@ -155,6 +155,8 @@ tables! {
     settings: Fixed<4> => Blob;
     /// Topic that is a light node's cache to where that begins.
     cache: Fixed<4> => Fixed<9>;
+    /// Topic to what its log has left out.
+    omitted: Fixed<4> => Blob;
     /// Topic, seq and key of a write that is safe to repeat to its result.
     write_key: Fixed<28> => Blob;
 }

@@ -5,14 +5,16 @@ use std::sync::Arc;
 use osier_core::{Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
 use osier_reconcile::Storage;
 use osier_session::{
-    LogPage, LogRow, Lsn, MissingText, RowPage, StorePoint, Summary, View, ViewError,
+    Hole, LogPage, LogRow, Lsn, MissingText, Omitted, RowPage, StorePoint, Summary, View, ViewError,
 };
 use redb::ReadTransaction;
 
 use crate::{
     error::{Cause, Result, view},
     index::order::view::OrderView,
-    log, offload, schema,
+    log, offload,
+    retention::moderation,
+    schema,
     schema::{
         ReadTables,
         codec::Row,
@@ -245,6 +247,21 @@ impl View for Snapshot {
         })
     }
 
+    fn hole(&self, hash: &EntryHash) -> Result<Option<Hole>, ViewError> {
+        view("reading the holes", || {
+            let row: Option<HoleRow> = self.tables.hole.row(&key::hole(self.no, hash))?;
+            Ok(match row {
+                Some(row) if row.boundary => Some(Hole::Boundary),
+                Some(_) => Some(Hole::Open),
+                None => None,
+            })
+        })
+    }
+
+    fn omitted(&self) -> Result<Omitted, ViewError> {
+        view("reading what was pruned", || self.tables.omitted(self.no))
+    }
+
     fn linked_by(&self, hash: &EntryHash) -> Result<Option<NodeId>, ViewError> {
         view("reading links", || self.successor_author(hash, None))
     }
@@ -260,7 +277,7 @@ impl View for Snapshot {
     }
 
     fn control_below(&self, floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
-        view("reading control entries", || {
+        let mut below = view("reading control entries", || {
             let mut below = Vec::new();
             for hash in control::retained(&self.tables, self.no)? {
                 if let Some(lsn) = self.tables.find(self.no, &hash)?
@@ -269,9 +286,13 @@ impl View for Snapshot {
                     below.push(hash);
                 }
             }
-            below.extend(self.tables.moderation_below(self.no, floor)?);
             Ok(below)
-        })
+        })?;
+        below.extend(
+            self.tables
+                .moderation_below(self.no, floor, moderation::SENT_MAX)?,
+        );
+        Ok(below)
     }
 
     fn is_retracted(&self, entry: &Entry) -> Result<bool, ViewError> {

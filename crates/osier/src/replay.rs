@@ -1,7 +1,6 @@
 //! Hands an application the complete history of a topic, and says when it has it.
 
 use osier_core::Role;
-use osier_session::Source;
 use osier_status::SyncEvent;
 
 use crate::{
@@ -70,7 +69,7 @@ impl Topic {
         // A join may be under way.
         drop(self.inner.lock_topic(self.id()).await);
         let topic = node.topic(self.id())?;
-        if topic.role() != Role::Replay || self.inner.store()?.offloads(self.id()) {
+        if !self.inner.store()?.omits_entries(self.id())? {
             return Ok(topic);
         }
         node.join_as(&topic.ticket, Role::Peer).await

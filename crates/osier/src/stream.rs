@@ -6,7 +6,7 @@
 //! result, backfill, live delivery and resuming share one path (`CMP-30`).
 
 mod delivered;
-mod overlap;
+mod gaps;
 
 use std::{
     collections::VecDeque,
@@ -21,7 +21,8 @@ use osier_runtime::EventStream;
 use osier_session::Lsn;
 use osier_status::{CompletionDetail, EntryPhase, SyncEvent, TopicPhase};
 
-pub(crate) use self::{delivered::Delivered, overlap::Overlap};
+use self::gaps::{Link, Progress};
+pub(crate) use self::{delivered::Delivered, gaps::Gaps};
 use crate::{
     cursor::Cursor,
     error::{Error, Result},
@@ -63,7 +64,7 @@ impl Watch {
         events: EventStream,
         entries: bool,
         delivered: Option<Delivered>,
-        overlap: Option<Overlap>,
+        gaps: Option<Gaps>,
     ) -> Self {
         let from = cursor.position();
         let completion = Arc::clone(events.completion());
@@ -73,7 +74,7 @@ impl Watch {
             events,
             entries,
             delivered,
-            overlap,
+            gaps,
             has_gap: false,
             confirmation: None,
             at: from,
@@ -123,8 +124,9 @@ impl Watch {
         self.cursor
     }
 
-    /// Whether entries may have been skipped just before the last event. That happens on a light or replay
-    /// node when more was written than it keeps, while the node was away or the reader was not reading.
+    /// Whether entries may have been skipped around the last event. That happens on a light or replay node
+    /// when more was written than it keeps, while the node was away or the reader was not reading. It also
+    /// happens when an entry arrives so late that it is older than all that the node keeps.
     pub fn follows_gap(&self) -> bool {
         self.follows_gap
     }
@@ -171,7 +173,7 @@ struct Reader {
     /// Only on a light node.
     delivered: Option<Delivered>,
     /// Only on a node that may drop entries.
-    overlap: Option<Overlap>,
+    gaps: Option<Gaps>,
     /// Whether the next event follows a gap.
     has_gap: bool,
     /// Repeats that a state was synced, once the entries that it counts are delivered.
@@ -195,9 +197,6 @@ impl Reader {
         while !self.broken {
             if let Some(entry) = self.page.pop_front() {
                 let phase = self.phase(entry.0);
-                if let Some(overlap) = &mut self.overlap {
-                    overlap.deliver(&entry.1);
-                }
                 if self
                     .delivered
                     .as_mut()
@@ -221,9 +220,9 @@ impl Reader {
                 {
                     delivered.forget();
                 }
-                // A cache may skip a large burst whole, so that no page shows it.
+                // A cache may skip entries and add none, so that no page shows it.
                 if matches!(event, SyncEvent::HistorySynced(_))
-                    && let Err(error) = self.look_for_gap().await
+                    && let Err(error) = self.look_for_gap(Progress::Synced(self.at)).await
                 {
                     return self.fail(error);
                 }
@@ -294,26 +293,44 @@ impl Reader {
         let log = LogReader::of(&node, self.topic)?;
         drop(node);
         let (mut entries, done) = log.arrival(self.read, PAGE_ENTRIES).await?;
-        // After the page, so that no pruning in between goes unnoticed.
-        self.look_for_gap().await?;
+        let after = self.read;
         self.read = match entries.last() {
             Some((last, _)) if !done => self.upto.min(*last),
             // Anything between the last entry and `upto` was pruned.
             _ => self.upto,
         };
         entries.retain(|(position, _)| *position <= self.upto);
+        if self.gaps.is_some() {
+            // After the page, so that no pruning in between goes unnoticed.
+            let links = entries.iter().filter_map(|entry| self.link(entry));
+            self.look_for_gap(Progress::Page(after, links.collect()))
+                .await?;
+        }
         self.page.extend(entries);
         Ok(())
     }
 
-    async fn look_for_gap(&mut self) -> Result<()> {
-        if let Some(overlap) = &mut self.overlap {
-            let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
-            let topic = self.topic;
-            let floor =
-                blocking(move || Ok(page::view(&store, topic)?.summary().coverage.floor())).await?;
-            self.has_gap |= floor.is_some_and(|floor| overlap.is_broken_by(floor.time));
-        }
+    fn link(&self, (position, entry): &LogEntry) -> Option<Link> {
+        Some(Link {
+            position: *position,
+            prev: entry.header().prev()?,
+            phase: self.phase(*position),
+        })
+    }
+
+    async fn look_for_gap(&mut self, progress: Progress) -> Result<()> {
+        let Some(mut gaps) = self.gaps.take() else {
+            return Ok(());
+        };
+        let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
+        let topic = self.topic;
+        let (has_gap, gaps) = blocking(move || {
+            let found = gaps.find(&*page::view(&store, topic)?, &progress);
+            Ok((found.map_err(Error::read)?, gaps))
+        })
+        .await?;
+        self.gaps = Some(gaps);
+        self.has_gap |= has_gap;
         Ok(())
     }
 
@@ -325,11 +342,9 @@ impl Reader {
         }
     }
 
-    fn phase(&mut self, position: Position) -> EntryPhase {
-        while self.ranges.front().is_some_and(|(_, to, _)| *to < position) {
-            self.ranges.pop_front();
-        }
-        match self.ranges.front() {
+    fn phase(&self, position: Position) -> EntryPhase {
+        let passed = self.ranges.partition_point(|(_, to, _)| *to < position);
+        match self.ranges.get(passed) {
             Some((from, _, phase)) if *from <= position => *phase,
             _ => EntryPhase::Backfill,
         }

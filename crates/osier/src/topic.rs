@@ -9,7 +9,7 @@ use osier_core::{
 };
 use osier_policy::{Rank, Rule, TrustList, TrustSource};
 use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
-use osier_session::{Demand, Lsn, Source, View};
+use osier_session::{Demand, Lsn, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::TopicRecord;
 
@@ -19,7 +19,7 @@ use crate::{
     page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
-    stream::{Delivered, Overlap, Watch},
+    stream::{Delivered, Gaps, Watch},
 };
 
 /// A topic that this node has joined. The handle is cheap to clone.
@@ -407,14 +407,10 @@ impl Topic {
         if self.is_light()? {
             delivered = Some(self.read(move |view| Delivered::before(view, from)).await?);
         }
-        let mut overlap = None;
-        let store = self.inner.store()?;
-        if store
-            .topic(self.id)?
-            .is_some_and(|record| record.role == Role::Replay)
-            && !store.offloads(self.id)
-        {
-            overlap = Some(self.read(move |view| Overlap::at(view, from)).await?);
+        let mut gaps = None;
+        if self.inner.store()?.omits_entries(self.id)? {
+            let start = move |view: &dyn View| Gaps::at(view, from).map_err(Error::read);
+            gaps = Some(self.read(start).await?);
         }
         let from = self.cursor(from).await?;
         let events = node.events(self.id).await?;
@@ -425,7 +421,7 @@ impl Topic {
             events,
             true,
             delivered,
-            overlap,
+            gaps,
         ))
     }
 

@@ -9,10 +9,7 @@ use std::{
     time::Duration,
 };
 
-use osier::{
-    Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase,
-    internal::session::Source,
-};
+use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
 use osier_nostr::{groups::Groups, nip::nip17::Gate};
 use parking_lot::Mutex;
 use tokio::{
@@ -293,7 +290,7 @@ impl TopicWatcher {
         let served = ServedTopic {
             state: TopicCompletion::Pending,
             prunes: topic.role() == Role::Replay,
-            skips_records: topic.role() == Role::Replay && !self.osier.store()?.offloads(id),
+            skips_records: self.osier.store()?.omits_entries(id)?,
             is_recovering: false,
         };
         // Listed as pending before the first await, so that it withholds `finish` from here on.

@@ -1,5 +1,5 @@
 //! The light node's side: verifies the marker, hands over what the provider lacks, and has the result
-//! stored. Nothing leaves the cache before the provider has been offered it.
+//! stored. Nothing within the new floor leaves the cache before the provider has been offered it.
 
 use std::collections::VecDeque;
 
@@ -294,6 +294,7 @@ impl RefreshClient {
         let mut sum = SetSum::EMPTY;
         let mut archived = Vec::new();
         let mut rejected = Vec::new();
+        let mut own_rejected = Vec::new();
         for listed in upload.sent.drain(..) {
             sum.insert(&listed.hash);
             match (
@@ -303,7 +304,8 @@ impl RefreshClient {
                 (true, false) => archived.push(listed.seq),
                 (false, true) => rejected.push(listed.hash),
                 // An own entry stays whatever the provider says of it (`LGT-9`).
-                (true, true) | (false, false) => {}
+                (true, true) => own_rejected.push(listed.seq),
+                (false, false) => {}
             }
         }
         if receipt.request != self.config.request || receipt.batch != sum {
@@ -311,6 +313,7 @@ impl RefreshClient {
         }
         if let Some((_, _, refreshed)) = upload.result.as_deref_mut() {
             refreshed.rejected.extend(rejected);
+            refreshed.own_rejected.extend(own_rejected);
         }
         self.channel.push(SessionOutput::Archived(archived));
         self.report_progress();

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     limit::{BATCH_BYTES_TARGET, CACHE_RANGE_ENTRIES_MIN, CACHE_RANGES_MAX, TEXT_WANTED_MAX},
+    omitted::Uncached,
     transfer::damaged,
     view::{Lsn, View, ViewError},
 };
@@ -28,6 +29,8 @@ pub(super) struct Inventory {
     held: Vec<Listed>,
     /// Those that the digests cover.
     compared: Vec<Listed>,
+    /// The rest of the history, as of the last refresh.
+    uncached: Option<SetSum>,
     pub(super) request: Refresh,
 }
 
@@ -65,6 +68,7 @@ impl Inventory {
             order,
             held,
             compared,
+            uncached: view.omitted()?.uncached,
             request,
         })
     }
@@ -114,6 +118,8 @@ impl Inventory {
                 kept.insert(listed.hash);
             }
         }
+        let leaving = evicted.iter().filter(|hash| !sent.contains(hash));
+        let uncached = self.uncached(marker, &theirs, &received, &leaving.collect());
         received.retain(|entry| !kept.contains(&entry.hash()));
         let writers: BTreeSet<NodeId> = theirs.into_values().collect();
         let refreshed = Refreshed {
@@ -123,8 +129,10 @@ impl Inventory {
             evicted,
             erased,
             rejected: Vec::new(),
+            own_rejected: Vec::new(),
             writers: writers.into_iter().collect(),
             own_evicted: self.own_evicted(marker),
+            uncached,
             is_trimmed: marker.cached.is_some(),
             has_leftovers,
         };
@@ -133,6 +141,58 @@ impl Inventory {
             refreshed,
             surplus,
         })
+    }
+
+    /// Sums are additive. So unless something was skipped, the provider's set is what was outside the cache,
+    /// what was inside, and the new entries that belong inside (`LGT-14`).
+    fn uncached(
+        &self,
+        marker: &RefreshMarker,
+        theirs: &BTreeMap<EntryHash, NodeId>,
+        received: &[Verified<Entry>],
+        leaving: &BTreeSet<&EntryHash>,
+    ) -> Option<Uncached> {
+        let mut stated = marker.summary.set;
+        let mut change = SetSum::EMPTY;
+        let mut seen = BTreeSet::new();
+        for listed in &self.held {
+            seen.insert(listed.hash);
+            if self.is_counted(listed, marker, theirs) {
+                stated.remove(&listed.hash);
+                if leaving.contains(&listed.hash) {
+                    change.insert(&listed.hash);
+                }
+            }
+        }
+        for entry in received.iter().filter(|entry| seen.insert(entry.hash())) {
+            if Listed::of(entry).is_within(self.request.floor) {
+                stated.remove(&entry.hash());
+            } else {
+                change.remove(&entry.hash());
+            }
+        }
+        let mut set = self.uncached.unwrap_or(stated);
+        // A provider that is still filling up lacks old entries, which says nothing about this node.
+        let has_more = stated.count().wrapping_sub(set.count()).cast_signed() > 0;
+        let has_skipped = stated != set && (has_more || marker.completeness.is_complete());
+        if has_skipped {
+            set = stated;
+        }
+        set.add(&change);
+        (has_skipped || Some(set) != self.uncached).then_some(Uncached { set, has_skipped })
+    }
+
+    /// Whether the provider's set has this held entry. Below the floor, the marker says so only of own ones.
+    fn is_counted(
+        &self,
+        listed: &Listed,
+        marker: &RefreshMarker,
+        theirs: &BTreeMap<EntryHash, NodeId>,
+    ) -> bool {
+        if listed.is_within(marker.floor) {
+            return theirs.contains_key(&listed.hash);
+        }
+        listed.author != self.me || Some(listed.seq) <= marker.own_last
     }
 
     fn own_evicted(&self, marker: &RefreshMarker) -> Vec<RangeInclusive<Seq>> {

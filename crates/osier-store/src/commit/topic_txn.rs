@@ -19,6 +19,7 @@ use crate::{
         projection::LogChange,
     },
     log::{item::LogItems, missing_text},
+    retention::omitted,
     retraction,
     schema::{
         Tables,
@@ -93,8 +94,9 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         Ok(())
     }
 
-    /// Removes entries with all their rows. The caller is responsible for tips.
+    /// Prunes entries with all their rows. The caller is responsible for tips.
     pub(crate) fn remove_entries(&mut self, lsns: &[Lsn]) -> Result<()> {
+        omitted::note_evicted(self, lsns.iter().copied())?;
         self.remove(lsns, false)
     }
 

@@ -179,6 +179,7 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.settings, no, budget)?;
     clear(&mut tables.write_key, no, budget)?;
     clear(&mut tables.cache, no, budget)?;
+    clear(&mut tables.omitted, no, budget)?;
     clear(&mut tables.topic, no, budget)
 }
 

@@ -2,18 +2,18 @@
 //! them there, because a ban applies to events that are written long after it (`STO-12`, `SES-209`).
 
 use osier_core::{EntryHash, Kind, OrderKey};
-use osier_session::Lsn;
+use osier_session::{Lsn, ViewError};
 
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},
-    error::Result,
+    error::{Result, view},
     log, schema,
     schema::{ReadTables, key, key::TopicNo, table::Scan},
     store::Store,
 };
 
-/// The newest such entries that a provider sends from below a floor: half of what a session can queue.
-const SENT_MAX: usize = osier_session::limit::PLANNED_HASHES_MAX / 2;
+/// The most such entries that a provider sends from below a floor: half of what a session can queue.
+pub(crate) const SENT_MAX: usize = osier_session::limit::PLANNED_HASHES_MAX / 2;
 
 impl Store {
     pub(crate) fn search_moderation(&self) -> Result<()> {
@@ -32,10 +32,27 @@ impl Store {
 }
 
 impl ReadTables {
-    pub(crate) fn moderation_below(&self, no: TopicNo, floor: &OrderKey) -> Result<Vec<EntryHash>> {
+    /// Fails if there are more than `max`. With only some of them, the client would show banned events.
+    pub(crate) fn moderation_below(
+        &self,
+        no: TopicNo,
+        floor: &OrderKey,
+        max: usize,
+    ) -> Result<Vec<EntryHash>, ViewError> {
+        let doing = "listing moderation records for a replay node";
+        let below = view(doing, || self.list_below(no, floor, max + 1))?;
+        if below.len() > max {
+            let cause = format!(
+                "the topic has more than {max} entries with such records; give that node the role peer"
+            );
+            return Err(ViewError { doing, cause });
+        }
+        Ok(below)
+    }
+
+    fn list_below(&self, no: TopicNo, floor: &OrderKey, max: usize) -> Result<Vec<EntryHash>> {
         let mut below = Vec::new();
-        let listed = self.moderation_entry.keys::<Lsn>(key::prefix(no))?;
-        for lsn in listed.rev().take(SENT_MAX) {
+        for lsn in self.moderation_entry.keys::<Lsn>(key::prefix(no))? {
             let lsn = lsn?;
             // An older release removes an entry without its row.
             if !self.log.contains(&key::log(no, lsn))? {
@@ -44,6 +61,9 @@ impl ReadTables {
             let place = self.order_key_at(no, lsn)?;
             if place < *floor {
                 below.push(place.hash);
+            }
+            if below.len() == max {
+                break;
             }
         }
         Ok(below)

@@ -48,7 +48,7 @@ fn a_nearly_full_disk_refuses_commits_but_allows_reads() {
 
 /// STO-204.
 #[test]
-fn a_nearly_full_disk_takes_retractions() {
+fn a_nearly_full_disk_takes_retractions_and_control_records() {
     let folder = tempfile::tempdir().unwrap();
     let free = osier_fs::free_bytes(folder.path()).unwrap();
     let options = StoreOptions::new().leaves_free(3 * free);
@@ -57,6 +57,11 @@ fn a_nearly_full_disk_takes_retractions() {
     assert!(store.commit(&messages).unwrap_err().is_disk_full());
     let mut records = Batch::new();
     records.push(osier_core::testing::Chain::new(2).retract(messages.entries(&topic())[0].hash()));
+    assert_eq!(store.commit(&records).unwrap().new_entries(), 1);
+    // Revocations and a space's list are control entries.
+    let mut records = Batch::new();
+    let control = osier_core::Kind::CONTROL;
+    records.push(osier_core::testing::Chain::new(3).next_of(control, vec!["record".into()]));
     assert_eq!(store.commit(&records).unwrap().new_entries(), 1);
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Coverage, Entry, EntryHash, OrderKey, Role, Verified,
+    Coverage, Entry, EntryHash, Kind, OrderKey, Role, Verified,
     testing::{Chain, topic},
 };
 use osier_session::{StoreId, View};
@@ -11,7 +11,8 @@ use proptest::prelude::*;
 
 use super::history::{chain, deal, honest, steps, write};
 use crate::{
-    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, Unreplicated, schema::key,
+    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, Unreplicated,
+    schema::{ReadTables, key},
 };
 
 const ID: StoreId = StoreId::from_bytes([6; 16]);
@@ -431,4 +432,25 @@ fn pruning_during_a_session() {
     assert!(!before.is_subset(&after), "the ring has gone on");
     assert!(before.iter().all(|hash| view.holds(hash).unwrap()));
     assert_eq!(view.summary(), summary);
+}
+
+/// `SES-209`: a replay node that got only some of the records would show banned events.
+#[test]
+fn too_many_moderation_records_are_refused_and_not_cut_short() {
+    let store = ring(Retention::All);
+    let mut moderator = Chain::new(1);
+    let records: Vec<_> = (0..3)
+        .map(|_| moderator.next_of(Kind::MODERATION, vec!["{}".into()]))
+        .collect();
+    commit(&store, &records);
+    let floor = OrderKey {
+        time: OrderKey::TIME_MAX,
+        hash: EntryHash::MIN,
+    };
+    let list = |max| {
+        let read = |tables: &ReadTables, no| Ok(tables.moderation_below(no, &floor, max));
+        store.read_topic("list", topic(), read).unwrap()
+    };
+    assert_eq!(list(3).unwrap().len(), 3);
+    assert!(list(2).unwrap_err().cause.contains("more than 2 entries"));
 }

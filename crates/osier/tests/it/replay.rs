@@ -3,8 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use osier::{
-    Event, Kind, Osier, Position, Role, SpaceCursor, SpaceMessageWatch, SpaceUpdate, SyncEvent,
-    Topic, Watch, Writing,
+    Cursor, EntryHash, Event, Kind, Order, Osier, Position, Removal, Role, SpaceCursor,
+    SpaceMessageWatch, SpaceUpdate, SyncEvent, Topic, TopicId, Watch, Window, Writing,
     internal::{JoinRole, core::Retraction},
 };
 use tokio::time::{sleep, timeout};
@@ -91,11 +91,7 @@ async fn a_resumed_stream_reports_a_gap_exactly_if_it_has_skipped_entries() {
             member.shutdown().await;
             write(&original, missed).await;
             member = open(folder.path(), &role.to_string()).await;
-            let topic = member.topic(topic.id()).unwrap();
-            watch = topic
-                .watch(topic.resume(watch.cursor()).await.unwrap())
-                .await
-                .unwrap();
+            watch = resume(&member, topic.id(), watch.cursor()).await;
             let (entries, has_gap) = until_synced(&mut watch).await;
             assert_eq!(
                 (entries < missed, has_gap),
@@ -108,27 +104,132 @@ async fn a_resumed_stream_reports_a_gap_exactly_if_it_has_skipped_entries() {
     owner.shutdown().await;
 }
 
+async fn is_stored(topic: &Topic, hash: EntryHash) -> bool {
+    let after = Position::START;
+    let page = topic.page(Order::Arrival { after }, 1_000).await;
+    let entries = page.expect("it reads").entries;
+    entries.iter().any(|(_, entry)| entry.hash() == hash)
+}
+
+async fn until_stored(topic: &Topic, hash: EntryHash) {
+    let stored = async {
+        while !is_stored(topic, hash).await {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(PATIENCE, stored).await.expect("it arrives");
+}
+
+async fn resume(member: &Osier, id: TopicId, cursor: Cursor) -> Watch {
+    let topic = member.topic(id).expect("it has joined");
+    let position = topic.resume(cursor).await.expect("it was not restored");
+    topic.watch(position).await.expect("it runs")
+}
+
+/// Few entries are missed, so the floor hardly moves. They are too old for the node to fetch them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_reports_entries_that_arrived_late_while_its_node_was_away() {
+    for role in PARTIAL {
+        let folder = tempfile::tempdir().unwrap();
+        let owner = open(folder.path(), "owner").await;
+        let original = owner.create_topic("chat").await.unwrap();
+        let ticket = original.ticket().unwrap();
+        let traveller = open(folder.path(), "traveller").await;
+        traveller
+            .join(&ticket)
+            .await
+            .unwrap()
+            .replay(drop)
+            .await
+            .unwrap();
+        traveller.shutdown().await;
+        let builder = Osier::builder().data_dir(folder.path().join("traveller"));
+        let traveller = builder.isolated().open().await.unwrap();
+        let topic = traveller.topic(original.id()).unwrap();
+        write(&topic, 2).await;
+        let late = topic.publish("late").await.unwrap();
+        traveller.shutdown().await;
+        write(&original, 200).await;
+
+        let member = open(folder.path(), "member").await;
+        let topic = member.join_in(&ticket, Some(role), false).await.unwrap();
+        let mut watch = topic.watch(Position::START).await.unwrap();
+        assert!(!until_synced(&mut watch).await.1, "{role}");
+        member.shutdown().await;
+        let traveller = open(folder.path(), "traveller").await;
+        until_stored(&original, late).await;
+        traveller.shutdown().await;
+
+        for is_skipped in [true, false] {
+            write(&original, 1).await;
+            let member = open(folder.path(), "member").await;
+            watch = resume(&member, original.id(), watch.cursor()).await;
+            let (entries, has_gap) = until_synced(&mut watch).await;
+            assert_eq!(has_gap, is_skipped, "{role}: {entries} entries");
+            member.shutdown().await;
+        }
+        owner.shutdown().await;
+    }
+}
+
+/// The node trims its log meanwhile, and removes only what the reader has had.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_that_keeps_up_is_told_of_no_gap() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let original = owner.create_topic("chat").await.unwrap();
+    write(&original, 200).await;
+    for role in PARTIAL {
+        let member = open(folder.path(), &role.to_string()).await;
+        let ticket = original.ticket().unwrap();
+        let topic = member.join_in(&ticket, Some(role), false).await.unwrap();
+        let mut watch = topic.watch(Position::START).await.unwrap();
+        until_synced(&mut watch).await;
+        let oldest = original.publish("oldest").await.unwrap();
+        until_stored(&topic, oldest).await;
+        let mut rounds_left = 400;
+        let mut is_trimmed = false;
+        while !is_trimmed {
+            is_trimmed = !is_stored(&topic, oldest).await;
+            let writer = [&original, &topic][rounds_left % 2];
+            let hash = writer.publish_many(vec!["text".into(); 5]).await.unwrap()[4];
+            loop {
+                let event = timeout(PATIENCE, watch.next()).await.unwrap().unwrap();
+                assert!(!watch.follows_gap(), "{role}");
+                if matches!(event, Event::Entry { entry, .. } if entry.hash() == hash) {
+                    break;
+                }
+            }
+            sleep(Duration::from_millis(50)).await;
+            rounds_left -= 1;
+            assert!(rounds_left > 0, "{role} never trims");
+        }
+        member.shutdown().await;
+    }
+    owner.shutdown().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn joining_again_leaves_a_synced_topics_streams_open() {
     let folder = tempfile::tempdir().unwrap();
     let owner = open(folder.path(), "owner").await;
-    let member = open(folder.path(), "member").await;
     let original = owner.create_topic("chat").await.unwrap();
     let ticket = original.ticket().unwrap();
-    let mut watch = member
-        .join(&ticket)
-        .await
-        .unwrap()
-        .replay(drop)
-        .await
-        .unwrap();
-    member.join(&ticket).await.unwrap();
-    write(&original, 1).await;
-    while !matches!(
-        timeout(PATIENCE, watch.next()).await.unwrap().unwrap(),
-        Event::Entry { .. }
-    ) {}
-    member.shutdown().await;
+    for role in PARTIAL.into_iter().chain([JoinRole::Replica(Role::Peer)]) {
+        let member = open(folder.path(), &role.to_string()).await;
+        let topic = member.join_in(&ticket, Some(role), false).await.unwrap();
+        let mut watch = topic.watch(Position::START).await.unwrap();
+        until_synced(&mut watch).await;
+        member.join_in(&ticket, Some(role), false).await.unwrap();
+        write(&original, 1).await;
+        loop {
+            let event = timeout(PATIENCE, watch.next()).await.unwrap();
+            if matches!(event.expect("the stream goes on"), Event::Entry { .. }) {
+                break;
+            }
+        }
+        member.shutdown().await;
+    }
     owner.shutdown().await;
 }
 
@@ -197,6 +298,25 @@ async fn a_spaces_stream_reports_what_it_left_out_while_a_topic_was_off_the_list
     read_on(&mut watch).await;
     space.add(&topic).await.unwrap();
     assert_eq!(next_update(&mut watch).await, "gap");
+    owner.shutdown().await;
+}
+
+/// Release 0.2.0 writes such a record.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retracted_entry_of_nostr_events_shows_as_retracted() {
+    let folder = tempfile::tempdir().unwrap();
+    let owner = open(folder.path(), "owner").await;
+    let topic = owner.create_topic("relay").await.unwrap();
+    let events = vec![vec!["{}".into()]];
+    let hash = topic.publish_entries(Kind::NOSTR, events).await.unwrap()[0];
+    let record = vec![vec![Retraction::new(hash).to_bytes().into()]];
+    topic
+        .publish_entries(Kind::RETRACTION, record)
+        .await
+        .unwrap();
+    let timeline = topic.timeline(Window::newest(1)).await.unwrap();
+    let shown = timeline.loaded().await.unwrap().messages;
+    assert_eq!(shown[0].removed, Some(Removal::Retracted));
     owner.shutdown().await;
 }
 

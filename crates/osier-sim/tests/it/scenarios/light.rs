@@ -5,11 +5,11 @@ use osier_core::{
     testing::{Chain, secret, with_bad_signature},
 };
 use osier_session::{Demand, Lsn};
-use osier_sim::{MS, NodeSpec, SEC, World};
+use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
 use osier_sync::TimelineId;
 
-use super::support::{entries, joined_through, no_violation, phase, start_all, world};
+use super::support::{entries, joined_through, no_violation, phase, start_all, tuned, world};
 
 const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
@@ -292,4 +292,67 @@ fn members_spread_over_three_archives_and_survive_the_loss_of_one() {
         let screen = world.screen(timeline);
         assert_eq!((screen.messages.len(), screen.unproven), (60, None));
     }
+}
+
+/// A granted topic that is too large to be cached whole.
+fn granted(specs: Vec<NodeSpec>) -> World {
+    let mut world = tuned(specs, |knobs| knobs.granted = 1);
+    world.start(ARCHIVE);
+    for _ in 0..2 * KEPT {
+        world.publish(ARCHIVE, 0, 1);
+        world.run_for(10 * MS);
+    }
+    world
+}
+
+fn grant(world: &mut World, node: usize, rank: u16, role: Role) {
+    let node = world.node_id(node);
+    world.publish_control(ARCHIVE, 0, &Control::Grant { node, rank, role });
+    world.run_for(10 * SEC);
+}
+
+/// `LGT-9`: the backup is older than the writer's grant.
+#[test]
+fn a_message_that_a_rolled_back_archive_rejects_is_pending_again() {
+    let mut world = granted(vec![NodeSpec::archive(), NodeSpec::light(KEPT)]);
+    world.start(LIGHT);
+    world.act(&Action::BackUp { node: ARCHIVE });
+    grant(&mut world, LIGHT, Control::WRITER_RANK, Role::Peer);
+    world.publish(LIGHT, 0, 3);
+    world.run_for(5 * SEC);
+    assert_eq!(entries(&world, ARCHIVE), 2 * KEPT + 4);
+    assert_eq!(world.pending(LIGHT, 0), Some(0));
+    world.stop(ARCHIVE);
+    world.restore(ARCHIVE);
+    world.start(ARCHIVE);
+    world.run_for(60 * SEC);
+    assert_eq!(entries(&world, ARCHIVE), 2 * KEPT);
+    assert_eq!(world.pending(LIGHT, 0), Some(3));
+}
+
+/// `LGT-7`.
+#[test]
+fn what_only_a_revoked_provider_counted_leaves_the_cache_although_it_is_away() {
+    let careless = NodeSpec {
+        outsider: true,
+        ..NodeSpec::archive()
+    };
+    let mut world = granted(vec![NodeSpec::archive(), NodeSpec::light(KEPT), careless]);
+    world.start(OTHER);
+    world.start(LIGHT);
+    grant(&mut world, OTHER, 100, Role::Archive);
+    let now = world.wall(OTHER).as_millis();
+    let stray = Chain::in_topic(9_000, world.topic(0))
+        .at(now)
+        .next(b"no grant");
+    let hash = stray.hash();
+    world.deliver(OTHER, [stray]);
+    world.run_for(10 * SEC);
+    assert!(world.has_text(LIGHT, world.topic(0), &hash));
+    world.stop(OTHER);
+    world.run_for(30 * SEC);
+    let node = world.node_id(OTHER);
+    world.publish_control(ARCHIVE, 0, &Control::Revoke { node, last: None });
+    world.run_for(30 * SEC);
+    assert!(!world.has_text(LIGHT, world.topic(0), &hash));
 }

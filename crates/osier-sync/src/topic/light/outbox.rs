@@ -119,6 +119,15 @@ impl Topic {
         }
     }
 
+    /// An archive that was rolled back may have lost the grant together with the entries (`LGT-9`).
+    pub(super) fn on_own_rejected(&mut self, node: NodeId, positions: &[Seq]) {
+        if self.keeps_entries(node) {
+            for seq in positions {
+                self.ledger.forget_archived(*seq..=*seq);
+            }
+        }
+    }
+
     /// Confirms the own entries that an archive has and this node does not, as after a restore.
     /// `ranges` are the positions that were empty when its refresh began.
     pub(super) fn confirm_evicted(

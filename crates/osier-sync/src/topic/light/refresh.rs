@@ -72,6 +72,7 @@ impl Topic {
             return self.cancel_session(node, SessionResult::Superseded(0), cx);
         }
         self.confirm_evicted(node, &refreshed.own_evicted);
+        self.on_own_rejected(node, &refreshed.own_rejected);
         let withdrawn = self.withdrawn(node, &refreshed.rejected);
         let has_leftovers = refreshed.has_leftovers
             && self.pending_entries(cx.me) == 0
@@ -101,11 +102,13 @@ impl Topic {
             floor,
             entries,
             evicted,
+            uncached,
             ..
         } = refreshed;
         let keeps_shape =
             light.cache.is_stored && cache_coverage(floor) == self.held.summary.coverage;
-        if keeps_shape && entries.is_empty() && evicted.is_empty() && withdrawn.is_empty() {
+        let keeps_entries = entries.is_empty() && evicted.is_empty() && withdrawn.is_empty();
+        if keeps_shape && keeps_entries && uncached.is_none() {
             return self.session_stored((node, key), 0, Ok(Vec::new()), cx);
         }
         if cache_coverage(floor).floor() < self.held.summary.coverage.floor() {
@@ -119,6 +122,7 @@ impl Topic {
             floor,
             evicted,
             withdrawn,
+            uncached,
         };
         self.commit(entries, Origin::Edit(Some((node, key)), edit), cx);
         self.set_store_state(self.held.summary, self.held.holes);
@@ -298,10 +302,8 @@ impl Topic {
         if !self.is_light() {
             return;
         }
-        let distrusted = self.peers_where(|node, peer| {
-            let has_sent = peer.session.is_some() || peer.proof().is_some();
-            has_sent && before.trusted(node).is_some() && !self.trusts(node)
-        });
+        let distrusted =
+            self.peers_where(|node, _| before.trusted(node).is_some() && !self.trusts(node));
         if let Some(light) = self.light.as_mut().filter(|_| !distrusted.is_empty()) {
             light.cache.matched.clear();
             self.fall_behind(BehindCause::Gap, cx);
