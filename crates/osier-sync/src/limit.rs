@@ -281,8 +281,9 @@ pub const EXCERPT_REFRESH_GAP: Duration = Duration::from_secs(1);
 pub const EXCERPT_REFRESH_GAP_MAX: Duration = Duration::from_secs(8);
 
 /// Subscriptions that this node serves, each of which takes a task and a stream. A further
-/// subscriber is refused, and asks for excerpts again instead.
-pub const SUBSCRIPTIONS_SERVED_MAX: usize = 32_768;
+/// subscriber is refused, and asks for excerpts again instead. It has room for 2,048 light members in 64
+/// topics, who subscribe at every archive (`LGT-10`).
+pub const SUBSCRIPTIONS_SERVED_MAX: usize = 131_072;
 
 /// The same for one peer. The rest of a connection's streams are left for sessions and excerpts.
 pub const SUBSCRIPTIONS_PER_PEER_MAX: usize = CACHES_MAX + 64;
