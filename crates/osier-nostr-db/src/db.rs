@@ -18,6 +18,7 @@ use redb::{ReadTransaction, ReadableTable, WriteTransaction};
 
 use crate::{
     cache::EventCache,
+    erase::repeat::Returns,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
     layout::{key, meta, row::EntryRow},
@@ -56,6 +57,7 @@ pub struct EventDb {
     arrivals: Mutex<Vec<EventId>>,
     /// Offloaded events whose bodies turned out to be gone from the bucket.
     pub(crate) bodiless: Mutex<BTreeSet<EventId>>,
+    pub(crate) returns: Mutex<Returns>,
     // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
     pub(crate) durable: AtomicU64,
@@ -80,6 +82,7 @@ impl EventDb {
             moves: Mutex::default(),
             arrivals: Mutex::default(),
             bodiless: Mutex::default(),
+            returns: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
             epoch: Mutex::new(None),

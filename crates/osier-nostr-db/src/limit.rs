@@ -4,6 +4,10 @@
 /// the older half is evicted and verified again on arrival.
 pub const VOUCHED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
+/// Records that wait to be repeated: at most 256 MiB to write. One that finds no room is repeated when
+/// the next event that it hides arrives.
+pub(crate) const REPEATS_MAX: usize = 1_024;
+
 /// Events read from the outbox at once: at most 16 MiB. The rest wait for the next step.
 pub(crate) const OUTBOX_STEP_EVENTS: usize = 64;
 

@@ -368,4 +368,6 @@ fn a_pull_says_if_the_other_node_lacks_history() {
     owner.stop();
     let never_synced = Node::joined(&Program::present(), &ticket, "peer");
     assert!(remarks(&never_synced).contains("history is not complete"));
+    let count = Client::connect(&never_synced).count(&[json!({ "kinds": [1] })]);
+    assert_eq!(count["approximate"], true);
 }

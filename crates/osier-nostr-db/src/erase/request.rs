@@ -100,12 +100,20 @@ pub(crate) fn positions(
     txn: &redb::ReadTransaction,
     id: &EventId,
 ) -> Result<Vec<ItemLocation>, redb::Error> {
+    match crate::schema::open_if_exists(txn, REQUESTS)? {
+        Some(requests) => positions_in(&requests, id),
+        None => Ok(Vec::new()),
+    }
+}
+
+pub(crate) fn positions_in(
+    requests: &impl ReadableTable<&'static [u8; 45], ()>,
+    id: &EventId,
+) -> Result<Vec<ItemLocation>, redb::Error> {
+    let (from, to) = key::copies(id);
     let mut positions = Vec::new();
-    if let Some(requests) = crate::schema::open_if_exists(txn, REQUESTS)? {
-        let (from, to) = key::copies(id);
-        for row in requests.range::<&[u8; 45]>(&from..=&to)? {
-            positions.push(key::decode_copy(row?.0.value()));
-        }
+    for row in requests.range::<&[u8; 45]>(&from..=&to)? {
+        positions.push(key::decode_copy(row?.0.value()));
     }
     Ok(positions)
 }

@@ -1,7 +1,8 @@
 //! The events that a node withholds because a record that it lacks might hide them (`NOS-260`).
 //!
 //! A deletion or a newer version is written after the event that it hides. So a node that has a topic from
-//! some time on can judge the events that were created since then, and no others.
+//! some time on can judge the events that were created since then, and no others. For an event whose date
+//! is wrong, an archive repeats the record (`NOS-261`).
 
 use std::collections::BTreeMap;
 

@@ -258,6 +258,7 @@ impl<'a> EventWriter<'a> {
             if let Some(hidden) = self.hidden(&first.event)? {
                 // It never enters the index, but its text is in the log.
                 self.purge_copies(&first.event, hidden, &positions)?;
+                self.note_return(&first.event, first.position)?;
                 continue;
             }
             for other in copies {

@@ -556,5 +556,5 @@ fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
 }
 
 const WRONG_KEY: &str = "this node lacks the key of the relay's groups; ask the operator";
-const SYNCING: &str = "this node is still syncing and may not know all groups; try again later";
-const INCOMPLETE: &str = "the node that decides changes to groups is not fully synced; try again later, or ask the operator";
+const SYNCING: &str = "this node lacks part of the history and may not know all groups; try again later, or ask the operator";
+const INCOMPLETE: &str = "the node that decides changes to groups lacks part of the history; try again later, or ask the operator";

@@ -1,7 +1,7 @@
 //! Copies deletion and vanish requests into the topics of their targets (`NOS-213`), so that nodes
 //! with only those topics honour them too.
 
-use osier::{Fault, Kind, Osier, Topic};
+use osier::{Fault, Kind, Osier, Role, Topic};
 use osier_nostr::{Event, bodies};
 use osier_nostr_db::EventIndex;
 use tokio::task::block_in_place;
@@ -41,6 +41,23 @@ pub(crate) async fn drain_outbox(osier: &Osier, index: &EventIndex) -> Result<()
         } else {
             // It stays queued, because this node may yet get a grant.
             skipped = Some(batch);
+        }
+    }
+    Ok(())
+}
+
+/// Writes records again for the nodes that have taken an event which those records hide (`NOS-261`).
+pub(crate) async fn repeat_records(osier: &Osier, index: &EventIndex) -> Result<(), RelayError> {
+    for (id, record) in block_in_place(|| index.take_repeats())? {
+        // One copy is enough, so members leave it to the archives.
+        if let Ok(topic) = osier.topic(id)
+            && topic.role() != Role::Peer
+            && !osier
+                .store()?
+                .omits_entries(id)
+                .map_err(osier::Error::from)?
+        {
+            copy(&topic, vec![&record]).await?;
         }
     }
     Ok(())

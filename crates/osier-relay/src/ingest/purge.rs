@@ -26,6 +26,8 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
         // First, because a body can only leave a topic that holds what hides it.
         let drained = propagate::drain_outbox(&osier, &index).await;
         health("outbox").record("cannot copy removals to other topics", &drained);
+        let repeated = propagate::repeat_records(&osier, &index).await;
+        health("repeat").record("cannot repeat removals for nodes that lack them", &repeated);
         let now = clock.read().await;
         let store = index.store();
         let index = index.clone();

@@ -3,11 +3,11 @@
 use osier_nostr::testing;
 use serde_json::json;
 
-use super::{MEMBER, STRANGER, create, event, found, hex, start};
+use super::{ADMIN, MEMBER, STRANGER, create, event, found, hex, login, messages, start};
 use crate::support::{
-    client::{Client, now},
-    node::{Folder, Node},
-    wait_until,
+    client::{Client, ids, now},
+    node::{Folder, Node, arg},
+    ok, wait_until,
 };
 
 const BANNED: u8 = 4;
@@ -69,4 +69,66 @@ fn replay_and_light_nodes_show_no_private_group_and_take_no_deleted_event() {
         );
         node.ok(&["check"]);
     }
+}
+
+/// NOS-261.
+#[test]
+fn events_that_their_dates_do_not_give_away_are_hidden_again() {
+    for role in ["replay", "light"] {
+        let archive = Node::start();
+        let soon = now() + 120;
+        let note = testing::note(STRANGER, soon, "regretted");
+        let follows = testing::event(STRANGER, soon, 3, &[], "outdated");
+        let wrap = testing::event(STRANGER, now() - 600, 1059, &[&["p", &hex(MEMBER)]], "");
+        let hidden = [note.clone(), follows, wrap];
+        let mut client = login(&archive, MEMBER);
+        client.publish_all(&hidden);
+        client.publish_all(&[
+            testing::event(STRANGER, now(), 5, &[&["e", &note.id().to_string()]], ""),
+            testing::event(STRANGER, soon + 1, 3, &[], "current"),
+            testing::event(MEMBER, now(), 62, &[&["relay", "ALL_RELAYS"]], ""),
+        ]);
+        for n in 0..200 {
+            client.publish_all([&testing::note(BANNED, soon, &n.to_string())]);
+        }
+
+        let node = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "20")]);
+        node.ok(&["topic", "leave", "lobby"]);
+        node.join_as(&archive.ticket("lobby"), role);
+        node.until_status("lobby", |status| status["phase"] == "synced");
+        let mut client = login(&node, MEMBER);
+        client.publish_all(&hidden);
+        wait_until(&format!("the {role} node hides them"), || {
+            found(&mut client, &json!({ "ids": ids(&hidden) })).is_empty()
+        });
+        assert!(
+            hidden.iter().all(|event| !client.publish(event).0),
+            "{role}"
+        );
+    }
+}
+
+#[test]
+fn a_restored_node_shows_no_group_events_until_it_has_recovered() {
+    let archive = start(Folder::new());
+    let mut admin = create(&archive, &[&["private"]]);
+    admin.publish_all([&event(ADMIN, 9, &[])]);
+    let member = Node::start();
+    member.ok(&["topic", "leave", "lobby"]);
+    member.join(&archive.ticket("lobby"));
+    member.until_status("lobby", |status| status["phase"] == "synced");
+    let scratch = tempfile::tempdir().unwrap();
+    let backup = arg(&scratch.path().join("backup"));
+    archive.ok(&["backup", &backup]);
+    assert_eq!(messages(&archive, MEMBER), 1);
+    admin.publish_all([&event(ADMIN, 9001, &[&["p", &hex(MEMBER)]])]);
+    member.stop();
+
+    let folder = archive.stop();
+    ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let restored = start(folder);
+    assert_eq!(messages(&restored, MEMBER), 0);
+    wait_until("the status warns", || {
+        restored.ok(&["status"]).contains("shows no group events")
+    });
 }
