@@ -129,10 +129,8 @@ impl Topic {
     /// As [`Topic::revoke`], or if the entry is not held here or is not the node's.
     pub async fn revoke_after(&self, node: NodeId, last: Option<EntryHash>) -> Result<EntryHash> {
         self.require_owner()?;
-        // Its later entries may retract earlier ones. But two archives that are gone for good must not keep
-        // each other from being revoked.
-        let standing = self.read_trust()?.trusted(node);
-        if last.is_some() && standing.is_none_or(|standing| standing.role != Role::Archive) {
+        // Its later entries may retract earlier ones.
+        if last.is_some() {
             self.await_entries_of(node).await?;
         }
         let last = match last {

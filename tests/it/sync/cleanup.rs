@@ -63,6 +63,47 @@ fn a_revocation_waits_for_the_archives_and_brings_no_text_back() {
     }
 }
 
+/// ENT-240: a grant without a role makes an archive.
+#[test]
+fn no_revocation_of_an_archive_or_in_a_space_uses_an_outdated_history() {
+    let [owner, archive, writer] = [(); 3].map(|()| Node::start());
+    let ticket = owner.ok(&["space", "new", "club"]);
+    owner.ok(&["space", "topic", "club", TOPIC, "--writing", "granted"]);
+    for node in [&archive, &writer] {
+        owner.ok(&["grant", "club", &node.id()]);
+        node.ok(&["space", "join", ticket.trim(), "--role", "archive"]);
+        node.ok(&["space", "watch", "club", "--until-synced"]);
+    }
+    writer.until_status(TOPIC, has(2));
+    writer.ok(&["publish", TOPIC, "--text", "secret"]);
+    let secret = newest_hash(&writer, TOPIC);
+    owner.until_status(TOPIC, has(3));
+    let folder = owner.stop();
+    writer.ok(&["retract", TOPIC, &secret]);
+    archive.until_status(TOPIC, has(4));
+    let writer_id = writer.id();
+    writer.stop();
+    let archive = archive.stop();
+
+    let data = folder.path();
+    let lengths =
+        || ["club", TOPIC].map(|topic| json(&data, &["status", topic])["entries"].clone());
+    let before = lengths();
+    let revoke = ["revoke", TOPIC, &writer_id, "--after", &secret];
+    let retract_all = ["retract", TOPIC, "--author", &writer_id];
+    for command in [&revoke[..], &["revoke", "club", &writer_id], &retract_all] {
+        let (_, error) = fails(&data, command);
+        assert!(error.contains("nothing was changed"), "{error}");
+    }
+    assert_eq!(lengths(), before);
+
+    let _archive = Node::start_in(archive);
+    let owner = Node::start_in(folder);
+    owner.until_status(TOPIC, |status| status["entries"] == 4);
+    owner.ok(&revoke);
+    assert!(!owner.ok(&["log", TOPIC]).contains("secret"));
+}
+
 /// STO-230.
 #[test]
 fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {
@@ -88,7 +129,11 @@ fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {
 
     fails(&bot.data(), &["retract", TOPIC, "--author", &owner.id()]);
     let retract_all = || owner.ok(&["retract", TOPIC, "--author", &bot.id()]);
-    assert!(retract_all().contains("Retracted 5 messages"));
+    let said = retract_all();
+    assert!(
+        said.contains("Retracted 5 messages") && said.contains("again"),
+        "{said}"
+    );
     owner.until_status(TOPIC, has(13));
     assert!(retract_all().contains("Retracted 2 messages"));
     wait_until("only the owner's text is left", || {

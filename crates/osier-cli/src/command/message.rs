@@ -1,6 +1,6 @@
 //! `osier log --tail` and `osier retract`: the commands that deal with messages, not with the log.
 
-use osier_api::{MessagePage, TimelineMessage, Written};
+use osier_api::{MessagePage, Phase, TimelineMessage, Written};
 
 use super::Context;
 use crate::{
@@ -55,15 +55,23 @@ pub(crate) fn retract(context: &Context, topic: &str, hash: &str) -> Result {
 
 pub(crate) fn retract_all(context: &Context, topic: &str, author: &str) -> Result {
     let path = format!("{}/authors/{}/retract", topic_path(topic), escape(author));
-    let written: Written = context.connect()?.post(&path, &serde_json::json!({}))?;
+    let node = context.connect()?;
+    // A node without room does not wait for the entries that it refuses.
+    let may_lack_some = node.topic(topic)?.phase == Phase::Failed;
+    let written: Written = node.post(&path, &serde_json::json!({}))?;
     let count = match &written {
         Written::Hashes { hashes } => hashes.len() as u64,
         Written::Lines { entries, .. } => *entries,
     };
-    let text = match count {
+    let mut text = match count {
         0 => "That node has no message here that is not retracted.".to_owned(),
         1 => format!("Retracted 1 message. {AFTERMATH}"),
         _ => format!("Retracted {count} messages. {AFTERMATH}"),
     };
+    if may_lack_some {
+        text.push_str(
+            "\nThe history was not complete. Run this again once it is, since more may arrive.",
+        );
+    }
     context.out.print(&written, text)
 }
