@@ -102,15 +102,32 @@ impl Request {
 }
 
 fn check(window: Window) -> Result<()> {
-    let cause = match window.older.max(window.newer) {
-        0 => "a timeline needs at least one message".to_owned(),
-        1..=TIMELINE_MESSAGES_MAX => return Ok(()),
-        _ => format!(
-            "a timeline has at most {TIMELINE_MESSAGES_MAX} messages on each side, and the one that it \
-             names counts as newer; to go further, open another one around its first or last message"
-        ),
+    // The message that a window names is the first of its newer side, and takes no place.
+    let cause = if window.older == 0 && window.newer == 0 {
+        "a timeline needs at least one message".to_owned()
+    } else if window.older.max(window.newer.saturating_sub(1)) > TIMELINE_MESSAGES_MAX {
+        format!(
+            "a timeline has at most {TIMELINE_MESSAGES_MAX} messages on each side; to go further, open \
+             another one around its first or last message"
+        )
+    } else {
+        return Ok(());
     };
     Err(Error::Node(NodeError::Command(CommandError::Invalid(
         cause,
     ))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_named_message_takes_no_place_of_its_side() {
+        let hash = EntryHash::MIN;
+        let around = |older, newer| check(Window::around(hash, older, newer));
+        assert!(around(10_000, 10_001).is_ok());
+        assert!(around(10_001, 1).is_err());
+        assert!(around(0, 10_002).is_err());
+    }
 }
