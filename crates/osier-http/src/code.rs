@@ -56,3 +56,23 @@ pub(crate) fn of_status(status: StatusCode) -> &'static str {
         _ => of_kind(ErrorKind::Other),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use osier::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn refusals_that_an_app_acts_on_have_their_own_codes() {
+        let command = |error| Error::Node(NodeError::Command(error));
+        let behind = Error::NotUpToDate {
+            topic: "news".to_owned(),
+            archive: NodeId::from_bytes([1; 32]),
+        };
+        assert_eq!(of_error(&behind), "not_up_to_date");
+        assert_eq!(of_error(&command(CommandError::OutboxFull)), "outbox_full");
+        assert_eq!(of_error(&command(CommandError::TopicFull(1))), "topic_full");
+        assert_eq!(of_kind(ErrorKind::DiskFull), "disk_full");
+    }
+}

@@ -41,7 +41,11 @@ fn flags_of_run_are_reported_before_other_commands() {
 #[test]
 fn an_unknown_variable_is_reported() {
     let output = osier(&Folder::new().path())
-        .envs([("OSIER_LISTEN_APY", "1"), ("OSIER_ROLE", "peer")])
+        .envs([
+            ("OSIER_LISTEN_APY", "1"),
+            ("OSIER_ROLE", "peer"),
+            ("OSIER_BIN", "osier"),
+        ])
         .arg("--print-config")
         .output()
         .unwrap();
@@ -52,6 +56,7 @@ fn an_unknown_variable_is_reported() {
         "{stderr}"
     );
     assert!(!stderr.contains("variable OSIER_ROLE"), "{stderr}");
+    assert!(!stderr.contains("OSIER_BIN"), "{stderr}");
 }
 
 #[test]

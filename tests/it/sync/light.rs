@@ -303,3 +303,20 @@ fn members_spread_over_three_archives_and_lose_nothing_with_one() {
         });
     }
 }
+
+#[test]
+fn a_local_read_does_not_wait_for_a_silent_archive() {
+    let owner = large_owner(&Program::present());
+    let member = light_member(&owner);
+    let (_, error) = fails(
+        &member.data(),
+        &["retract", TOPIC, "--author", &member.id()],
+    );
+    assert!(error.contains("only the newest part"), "{error}");
+    owner.suspend();
+    let page = member.get(&format!("/v1/topics/{TOPIC}/messages?limit=10&local=true"));
+    owner.resume();
+    let page: Value = serde_json::from_str(&page).unwrap();
+    assert_eq!(page["messages"].as_array().unwrap().len(), 10, "{page}");
+    assert_eq!(page["status"]["loading"], true, "{page}");
+}

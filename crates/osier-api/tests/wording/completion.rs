@@ -141,6 +141,10 @@ fn warnings_are_shown_whether_or_not_the_history_is_complete() {
         (full_context(), "this node's key"),
         (full_context(), "writes are held back"),
         (with(|detail| detail.withheld_items = 3), "3 items are here"),
+        (
+            with(|detail| detail.clock_error_ms = 46_800_000),
+            "about 13 hours ahead",
+        ),
     ] {
         for status in [failed(&context), Status::new(&context, &state())] {
             assert!(status.text.contains(warning), "{}", status.text);

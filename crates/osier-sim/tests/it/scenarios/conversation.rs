@@ -1,6 +1,6 @@
 //! A conversation stays in order when a clock is wrong (`TML-17`).
 
-use osier_sim::{NodeSpec, SEC, World};
+use osier_sim::{Action, NodeSpec, SEC, World};
 
 use super::support::{no_violation, start_all, world};
 
@@ -57,4 +57,17 @@ fn a_clock_that_is_a_year_ahead_drags_nobody_along_and_is_reported() {
             "{error_ms}"
         );
     }
+}
+
+#[test]
+fn a_corrected_clock_counts_at_once() {
+    let mut world = talk(&NodeSpec::peer(), 1, 8_760 * HOUR_MS);
+    let by_ms = -8_760 * HOUR_MS;
+    world.act(&Action::WallJump { node: 1, by_ms });
+    world.run_for(SEC);
+    world.publish(1, 0, 1);
+    world.run_for(30 * SEC);
+    let (author, time) = *world.stamps(0, 0).last().unwrap();
+    assert_eq!(author, world.node_id(1));
+    assert!(time <= world.wall(0), "{time:?}");
 }

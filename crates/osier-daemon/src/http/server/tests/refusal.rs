@@ -65,6 +65,40 @@ async fn each_refused_write_has_its_code_and_stores_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn half_an_emoji_is_named_as_the_cause() {
+    let rig = Rig::start(|_| {}).await;
+    rig.osier.create_topic("own").await.unwrap();
+    let body = br#"{"entries":["\ud83d"]}"#;
+    let (status, error) = rig.post("/v1/topics/own/entries", "application/json", body);
+    assert_eq!(status, 400);
+    assert!(error["hint"].to_string().contains("surrogate"), "{error}");
+    rig.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revoked_writer_is_told_so_by_a_code() {
+    let owner = Rig::start(|_| {}).await;
+    let rig = Rig::start(|_| {}).await;
+    let news = owner
+        .osier
+        .create_topic_for(Writing::Granted, "news")
+        .await
+        .unwrap();
+    news.grant_writer(rig.osier.id()).await.unwrap();
+    news.revoke(rig.osier.id()).await.unwrap();
+    let joined = rig.osier.join(&news.ticket().unwrap()).await.unwrap();
+    timeout(Duration::from_mins(1), joined.replay(drop))
+        .await
+        .unwrap()
+        .unwrap();
+    let body = br#"{"entries":["one"]}"#;
+    let (_, error) = rig.post("/v1/topics/news/entries", "application/json", body);
+    assert_eq!(error["code"], "revoked");
+    rig.stop().await;
+    owner.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_join_whose_client_has_gone_is_finished() {
     let owner = Rig::start(|_| {}).await;
     let rig = Rig::start(|_| {}).await;
