@@ -388,6 +388,7 @@ impl ClientSession {
             Ok(Verification::Cut(reason)) => {
                 self.conclude(Verdict::Cut, ClientEnd::Cut { reason }, now);
             }
+            Ok(Verification::Outdated) => self.conclude(Verdict::Cut, ClientEnd::LogChanged, now),
             Ok(Verification::Lost) => self.end(ClientEnd::Lost),
             Err(fault) => self.fail(fault, now),
         }

@@ -104,7 +104,8 @@ pub enum ClientEnd {
     Excerpted(Box<Excerpt>),
     /// The normal end of a [`crate::RunSession`].
     Runs(Vec<RunRow>),
-    /// The log that a subscription follows has changed by more than the entries that arrived.
+    /// The log that a subscription follows has changed by more than the entries that arrived. Or this node's
+    /// own has lost entries during a session.
     LogChanged,
     /// The normal end of a light node's delivery.
     Delivered,

@@ -61,6 +61,8 @@ pub struct RefreshOrder {
     pub outbox: Seq,
     /// Whether this node may write. If not, its outbox stays where it is.
     pub may_write: bool,
+    /// Whether a delivery begins with a batch of the retractions alone, which a full archive still takes.
+    pub retracts_first: bool,
 }
 
 /// What a cache should hold (`LGT-4`). The field order is the wire format.

@@ -183,6 +183,8 @@ pub(super) enum Verification {
     Ask(Vec<EntryHash>),
     Drained(Box<Evidence>),
     Cut(CutReason),
+    /// A revocation has removed entries here meanwhile, so the provider is not to blame for the holes.
+    Outdated,
     /// The stream ended before a repair was possible; nobody is to blame.
     Lost,
 }
@@ -376,6 +378,9 @@ impl Granted {
         if !asked && self.remote.closed {
             // The provider never had the chance to send them or to disclaim them.
             return Ok(Verification::Lost);
+        }
+        if heads.is_empty() && view.point().pruned != compared.point().pruned {
+            return Ok(Verification::Outdated);
         }
         let open = open.len() as u64;
         Ok(Verification::Cut(if heads.is_empty() {

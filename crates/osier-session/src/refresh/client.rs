@@ -4,7 +4,8 @@
 use std::collections::VecDeque;
 
 use osier_core::{
-    EntryHash, Instant, KeyCache, NodeId, Payload, Seq, SetSum, Signed, SignedEntry, authenticate,
+    EntryHash, Instant, KeyCache, Kind, NodeId, Payload, Seq, SetSum, Signed, SignedEntry,
+    authenticate,
 };
 
 use super::{
@@ -59,7 +60,10 @@ struct Incoming {
     bytes: usize,
 }
 
+#[derive(Default)]
 struct Upload {
+    /// These go first, in batches of their own.
+    urgent: VecDeque<EntryHash>,
     unsent: VecDeque<EntryHash>,
     /// The batch that awaits its receipt.
     sent: Vec<Listed>,
@@ -91,11 +95,14 @@ impl RefreshClient {
         } else {
             let archived = Seq::new(order.outbox.get() - 1);
             let outbox = client.view.chain(&me, archived, usize::MAX)?;
-            let upload = Upload {
-                unsent: outbox.into_iter().map(|(_, hash)| hash).collect(),
-                sent: Vec::new(),
-                result: None,
-            };
+            let mut upload = Upload::default();
+            for (_, hash) in outbox {
+                if order.retracts_first && is_retraction(&*client.view, &hash)? {
+                    upload.urgent.push_back(hash);
+                } else {
+                    upload.unsent.push_back(hash);
+                }
+            }
             client.upload(upload, now)?;
         }
         Ok(client)
@@ -244,8 +251,8 @@ impl RefreshClient {
         }
         let upload = Upload {
             unsent: difference.surplus.into(),
-            sent: Vec::new(),
             result: Some(Box::new((marker, difference.matched, difference.refreshed))),
+            ..Upload::default()
         };
         Ok(self.upload(upload, now)?)
     }
@@ -254,9 +261,14 @@ impl RefreshClient {
     fn upload(&mut self, mut upload: Upload, now: Instant) -> Result<(), ViewError> {
         let mut entries = Vec::new();
         let mut bytes = 0;
+        let queue = if upload.urgent.is_empty() {
+            &mut upload.unsent
+        } else {
+            &mut upload.urgent
+        };
         while entries.len() < DELIVERY_ENTRIES_MAX
             && bytes < BATCH_BYTES_TARGET
-            && let Some(hash) = upload.unsent.pop_front()
+            && let Some(hash) = queue.pop_front()
         {
             if let Some(entry) = stored_entry(&*self.view, &hash)? {
                 bytes += entry.size();
@@ -332,6 +344,11 @@ impl RefreshClient {
             self.channel.push(SessionOutput::ClientEnded(end));
         }
     }
+}
+
+fn is_retraction(view: &dyn View, hash: &EntryHash) -> Result<bool, ViewError> {
+    let entry = stored_entry(view, hash)?;
+    Ok(entry.is_some_and(|entry| entry.header().kind() == Kind::RETRACTION))
 }
 
 impl RefreshMarker {

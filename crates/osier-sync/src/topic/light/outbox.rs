@@ -45,6 +45,10 @@ impl Topic {
             starts_over: false,
             outbox: self.ledger.archived().first_pending(Seq::FIRST),
             may_write: self.write_denial(me).is_none(),
+            retracts_first: self
+                .light
+                .as_ref()
+                .is_some_and(|light| light.outbox.failed_at.is_some()),
         }
     }
 
