@@ -45,6 +45,10 @@ struct Knowledge {
     knows_departure: bool,
     /// When it last met an archive that it knew to have left.
     returned: Option<Time>,
+    /// When the archive's disk was last replaced while the observer was watching it.
+    saw_replacement: Option<Time>,
+    /// When the archive signed the latest checkpoint that the observer has got.
+    last_heard: Time,
 }
 
 impl Departures {
@@ -65,6 +69,29 @@ impl Departures {
     pub(crate) fn told(&mut self, observer: Observer, archive: NodeIndex) {
         let knowledge = self.knowledge.entry((observer, archive)).or_default();
         knowledge.knows_departure = true;
+    }
+
+    /// The observer gets a checkpoint that `archive` has signed at this time.
+    pub(crate) fn heard(&mut self, observer: Observer, archive: NodeIndex, signed: Time) {
+        let knowledge = self.knowledge.entry((observer, archive)).or_default();
+        knowledge.last_heard = knowledge.last_heard.max(signed);
+    }
+
+    /// A witness says that a disk of `archive` went away at this time. To an observer that knows of no
+    /// later disk, that is the archive's departure.
+    pub(crate) fn told_of_disk(&mut self, observer: Observer, archive: NodeIndex, replaced: Time) {
+        let knowledge = self.knowledge.entry((observer, archive)).or_default();
+        knowledge.knows_departure |= knowledge.last_heard < replaced;
+    }
+
+    /// The archives whose disks `observer` has seen go away, and when. It may never have lost the link.
+    pub(crate) fn replacements_seen_by(&self, observer: Observer) -> Vec<(NodeIndex, Time)> {
+        let all = self
+            .knowledge
+            .range((observer, 0)..=(observer, NodeIndex::MAX));
+        let seen = all
+            .filter_map(|((_, archive), knowledge)| Some((*archive, knowledge.saw_replacement?)));
+        seen.collect()
     }
 
     /// A node stops or sleeps.
@@ -112,6 +139,11 @@ impl Departures {
             let can_know = knowledge.is_watching || knowledge.knows_departure;
             *archive == node && archives.contains(observer) && can_know
         });
+        for ((_, archive), knowledge) in &mut self.knowledge {
+            if *archive == node && knowledge.is_watching {
+                knowledge.saw_replacement = Some(now);
+            }
+        }
         self.replaced_disks.push(ReplacedDisk {
             node,
             at: now,
@@ -156,6 +188,24 @@ mod tests {
         departures.looks_away(0, 30);
         departures.lost_link(observer, 1);
         assert!(departures.known_to(observer).is_empty());
+    }
+
+    #[test]
+    fn a_replaced_disk_says_nothing_of_the_next_one() {
+        let mut departures = Departures::default();
+        let [witness, absent, informed] = [0, 2, 3].map(|node| (node, topic()));
+        departures.met(witness, 1, 10);
+        departures.disk_replaced(1, 20, &[0], Vec::new());
+        assert_eq!(departures.replacements_seen_by(witness), [(1, 20)]);
+        assert!(departures.replacements_seen_by(absent).is_empty());
+
+        departures.heard(absent, 1, 15);
+        departures.heard(informed, 1, 25);
+        for observer in [absent, informed] {
+            departures.told_of_disk(observer, 1, 20);
+        }
+        assert_eq!(departures.known_to(absent), [1]);
+        assert!(departures.known_to(informed).is_empty());
     }
 
     #[test]

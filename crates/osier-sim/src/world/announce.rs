@@ -14,6 +14,7 @@ use osier_sync::{Input, Output, SessionEvent, SessionKey};
 
 use super::World;
 use crate::{
+    clock::Time,
     event::{Epoch, NodeIndex},
     gossip::packet_id,
 };
@@ -38,6 +39,9 @@ struct Announcement {
     entries: Arc<[EntryHash]>,
     /// The archives that the signer knew to have left.
     departed: Vec<NodeIndex>,
+    /// Those whose disks it had seen go away, and when.
+    replaced: Vec<(NodeIndex, Time)>,
+    signed_at: Time,
 }
 
 impl World {
@@ -148,8 +152,14 @@ impl World {
         };
         // A node's own checkpoints come back to it, and are no news.
         if known.signer != index {
+            let observer = (index, known.topic);
+            let departures = &mut self.checks.departures;
+            departures.heard(observer, known.signer, known.signed_at);
             for archive in &known.departed {
-                self.checks.departures.told((index, known.topic), *archive);
+                departures.told(observer, *archive);
+            }
+            for (archive, at) in &known.replaced {
+                departures.told_of_disk(observer, *archive, *at);
             }
         }
     }
@@ -184,6 +194,8 @@ impl World {
             topic,
             entries: self.checks.held_upto(signer, topic, upto).collect(),
             departed: self.checks.departures.known_to((signer, topic)),
+            replaced: self.checks.departures.replacements_seen_by((signer, topic)),
+            signed_at: self.now,
         };
         let entries = self.announcements.entries.entry(topic).or_default();
         entries.extend(announcement.entries.iter());

@@ -108,3 +108,13 @@ fn the_wait_for_providers_begins_again_although_nobody_is_dialled() {
 fn an_archive_that_has_lost_its_grant_is_not_sent_to_a_complete_one() {
     simulate("--from 998200000494 --seeds 1");
 }
+
+#[test]
+fn a_provider_is_not_blamed_for_holes_that_a_revocation_and_a_grant_have_opened() {
+    simulate("--from 999200000814 --seeds 1");
+}
+
+#[test]
+fn a_witness_of_a_wiped_disk_need_not_have_lost_its_link() {
+    simulate("--from 999200002178 --seeds 1");
+}
