@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::TopicId;
+use osier_core::{Timestamp, TopicId};
 use osier_nostr::{Event, EventKind, moderation::Category};
 use osier_store::{TopicNo, Unseen};
 use parking_lot::Mutex;
@@ -17,6 +17,7 @@ use crate::{
     moderation::table::LOG,
     query::view::{EventView, Snapshot},
     schema::open_if_exists,
+    write::postdated::seconds_of,
 };
 
 /// Why a node cannot judge an event.
@@ -35,8 +36,7 @@ pub(crate) struct Gaps(Mutex<BTreeMap<TopicNo, Gap>>);
 #[derive(Debug, Clone, Copy)]
 enum Gap {
     None,
-    /// The last second that is not whole.
-    UpTo(u64),
+    Before(Timestamp),
     Moderation,
 }
 
@@ -70,10 +70,27 @@ impl Snapshot {
         if !self.may_withhold() {
             return Ok(false);
         }
-        match self.row(&event.id())? {
-            Some(row) => Ok(self.withholds_in(row.position.topic, event)?.is_some()),
-            None => Ok(false),
+        let Some(row) = self.row(&event.id())? else {
+            return Ok(false);
+        };
+        if self.withholds_in(row.position.topic, event)?.is_some() {
+            return Ok(true);
         }
+        Ok(!event.kind().is_removal() && self.is_below_floors(event)?)
+    }
+
+    /// Whether an event is here only as some author's last entry. Whatever its date, the node has then
+    /// skipped records that were written after it.
+    fn is_below_floors(&self, event: &Event) -> Result<bool, redb::Error> {
+        for copy in self.tables.positions(&event.id())? {
+            let Gap::Before(floor) = self.gap(copy.topic)? else {
+                return Ok(false);
+            };
+            if self.items.time(copy.topic, copy.lsn)? >= Some(floor) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     fn may_withhold(&self) -> bool {
@@ -87,9 +104,10 @@ impl Snapshot {
         Ok(match self.gap(topic)? {
             Gap::Moderation => Some(Withheld::Unmoderated),
             // Gift wraps are dated back on purpose.
-            Gap::UpTo(_) if event.kind() == EventKind::GIFT_WRAP => None,
-            Gap::UpTo(second) if event.created_at().get() <= second => Some(Withheld::Old),
-            Gap::UpTo(_) | Gap::None => None,
+            Gap::Before(_) if event.kind() == EventKind::GIFT_WRAP => None,
+            // The floor's own second is not whole.
+            Gap::Before(floor) if event.created_at() <= seconds_of(floor) => Some(Withheld::Old),
+            Gap::Before(_) | Gap::None => None,
         })
     }
 
@@ -102,7 +120,7 @@ impl Snapshot {
             Some(unseen) if unseen.includes_moderation && self.follows_anybody()? => {
                 Gap::Moderation
             }
-            Some(unseen) => Gap::UpTo(unseen.before.as_millis() / 1000),
+            Some(unseen) => Gap::Before(unseen.before),
         };
         self.gaps.0.lock().insert(topic, gap);
         Ok(gap)

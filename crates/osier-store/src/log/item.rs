@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use osier_core::{Timestamp, WireEntry};
 use osier_session::{Lsn, RowPage};
-use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table};
+use redb::{ReadOnlyTable, ReadTransaction, Table};
 
 use crate::{
     error::Result,
@@ -95,14 +95,7 @@ impl<'a> LogItems<'a> {
 
     /// The signed time of an entry, if it is held. Needs no bucket.
     pub fn time(&self, topic: TopicNo, lsn: Lsn) -> Result<Option<Timestamp>, redb::Error> {
-        if let Some(stub) = log::stub_at(self.log, topic, lsn)? {
-            return Ok(Some(stub.key.time));
-        }
-        let Some(row) = self.log.get(&key::log(topic, lsn))? else {
-            return Ok(None);
-        };
-        let (header, _) = log::decode_header(row.value())?;
-        Ok(Some(header.time()))
+        time(self.log, topic, lsn)
     }
 
     /// Whether reading this entry needs the bucket.
@@ -151,6 +144,11 @@ impl ItemReader {
     pub fn with_buckets(mut self, store: &Store) -> Self {
         self.offloaded = store.offload_reader();
         self
+    }
+
+    /// As [`LogItems::time`].
+    pub fn time(&self, topic: TopicNo, lsn: Lsn) -> Result<Option<Timestamp>, redb::Error> {
+        time(&self.log, topic, lsn)
     }
 
     /// Whether an item that was once stored still is, on disk or offloaded. Never reads the bucket.
@@ -222,6 +220,21 @@ fn entries(
         }
     }
     Ok(entries)
+}
+
+fn time(
+    log_table: &impl Scan<12, Blob>,
+    topic: TopicNo,
+    lsn: Lsn,
+) -> Result<Option<Timestamp>, redb::Error> {
+    if let Some(stub) = log::stub_at(log_table, topic, lsn)? {
+        return Ok(Some(stub.key.time));
+    }
+    let Some(row) = log_table.get(&key::log(topic, lsn))? else {
+        return Ok(None);
+    };
+    let (header, _) = log::decode_header(row.value())?;
+    Ok(Some(header.time()))
 }
 
 fn log_end(table: &impl Scan<4, StatsValue>, topic: TopicNo) -> Result<LogEnd> {

@@ -3,7 +3,9 @@
 use osier_nostr::testing;
 use serde_json::json;
 
-use super::{ADMIN, MEMBER, STRANGER, create, event, found, hex, login, messages, start};
+use super::{
+    ADMIN, MEMBER, STRANGER, create, event, found, hex, login, messages, start, until_count,
+};
 use crate::support::{
     client::{Client, ids, now},
     node::{Folder, Node, arg},
@@ -131,4 +133,30 @@ fn a_restored_node_shows_no_group_events_until_it_has_recovered() {
     wait_until("the status warns", || {
         restored.ok(&["status"]).contains("shows no group events")
     });
+}
+
+/// The node keeps every author's last entry, and skips the deletion that follows it.
+#[test]
+fn a_gift_wrap_below_the_floor_is_withheld() {
+    let archive = Node::start();
+    let small = [("OSIER_LIMITS_REPLAY_ENTRIES", "20")];
+    let node = Node::start_with(Folder::new(), &small);
+    node.ok(&["topic", "leave", "lobby"]);
+    node.join_as(&archive.ticket("lobby"), "replay");
+    node.until_status("lobby", |status| status["phase"] == "synced");
+    let wrap = testing::event(STRANGER, now(), 1059, &[&["p", &hex(MEMBER)]], "");
+    login(&node, MEMBER).publish_all([&wrap]);
+    let filter = json!({ "kinds": [1059] });
+    let mut client = login(&archive, MEMBER);
+    until_count(&mut client, &filter, 1);
+    let folder = node.stop();
+
+    let target: &[&str] = &["e", &wrap.id().to_string()];
+    client.publish_all([&testing::event(MEMBER, now(), 5, &[target], "")]);
+    for n in 0..200 {
+        client.publish_all([&testing::note(BANNED, now(), &n.to_string())]);
+    }
+    let node = Node::start_with(folder, &small);
+    node.until_status("lobby", |status| status["phase"] == "synced");
+    assert!(found(&mut login(&node, MEMBER), &filter).is_empty());
 }
