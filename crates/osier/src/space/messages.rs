@@ -21,7 +21,8 @@ pub enum SpaceUpdate {
     /// This message of this topic was retracted.
     Retracted(Box<Topic>, EntryHash),
     /// Messages of this topic may have been skipped, as [`Watch::follows_gap`](crate::Watch::follows_gap)
-    /// explains, or while it was off the list. It also follows a revocation that has removed some.
+    /// explains, or while it was off the list, or because this node does not keep its first ones. It also
+    /// follows a revocation that has removed some.
     Gap(Box<Topic>),
 }
 

@@ -443,10 +443,19 @@ impl SpaceWatch {
         let topic = topic.clone();
         let sender = self.sender.clone();
         self.followed.insert(id);
+        let mut is_beginning =
+            self.has_messages && id != self.space.id() && watch.position() == Position::START;
         self.streams.spawn(async move {
             let mut before = watch.cursor();
             'stream: while let Some(event) = watch.next().await {
-                let gap = watch.follows_gap().then(|| {
+                // A topic is promised from its first message, which a light or replay node may not keep.
+                let is_synced = matches!(event, Event::Sync(SyncEvent::HistorySynced(_)));
+                let is_first =
+                    before.position() < watch.position() && before.position() == Position::START;
+                let lacks_beginning =
+                    is_beginning && (is_first || is_synced) && has_floor(&topic).await;
+                is_beginning &= !lacks_beginning && !is_synced;
+                let gap = (lacks_beginning || watch.follows_gap()).then(|| {
                     Change::Update(
                         id,
                         before,
@@ -466,6 +475,12 @@ impl SpaceWatch {
             (id, Some(watch.cursor()))
         });
     }
+}
+
+/// Errs towards a gap if the store cannot be read.
+async fn has_floor(topic: &Topic) -> bool {
+    let info = topic.info().await;
+    !info.is_ok_and(|info| info.coverage.is_complete())
 }
 
 async fn change_in(topic: &Topic, at: Cursor, event: Event) -> Option<Change> {

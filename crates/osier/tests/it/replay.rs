@@ -301,6 +301,32 @@ async fn a_spaces_stream_reports_what_it_left_out_while_a_topic_was_off_the_list
     owner.shutdown().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_spaces_stream_reports_that_a_new_topic_is_longer_than_the_node_keeps() {
+    for role in PARTIAL {
+        let folder = tempfile::tempdir().unwrap();
+        let owner = open(folder.path(), "owner").await;
+        let space = owner.create_space("club").await.unwrap();
+        let short = owner.create_topic("short").await.unwrap();
+        let first = short.publish("first").await.unwrap();
+        let long = owner.create_topic("long").await.unwrap();
+        write(&long, 200).await;
+        let member = open(folder.path(), "member").await;
+        let ticket = space.ticket().unwrap();
+        let joined = match role {
+            JoinRole::Light => member.join_space_light(&ticket).await,
+            JoinRole::Replica(role) => member.join_space_as(&ticket, role).await,
+        };
+        let mut watch = joined.unwrap().watch_messages().await.unwrap();
+        space.add(&short).await.unwrap();
+        assert_eq!(next_update(&mut watch).await, format!("message {first}"));
+        space.add(&long).await.unwrap();
+        while next_update(&mut watch).await != "gap" {}
+        member.shutdown().await;
+        owner.shutdown().await;
+    }
+}
+
 /// Release 0.2.0 writes such a record.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retracted_entry_of_nostr_events_shows_as_retracted() {
