@@ -153,6 +153,10 @@ fn revocable(
     absent: &[NodeId],
 ) -> Vec<(NodeId, TopicId)> {
     let mut revocable = Vec::new();
+    // The revocation of one would wait for the others (`ENT-240`).
+    if absent.len() > 1 && (space.is_some() || is_granted_topic(topic)) {
+        return revocable;
+    }
     for &node in absent.iter().filter(|node| has_grant(topic, **node)) {
         let source = space.filter(|space| {
             space.control().owner() == topic.owner()
@@ -162,6 +166,11 @@ fn revocable(
         revocable.push((node, source.map_or(topic.id(), osier::Space::id)));
     }
     revocable
+}
+
+fn is_granted_topic(topic: &osier::Topic) -> bool {
+    let ticket = topic.ticket();
+    ticket.is_ok_and(|ticket| ticket.writing() == osier::Writing::Granted)
 }
 
 fn has_grant(topic: &osier::Topic, node: NodeId) -> bool {

@@ -68,7 +68,7 @@ pub fn for_error(error: &Error) -> String {
         }
         Error::NostrEntry(_) => "`osier moderate remove event ID` removes one event",
         Error::NotUpToDate { .. } => {
-            "run the node until `osier status` shows that it has synced with that archive. If the archive is gone for good, revoke it first; if several are, run `osier topic declare-complete`"
+            "run the node until `osier status` shows that it has synced with that archive. If the archive is gone for good, revoke it while the node runs; if several are, run `osier topic declare-complete`"
         }
         Error::Node(NodeError::Command(CommandError::TopicFull(_))) => {
             "retract messages, or raise limits.topic_bytes_max"

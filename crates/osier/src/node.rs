@@ -607,6 +607,10 @@ impl Osier {
 }
 
 impl Inner {
+    pub(crate) const fn is_isolated(&self) -> bool {
+        self.config.is_isolated
+    }
+
     /// Returns the node, starting it if necessary.
     pub(crate) async fn node(&self) -> Result<&Node> {
         match self.running() {

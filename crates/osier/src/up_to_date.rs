@@ -18,23 +18,28 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(50);
 
 impl Topic {
-    /// Waits until this node has what the archives have. It does not wait for `except`.
+    /// Waits until this node has what the archives have. `except` only gets the time to answer, since it may be
+    /// gone for good.
     pub(crate) async fn require_up_to_date(&self, except: Option<NodeId>) -> Result<()> {
         let node = self.inner.node().await?;
+        // A node that dials nobody cannot tell whether an archive is gone.
+        let except = except.filter(|_| !self.inner.is_isolated());
         let deadline = Instant::now() + WAIT_MAX;
         loop {
             let (state, _) = node
                 .state_in_detail(self.id())
                 .await
                 .ok_or(Error::UnknownTopic(self.id()))?;
-            let Some(archive) = awaited_archive(&state, except) else {
-                return Ok(());
-            };
-            if Instant::now() >= deadline {
-                return Err(Error::NotUpToDate {
-                    topic: self.name().to_owned(),
-                    archive,
-                });
+            let is_overdue = Instant::now() >= deadline;
+            match awaited_archive(&state, except) {
+                Some(archive) if is_overdue => {
+                    let topic = self.name().to_owned();
+                    return Err(Error::NotUpToDate { topic, archive });
+                }
+                None if is_overdue || !except.is_some_and(|node| is_being_asked(&state, node)) => {
+                    return Ok(());
+                }
+                Some(_) | None => {}
             }
             sleep(POLL_EVERY).await;
         }
@@ -54,6 +59,19 @@ impl Topic {
 /// Whether the whole history is here now, and not only as of a bucket's last upload.
 pub(crate) fn is_complete(synced: &Synced) -> bool {
     synced.coverage.is_complete() && synced.as_of.is_none()
+}
+
+fn is_being_asked(state: &TopicState, node: NodeId) -> bool {
+    let found = state
+        .providers
+        .iter()
+        .find(|provider| provider.node == node);
+    let archive = found.filter(|provider| provider.trusted && provider.role == Role::Archive);
+    archive.is_some_and(|archive| match archive.outcome_kind {
+        ProviderOutcome::Streaming => true,
+        ProviderOutcome::Unasked => matches!(state.phase, TopicPhase::Syncing | TopicPhase::Behind),
+        _ => false,
+    })
 }
 
 fn awaited_archive(state: &TopicState, except: Option<NodeId>) -> Option<NodeId> {

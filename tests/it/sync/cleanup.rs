@@ -104,6 +104,46 @@ fn no_revocation_of_an_archive_or_in_a_space_uses_an_outdated_history() {
     assert!(!owner.ok(&["log", TOPIC]).contains("secret"));
 }
 
+/// ENT-240.
+#[test]
+fn an_owner_hears_an_archive_before_it_revokes_it() {
+    let [owner, archive] = [(); 2].map(|()| Node::start());
+    owner.ok(&["topic", "new", TOPIC, "--writing", "granted"]);
+    owner.ok(&["grant", TOPIC, &archive.id()]);
+    archive.join_as(&owner.ticket(TOPIC), "archive");
+    archive.until_status(TOPIC, has(1));
+    owner.until_status(TOPIC, |status| {
+        status["providers"][0]["outcome"] == "drained"
+    });
+    let folder = owner.stop();
+    archive.ok(&["publish", TOPIC, "--text", "kept"]);
+    let revoke = ["revoke", TOPIC, &archive.id()];
+    let (_, error) = fails(&folder.path(), &revoke);
+    assert!(error.contains("nothing was changed"), "{error}");
+    let owner = Node::start_in(folder);
+    owner.ok(&revoke);
+    assert!(owner.ok(&["log", TOPIC]).contains("kept"));
+}
+
+/// LGT-8.
+#[test]
+fn a_light_members_retraction_passes_a_message_that_a_full_archive_refuses() {
+    let owner = Node::start_with(Folder::new(), &[("OSIER_LIMITS_TOPIC_BYTES_MAX", "30000")]);
+    let member = Node::start();
+    member.join_as(&owner.new_topic(TOPIC), "light");
+    member.until_status(TOPIC, has(0));
+    member.ok(&["publish", TOPIC, "--text", "secret"]);
+    owner.until_status(TOPIC, has(1));
+    let secret = newest_hash(&owner, TOPIC);
+    owner.publish_lines(TOPIC, &lines(&"spam".repeat(8_000), 1));
+    member.ok(&["publish", TOPIC, "--text", "refused"]);
+    member.ok(&["retract", TOPIC, &secret]);
+    wait_until("the text is gone", || {
+        !owner.ok(&["export", TOPIC]).contains("secret")
+    });
+    assert!(!owner.ok(&["export", TOPIC]).contains("refused"));
+}
+
 /// STO-230.
 #[test]
 fn a_full_topic_says_so_stops_no_other_and_can_be_emptied() {

@@ -120,7 +120,9 @@ async fn revoke_in(
     };
     let target = target(shared, topic, node).await?;
     let mut answer = target.revoked(node, was_granted);
-    if let (Some(after), Some(text)) = (query.after.as_deref(), &mut answer.text) {
+    if let (Some(after), Some(text)) = (query.after.as_deref(), &mut answer.text)
+        && node != topic.owner()
+    {
         text.push_str(match after {
             "none" => " Where writing needs a grant, all of its entries are removed.",
             _ => " Where writing needs a grant, its later entries are removed.",
