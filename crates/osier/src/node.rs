@@ -83,6 +83,8 @@ pub(crate) struct JoinDefaults {
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct JoinOptions {
+    /// Whether a topic that is joined already stays as it is.
+    pub(crate) keeps_known: bool,
     /// If `None`, a known topic keeps its role and a new one gets that of [`JoinDefaults`].
     pub(crate) role: Option<JoinRole>,
     /// Makes the topic a space, whose listed topics get this role. If `None`, a known space stays one.
@@ -95,6 +97,7 @@ pub(crate) struct JoinOptions {
 
 impl JoinOptions {
     pub(crate) const CREATE: Self = Self {
+        keeps_known: false,
         role: Some(JoinRole::Replica(Role::Archive)),
         space_role: None,
         is_new: true,
@@ -261,6 +264,9 @@ impl Osier {
 
     async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
         let known = self.inner.store()?.topic(ticket.topic())?;
+        if options.keeps_known && known.is_some() {
+            return self.topic(ticket.topic());
+        }
         if known.is_none() && self.inner.store()?.topic_count()? >= TOPICS_MAX {
             let name = ticket.name().to_owned();
             return Err(Error::TooManyTopics { name });

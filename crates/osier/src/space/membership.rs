@@ -173,9 +173,13 @@ impl Space {
         for (node, address) in space.addresses()? {
             ticket = ticket.with_address(node, &address);
         }
-        self.node
-            .join_in(&ticket, Some(space.join_role()?), false)
-            .await
+        let options = JoinOptions {
+            role: Some(space.join_role()?),
+            // The application may be joining it right now, in a role of its own choice.
+            keeps_known: true,
+            ..JoinOptions::default()
+        };
+        self.node.join_with(&ticket, options).await
     }
 
     /// Tells a topic that has failed of the nodes that only the space knows. That reopens the topic, so
