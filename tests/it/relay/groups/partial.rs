@@ -100,9 +100,10 @@ fn events_that_their_dates_do_not_give_away_are_hidden_again() {
         node.until_status("lobby", |status| status["phase"] == "synced");
         let mut client = login(&node, MEMBER);
         client.publish_all(&hidden);
-        wait_until(&format!("the {role} node hides them"), || {
-            found(&mut client, &json!({ "ids": ids(&hidden) })).is_empty()
-        });
+        // `found` asks three times, so it may be used only once the answer has settled.
+        let filter = json!({ "ids": ids(&hidden) });
+        until_count(&mut client, &filter, 0);
+        assert!(found(&mut client, &filter).is_empty(), "{role}");
         assert!(
             hidden.iter().all(|event| !client.publish(event).0),
             "{role}"
