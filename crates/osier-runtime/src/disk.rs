@@ -35,6 +35,11 @@ pub(crate) trait CommitWriter: Send + 'static {
         None
     }
 
+    /// Takes the limit for all caches, if it has fallen (`LGT-15`).
+    fn lowered_cache_limit(&mut self) -> Option<u64> {
+        None
+    }
+
     /// Whether deferred commits (`STO-24`) or a flush of the write-ahead log (`STO-26`) are due at
     /// the next lull.
     fn has_upkeep(&self) -> bool {
@@ -232,6 +237,10 @@ async fn run(
         // Forks go first, so they are in the topic's state by the time their event is emitted.
         while let Some((topic, forks)) = writer.changed_forks() {
             send(Input::Forks { topic, forks }).await;
+        }
+        // This goes first too, so that a refresh which follows a refused commit asks for less.
+        if let Some(bytes) = writer.lowered_cache_limit() {
+            send(Input::CacheLimit { bytes }).await;
         }
         // Every commit gets exactly one answer, in order, even if it failed. The driver counts the
         // answers to know which commits have finished.

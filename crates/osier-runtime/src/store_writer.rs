@@ -38,6 +38,8 @@ pub(crate) struct StoreWriter {
     eraser: Eraser,
     /// Only if topics have a limit.
     sizes: Option<TopicSizes>,
+    /// As the engine knows it.
+    cache_limit: Option<u64>,
 }
 
 impl CommitWriter for StoreWriter {
@@ -77,6 +79,11 @@ impl CommitWriter for StoreWriter {
             }
         }
         None
+    }
+
+    fn lowered_cache_limit(&mut self) -> Option<u64> {
+        let limit = self.store.cache_limit()?;
+        (self.cache_limit.replace(limit) != Some(limit)).then_some(limit)
     }
 
     fn has_upkeep(&self) -> bool {
@@ -144,6 +151,7 @@ impl StoreWriter {
     pub(crate) fn new(store: Store, clock: Clock, topic_bytes_max: Option<u64>) -> Self {
         Self {
             sizes: topic_bytes_max.map(TopicSizes::new),
+            cache_limit: None,
             eraser: Eraser::new(store.clone()),
             store,
             clock,

@@ -6,11 +6,13 @@
 //! | `probe` | inspects a file without modifying it |
 //! | `format` | the magic and the format version |
 //! | `disk_space` | refuses commits on a nearly full disk |
+//! | `sole`, `quota` | a store that is its node's only file, as in a browser |
 
 pub(crate) mod disk_space;
 pub(crate) mod format;
 pub(crate) mod open;
 pub(crate) mod probe;
+pub(crate) mod quota;
 pub(crate) mod sole;
 
 use std::{

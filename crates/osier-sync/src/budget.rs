@@ -24,6 +24,10 @@ impl CacheBudget {
         }
     }
 
+    pub(crate) fn lower_to(&mut self, bytes: u64) {
+        self.bytes = self.bytes.min(bytes);
+    }
+
     /// Gives a topic its share, unless there are too many.
     pub(crate) fn add(&mut self, topic: TopicId, demand: Demand) {
         if self.topics.len() < CACHES_MAX {

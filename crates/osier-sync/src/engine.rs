@@ -107,6 +107,10 @@ impl Engine {
                 self.reseed(entropy);
                 self.dispatch_all(|| Input::Slept { entropy }, now);
             }
+            Input::CacheLimit { bytes } => {
+                self.budget.lower_to(bytes);
+                self.dispatch_all(|| Input::CacheLimit { bytes }, now);
+            }
             Input::Stop => self.dispatch_all(|| Input::Stop, now),
             input => match self.recipient(&input) {
                 Some(topic) => self.dispatch(topic, TopicEvent::Input(input), now),
@@ -232,6 +236,7 @@ impl Engine {
             | Input::PeerLost { .. }
             | Input::Replaced { .. }
             | Input::Slept { .. }
+            | Input::CacheLimit { .. }
             | Input::Stop
             | Input::Tick => return None,
         };

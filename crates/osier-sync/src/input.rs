@@ -121,6 +121,8 @@ pub enum Input {
     },
     /// A replay node pruned more entries after its last reported commit.
     Pruned(PruneReport),
+    /// The store cannot grow, so all caches together must shrink to this size (`LGT-15`).
+    CacheLimit { bytes: u64 },
     /// The set of forked authors changed.
     Forks { topic: TopicId, forks: Forks },
     /// An integrity check found possible data loss, so the node is no longer complete.

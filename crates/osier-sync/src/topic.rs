@@ -411,7 +411,7 @@ impl Topic {
                 self.is_unreadable = is_unreadable;
             }
             Input::TextLost { missing, .. } => self.on_text_lost(missing, cx),
-            Input::Open(_) | Input::Tick => {}
+            Input::Open(_) | Input::CacheLimit { .. } | Input::Tick => {}
         }
     }
 

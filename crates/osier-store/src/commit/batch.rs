@@ -161,6 +161,14 @@ impl Batch {
         })
     }
 
+    /// Whether it removes entries from a cache.
+    pub(crate) fn evicts(&self) -> bool {
+        self.topics.values().any(|part| match &part.cache {
+            Some(CacheEdit::Refresh { evicted, .. }) => !evicted.is_empty(),
+            Some(CacheEdit::End) | None => false,
+        })
+    }
+
     /// The entries, if they are of one topic and the batch has nothing else.
     pub(crate) fn only_entries(&self) -> Option<&[Verified<Entry>]> {
         let part = self.topics.values().next()?;

@@ -14,8 +14,8 @@ use redb::{
 use crate::{
     error::{Cause, Result, StoreError, catch_corruption},
     file::{
-        disk_space::FREE_BYTES_MIN, format, probe::Probe, publish, remove_if_exists,
-        sole::RoomCheck, with_suffix,
+        disk_space::FREE_BYTES_MIN, format, probe::Probe, publish, quota::Quota, remove_if_exists,
+        with_suffix,
     },
     index::projection::Projection,
     maintenance::scrub::TrackedFile,
@@ -34,7 +34,7 @@ pub const CACHE_BYTES_DEFAULT: usize = 64 * 1024 * 1024;
 pub struct StoreOptions {
     cache_bytes: usize,
     pub(crate) leaves_free: u64,
-    pub(crate) room_check: Option<RoomCheck>,
+    pub(crate) quota: Option<Arc<Quota>>,
     pub(crate) projections: Vec<Arc<dyn Projection>>,
 }
 
@@ -43,7 +43,7 @@ impl Default for StoreOptions {
         Self {
             cache_bytes: CACHE_BYTES_DEFAULT,
             leaves_free: FREE_BYTES_MIN,
-            room_check: None,
+            quota: None,
             projections: Vec::new(),
         }
     }

@@ -10,8 +10,8 @@ use osier_session::StoreId;
 use redb::StorageBackend;
 
 use crate::{
-    error::{Cause, Result, StoreError, StoreFault, catch_corruption},
-    file::{format, open::StoreOptions},
+    error::{Cause, Result, StoreError, catch_corruption},
+    file::{format, open::StoreOptions, quota::Quota},
     maintenance::scrub::TrackedFile,
     schema,
     store::Store,
@@ -30,12 +30,6 @@ pub trait SoleFile: StorageBackend + Clone {
     fn reserve(&self, bytes: u64) -> io::Result<()>;
 }
 
-/// Fails if the next transaction might not fit.
-pub(crate) type RoomCheck = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
-
-/// The least room for a commit: a few entries of the largest size.
-const ROOM_BYTES_MIN: u64 = 4 * 1024 * 1024;
-
 impl StoreOptions {
     /// Opens or creates a store in `file`, without a write-ahead log. `name` appears in errors.
     pub fn open_sole(
@@ -45,10 +39,7 @@ impl StoreOptions {
         fresh: StoreId,
     ) -> Result<Store, StoreError> {
         self.leaves_free = 0;
-        let quota = file.clone();
-        // redb doubles a file that is full.
-        let has_room = move || quota.reserve(quota.len()?.max(ROOM_BYTES_MIN));
-        self.room_check = Some(Arc::new(has_room));
+        self.quota = Some(Arc::new(Quota::of(file.clone())));
         let path = PathBuf::from(name);
         let run = || {
             discard_unfinished(&file)?;
@@ -109,20 +100,6 @@ impl Store {
     pub fn has_left(&self, topic: TopicId) -> Result<bool, StoreError> {
         self.read("read the left topics of", |txn| {
             Ok(txn.open_table(schema::meta)?.get(&*left(topic))?.is_some())
-        })
-    }
-
-    /// Refuses a commit before it can fail half-way, which would close the store.
-    pub(crate) fn check_quota(&self, doing: &'static str) -> Result<(), StoreError> {
-        let Some(has_room) = &self.options().room_check else {
-            return Ok(());
-        };
-        has_room().map_err(|cause| match cause.kind() {
-            io::ErrorKind::StorageFull => {
-                let fault = StoreFault::DiskFull(cause.to_string());
-                StoreError::new(doing, self.path(), fault)
-            }
-            _ => self.error(doing, cause.into()),
         })
     }
 }

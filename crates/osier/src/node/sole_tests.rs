@@ -194,3 +194,49 @@ async fn retracted_text_leaves_the_file() {
     erased.expect("the text is still in the file");
     node.shutdown().await;
 }
+
+/// `LGT-15`. The default budget alone would take the file beyond the quota.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cache_makes_room_for_own_writes_under_a_small_quota() {
+    const MIB: usize = 1 << 20;
+    let directory = tempfile::tempdir().unwrap();
+    let archive = Osier::builder().data_dir(directory.path());
+    let archive = archive.listen(([127, 0, 0, 1], 0).into());
+    let archive = archive.open().await.unwrap();
+    let file = File::default();
+    *file.quota.lock() = Some(60 * MIB as u64);
+    let node = open(&file).await;
+    let mut topics = Vec::new();
+    for name in ["files", "chat"] {
+        let original = archive.create_topic(name).await.unwrap();
+        let cache = node.join_light(&original.ticket().unwrap()).await.unwrap();
+        topics.push((original, cache));
+    }
+    let [(files, followed), (chat, written)] = &topics[..] else {
+        unreachable!()
+    };
+    let start = followed.before_last(1).await.unwrap();
+    let _reader = followed.watch(start).await.unwrap();
+
+    for _ in 0..100 {
+        files.publish(vec![b'x'; MIB / 3]).await.unwrap();
+        written.publish("mine").await.unwrap();
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert!(node.store().unwrap().cache_limit().is_some());
+    let last = files.publish("after them all").await.unwrap();
+    let settled = async {
+        while chat.info().await.unwrap().entries < 100
+            || followed.entry(last).await.unwrap().is_none()
+            || followed.info().await.unwrap().entries > 10
+            || followed.completion().await.unwrap().refusal.is_some()
+        {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let settled = tokio::time::timeout(Duration::from_mins(2), settled).await;
+    settled.expect("the cache shrinks, and follows its archive");
+    assert_eq!(node.check().await.unwrap().faults, Vec::<String>::new());
+    node.shutdown().await;
+    archive.shutdown().await;
+}

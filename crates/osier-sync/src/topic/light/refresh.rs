@@ -185,6 +185,8 @@ impl Topic {
         if let Some(light) = &mut self.light {
             light.cache.starts_over = false;
         }
+        // What the store had no room for is here now, or lies outside the cache.
+        self.facts_changed |= self.refusal.take().is_some();
         self.release_readers(cx);
         true
     }
