@@ -12,11 +12,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use osier::{Role, internal::JoinRole};
+use osier::{Osier, Role, internal::JoinRole};
 use tokio::time::sleep;
 
 use self::{chat::Chat, member::Member, server::Server};
-use super::timeline::screen;
+use super::timeline::{screen, until_synced};
 use crate::{
     args::Args,
     process::cpu_time,
@@ -30,6 +30,8 @@ const COUNTED: u64 = 10;
 const PEERS_MAX: u64 = 10;
 const JOINING_AT_ONCE: usize = 4;
 const SLOW_LINK_BYTES_PER_SECOND: f64 = 125_000.0;
+/// The subscriptions follow the proofs.
+const SUBSCRIBING_TAKES: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_mins(3);
 
 pub(super) async fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
@@ -128,8 +130,7 @@ async fn returning(
     let folder = Member::join(ticket.clone(), role, chat).await?.stop().await;
     let before = proxy.bytes();
     let member = Member::open(folder, ticket, role, chat).await?;
-    // The subscriptions follow the proofs.
-    sleep(Duration::from_millis(500)).await;
+    sleep(SUBSCRIBING_TAKES).await;
     column
         .add(
             "returning to no change",
@@ -138,6 +139,30 @@ async fn returning(
         )
         .require(Threshold::AtMost(20.0));
     member.stop().await;
+    returning_to_one_topic(server, role, column).await
+}
+
+/// Separates the cost of the connection and the screen from that of each further topic.
+async fn returning_to_one_topic(
+    server: &Server,
+    role: JoinRole,
+    column: &mut Column<'_>,
+) -> Result<()> {
+    let proxy = Proxy::to(server.address, None).await?;
+    let [_, ticket] = server.other_tickets(proxy.address);
+    let folder = tempfile::tempdir()?;
+    let mut bytes = 0.0;
+    for _visit in ["first", "second"] {
+        let before = proxy.bytes();
+        let node = Osier::builder().data_dir(folder.path()).open().await?;
+        let topic = node.join_in(&ticket, Some(role), true).await?;
+        let _open = screen(&topic).await?;
+        until_synced(&topic).await?;
+        sleep(SUBSCRIBING_TAKES).await;
+        bytes = proxy.bytes() - before;
+        node.shutdown().await;
+    }
+    column.add("returning to one topic", bytes / 1e3, "KB");
     Ok(())
 }
 

@@ -9,7 +9,10 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
-use osier::{Mark, Osier, Role, Ticket, Timeline, TimelineUpdate, Timestamp, Topic, Window};
+use osier::{
+    Mark, Osier, Role, Ticket, Timeline, TimelineUpdate, Timestamp, Topic, Window,
+    internal::JoinRole,
+};
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
@@ -18,7 +21,7 @@ use crate::{
     args::Args,
     dataset::{EntryGenerator, time_of},
     link::{self, Link},
-    report::{Report, Threshold, median},
+    report::{Column, OSIER, Report, Threshold, median},
 };
 
 pub(super) const AUTHORS: u64 = 1_000;
@@ -36,20 +39,11 @@ pub(super) async fn first_screen(sizes: &[u64], args: &Args, report: &mut Report
         let archive = Node::open(FAR).await?;
         let topic = archive.filled_topic("bench", size, AUTHORS).await?;
         for _ in 0..args.rounds {
-            let (near, _) = join_for_screen(&topic, archive.address()?, FAR, None).await?;
-            let link = Link::to(archive.address()?)?;
-            let (far, bytes) = join_for_screen(&topic, link.address, NEAR, Some(&link)).await?;
-            // The handshake takes one, and the rest of the time on loopback is the nodes' work.
-            let round_trips = (far.saturating_sub(near)).div_duration_f64(link::ROUND_TRIP) - 1.0;
-            for (what, value, unit, most) in [
-                ("on loopback", milliseconds(near), "ms", 100.0),
-                ("over the link", milliseconds(far), "ms", 1_000.0),
-                ("round trips after connecting", round_trips, "x", 5.0),
-                ("bytes on the link", bytes as f64 / 1e3, "KB", 200.0),
+            for (name, role) in [
+                (OSIER, JoinRole::Light),
+                ("full peer", JoinRole::Replica(Role::Peer)),
             ] {
-                report
-                    .add(size, what, value, unit)
-                    .require(Threshold::AtMost(most));
+                measure_screen(&archive, &topic, role, &mut report.column(name, size)).await?;
             }
         }
         archive.osier.shutdown().await;
@@ -57,9 +51,34 @@ pub(super) async fn first_screen(sizes: &[u64], args: &Args, report: &mut Report
     Ok(())
 }
 
+async fn measure_screen(
+    archive: &Node,
+    topic: &Topic,
+    role: JoinRole,
+    column: &mut Column<'_>,
+) -> Result<()> {
+    let (near, _) = join_for_screen(topic, role, archive.address()?, FAR, None).await?;
+    let link = Link::to(archive.address()?)?;
+    let (far, bytes) = join_for_screen(topic, role, link.address, NEAR, Some(&link)).await?;
+    // The handshake takes one, and the rest of the time on loopback is the nodes' work.
+    let round_trips = (far.saturating_sub(near)).div_duration_f64(link::ROUND_TRIP) - 1.0;
+    for (what, value, unit, most) in [
+        ("on loopback", milliseconds(near), "ms", 100.0),
+        ("over the link", milliseconds(far), "ms", 1_000.0),
+        ("round trips after connecting", round_trips, "x", 5.0),
+        ("bytes on the link", bytes as f64 / 1e3, "KB", 200.0),
+    ] {
+        column
+            .add(what, value, unit)
+            .require(Threshold::AtMost(most));
+    }
+    Ok(())
+}
+
 /// Returns the time from joining to the proven screen, and the link's bytes by then.
 async fn join_for_screen(
     topic: &Topic,
+    role: JoinRole,
     address: SocketAddr,
     listen: IpAddr,
     link: Option<&Link>,
@@ -67,7 +86,9 @@ async fn join_for_screen(
     let joiner = Node::open(listen).await?;
     let ticket = only_through(&topic.ticket()?, address)?;
     let begun = Instant::now();
-    let shown = screen(&joiner.osier.join(&ticket).await?).await?.1;
+    let shown = screen(&joiner.osier.join_in(&ticket, Some(role), false).await?)
+        .await?
+        .1;
     let result = (begun.elapsed(), link.map_or(0, Link::bytes));
     ensure!(
         shown.messages == screen(topic).await?.1.messages,
@@ -259,7 +280,7 @@ pub(super) async fn screen(topic: &Topic) -> Result<(Timeline, TimelineUpdate)> 
     Ok((timeline, update))
 }
 
-async fn until_synced(topic: &Topic) -> Result<()> {
+pub(super) async fn until_synced(topic: &Topic) -> Result<()> {
     let mut events = topic.events().await?;
     loop {
         match timeout(TIMEOUT, events.next())
