@@ -269,9 +269,11 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         world.fail(what);
     }
     let unerased = |world: &World| {
-        cores
-            .iter()
-            .find_map(|core| world.unerased(core).or_else(|| world.wrong_cache(core)))
+        cores.iter().find_map(|core| {
+            world
+                .unerased(&core.nodes, core.topic)
+                .or_else(|| world.wrong_cache(core))
+        })
     };
     for _ in 0..CONVERGED_WITHIN / SEC {
         if world.violation().is_some() || unerased(world).is_none() {

@@ -2,14 +2,15 @@
 //!
 //! The engine has no switches. A flaw changes what goes into it or comes out of it instead.
 
-use osier_core::{Checkpoint, Completeness, KeyCache, Seq, SetSum, Signed, StateHash, Tips};
+use osier_core::{Checkpoint, Completeness, KeyCache, Kind, Seq, SetSum, Signed, StateHash, Tips};
 use osier_policy::{Ledger, RunStart, StoredLedger};
+use osier_session::Lsn;
 use osier_sync::{Input, Output, SessionEvent, TopicSetup};
 
 use super::World;
-use crate::event::NodeIndex;
+use crate::{disk::read_log, event::NodeIndex};
 
-/// The values of the knob `canary`. All but the first two and the last remove one part of `POL-5`.
+/// The values of the knob `canary`. Those from `NoSummary` to `IgnoresText` remove one part of `POL-5`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter)]
 pub enum Flaw {
     /// Batches are acknowledged before they are durable.
@@ -34,6 +35,12 @@ pub enum Flaw {
     IgnoresText,
     /// A start takes it for granted that an archive has this node's own entries (`CMP-219`).
     AssumesArchived,
+    /// A subscription brings only its signed end (`TML-12`).
+    DropsUpdates,
+    /// A subscription brings no retractions (`LGT-1`).
+    DropsRetractions,
+    /// A refresh evicts a light node's last entry, although it is pending (`LGT-9`).
+    EvictsPending,
 }
 
 impl World {
@@ -81,6 +88,29 @@ impl World {
                         self.alter(signed, |checkpoint| checkpoint.time = self.wall(index));
                     }
                 }
+            }
+            Input::Session {
+                event: SessionEvent::Appended(appended),
+                ..
+            } => {
+                if self.has_flaw(Flaw::DropsUpdates) {
+                    appended.entries.clear();
+                } else if self.has_flaw(Flaw::DropsRetractions) {
+                    let entries = &mut appended.entries;
+                    entries.retain(|entry| entry.header().kind() != Kind::RETRACTION);
+                }
+            }
+            Input::Session {
+                event: SessionEvent::Refreshed(refreshed),
+                ..
+            } if self.has_flaw(Flaw::EvictsPending) => {
+                let log = read_log(&*self.view(index, 0), Lsn::START);
+                let mut own = log
+                    .values()
+                    .filter(|entry| entry.signer() == self.node_id(index));
+                refreshed
+                    .evicted
+                    .extend(own.next_back().map(|entry| entry.hash()));
             }
             _ => {}
         }

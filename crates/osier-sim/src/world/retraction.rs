@@ -4,7 +4,7 @@ use osier_core::{EntryHash, Kind, Retraction};
 use osier_session::Lsn;
 
 use super::World;
-use crate::{check::liveness::Core, disk::read_log, event::NodeIndex};
+use crate::{disk::read_log, event::NodeIndex};
 
 impl World {
     pub fn retract(&mut self, node: NodeIndex, topic: usize, target: EntryHash) {
@@ -28,15 +28,15 @@ impl World {
         }
     }
 
-    /// Says which node has text that is retracted at an archive which it trusts.
-    pub(crate) fn unerased(&self, core: &Core) -> Option<String> {
-        for node in &core.nodes {
-            let mut log = read_log(&*self.view(*node, core.topic), Lsn::START);
+    /// Says which of `nodes` has text that is retracted at another, which it trusts as an archive.
+    pub fn unerased(&self, nodes: &[NodeIndex], topic: usize) -> Option<String> {
+        for node in nodes {
+            let mut log = read_log(&*self.view(*node, topic), Lsn::START);
             log.retain(|_, entry| entry.has_all_text());
-            let mut archives = self.archives_trusted_by(*node, core.topic);
-            archives.retain(|archive| core.nodes.contains(archive));
+            let mut archives = self.archives_trusted_by(*node, topic);
+            archives.retain(|archive| nodes.contains(archive));
             for archive in archives {
-                let view = self.view(archive, core.topic);
+                let view = self.view(archive, topic);
                 for entry in log.values() {
                     if view.is_retracted(entry).expect("memory can be read") {
                         let hash = entry.hash();
