@@ -24,6 +24,8 @@ pub struct CompletionDetail {
     /// How many of this node's own entries no trusted archive is known to have stored. Always 0 on
     /// a trusted archive.
     pub pending_entries: u64,
+    /// The archive that has failed to store this light node's pending entries, as when it is full.
+    pub refused_by: Option<NodeId>,
     /// How many light nodes get their entries from this node now.
     pub light_members: u64,
     /// Why this node has lately refused entries of other members. It is not complete meanwhile.

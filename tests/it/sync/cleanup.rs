@@ -142,6 +142,10 @@ fn a_light_members_retraction_passes_a_message_that_a_full_archive_refuses() {
         !owner.ok(&["export", TOPIC]).contains("secret")
     });
     assert!(!owner.ok(&["export", TOPIC]).contains("refused"));
+    wait_until("the member says why its message is pending", || {
+        let status = member.state(TOPIC)["status"].to_string();
+        status.contains("Your messages stay pending")
+    });
 }
 
 /// STO-230.

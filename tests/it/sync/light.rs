@@ -320,3 +320,15 @@ fn a_local_read_does_not_wait_for_a_silent_archive() {
     assert_eq!(page["messages"].as_array().unwrap().len(), 10, "{page}");
     assert_eq!(page["status"]["loading"], true, "{page}");
 }
+
+#[test]
+fn the_setting_for_the_budget_limits_the_cache() {
+    let owner = new_owner(&Program::present());
+    owner.publish_lines(TOPIC, &lines(&"x".repeat(1_000), 200));
+    let member = Node::start_with(Folder::new(), &[("OSIER_LIMITS_CACHE_BYTES", "100000")]);
+    member.join_as(&owner.ticket(TOPIC), "light");
+    let roomy = light_member(&owner);
+    member.until_state(TOPIC, is_synced);
+    assert_eq!(entries(&roomy), entries(&owner));
+    assert!(entries(&member) < 25, "{}", entries(&member));
+}

@@ -114,6 +114,13 @@ fn text(
             clock_error(context.detail.clock_error_ms),
         );
     }
+    if let Some(archive) = context.detail.refused_by {
+        let archive = name(state, archive);
+        let cause = format!(
+            "Your messages stay pending, because {archive} has no room for them or cannot write."
+        );
+        causes.insert(0, cause);
+    }
     causes.extend(completion::withheld(context.detail.withheld_items));
     status_text(headline, causes, next_step::describe(context, state))
 }

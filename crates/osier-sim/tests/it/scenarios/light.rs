@@ -106,6 +106,32 @@ fn large_messages_are_fetched_only_when_they_are_shown() {
 }
 
 #[test]
+fn messages_from_the_future_fill_neither_the_cache_nor_the_screen() {
+    const YEAR_MS: u64 = 365 * 24 * 3_600_000;
+    let mut world = with_history(300, 60);
+    let future = world.wall(ARCHIVE).as_millis() + YEAR_MS;
+    let mut chain = Chain::in_topic(9_000, world.topic(0));
+    let flood: Vec<_> = (0..5_000)
+        .map(|n| chain.at(future + n).next(&[b'x'; 100]))
+        .collect();
+    world.deliver(ARCHIVE, flood);
+    world.run_for(5 * SEC);
+    let timeline = join(&mut world, LIGHT);
+    assert!(traffic(&world) < 150_000, "{}", traffic(&world));
+
+    world.publish(LIGHT, 0, 1);
+    world.run_for(5 * SEC);
+    no_violation(&world);
+    let screen = world.screen(timeline);
+    assert_eq!(screen.unproven, None);
+    let now = world.wall(LIGHT);
+    let mut present = screen.messages;
+    present.retain(|message| message.entry.header().time() <= now);
+    assert!(present.len() >= 50, "{}", present.len());
+    assert_eq!(present.last().unwrap().author(), world.node_id(LIGHT));
+}
+
+#[test]
 fn a_reader_of_the_log_gets_the_newest_entries_in_order() {
     let mut world = with_history(300, 60);
     join(&mut world, LIGHT);
@@ -292,6 +318,40 @@ fn members_spread_over_three_archives_and_survive_the_loss_of_one() {
         let screen = world.screen(timeline);
         assert_eq!((screen.messages.len(), screen.unproven), (60, None));
     }
+}
+
+/// `LGT-8`. Each of the archives is full in turn, so one of them is the member's home.
+#[test]
+fn a_write_goes_to_another_archive_when_one_is_full() {
+    let specs = vec![
+        NodeSpec::archive(),
+        NodeSpec::light(KEPT),
+        NodeSpec::archive(),
+    ];
+    let mut world = joined_through(&[ARCHIVE, OTHER], specs);
+    start_all(&mut world);
+    grant(&mut world, OTHER, 10, Role::Archive);
+    let fill = |world: &mut World, node| {
+        let span = 20 * SEC;
+        world.act(&Action::DiskFull { node, span });
+    };
+    for full in [ARCHIVE, OTHER] {
+        fill(&mut world, full);
+        world.publish(LIGHT, 0, 1);
+        world.run_for(10 * SEC);
+        assert_eq!(world.pending(LIGHT, 0), Some(0));
+        world.run_for(120 * SEC);
+    }
+
+    fill(&mut world, ARCHIVE);
+    fill(&mut world, OTHER);
+    world.publish(LIGHT, 0, 1);
+    world.run_for(10 * SEC);
+    assert!(world.detail(LIGHT, 0).unwrap().refused_by.is_some());
+    world.run_for(120 * SEC);
+    no_violation(&world);
+    let detail = world.detail(LIGHT, 0).unwrap();
+    assert_eq!((detail.pending_entries, detail.refused_by), (0, None));
 }
 
 /// A granted topic that is too large to be cached whole.

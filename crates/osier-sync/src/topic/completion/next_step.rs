@@ -33,6 +33,7 @@ impl Topic {
         }
         detail.has_duplicate = self.has_duplicate(now.at);
         detail.pending_entries = self.pending_entries(me);
+        detail.refused_by = self.refused_by(me);
         detail.light_members = self.subscribers.members();
         detail.refusal = self.refusal.as_ref().map(|refusal| refusal.cause.clone());
         detail.clock_error_ms = self.clock_error_ms(me, now);

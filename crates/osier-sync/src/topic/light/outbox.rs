@@ -2,7 +2,7 @@
 
 use osier_core::{Instant, NodeId, RequestId, Seq};
 use osier_policy::Backoff;
-use osier_session::RefreshOrder;
+use osier_session::{ClientEnd, RefreshOrder, RefuseReason};
 
 use crate::{
     context::Context,
@@ -19,6 +19,8 @@ pub(super) struct Outbox {
     delivery: Option<Delivery>,
     /// The archive of the last delivery, if that achieved nothing.
     failed_at: Option<NodeId>,
+    /// The last archive that could not store a delivery, until one succeeds.
+    refused_by: Option<NodeId>,
     due: Instant,
     backoff: Backoff,
 }
@@ -108,10 +110,23 @@ impl Topic {
             if first_pending > delivery.from {
                 *outbox = Outbox::default();
             } else {
+                if let SessionEvent::ClientEnded(ClientEnd::Refused {
+                    reason: RefuseReason::StoreError,
+                    ..
+                }) = event
+                {
+                    outbox.refused_by = Some(node);
+                }
                 outbox.failed_at = Some(node);
                 outbox.due = outbox.backoff.failed(cx.now, None, cx.random_u64());
             }
         }
+    }
+
+    /// The archive that has no room for the pending entries.
+    pub(crate) fn refused_by(&self, me: NodeId) -> Option<NodeId> {
+        let archive = self.light.as_ref()?.outbox.refused_by?;
+        (self.pending_entries(me) > 0).then_some(archive)
     }
 
     /// Handles a receipt, of a delivery or a refresh.
