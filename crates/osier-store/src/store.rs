@@ -204,8 +204,8 @@ impl Store {
     /// On error nothing is written, unless [`Store::failure`] is set: then the whole batch may
     /// appear after reopening.
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
+        self.check_quota("commit entries to", batch)?;
         let run = || {
-            self.check_quota(batch)?;
             let writer = &mut *self.writer()?;
             // The store may be reopened without a projection, which then misses the replay. So the
             // write-ahead log is used only if every projection can catch up afterwards.

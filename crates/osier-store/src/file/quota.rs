@@ -10,7 +10,7 @@ use std::{
 
 use crate::{
     commit::batch::Batch,
-    error::{Result, StoreFault},
+    error::{Result, StoreError, StoreFault},
     file::sole::SoleFile,
     store::Store,
 };
@@ -23,6 +23,12 @@ const SPARE_SHARE: u64 = 8;
 
 /// What an eviction needs besides its new entries. Pages are copied before the old ones are freed.
 const EVICTION_BYTES: u64 = 1024 * 1024;
+
+/// Ample for the pages that redb writes with every commit.
+const EMPTY_COMMIT_BYTES: u64 = 128 * 1024;
+
+/// Larger commits leave twice the spare part, so that a short message fits even during an eviction.
+const SHORT_COMMIT_BYTES_MAX: usize = 64 * 1024;
 
 /// redb rounds a large value up to a power of two.
 const PAGE_BYTES_PER_BYTE: u64 = 2;
@@ -67,27 +73,36 @@ impl Store {
     }
 
     /// Refuses a commit before it can fail half-way.
-    pub(crate) fn check_quota(&self, batch: &Batch) -> Result<()> {
+    pub(crate) fn check_quota(&self, doing: &'static str, batch: &Batch) -> Result<(), StoreError> {
+        match self.fits_quota(batch) {
+            Ok(true) => Ok(()),
+            // Not through `Store::error`, which would close the store.
+            Ok(false) => {
+                let fault = StoreFault::DiskFull("the browser's quota is used up".to_owned());
+                Err(StoreError::new(doing, self.path(), fault))
+            }
+            Err(cause) => Err(self.error(doing, cause)),
+        }
+    }
+
+    fn fits_quota(&self, batch: &Batch) -> Result<bool> {
         let Some(quota) = &self.options().quota else {
-            return Ok(());
+            return Ok(true);
         };
         let Some(length) = (quota.probe)()? else {
-            return Ok(());
+            return Ok(true);
         };
         let limit = CACHE_BYTES_MIN.max(length / CACHE_SHARE);
         quota.cache_limit.fetch_min(limit, Ordering::Relaxed);
 
         let needed = room_needed(batch, length);
         let mut free = length.saturating_sub(self.used_bytes()?);
-        if (EVICTION_BYTES..needed).contains(&free) {
+        if (EMPTY_COMMIT_BYTES..needed).contains(&free) {
             // The pages that a commit has given up are free only after the next one.
             self.write_with(&mut *self.writer()?, |_| Ok(()))?;
             free = length.saturating_sub(self.used_bytes()?);
         }
-        if free < needed {
-            return Err(StoreFault::DiskFull("the browser's quota is used up".to_owned()).into());
-        }
-        Ok(())
+        Ok(free >= needed)
     }
 
     /// Reads the whole file.
@@ -102,10 +117,13 @@ impl Store {
 
 /// Large entries are refused first, so other members' files do not take the room for a short message.
 fn room_needed(batch: &Batch, length: u64) -> u64 {
+    let part = ROOM_BYTES_MIN.max(length / SPARE_SHARE);
     let spare = if batch.evicts() {
         EVICTION_BYTES
+    } else if batch.bytes() <= SHORT_COMMIT_BYTES_MAX {
+        part
     } else {
-        ROOM_BYTES_MIN.max(length / SPARE_SHARE)
+        2 * part
     };
     spare + PAGE_BYTES_PER_BYTE * batch.bytes() as u64
 }

@@ -2,6 +2,7 @@
 
 use std::{io, time::Duration};
 
+use osier_session::View;
 use osier_store::SoleFile;
 use redb::StorageBackend;
 
@@ -218,16 +219,26 @@ async fn a_cache_makes_room_for_own_writes_under_a_small_quota() {
     let start = followed.before_last(1).await.unwrap();
     let _reader = followed.watch(start).await.unwrap();
 
+    let store = node.store().unwrap();
     for _ in 0..100 {
+        let end = followed.info().await.unwrap().end;
         files.publish(vec![b'x'; MIB / 3]).await.unwrap();
         written.publish("mine").await.unwrap();
         tokio::time::sleep(Duration::from_millis(50)).await;
+        let arrived = async {
+            while store.cache_limit().is_none() && followed.info().await.unwrap().end == end {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        let arrived = tokio::time::timeout(Duration::from_mins(2), arrived).await;
+        arrived.expect("the cache follows its archive");
     }
-    assert!(node.store().unwrap().cache_limit().is_some());
+    assert!(store.cache_limit().is_some());
     let last = files.publish("after them all").await.unwrap();
+    let has_last = || store.snapshot(followed.id()).unwrap().holds(&last).unwrap();
     let settled = async {
         while chat.info().await.unwrap().entries < 100
-            || followed.entry(last).await.unwrap().is_none()
+            || !has_last()
             || followed.info().await.unwrap().entries > 10
             || followed.completion().await.unwrap().refusal.is_some()
         {
