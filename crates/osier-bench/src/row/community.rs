@@ -6,6 +6,7 @@
 mod chat;
 mod member;
 mod nostr;
+mod restart;
 mod server;
 
 use std::time::{Duration, Instant};
@@ -19,7 +20,6 @@ use self::{chat::Chat, member::Member, server::Server};
 use super::timeline::{screen, until_synced};
 use crate::{
     args::Args,
-    process::cpu_time,
     proxy::Proxy,
     report::{Column, OSIER, Report, Threshold},
 };
@@ -80,34 +80,7 @@ async fn measure(role: JoinRole, size: u64, column: &mut Column<'_>) -> Result<(
         .add("proofs lost", lost as f64, "")
         .require(Threshold::AtMost(0.0));
 
-    server.stop().await?;
-    until("every member notices the stop", || {
-        !members.iter().any(Member::is_proven)
-    })
-    .await?;
-    server.start_again()?;
-    let cpu_before = cpu_time(std::process::id());
-    let half = until("half are proven", || {
-        members.iter().filter(|member| member.is_proven()).count() >= members.len() / 2
-    })
-    .await?;
-    column.add("half proven after a restart", half.as_secs_f64(), "s");
-    let took = half
-        + until("every member is proven", || {
-            members.iter().all(Member::is_proven)
-        })
-        .await?;
-    let members_cpu = cpu_time(std::process::id()).saturating_sub(cpu_before);
-    column.add("restart: all members' CPU", members_cpu.as_secs_f64(), "s");
-    column.add(
-        "restart: the server's CPU",
-        cpu_time(server.pid()).as_secs_f64(),
-        "s",
-    );
-    let most = if size <= 100 { 5.0 } else { 15.0 };
-    column
-        .add("all proven after a restart", took.as_secs_f64(), "s")
-        .require(Threshold::AtMost(most));
+    restart::measure(&mut server, &members, column).await?;
     stream::iter(&members)
         .for_each_concurrent(100, |member| member.node.shutdown())
         .await;
