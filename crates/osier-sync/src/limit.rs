@@ -404,8 +404,18 @@ pub const REDIAL_FOR_CACHE: Duration = Duration::from_secs(8);
 /// The delay with which a light node refuses to provide. It becomes a replica if it is granted.
 pub const LIGHT_RETRY_MS: u64 = 10_000;
 
-/// Topics that are not shown and redial one archive at once. The others wait for [`REDIAL_FOR_CACHE`].
-pub const BACKGROUND_REFRESHES_MAX: usize = 2;
+/// How long the topics that are not shown leave an archive alone after a timeline has redialled it.
+/// They cost it twenty times as much as the screens of a thousand members, which return in that time.
+pub const BACKGROUND_AFTER_SCREEN: Duration = Duration::from_secs(15);
+
+/// A refresh that takes longer has waited in a queue, so those topics pause again.
+pub const REFRESH_SLOW: Duration = Duration::from_secs(1);
+
+/// That pause, as a multiple of the refresh's time. Few members then wait at a busy archive at once.
+pub const BACKGROUND_PAUSE_FACTOR: u64 = 8;
+
+/// The longest such pause, since a large refresh is slow on an idle archive too.
+pub const BACKGROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// How long a light node waits, plus up to 100% jitter, before it joins a swarm that may be large. That
 /// takes each member several connections, which would swamp the relay of a server that only restarts.

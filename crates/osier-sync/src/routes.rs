@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Instant, NodeId, TopicId};
+use osier_core::{Duration, Instant, NodeId, TopicId};
 
 use crate::input::{BatchId, SessionKey};
 
@@ -39,8 +39,8 @@ pub(crate) enum Side {
 
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
-    /// The archives that a timeline is redialling, and until when other topics leave them to it.
-    screens_waiting: BTreeMap<NodeId, Instant>,
+    /// Until when the topics that are not shown leave each archive to the screens (`LGT-16`).
+    background_paused: BTreeMap<NodeId, Instant>,
     last_session: u64,
     last_batch: u64,
     sessions: BTreeMap<SessionKey, Route>,
@@ -50,14 +50,14 @@ pub(crate) struct Routes {
 }
 
 impl Routes {
-    pub(crate) fn note_screen_waiting(&mut self, archive: NodeId, now: Instant) {
-        self.screens_waiting.retain(|_, until| *until > now);
-        self.screens_waiting
-            .insert(archive, now.after(crate::limit::REDIAL_FOR_CACHE));
+    pub(crate) fn pause_background(&mut self, archive: NodeId, pause: Duration, now: Instant) {
+        self.background_paused.retain(|_, until| *until > now);
+        let until = self.background_paused.entry(archive).or_insert(now);
+        *until = now.after(pause).max(*until);
     }
 
-    pub(crate) fn is_screen_waiting(&self, archive: NodeId, now: Instant) -> bool {
-        self.screens_waiting
+    pub(crate) fn is_background_paused(&self, archive: NodeId, now: Instant) -> bool {
+        self.background_paused
             .get(&archive)
             .is_some_and(|until| *until > now)
     }

@@ -237,7 +237,8 @@ impl Topic {
             return at;
         }
         if self.timelines.is_any_open() && !self.completion.has_provider {
-            cx.routes.note_screen_waiting(node, cx.now);
+            cx.routes
+                .pause_background(node, limit::BACKGROUND_AFTER_SCREEN, cx.now);
             return at.min(cx.after_jittered(limit::REDIAL_FOR_TIMELINE));
         }
         if !self.is_light() {
@@ -259,13 +260,13 @@ impl Topic {
         self.is_light() && was_reached && !self.is_shown() && self.pending_entries(me) == 0
     }
 
-    /// Whether a dial should wait. The topics that are not shown return after the timelines, and two at
-    /// a time, so that an archive which has restarted serves every member's screen first.
+    /// Whether a dial should wait. The topics that are not shown return after the timelines, and one at
+    /// a time, so that an archive which has restarted serves every member's screen first (`LGT-16`).
     pub(crate) fn yields_to_screen(&self, node: NodeId, cx: &Context<'_>) -> bool {
         let running = |side| cx.routes.count(side, Some(node));
-        let is_busy = cx.routes.is_screen_waiting(node, cx.now)
+        let is_busy = cx.routes.is_background_paused(node, cx.now)
             || running(Side::ExcerptClient) > 0
-            || running(Side::Client) >= limit::BACKGROUND_REFRESHES_MAX;
+            || running(Side::Client) > 0;
         is_busy
             && self.is_in_background(node, cx.me)
             && self.is_archive(node)

@@ -280,6 +280,33 @@ fn a_crowd_waits_out_a_restart_before_it_forms_a_swarm() {
     no_violation(&world);
 }
 
+/// `LGT-16`.
+#[test]
+fn topics_that_are_not_shown_return_well_after_the_screen() {
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::light(KEPT)]);
+    let others: Vec<usize> = (0..10).map(|_| world.add_topic(&[ARCHIVE])).collect();
+    let synced = |world: &World| {
+        let states = others.iter().filter_map(|topic| world.state(LIGHT, *topic));
+        states
+            .filter(|state| state.phase == TopicPhase::Synced)
+            .count()
+    };
+    world.start(ARCHIVE);
+    let timeline = join(&mut world, LIGHT);
+    assert_eq!(synced(&world), others.len());
+
+    world.stop(ARCHIVE);
+    world.run_for(2 * SEC);
+    world.start(ARCHIVE);
+    world.run_for(5 * SEC);
+    assert_eq!(world.screen(timeline).unproven, None);
+    world.run_for(7 * SEC);
+    assert_eq!(synced(&world), 0);
+    world.run_for(48 * SEC);
+    assert_eq!(synced(&world), others.len());
+    no_violation(&world);
+}
+
 #[test]
 #[ignore = "takes long"]
 fn members_spread_over_three_archives_and_survive_the_loss_of_one() {

@@ -13,6 +13,7 @@ use osier_status::BehindCause;
 use crate::{
     context::Context,
     input::SessionKey,
+    limit,
     output::ControlRecord,
     topic::{
         Topic,
@@ -182,6 +183,12 @@ impl Topic {
             return false;
         };
         self.subscribe_cache(node, LogPrefix::from(&heard.checkpoint), cx);
+        let took = cx.now.since(session.opened);
+        if took > limit::REFRESH_SLOW {
+            let pause = took.times(limit::BACKGROUND_PAUSE_FACTOR);
+            cx.routes
+                .pause_background(node, pause.min(limit::BACKGROUND_PAUSE_MAX), cx.now);
+        }
         if let Some(light) = &mut self.light {
             light.cache.starts_over = false;
         }
