@@ -283,7 +283,11 @@ fn a_crowd_waits_out_a_restart_before_it_forms_a_swarm() {
 /// `LGT-16`.
 #[test]
 fn topics_that_are_not_shown_return_well_after_the_screen() {
-    let mut world = world(vec![NodeSpec::archive(), NodeSpec::light(KEPT)]);
+    let mut specs = vec![NodeSpec::archive(), NodeSpec::light(KEPT)];
+    for spec in &mut specs {
+        spec.topics = (0..=10).collect();
+    }
+    let mut world = world(specs);
     let others: Vec<usize> = (0..10).map(|_| world.add_topic(&[ARCHIVE])).collect();
     let synced = |world: &World| {
         let states = others.iter().filter_map(|topic| world.state(LIGHT, *topic));
