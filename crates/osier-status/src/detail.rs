@@ -26,6 +26,8 @@ pub struct CompletionDetail {
     pub pending_entries: u64,
     /// The archive that has failed to store this light node's pending entries, as when it is full.
     pub refused_by: Option<NodeId>,
+    /// Whether this light node has reached an archive again, and this topic waits for its turn.
+    pub is_reconnecting: bool,
     /// How many light nodes get their entries from this node now.
     pub light_members: u64,
     /// Why this node has lately refused entries of other members. It is not complete meanwhile.

@@ -140,7 +140,13 @@ impl Engine {
 
     /// The evidence behind [`Self::state`].
     pub fn detail(&self, topic: TopicId, now: Now) -> Option<CompletionDetail> {
-        Some(self.topics.get(&topic)?.detail(self.me, now))
+        let topic = self.topics.get(&topic)?;
+        let mut detail = topic.detail(self.me, now);
+        if topic.is_reconnecting(self.me, &self.routes) {
+            detail.is_reconnecting = true;
+            detail.next_step = None;
+        }
+        Some(detail)
     }
 
     /// This node's own entries that are not pending (`CMP-219`).

@@ -108,6 +108,12 @@ fn text(
             "This node refuses entries, because {cause}. Make room, or retract messages."
         );
     }
+    if context.detail.is_reconnecting {
+        return format!(
+            "{headline} Its archive is back, and this topic waits for its turn to reconnect. \
+             Opening it or writing in it ends the wait."
+        );
+    }
     if context.detail.clock_error_ms != 0 {
         causes.insert(
             causes.len().min(1),

@@ -10,10 +10,12 @@
 //! | `cache` | what the cache should hold, and when to refresh it |
 //! | `refresh` | what to store of a refresh and a subscription |
 //! | `outbox` | when to deliver this node's entries |
+//! | `redial` | which topics return first when an archive does |
 //! | `swarm` | talking to other members while no archive is in reach |
 
 mod cache;
 mod outbox;
+mod redial;
 mod refresh;
 mod swarm;
 
@@ -29,7 +31,6 @@ use crate::{
     input::{CommandId, TopicSetup},
     limit,
     output::{Output, Reply},
-    routes::Side,
 };
 
 #[derive(Debug)]
@@ -228,49 +229,6 @@ impl Topic {
             is_home: self.home(me).is_none_or(|home| home == node),
             is_shown: self.is_shown(),
         })
-    }
-
-    /// When to dial a lost node that the backoff would dial `at`. No gossip tells a light node that an
-    /// archive is back, and its open screens go first.
-    pub(crate) fn redial_at(&self, node: NodeId, at: Instant, cx: &mut Context<'_>) -> Instant {
-        if !self.is_archive(node) {
-            return at;
-        }
-        if self.timelines.is_any_open() && !self.completion.has_provider {
-            cx.routes
-                .pause_background(node, limit::BACKGROUND_AFTER_SCREEN, cx.now);
-            return at.min(cx.after_jittered(limit::REDIAL_FOR_TIMELINE));
-        }
-        if !self.is_light() {
-            return at;
-        }
-        let latest = cx.after_jittered(limit::REDIAL_FOR_CACHE);
-        if self.is_in_background(node, cx.me) {
-            latest
-        } else {
-            at.min(latest)
-        }
-    }
-
-    fn is_in_background(&self, archive: NodeId, me: NodeId) -> bool {
-        let was_reached = self
-            .peers
-            .get(&archive)
-            .is_some_and(|peer| peer.presented.is_some());
-        self.is_light() && was_reached && !self.is_shown() && self.pending_entries(me) == 0
-    }
-
-    /// Whether a dial should wait. The topics that are not shown return after the timelines, and one at
-    /// a time, so that an archive which has restarted serves every member's screen first (`LGT-16`).
-    pub(crate) fn yields_to_screen(&self, node: NodeId, cx: &Context<'_>) -> bool {
-        let running = |side| cx.routes.count(side, Some(node));
-        let is_busy = cx.routes.is_background_paused(node, cx.now)
-            || running(Side::ExcerptClient) > 0
-            || running(Side::Client) > 0;
-        is_busy
-            && self.is_in_background(node, cx.me)
-            && self.is_archive(node)
-            && !self.peers[&node].is_connected()
     }
 
     /// Handles what an archive says in a subscription.

@@ -99,6 +99,7 @@ impl Topic {
         }
         self.remember_written(&entries);
         self.gossip_own(entries, cx);
+        self.redial_for_write(cx);
         self.write_own(cx);
     }
 

@@ -301,11 +301,17 @@ fn topics_that_are_not_shown_return_well_after_the_screen() {
 
     world.stop(ARCHIVE);
     world.run_for(2 * SEC);
+    assert!(!world.detail(LIGHT, 1).unwrap().is_reconnecting);
     world.start(ARCHIVE);
     world.run_for(5 * SEC);
     assert_eq!(world.screen(timeline).unproven, None);
     world.run_for(7 * SEC);
     assert_eq!(synced(&world), 0);
+    let waiting = world.detail(LIGHT, 1).unwrap();
+    assert!(waiting.is_reconnecting && waiting.next_step.is_none());
+    world.publish(LIGHT, 1, 1);
+    world.run_for(SEC);
+    assert_eq!(world.pending(LIGHT, 1), Some(0));
     world.run_for(48 * SEC);
     assert_eq!(synced(&world), others.len());
     no_violation(&world);
