@@ -159,6 +159,13 @@ impl Departures {
         }
     }
 
+    /// A person restores an archive that knows of no other, and so gives up its own earlier disks.
+    pub(crate) fn restored_alone(&mut self, node: NodeIndex) {
+        for disk in &mut self.replaced_disks {
+            disk.is_accounted_for |= disk.node == node;
+        }
+    }
+
     pub(crate) fn replaced_disks(&self) -> &[ReplacedDisk] {
         &self.replaced_disks
     }

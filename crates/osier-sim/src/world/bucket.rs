@@ -125,6 +125,9 @@ impl World {
         match own.map(|bucket| bucket.outcome) {
             _ if state.has_everything => {}
             Some(BucketOutcome::Verified) => {
+                if self.archives_in(&state, &[]).is_empty() {
+                    self.checks.departures.restored_alone(index);
+                }
                 self.command(index, 0, |command, topic| Input::DeclareRestored {
                     command,
                     topic,

@@ -44,6 +44,12 @@ fn rare_meetings_of_mishaps_raise_no_false_alarm() {
     simulate("--from 991200001948 --seeds 1 --set lights=0 --set mishaps=10");
 }
 
+/// The bucket is older than the other archive's grant, so the restore counts as a declaration.
+#[test]
+fn an_archive_that_is_restored_alone_accounts_for_its_lost_disk() {
+    simulate("--from 999500000086 --seeds 1 --set mishaps=10");
+}
+
 #[test]
 fn no_recovery_waits_for_a_light_node_that_was_once_a_neighbour() {
     simulate("--from 31 --seeds 1 --set lights=2 --set liars=0");
