@@ -65,6 +65,14 @@ pub enum Domain {
     Receipt,
     /// The order in which a light node prefers its archives.
     Home,
+    /// The id of a subject from its name.
+    Subject,
+    /// The key from which a node's slots are derived.
+    Slot,
+    /// The digest of a query and its findings.
+    QueryDigest,
+    /// The signed marker of a query.
+    Query,
 }
 
 impl Domain {
@@ -101,6 +109,10 @@ impl Domain {
             Self::Refresh => "osier refresh v1",
             Self::Receipt => "osier receipt v1",
             Self::Home => "osier 2026 home v1",
+            Self::Subject => "osier 2026 subject v1",
+            Self::Slot => "osier 2026 slot v1",
+            Self::QueryDigest => "osier 2026 query digest v1",
+            Self::Query => "osier query v1",
         }
     }
 

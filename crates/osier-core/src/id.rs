@@ -134,6 +134,16 @@ id!(
     RequestId,
     16
 );
+id!(
+    /// What a value is about: a message's hash, or the hash of a name (`VAL-1`).
+    SubjectId,
+    32
+);
+id!(
+    /// Stands for one key of one subject, among the values of one author (`VAL-2`).
+    Slot,
+    16
+);
 
 impl TopicId {
     /// The smallest id; only used as the lower end of a scan.

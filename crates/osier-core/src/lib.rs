@@ -9,6 +9,7 @@
 //! | `run`, `version_vector` | which versions of an archive's log a node holds |
 //! | `ticket`, `control`, `writing` | read access, trust and write access |
 //! | `retraction` | removing a message's items |
+//! | `value` | entries that say what they are about |
 //! | `note` | stored metadata of a topic |
 //! | `id`, `time`, `rate`, `refusal`, `limit` | small shared types and bounds |
 //!
@@ -45,6 +46,7 @@ pub mod testing;
 mod ticket;
 #[deny(missing_docs)]
 mod time;
+mod value;
 mod version_vector;
 mod writing;
 
@@ -64,7 +66,8 @@ pub use envelope::{
 pub use fork::{ForkProof, Forks};
 pub use frontier::{AuthorTips, Head, frontier_branch, frontier_leaf, frontier_root, state_hash};
 pub use id::{
-    BodyHash, EntryHash, IdTextInvalid, ItemHash, NodeId, RequestId, SessionId, StateHash, TopicId,
+    BodyHash, EntryHash, IdTextInvalid, ItemHash, NodeId, RequestId, SessionId, Slot, StateHash,
+    SubjectId, TopicId,
 };
 pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, TopicNotes, WriteKey};
 pub use rate::{Rate, TokenBucket};
@@ -76,5 +79,6 @@ pub use ticket::{
     TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret, check_bucket_url,
 };
 pub use time::{Duration, Instant, Timestamp};
+pub use value::{Label, ValueContent, ValueDraft, ValueInvalid};
 pub use version_vector::{RunChanges, RunRecord, VersionVector};
 pub use writing::{RevocationPoint, WriteAccess, Writing};

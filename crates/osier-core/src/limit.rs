@@ -16,6 +16,15 @@ pub const ENTRY_HEADER_BYTES_MAX: usize = ENTRY_DEPS_MAX * 32 + 256;
 pub const ENTRY_WIRE_BYTES_MAX: usize =
     ENTRY_HEADER_BYTES_MAX + ENTRY_BODY_BYTES_MAX + ENTRY_ITEMS_MAX * 8 + 128;
 
+/// A value's key, which leaves room for a prefix and a few ids.
+pub const VALUE_KEY_BYTES_MAX: usize = 256;
+
+/// A value's bytes. A screen brings the values of all its messages, so they are far smaller than entries.
+pub const VALUE_BYTES_MAX: usize = 64 * 1024;
+
+/// Both items of a value, with room for later forms. A larger entry is no value.
+pub const VALUE_BODY_BYTES_MAX: usize = VALUE_BYTES_MAX + 4096;
+
 /// Tips per author in the state hash; an honest author has one (`ENT-14`). The smallest by (seq,
 /// hash) count. The rest are still tracked, and move up when a smaller one gets a successor.
 pub const AUTHOR_TIPS_MAX: usize = 16;

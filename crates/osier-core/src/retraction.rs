@@ -1,11 +1,15 @@
-//! The record that removes a message's items (`specs/14-retraction.md`).
+//! The record that removes the content of a message or a value (`specs/14-retraction.md`).
+
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
-    entry::{Entry, EntryHeader, Kind},
+    entry::{DropReason, Entry, EntryHeader, Kind, SignedEntry},
+    envelope::Verified,
     id::{EntryHash, NodeId},
+    value::{Label, ValueContent},
 };
 
 /// The size of the only form so far: a tag and a hash.
@@ -63,9 +67,46 @@ impl Retraction {
         Self::is_retractable(target.kind()) && (signer == target.author() || signer == owner)
     }
 
-    /// Whether entries of this kind are messages. Records that govern a topic cannot be retracted.
+    /// Whether entries of this kind are messages or values. Records that govern a topic cannot be
+    /// retracted.
     pub fn is_retractable(kind: Kind) -> bool {
-        kind == Kind::APPLICATION || kind == Kind::NOSTR
+        kind.is_message() || kind == Kind::VALUE
+    }
+
+    /// Whether this record, written by `signer`, removes the content of `entry`. That may be its target, or
+    /// a value about its target (`VAL-5`).
+    pub fn removes(&self, signer: NodeId, owner: NodeId, entry: &Entry) -> bool {
+        Self::targets_for(entry)
+            .any(|(target, author)| target == self.target && (signer == author || signer == owner))
+    }
+
+    /// The targets whose retraction removes an entry's content, each with who may sign that beside the owner.
+    pub fn targets_for(entry: &Entry) -> impl Iterator<Item = (EntryHash, NodeId)> + use<> {
+        let header = entry.header();
+        let itself = Self::is_retractable(header.kind()).then(|| (entry.hash(), header.author()));
+        let message = Label::of(entry).and_then(|label| label.message());
+        itself.into_iter().chain(message)
+    }
+
+    /// The numbers of the items that a retraction removes. A value keeps its label, so that it still
+    /// replaces its predecessor.
+    pub fn removed_items(entry: &Entry) -> Range<u16> {
+        let end = u16::try_from(entry.items().len()).expect("an entry has few items");
+        if entry.header().kind() == Kind::VALUE {
+            ValueContent::ITEM..end
+        } else {
+            0..end
+        }
+    }
+
+    /// An entry as a store holds it after its retraction (`RET-3`). Every item gets the same reason, so
+    /// that the result does not depend on what the sender held.
+    pub fn erase(entry: &Entry) -> Verified<Entry> {
+        let gone = Self::removed_items(entry).map(|number| (number, DropReason::Deleted));
+        let parsed = SignedEntry::parse(entry.to_wire_without(&gone.collect()));
+        parsed
+            .expect("dropping items keeps an entry valid")
+            .trust_stored()
     }
 }
 
@@ -74,10 +115,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::{
-        Verified,
-        testing::{Chain, secret},
-    };
+    use crate::testing::{Chain, secret};
 
     fn entry(kind: Kind, items: &[&[u8]]) -> Verified<Entry> {
         let items = items.iter().map(|item| Bytes::copy_from_slice(item));
@@ -98,14 +136,30 @@ mod tests {
 
     /// `RET-2`.
     #[test]
-    fn only_the_author_and_the_owner_retract_and_only_messages() {
+    fn only_the_author_and_the_owner_retract_and_only_messages_and_values() {
         let [author, owner, stranger] = [1, 2, 3].map(|n| secret(n).node_id());
         for kind in [0, 1, 2, 3, 4, 86] {
             let target = entry(Kind::from_u16(kind), &[b"text"]);
             let applies = |signer: NodeId| Retraction::applies(signer, owner, target.header());
-            assert_eq!(applies(author), kind < 2);
-            assert_eq!(applies(owner), kind < 2);
+            assert_eq!(applies(author), [0, 1, 4].contains(&kind));
+            assert_eq!(applies(owner), [0, 1, 4].contains(&kind));
             assert!(!applies(stranger));
         }
+    }
+
+    /// `VAL-5`.
+    #[test]
+    fn retracting_a_message_removes_the_content_of_its_values_and_keeps_their_labels() {
+        let [author, owner, reactor] = [1, 2, 3].map(|n| secret(n).node_id());
+        let message = entry(Kind::APPLICATION, &[b"text"]);
+        let value = Chain::new(3).set_on(&message, "reaction", Some("yes"));
+        let record = Retraction::new(message.hash());
+        assert!(record.removes(author, owner, &value));
+        assert!(record.removes(owner, owner, &value));
+        assert!(!record.removes(reactor, owner, &value));
+
+        let erased = Retraction::erase(&value);
+        assert_eq!(Label::of(&erased), Label::of(&value));
+        assert!(!erased.has_text(ValueContent::ITEM));
     }
 }

@@ -5,10 +5,11 @@ use bytes::Bytes;
 use crate::{
     entry::{Entry, EntryDraft, Kind, Seq, SignedEntry, WireEntry},
     envelope::{NodeSecret, Verified},
-    id::{EntryHash, TopicId},
+    id::{EntryHash, NodeId, SubjectId, TopicId},
     note::{Note, TopicNotes},
     retraction::Retraction,
     time::Timestamp,
+    value::ValueDraft,
 };
 
 /// The secret of test node `n`.
@@ -69,6 +70,34 @@ impl Chain {
     pub fn retract(&mut self, target: EntryHash) -> Verified<Entry> {
         let item = Retraction::new(target).to_bytes();
         self.next_of(Kind::RETRACTION, vec![item.into()])
+    }
+
+    /// Sets or clears a value of a named subject.
+    pub fn set(&mut self, name: &str, key: &str, text: Option<&str>) -> Verified<Entry> {
+        self.value((SubjectId::of_name(name), None), key, text)
+    }
+
+    /// Sets or clears a value of a message.
+    pub fn set_on(&mut self, message: &Entry, key: &str, text: Option<&str>) -> Verified<Entry> {
+        let subject = SubjectId::of_message(message.hash());
+        self.value((subject, Some(message.header().author())), key, text)
+    }
+
+    fn value(
+        &mut self,
+        (subject, message_author): (SubjectId, Option<NodeId>),
+        key: &str,
+        text: Option<&str>,
+    ) -> Verified<Entry> {
+        let draft = ValueDraft {
+            topic: self.topic,
+            subject,
+            message_author,
+            key: key.to_owned(),
+            bytes: text.map(|text| Bytes::copy_from_slice(text.as_bytes())),
+        };
+        let items = draft.into_items(&self.secret).expect("a small value");
+        self.next_of(Kind::VALUE, items)
     }
 
     fn sign(&mut self, kind: Kind, items: Vec<Bytes>, deps: Vec<EntryHash>) -> Verified<Entry> {

@@ -1,8 +1,8 @@
 //! Decoders of `osier-core`.
 
 use osier_core::{
-    Control, KeyCache, SignedEntry, Ticket, WireEntry, authenticate, decode_canonical,
-    encode_canonical, limit,
+    Control, KeyCache, Label, SignedEntry, Ticket, ValueContent, WireEntry, authenticate,
+    decode_canonical, encode_canonical, limit,
 };
 
 /// An entry as it travels (ENT-1 to ENT-10).
@@ -61,5 +61,15 @@ pub fn control(bytes: &[u8]) {
                 topic.ticket().expect("what was read can be joined");
             }
         }
+    }
+}
+
+/// Either item of a value (VAL-1). The first byte is its form.
+pub fn value(bytes: &[u8]) {
+    if let Ok(label) = Label::parse(bytes) {
+        assert_eq!(encode_canonical(&label), bytes[1..], "comes back equal");
+    }
+    if let Ok(content) = ValueContent::parse(bytes) {
+        assert_eq!(encode_canonical(&content), bytes[1..], "comes back equal");
     }
 }

@@ -52,6 +52,8 @@ impl Kind {
     pub const CONTROL: Self = Self(2);
     /// A record that removes the items of one message.
     pub const RETRACTION: Self = Self(3);
+    /// One author's value for a subject and a key.
+    pub const VALUE: Self = Self(4);
     /// Moderation records of the Nostr relay, one per item.
     #[doc(hidden)]
     pub const MODERATION: Self = Self(86);
@@ -64,6 +66,12 @@ impl Kind {
     /// As a number.
     pub const fn get(self) -> u16 {
         self.0
+    }
+
+    /// Whether entries of this kind are meant to be shown: application data or Nostr events.
+    #[doc(hidden)]
+    pub fn is_message(self) -> bool {
+        self == Self::APPLICATION || self == Self::NOSTR
     }
 }
 

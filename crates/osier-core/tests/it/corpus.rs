@@ -24,3 +24,8 @@ fn the_corpus_of_ticket_holds() {
 fn the_corpus_of_control_holds() {
     replay("control", vocabulary::control);
 }
+
+#[test]
+fn the_corpus_of_value_holds() {
+    replay("value", vocabulary::value);
+}

@@ -12,3 +12,4 @@ mod frontier;
 mod retraction;
 mod support;
 mod ticket;
+mod value;

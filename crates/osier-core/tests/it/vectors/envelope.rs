@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 31] = [
+const DOMAINS: [Domain; 35] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -61,6 +61,10 @@ const DOMAINS: [Domain; 31] = [
     Domain::Refresh,
     Domain::Receipt,
     Domain::Home,
+    Domain::Subject,
+    Domain::Slot,
+    Domain::QueryDigest,
+    Domain::Query,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.
