@@ -17,6 +17,7 @@
 //! | `mark` | the order of messages |
 //! | `select` | finding the messages on either side of a mark |
 //! | `answer` | the messages that a store has for a request |
+//! | `query`, `values` | asking for values or an unread count, with the messages or without |
 //! | `provider`, `client` | the state machines |
 //! | `verify` | checking the marker, which yields an [`Excerpt`] |
 
@@ -24,9 +25,11 @@ mod answer;
 mod client;
 mod mark;
 mod provider;
+mod query;
 mod select;
 #[cfg(test)]
 mod tests;
+mod values;
 mod verify;
 
 use osier_core::{
@@ -34,10 +37,12 @@ use osier_core::{
 };
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::select::trusted;
 pub use self::{
     client::ExcerptSession,
     mark::{Mark, MarkRange, MarkTextInvalid, is_message},
     provider::ExcerptProvider,
+    query::{Findings, MessageFindings, Omission, Query, QueryEnd, QueryMarker, ValueFindings},
     select::{Selection, messages_before, messages_from, stored_entry, stored_mark},
     verify::Excerpt,
 };
@@ -80,6 +85,28 @@ pub struct ExcerptMarker {
     /// The whole snapshot.
     pub summary: Summary,
     pub completeness: Completeness,
+}
+
+impl ExcerptMarker {
+    /// The part of a query's findings that is about messages and the snapshot.
+    fn new((topic, requester, request): (TopicId, NodeId, RequestId), findings: Findings) -> Self {
+        let messages = findings.messages.unwrap_or(MessageFindings {
+            range: Some(MarkRange::empty()),
+            sum: SetSum::EMPTY,
+            holes: Vec::new(),
+        });
+        Self {
+            topic,
+            session: findings.session,
+            requester,
+            request,
+            range: messages.range,
+            messages: messages.sum,
+            holes: messages.holes,
+            summary: findings.summary,
+            completeness: findings.completeness,
+        }
+    }
 }
 
 impl Payload for ExcerptMarker {

@@ -116,6 +116,10 @@ pub enum Violation {
     ReceivedSession,
     #[error("the excerpt is not the one that was requested")]
     ExcerptRange,
+    #[error("a query names too many messages or members, or members out of order")]
+    QueryForm,
+    #[error("an answer has values that were not asked for")]
+    UnaskedValue,
     #[error("a refresh has too many ranges or wanted entries, or ranges out of order")]
     RefreshForm,
     #[error("an ephemeral item is too large")]
@@ -151,6 +155,7 @@ impl Violation {
             Self::RefreshForm => "LGT-5",
             Self::NoticeForm => "LGT-10",
             Self::ExcerptRange => "TML-6",
+            Self::QueryForm | Self::UnaskedValue => "VAL-8",
             Self::PeersForm => "SES-21",
             Self::CheckpointsForm => "SES-23",
             Self::TooManyRuns => "SES-33",

@@ -33,6 +33,7 @@
 //! | `slice` | a client that fetches only part of the history |
 //! | `replay` | how a replay node fetches only what it keeps |
 //! | `excerpt` | a few messages with a marker of their own, for a timeline |
+//! | `value`, `unread` | what a store has about a subject, and what has arrived since a read mark |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
 //! | `omitted` | what a replay or light node has left out |
@@ -77,6 +78,8 @@ pub mod testing;
 mod tests;
 mod token;
 mod transfer;
+mod unread;
+mod value;
 mod version;
 mod view;
 mod watermark;
@@ -89,9 +92,9 @@ pub use bucket::{
 pub use checkpoints::Checkpoints;
 pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
 pub use excerpt::{
-    Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Mark, MarkRange,
-    MarkTextInvalid, Selection, is_message, messages_before, messages_from, stored_entry,
-    stored_mark,
+    Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Findings, Mark,
+    MarkRange, MarkTextInvalid, MessageFindings, Omission, Query, QueryEnd, QueryMarker, Selection,
+    ValueFindings, is_message, messages_before, messages_from, stored_entry, stored_mark,
 };
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
@@ -124,9 +127,11 @@ pub use subscription::{
     SubscriptionProvider, Update,
 };
 pub use token::{ResumePoint, Token, TokenSeal};
+pub use unread::{Outline, ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
+pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueRow, ValueSet, withheld_labels};
 pub use version::{
-    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_REFRESH,
-    WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY,
+    WIRE_VERSION_REFRESH, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
 };
 pub use view::{
     Hole, LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,

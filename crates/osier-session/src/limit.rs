@@ -199,6 +199,52 @@ pub const EXCERPT_GRANTS_MAX: usize = 64;
 /// Holes in an excerpt's marker, which must fit an envelope. With more, the excerpt proves nothing.
 pub const EXCERPT_HOLES_MAX: usize = 512;
 
+/// How many of a subject's values an answer has. The first may exceed the bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ValueQuota {
+    pub values: u32,
+    pub bytes: usize,
+}
+
+/// The values of one subject in one answer. A reader who wants more asks for the next page.
+pub const SUBJECT_VALUES: ValueQuota = ValueQuota {
+    values: 10_000,
+    bytes: 8 * 1024 * 1024,
+};
+
+/// Those that a timeline shows with a message. A screen must not wait for a crowd's reactions.
+pub const MESSAGE_VALUES: ValueQuota = ValueQuota {
+    values: 50,
+    bytes: 64 * 1024,
+};
+
+/// Those of the message's author, and as many of the reader, which come on top.
+pub const FAVOURED_VALUES: ValueQuota = ValueQuota {
+    values: 200,
+    bytes: 192 * 1024,
+};
+
+/// Values that a cache holds for each message that it has room for. After more, it holds fewer messages.
+pub const CACHE_VALUES_PER_MESSAGE: u64 = 8;
+
+/// Messages whose values one query asks for again. A client that needs more sends another.
+pub const QUERY_MESSAGES_MAX: usize = 16;
+
+/// Members that a query names: those of a few screens. The library refuses more.
+pub const QUERY_MEMBERS_MAX: usize = 256;
+
+/// Values without a label that are counted. Any member can write them, and each answer counts them.
+pub const WITHHELD_LABELS_COUNTED_MAX: u64 = 1000;
+
+/// Unread messages that are counted in one topic. Beyond it the count says that there are more.
+pub const UNREAD_COUNTED_MAX: u32 = 10_000;
+
+/// Entries of any kind that such a count examines, likewise.
+pub const UNREAD_EXAMINED_MAX: u32 = 50_000;
+
+/// Logs in a read mark. In any other, messages are counted by date.
+pub const READ_MARK_POSITIONS_MAX: usize = 4;
+
 const _: () = assert!(FRAME_BYTES_MAX > osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096);
 const _: () =
     assert!(osier_core::limit::RUNS_MAX * osier_core::limit::RUN_ROW_BYTES_MAX < FRAME_BYTES_MAX);

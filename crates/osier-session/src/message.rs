@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoints::Checkpoints,
-    excerpt::{ExcerptMarker, Extent},
+    excerpt::{ExcerptMarker, Extent, Query, QueryEnd},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
     refresh::{Receipt, Refresh, RefreshMarker},
     subscription::{Listing, Notice, Update},
     token::Token,
     version::{
-        STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_REFRESH, WIRE_VERSION_RUNS,
-        WIRE_VERSION_SUBSCRIPTION,
+        STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY, WIRE_VERSION_REFRESH,
+        WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
     },
     view::Lsn,
 };
@@ -82,6 +82,10 @@ pub enum Message {
     RefreshMarker(Signed<RefreshMarker>),
     /// Provider: it has stored a light node's batch.
     Receipt(Signed<Receipt>),
+    /// Client: which values it wants, or which messages counted.
+    Query(Box<Query>),
+    /// Provider: what it has found, and its marker.
+    QueryEnd(Box<QueryEnd>),
 }
 
 /// A client's request (`SES-2`).
@@ -116,9 +120,14 @@ pub struct Summary {
 }
 
 impl Hello {
-    /// Whether an [`Extent`] follows, and the client wants no session (`TML-2`).
+    /// Whether an [`Extent`] or a [`Query`] follows, and the client wants no session (`TML-2`).
     pub fn asks_for_excerpt(&self) -> bool {
-        self.versions == [WIRE_VERSION_EXCERPT]
+        self.versions == [WIRE_VERSION_EXCERPT] || self.asks_query()
+    }
+
+    /// Whether it is a [`Query`] (`VAL-8`).
+    pub fn asks_query(&self) -> bool {
+        self.versions == [WIRE_VERSION_QUERY]
     }
 
     /// The same for a [`RunQuery`] (`SES-33`).

@@ -63,6 +63,8 @@ pub struct ProviderConfig {
     /// Random and never reused.
     pub session: SessionId,
     pub role: Role,
+    /// Names the topic's log, as in this node's checkpoints.
+    pub store: osier_core::StoreId,
     pub source: Arc<dyn Source>,
     pub seal: TokenSeal,
     /// Must predate the snapshot, or the marker could vouch for entries that the snapshot lacks.
@@ -337,6 +339,8 @@ impl ProviderSession {
             | Message::Refresh(_)
             | Message::RefreshMarker(_)
             | Message::Receipt(_)
+            | Message::Query(_)
+            | Message::QueryEnd(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

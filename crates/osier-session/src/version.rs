@@ -10,6 +10,10 @@
 //! | 6 | subscriptions (`TML-13`), likewise |
 //! | 7 | refreshes and deliveries (`LGT-5`), likewise |
 //! | 8 | a fetch brings any number of tips (`SES-209`); only surveys offer it |
+//! | 9 | queries for values and unread counts (`VAL-8`), which is all that it is offered for |
+
+/// The version of a query.
+pub const WIRE_VERSION_QUERY: u16 = 9;
 
 /// A survey is a session of version 3. This number only asks what a fetch would bring.
 pub(crate) const WIRE_VERSION_SURVEY: u16 = 8;

@@ -1,6 +1,8 @@
 //! The read-only store interface that sessions use.
 
-use osier_core::{Entry, EntryHash, Head, NodeId, OrderKey, Seq, StoreId, TopicId, WireEntry};
+use osier_core::{
+    Entry, EntryHash, Head, NodeId, OrderKey, Seq, StoreId, SubjectId, TopicId, WireEntry,
+};
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +10,8 @@ use crate::{
     message::Summary,
     offloaded::{LogRow, RowPage},
     omitted::Omitted,
+    unread::Outline,
+    value::ValueRow,
 };
 
 /// An entry's position in this node's log of a topic, from 1. Not comparable between nodes.
@@ -171,8 +175,8 @@ pub trait View: Send {
         Ok(false)
     }
 
-    /// The retractions below `floor` that remove one of `tips`, or a message that is not below it
-    /// (`SES-209`).
+    /// The retractions below `floor` that remove one of `tips`, or a message or value that is not
+    /// below it (`SES-209`).
     fn retractions_below(
         &self,
         _floor: &OrderKey,
@@ -180,6 +184,27 @@ pub trait View: Send {
     ) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }
+
+    /// Visits the latest entry in each slot of a subject, while `goes_on` agrees (`VAL-3`). With `author`,
+    /// only that author's.
+    fn values(
+        &self,
+        subject: &SubjectId,
+        author: Option<&NodeId>,
+        goes_on: &mut dyn FnMut(ValueRow) -> bool,
+    ) -> Result<(), ViewError>;
+
+    /// The values from `first` to `last` in range order, overwritten or not.
+    fn values_between(&self, first: &Item, last: &Item) -> Result<Vec<Item>, ViewError>;
+
+    /// Whether an earlier release has offloaded entries that may be values. Asking has the store read them
+    /// back (`VAL-4`).
+    fn has_unindexed_values(&self) -> Result<bool, ViewError> {
+        Ok(false)
+    }
+
+    /// Up to `max` entries in log order from `after`. Never waits for a bucket.
+    fn outlines(&self, after: Lsn, max: usize) -> Result<Vec<Outline>, ViewError>;
 
     /// How much text is missing; O(1).
     fn missing_text(&self) -> Result<MissingText, ViewError> {

@@ -25,6 +25,7 @@ mod promise;
 pub(crate) mod property;
 mod resync;
 mod safety;
+pub(crate) mod value;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,6 +97,8 @@ pub(crate) struct Checks {
     grants: BTreeMap<(NodeIndex, TopicId), Grants>,
     /// Every entry that any node tried to commit.
     known: BTreeMap<EntryHash, EntryInfo>,
+    /// The values among them.
+    pub(crate) values: BTreeMap<EntryHash, osier_session::Labelled>,
     /// Entries that a revocation removed on at least one node.
     withdrawn: BTreeSet<EntryHash>,
     holdings: BTreeMap<(NodeIndex, TopicId), Holdings>,

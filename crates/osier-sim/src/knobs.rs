@@ -153,6 +153,8 @@ knobs! {
     /// Times that an application opens a timeline, or scrolls back in it.
     timelines: 0,
     retractions: 0,
+    /// Values that are set or cleared. With any, timelines bring their messages' values.
+    values: 0,
     /// A deliberate [`crate::Flaw`] for testing the checkers, never drawn.
     canary: 0,
 }
@@ -180,6 +182,13 @@ impl Knobs {
         // The liars know how to lie only in sessions.
         if knobs.liars == 0 && rng.chance(45) {
             knobs.lights = rng.range(1, 3);
+        }
+        if rng.chance(if knobs.lights + knobs.timelines > 0 {
+            50
+        } else {
+            10
+        }) {
+            knobs.values = rng.range(5, 40);
         }
         knobs
     }

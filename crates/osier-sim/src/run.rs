@@ -285,7 +285,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         world.fail(what);
     }
     // Long enough for a window that is out of date to be noticed.
-    if world.knobs.timelines > 0 || world.knobs.lights > 0 {
+    if world.knobs.timelines + world.knobs.lights + world.knobs.values > 0 {
         world.run_for(7 * SEC);
     }
     let left_pending = |world: &World| cores.iter().find_map(|core| world.left_pending(core));

@@ -47,6 +47,16 @@ pub enum Action {
         topic: usize,
         choice: usize,
     },
+    SetValue {
+        node: NodeIndex,
+        topic: usize,
+        choice: usize,
+    },
+    ReadValues {
+        node: NodeIndex,
+        topic: usize,
+        limit: u32,
+    },
     Start {
         node: NodeIndex,
     },
@@ -189,7 +199,42 @@ pub(crate) fn plan_timelines(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)
             rng,
         ));
     }
+    plan.extend(plan_values(knobs, rng));
     plan
+}
+
+/// Each write may come with a retraction, or with a view that is too small for all values.
+fn plan_values(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let nodes = usize::try_from(knobs.nodes).expect("few nodes");
+    let mut actions = Vec::new();
+    for _ in 0..knobs.values {
+        let node = rng.index(nodes);
+        let topic = 0;
+        let choice = rng.index(1 << 20);
+        actions.push(Action::SetValue {
+            node,
+            topic,
+            choice,
+        });
+        if rng.chance(15) {
+            let choice = rng.index(4);
+            actions.push(Action::Retract {
+                node,
+                topic,
+                choice,
+            });
+        }
+        if rng.chance(12) {
+            // The last nodes are the light and replay nodes.
+            let node = node.max(rng.index(nodes));
+            let limit = *rng.pick(&[0, 2, 100]);
+            actions.push(Action::ReadValues { node, topic, limit });
+        }
+    }
+    actions
+        .into_iter()
+        .map(|action| (rng.below(knobs.fault_s * SEC), action))
+        .collect()
 }
 
 /// A light node shows a timeline and writes, while the owner writes enough to overflow its cache.

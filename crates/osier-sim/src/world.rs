@@ -7,7 +7,7 @@
 //! | `dispatch`, `disk`, `bucket` | runs the engines, and executes their commits and reads |
 //! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
 //! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
-//! | `announce`, `claim`, `pending`, `relay`, `timeline` | feeds the checks |
+//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `value` | feeds the checks |
 //! | `probe`, `meter` | shows scenarios what has happened |
 //! | `flaw` | deliberate bugs that the checks must find |
 
@@ -39,6 +39,7 @@ mod send;
 mod session;
 mod swarm;
 mod timeline;
+mod value;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -14,6 +14,7 @@
 //! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
 //! | `cache` | a light node's topic, which lacks most entries |
 //! | `retraction` | removes the items of retracted messages |
+//! | `value` | the index of values by subject |
 //! | `topic` | topic metadata: settings, tokens, trust, control records, notes |
 //! | `schema` | the tables and their encoding |
 //! | `file` | opening, the format version, disk space |
@@ -42,6 +43,7 @@ mod store;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod topic;
+mod value;
 mod wal;
 
 pub use acl::quarantine::{

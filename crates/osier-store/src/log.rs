@@ -33,7 +33,7 @@ use osier_core::{
     Entry, EntryHash, EntryHeader, Item, Kind, SignedEntry, Verified, WireEntry, decode_canonical,
     limit,
 };
-use osier_session::{LogRow, Lsn, RowPage};
+use osier_session::{LogRow, Lsn, Outline, RowPage};
 use redb::Table;
 
 use crate::{
@@ -231,6 +231,32 @@ pub(crate) fn kind(mut row: &[u8]) -> Option<Kind> {
     let (header, ..) = preamble(&mut row)?;
     let header = decode_canonical("stored header", header, limit::ENTRY_HEADER_BYTES_MAX);
     header.ok().map(|header: EntryHeader| header.kind())
+}
+
+/// Reads only the header, and whether any item has its bytes.
+pub(crate) fn outline(position: Lsn, row: &[u8]) -> Result<Outline> {
+    let (header, has_content) = if let Some(stub) = Stub::decode(row)? {
+        (stub.header, stub.gone.is_empty())
+    } else {
+        let mut rest = row;
+        let (header, ..) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
+        let mut items = std::iter::from_fn(|| next_item(&mut rest));
+        let has_content = items.any(|item| !matches!(item, StoredItem::Absent(_)));
+        (Bytes::copy_from_slice(header), has_content)
+    };
+    // Records stay on disk, so a stub without a header is taken for a message.
+    let mut outline = Outline {
+        position,
+        author: None,
+        is_readable: has_content,
+    };
+    if !header.is_empty() {
+        let header = decode_canonical("stored header", &header, limit::ENTRY_HEADER_BYTES_MAX);
+        let header: EntryHeader = header.map_err(Cause::invalid)?;
+        outline.author = Some(header.author());
+        outline.is_readable &= header.kind().is_message();
+    }
+    Ok(outline)
 }
 
 /// Returns `None` if the entry is on disk or absent.

@@ -8,9 +8,11 @@
 //! | --- | --- |
 //! | `sweep` | how far the pass over a topic's log has come |
 //! | `step` | one step of that pass: confirms the bucket's copies, and writes stubs or recalls entries |
+//! | `search` | a step that looks for values among what an older release has offloaded |
 //! | `stub` | the row that stands for an offloaded entry |
 //! | `storage` | reading offloaded entries back |
 
+mod search;
 pub(crate) mod step;
 pub(crate) mod storage;
 pub(crate) mod stub;
@@ -21,7 +23,7 @@ pub(crate) mod testing;
 mod tests;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, OnceLock},
 };
 
@@ -49,6 +51,8 @@ pub(crate) struct Offloader {
     /// Never locked while the bucket is read. Concurrent steps only repeat work.
     sweeps: Mutex<BTreeMap<TopicNo, Sweep>>,
     unreclaimed: Mutex<Unreclaimed>,
+    /// The topics whose unindexed values somebody is waiting for.
+    searched_for: Mutex<BTreeSet<TopicNo>>,
 }
 
 /// Bytes offloaded since free space was last reclaimed.
@@ -196,7 +200,7 @@ pub(crate) fn has_stubs(tables: &ReadTables, no: TopicNo) -> Result<bool> {
 /// Records that a topic has no stubs left.
 pub(crate) fn forget(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
     tables.meta.remove(flag(no).as_str())?;
-    Ok(())
+    crate::value::search::set_unindexed(tables, no, None)
 }
 
 /// The `meta` row that marks a topic with stubs.

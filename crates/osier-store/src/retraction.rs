@@ -2,7 +2,8 @@
 //!
 //! The table `retraction` lists the records in the log by target. A message that arrives later is
 //! looked up there, and stored without its items. One that is stored already loses them in the
-//! record's commit. Neither counts as missing text, so no copy fills it in again (`RET-4`).
+//! record's commit. Neither counts as missing text, so no copy fills it in again (`RET-4`). The
+//! values about a message lose their content in the same two ways (`VAL-5`).
 //!
 //! | module | purpose |
 //! | --- | --- |
@@ -18,13 +19,12 @@ mod search;
 use std::sync::atomic::Ordering;
 
 use osier_core::{
-    DropReason, Entry, EntryHash, EntryHeader, Item, Kind, NodeId, Retraction, Ticket, TopicId,
-    Verified, WireEntry,
+    DropReason, Entry, EntryHash, Kind, NodeId, Retraction, Ticket, TopicId, Verified,
 };
 use osier_session::Lsn;
 use redb::ReadableDatabase;
 
-pub(crate) use self::due::is_any_due;
+pub(crate) use self::{due::is_any_due, search::apply_all};
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},
     error::{Result, StoreError},
@@ -32,8 +32,9 @@ use crate::{
     log::missing_text,
     maintenance::scrub::UNSCRUBBED,
     schema,
-    schema::{Blob, TableSet, Transaction, key, key::TopicNo, table::Scan},
+    schema::{Blob, TableSet, Tables, Transaction, key, key::TopicNo, table::Scan},
     store::Store,
+    value,
 };
 
 const DOING: &str = "read the retractions of";
@@ -60,10 +61,12 @@ impl Store {
     /// Whether a retraction in the log removes the items of this entry, which need not be stored.
     pub fn is_retracted(&self, entry: &Entry) -> Result<bool, StoreError> {
         let topic = entry.header().topic();
-        if self.retractors(topic, entry.hash())?.is_empty() {
-            return Ok(false);
+        for (target, _) in Retraction::targets_for(entry) {
+            if !self.retractors(topic, target)?.is_empty() {
+                return self.read_topic(DOING, topic, |tables, no| tables.is_retracted(no, entry));
+            }
         }
-        self.read_topic(DOING, topic, |tables, no| tables.is_retracted(no, entry))
+        Ok(false)
     }
 
     /// The node that may retract any message of a topic.
@@ -119,26 +122,62 @@ impl<T: Transaction> TableSet<T> {
 
     /// Whether a record in the log removes the items of this entry.
     pub(crate) fn is_retracted(&self, no: TopicNo, entry: &Entry) -> Result<bool> {
-        let signers = signers(&self.retraction, &self.log, no, entry.hash())?;
-        self.is_retracted_by(no, &signers, entry.header())
+        self.is_retracted_during(no, entry, None)
     }
 
-    fn is_retracted_by(
+    /// The same during an append from `appended` on, whose records are listed but not yet in the log.
+    fn is_retracted_during(
         &self,
         no: TopicNo,
-        signers: &[NodeId],
-        target: &EntryHeader,
+        entry: &Entry,
+        appended: Option<Lsn>,
     ) -> Result<bool> {
-        if signers.is_empty() {
-            return Ok(false);
+        for (target, author) in Retraction::targets_for(entry) {
+            // Most entries have no record, and finding the owner costs more than this.
+            if self
+                .retraction
+                .scan(key::prefix((no, target)))?
+                .next()
+                .is_none()
+            {
+                continue;
+            }
+            for signer in [author, self.owner(no)?] {
+                if self.has_record(no, (target, signer), appended)? {
+                    return Ok(true);
+                }
+            }
         }
-        let owner = self.owner(no)?;
-        let applies = |signer: &NodeId| Retraction::applies(*signer, owner, target);
-        Ok(signers.iter().any(applies))
+        Ok(false)
+    }
+
+    fn has_record(
+        &self,
+        no: TopicNo,
+        (target, signer): (EntryHash, NodeId),
+        appended: Option<Lsn>,
+    ) -> Result<bool> {
+        for row in self.retraction.keys(key::prefix((no, target, signer)))? {
+            let (.., lsn): (EntryHash, NodeId, Lsn) = row?;
+            // An older release removes a record without its row.
+            if appended.is_some_and(|first| lsn >= first)
+                || self.log.contains(&key::log(no, lsn))?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The stored entries whose content a record may remove: its target, and the values about that.
+    fn named_by(&self, no: TopicNo, (target, signer): (EntryHash, NodeId)) -> Result<Vec<Lsn>> {
+        let mut named = Vec::from_iter(self.find(no, &target)?);
+        named.extend(self.values_removed_by(no, target, signer)?);
+        Ok(named)
     }
 
     /// Nobody owns a topic that has no ticket.
-    fn owner(&self, no: TopicNo) -> Result<NodeId> {
+    pub(crate) fn owner(&self, no: TopicNo) -> Result<NodeId> {
         let Some(record) = self.record(no)? else {
             return Ok(NodeId::NOBODY);
         };
@@ -170,8 +209,11 @@ fn signers(
 pub(crate) fn names_any(store: &Store, no: TopicNo, entries: &[Verified<Entry>]) -> Result<bool> {
     let txn = store.inner.db.begin_read()?;
     let records = txn.open_table(schema::retraction)?;
-    for entry in entries {
-        let mut naming = records.scan(key::prefix((no, entry.hash())))?;
+    for (target, _) in entries
+        .iter()
+        .flat_map(|entry| Retraction::targets_for(entry))
+    {
+        let mut naming = records.scan(key::prefix((no, target)))?;
         if naming.next().is_some() {
             return Ok(true);
         }
@@ -186,14 +228,17 @@ pub(crate) fn before_append(
     stored: &[Stored<'_>],
 ) -> Result<Vec<(usize, Verified<Entry>)>> {
     let no = topic.no;
-    let mut records: Vec<(EntryHash, NodeId)> = Vec::new();
+    let appended = stored.first().map(|(first, _)| *first);
     for &(lsn, entry) in stored {
         if let Some(record) = Retraction::of(entry) {
+            let target = record.target();
             let signer = entry.header().author();
-            let key = key::retraction(no, &record.target(), &signer, lsn);
+            // A repeat removes nothing more, and a member could make each read a message's values again.
+            if !topic.tables.has_record(no, (target, signer), appended)? {
+                apply(topic, target, signer)?;
+            }
+            let key = key::retraction(no, &target, &signer, lsn);
             topic.tables.retraction.insert(&key, ())?;
-            records.push((record.target(), signer));
-            apply(topic, record.target(), signer)?;
         }
     }
     let mut retracted = Vec::new();
@@ -201,25 +246,15 @@ pub(crate) fn before_append(
     if !topic.tables.has_retractions(no)? {
         return Ok(retracted);
     }
-    records.sort_unstable();
     for (at, &(_, entry)) in stored.iter().enumerate() {
-        let hash = entry.hash();
-        let tables = &*topic.tables;
-        let mut signers = signers(&tables.retraction, &tables.log, no, hash)?;
-        // The batch's own records are not in the log yet.
-        let first = records.partition_point(|(target, _)| *target < hash);
-        let naming = records[first..]
-            .iter()
-            .take_while(|(target, _)| *target == hash);
-        signers.extend(naming.map(|(_, signer)| *signer));
-        if !tables.is_retracted_by(no, &signers, entry.header())? {
+        if !topic.tables.is_retracted_during(no, entry, appended)? {
             continue;
         }
         if has_text(entry) {
             // The text may be in the batch's record of the write-ahead log, or in quarantine.
             mark_unscrubbed(topic)?;
         }
-        retracted.push((at, without_items(entry)?));
+        retracted.push((at, Retraction::erase(entry)));
     }
     Ok(retracted)
 }
@@ -232,41 +267,58 @@ pub(crate) fn apply_rejected(topic: &mut TopicTxn<'_, '_>, entry: &Entry) -> Res
     }
 }
 
-/// Removes the items of `target`, if it is in the log and `signer` may retract it.
+/// Removes the items of `target` and of the values about it, if they are in the log and `signer` may.
 fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Result<()> {
     let no = topic.no;
-    let Some(lsn) = topic.tables.find(no, &target)? else {
+    let named = topic.tables.named_by(no, (target, signer))?;
+    if named.is_empty() {
         return Ok(());
-    };
-    // Judging an offloaded entry takes the bucket, which a commit must not wait for.
-    let Some(entry) = topic.tables.local_entry_at(no, lsn)? else {
-        return due::add(topic, lsn);
-    };
-    let entry = log::trusted(entry)?;
-    if topic
-        .tables
-        .is_retracted_by(no, &[signer], entry.header())?
-    {
-        erase(topic, lsn, &entry)?;
+    }
+    let owner = topic.tables.owner(no)?;
+    for lsn in named {
+        // Judging an offloaded entry takes the bucket, which a commit must not wait for.
+        let Some(entry) = topic.tables.local_entry_at(no, lsn)? else {
+            due::add(topic, lsn)?;
+            continue;
+        };
+        let entry = log::trusted(entry)?;
+        if Retraction::new(target).removes(signer, owner, &entry) {
+            erase(topic, lsn, &entry)?;
+        }
     }
     Ok(())
+}
+
+/// Takes what a retraction removes off the list of an entry's missing items.
+pub(crate) fn excuse_text(
+    tables: &mut Tables<'_>,
+    no: TopicNo,
+    lsn: Lsn,
+    entry: &Entry,
+) -> Result<()> {
+    let mut missing = tables.missing_items(no, lsn)?;
+    missing.retain(|item| !Retraction::removed_items(entry).contains(item));
+    missing_text::set(tables, no, lsn, &missing)
 }
 
 /// Removes the items of a stored entry, which is on disk or offloaded.
 fn erase(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, entry: &Entry) -> Result<()> {
     let no = topic.no;
-    missing_text::set(topic.tables, no, lsn, &[])?;
+    excuse_text(topic.tables, no, lsn, entry)?;
+    let erased = Retraction::erase(entry);
     if let Some(mut stub) = topic.tables.stub_at(no, lsn)? {
-        let numbers = (0..).take(entry.items().len());
-        stub.gone = numbers.map(|item| (item, DropReason::Deleted)).collect();
+        let numbers = Retraction::removed_items(entry);
+        stub.gone
+            .extend(numbers.map(|item| (item, DropReason::Deleted)));
         let row = stub.encode();
         topic
             .tables
             .log
             .insert(&key::log(no, lsn), row.as_slice())?;
-    } else if !is_erased(entry) {
-        log::rewrite(topic.tables, no, lsn, &*without_items(entry)?)?;
+    } else if entry.items() != erased.items() {
+        log::rewrite(topic.tables, no, lsn, &erased)?;
     }
+    value::index(topic.tables, no, lsn, &erased)?;
     if !has_text(entry) {
         return Ok(());
     }
@@ -319,19 +371,7 @@ pub(crate) fn mark_unscrubbed(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
     Ok(())
 }
 
+/// Whether it has anything that a retraction would remove.
 pub(crate) fn has_text(entry: &Entry) -> bool {
-    entry.items().iter().any(|item| item.bytes().is_some())
-}
-
-fn is_erased(entry: &Entry) -> bool {
-    let is_deleted = |item: &Item| item.reason() == Some(DropReason::Deleted);
-    entry.items().iter().all(is_deleted)
-}
-
-/// Every item gets the same reason, so that the result does not depend on what the sender held.
-fn without_items(entry: &Entry) -> Result<Verified<Entry>> {
-    let items = entry.items().iter();
-    let items = items.map(|item| item.gone(DropReason::Deleted)).collect();
-    let header = entry.header_bytes().clone();
-    log::trusted(WireEntry::from_parts(header, &entry.signature(), items))
+    Retraction::removed_items(entry).any(|item| entry.has_text(item))
 }

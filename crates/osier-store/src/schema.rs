@@ -149,8 +149,14 @@ tables! {
     retraction_searched: Fixed<4> => Fixed<8>;
     /// Topic and lsn of an entry with moderation records.
     moderation_entry: Fixed<12> => ();
-    /// Topic to the lsn up to which those entries are listed.
-    moderation_searched: Fixed<4> => Fixed<8>;
+    /// Topic, subject, author, slot, seq and hash of a value to its lsn, time and whether it stands.
+    value: Fixed<124> => Fixed<17>;
+    /// Topic, message, the message's author according to a value's label, and the value's lsn.
+    value_claim: Fixed<76> => ();
+    /// Topic, time and hash of a value.
+    value_order: Fixed<44> => ();
+    /// Topic to the lsn up to which its moderation records and values are listed.
+    records_searched: Fixed<4> => Fixed<8>;
     /// Topic to its local settings.
     settings: Fixed<4> => Blob;
     /// Topic that is a light node's cache to where that begins.
@@ -174,8 +180,8 @@ fn copy_table<K: Key + 'static, V: Value + 'static>(
     let mut target = to.open_table(table)?;
     let mut rows = 0;
     for row in source.iter()? {
-        let (key, value) = row?;
-        target.insert(key.value(), value.value())?;
+        let (key, row) = row?;
+        target.insert(key.value(), row.value())?;
         rows += 1;
     }
     Ok(rows)

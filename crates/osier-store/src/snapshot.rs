@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
-use osier_core::{Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
-use osier_reconcile::Storage;
+use osier_core::{
+    Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId, WireEntry,
+};
+use osier_reconcile::{Item, Storage};
 use osier_session::{
-    Hole, LogPage, LogRow, Lsn, MissingText, Omitted, RowPage, StorePoint, Summary, View, ViewError,
+    Hole, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, RowPage, StorePoint, Summary,
+    ValueRow, View, ViewError,
 };
 use redb::ReadTransaction;
 
@@ -308,6 +311,43 @@ impl View for Snapshot {
     ) -> Result<Vec<EntryHash>, ViewError> {
         view("reading retractions", || {
             self.tables.retractions_below(self.no, floor, tips)
+        })
+    }
+
+    fn values(
+        &self,
+        subject: &SubjectId,
+        author: Option<&NodeId>,
+        goes_on: &mut dyn FnMut(ValueRow) -> bool,
+    ) -> Result<(), ViewError> {
+        view("reading values", || {
+            self.tables
+                .latest_values((self.no, *subject), author, goes_on)
+        })
+    }
+
+    fn values_between(&self, first: &Item, last: &Item) -> Result<Vec<Item>, ViewError> {
+        view("reading values", || {
+            self.tables.values_between(self.no, first, last)
+        })
+    }
+
+    fn has_unindexed_values(&self) -> Result<bool, ViewError> {
+        let range = view("reading values", || self.tables.unindexed(self.no))?;
+        if range.is_some() {
+            self.store.ask_for_search(self.no);
+        }
+        Ok(range.is_some())
+    }
+
+    fn outlines(&self, after: Lsn, max: usize) -> Result<Vec<Outline>, ViewError> {
+        view("reading the log", || {
+            let mut outlines = Vec::new();
+            for row in self.tables.log.scan(log::after(self.no, after))?.take(max) {
+                let (key, row) = row?;
+                outlines.push(log::outline(key::fields(key.value())?, row.value())?);
+            }
+            Ok(outlines)
         })
     }
 

@@ -17,5 +17,6 @@ mod remove_topic;
 mod restore;
 mod retention;
 mod retraction;
+mod value;
 mod vector;
 mod wal;

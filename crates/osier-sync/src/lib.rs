@@ -66,7 +66,7 @@ pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadB
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
 pub use timeline::{
-    Composer, Composition, Message, Messages, News, Removal, TimelineId, TimelineState,
-    TimelineVerdict, Unproven, Wanted, horizon,
+    Composer, Composition, Message, Messages, News, Removal, Scope, TimelineId, TimelineState,
+    TimelineVerdict, Unproven, Value, Values, Wanted, horizon,
 };
 pub use trickle::Trickle;

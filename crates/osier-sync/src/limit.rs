@@ -300,6 +300,13 @@ pub const STALE_PROOF_MAX: Duration = Duration::from_secs(3);
 /// range again.
 pub const TIMELINE_SURPLUS_MAX: usize = 4_096;
 
+/// The same for the values of one subject.
+pub const VALUES_SURPLUS_MAX: usize = 1_000;
+
+/// How long an archive may take to bring a message that another has brought, before it is asked for its values
+/// about that message. An archive that is not a light node's home reports within two seconds (`LGT-10`).
+pub const LAGGING_ARCHIVE_WAIT: Duration = Duration::from_secs(2);
+
 /// Messages on one side of a timeline's place. Beyond it, a new one pushes the farthest out.
 pub const TIMELINE_MESSAGES_MAX: u32 = 10_000;
 
@@ -405,7 +412,7 @@ pub const REDIAL_FOR_CACHE: Duration = Duration::from_secs(8);
 pub const LIGHT_RETRY_MS: u64 = 10_000;
 
 /// How long the topics that are not shown leave an archive alone after a timeline has redialled it.
-/// They cost it twenty times as much as the screens of a thousand members, which return in that time.
+/// They cost it twenty times as much as the screens do.
 pub const BACKGROUND_AFTER_SCREEN: Duration = Duration::from_secs(15);
 
 /// A refresh that takes longer has waited in a queue, so those topics pause again.

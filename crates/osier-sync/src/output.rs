@@ -9,9 +9,9 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_session::{
-    Advance, BucketReader, CacheEdit, Checkpoints, Extent, FailureReason, Hello, Interest,
-    LogPrefix, Lsn, Notice, PeerAddress, ReadGoal, RefreshOrder, Refuse, RefuseReason, ReplayStep,
-    Source, Span, TextRequest, Token,
+    Advance, BucketReader, CacheEdit, Checkpoints, FailureReason, Hello, Interest, LogPrefix, Lsn,
+    Notice, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason, ReplayStep, Source,
+    Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -179,7 +179,7 @@ pub struct OpenSession {
     /// The step, if this node fetches only what it keeps.
     pub replay: Option<ReplayStep>,
     /// Fetch only these messages, and store nothing.
-    pub excerpt: Option<Box<Extent>>,
+    pub excerpt: Option<Box<Query>>,
     /// Only ask about these runs.
     pub runs: Option<Box<RunQuery>>,
     /// Only follow the log from the end of this prefix, and store nothing.
@@ -217,6 +217,7 @@ pub struct AdmitSession {
     /// The id used on the wire, whereas `key` is local.
     pub session: SessionId,
     pub role: Role,
+    pub store: osier_core::StoreId,
     pub completeness: Completeness,
     /// A subscription begins without.
     pub checkpoints: Option<Checkpoints>,

@@ -65,7 +65,7 @@ pub(crate) fn ahead(lack: Lack) -> String {
     match lack {
         Lack::Entries(announced) => {
             let announced = entries(announced);
-            format!("it announced {announced}, and this node lacks some of them")
+            format!("it announced {announced}, and some of them are missing")
         }
         Lack::Overflow => {
             "it announced more separate histories than this node can keep track of".to_owned()

@@ -223,8 +223,8 @@ impl OpenSession {
             let machine = SubscriptionClient::new(config, *prefix, *interest, now);
             return Ok(SessionDriver(Box::new(machine)));
         }
-        if let Some(extent) = self.excerpt {
-            let machine = ExcerptSession::new(config, *extent, now)?;
+        if let Some(query) = self.excerpt {
+            let machine = ExcerptSession::new(config, *query, now)?;
             return Ok(SessionDriver(Box::new(machine)));
         }
         let Some(spans) = self.slice else {
@@ -271,6 +271,7 @@ impl AdmitSession {
             binding,
             session: self.session,
             role: self.role,
+            store: self.store,
             completeness: self.completeness,
             checkpoints: self.checkpoints,
             runs: self.runs,

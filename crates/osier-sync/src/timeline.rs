@@ -4,21 +4,26 @@
 //! excerpts that it has fetched. The engine says in which range the two together are proven whole.
 //! A [`Composer`] then chooses what the application sees. It reads the store, so it runs outside the
 //! engine.
+//!
+//! A view on values, or an unread count, is a timeline without messages (`specs/21-values.md`).
 
 mod compose;
 pub(crate) mod message;
 mod stored;
+mod value;
+mod values;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use osier_core::{Away, Duration, Entry, Instant, NodeId, Timestamp, Verified};
+use osier_core::{Away, Duration, Entry, Instant, NodeId, StoreId, Timestamp, Verified};
 use osier_policy::Archived;
-use osier_session::{Anchor, Mark, MarkRange};
+use osier_session::{Anchor, Lsn, Mark, MarkRange, Subjects, UnreadCount, UnreadQuery, ValueQuery};
 use osier_status::DegradedReason;
 
 pub use self::{
     compose::{Composer, Composition, News},
     message::{Message, Removal, Unproven},
+    value::{Value, Values},
 };
 use crate::limit::TIMELINE_CLOCK_TOLERANCE;
 
@@ -27,8 +32,9 @@ use crate::limit::TIMELINE_CLOCK_TOLERANCE;
 pub struct TimelineId(pub u64);
 
 /// The messages that a timeline shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wanted {
+    pub scope: Scope,
     /// `None` follows the present: its anchor is the [`horizon`].
     pub anchor: Option<Anchor>,
     /// The number of messages before the anchor.
@@ -40,7 +46,37 @@ pub struct Wanted {
     pub grown: u32,
 }
 
+/// What a timeline is about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Scope {
+    Messages,
+    MessagesWithValues,
+    Values(Arc<ValueQuery>),
+    /// Counted once, and not kept current.
+    Unread(Arc<UnreadQuery>),
+}
+
+impl Scope {
+    pub const fn has_values(&self) -> bool {
+        matches!(self, Self::MessagesWithValues | Self::Values(_))
+    }
+
+    pub const fn has_messages(&self) -> bool {
+        matches!(self, Self::Messages | Self::MessagesWithValues)
+    }
+}
+
 impl Wanted {
+    pub fn without_messages(scope: Scope) -> Self {
+        Self {
+            scope,
+            anchor: MarkRange::empty().from.map(Anchor::At),
+            older: 0,
+            newer: 0,
+            grown: 0,
+        }
+    }
+
     /// The numbers of messages on the two sides of the anchor, with those that arrived live.
     pub const fn sides(&self) -> (u32, u32) {
         match self.anchor {
@@ -57,6 +93,14 @@ pub struct TimelineState {
     pub verdict: TimelineVerdict,
     /// The last excerpt of each trusted provider, even if it proves nothing any more.
     pub excerpts: Vec<Messages>,
+    /// The values that came with them.
+    pub subjects: Vec<Arc<Subjects>>,
+    /// What the providers have counted.
+    pub unread: Vec<UnreadCount>,
+    /// The log of this node's store, unless its positions do not last, as in a cache.
+    pub own_log: Option<StoreId>,
+    /// Where the logs of the providers end that have all that the excerpts have.
+    pub log_ends: Vec<(StoreId, Lsn)>,
     /// Whether it is proven, and subscriptions keep the excerpts current. They then have every
     /// message that counts, apart from this node's pending ones.
     pub is_subscribed: bool,

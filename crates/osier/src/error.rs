@@ -200,6 +200,9 @@ pub enum Error {
     /// The topic has no entry with this hash, as far as this node can tell.
     #[error("the entry {0} was not found in this topic")]
     UnknownEntry(EntryHash),
+    /// A value's subject is a hash, and the topic has no message with it, as far as this node can tell.
+    #[error("the subject {0} is no message of this topic")]
+    UnknownSubject(EntryHash),
     /// Only a message's author and the topic's owner can retract it.
     #[error("cannot retract {entry}: node {author} wrote it, and this node does not own the topic")]
     MayNotRetract {
@@ -208,7 +211,7 @@ pub enum Error {
         /// Its author.
         author: NodeId,
     },
-    /// Only messages can be retracted, not records such as grants.
+    /// Only messages and values can be retracted, not records such as grants.
     #[error("cannot retract {entry}: it is a record of kind {}, not a message", kind.get())]
     NotAMessage {
         /// The entry.
@@ -249,6 +252,11 @@ pub enum Fault {
 }
 
 impl Error {
+    /// A refusal of the caller's input. `cause` says what to do instead.
+    pub(crate) fn invalid(cause: String) -> Self {
+        Self::Node(NodeError::Command(CommandError::Invalid(cause)))
+    }
+
     pub(crate) fn read(cause: impl std::fmt::Display) -> Self {
         Self::Read(cause.to_string())
     }
@@ -288,6 +296,7 @@ impl Error {
             )) => Fault::Caller,
             Self::UnknownTopic(_)
             | Self::UnknownEntry(_)
+            | Self::UnknownSubject(_)
             | Self::NoSpace(_)
             | Self::NoBucket(_)
             | Self::Node(NodeError::Command(CommandError::UnknownTopic(_))) => Fault::Unknown,

@@ -57,6 +57,8 @@
 //! | invite somebody to a topic, and join it | [`Osier::join`] |
 //! | write | [`Topic::publish`] |
 //! | show history and new entries, and whether they are complete | [`Topic::watch`] |
+//! | keep edits, reactions, profiles or other state | [`Topic::set`], [`Topic::values`] |
+//! | count unread messages | [`Topic::unread`] |
 //! | read stored history in pages | [`Topic::page`] |
 //! | decide who may write, and whom members trust | [`Topic::grant`] |
 //! | group topics, like the channels of a server | [`Space`] |
@@ -129,7 +131,9 @@ mod space;
 mod stream;
 mod timeline;
 mod topic;
+mod unread;
 mod up_to_date;
+mod value;
 
 pub use bytes::Bytes;
 pub use osier_bucket::{
@@ -147,7 +151,7 @@ pub use osier_policy::{
     TopicState as SpaceStanding, WithdrawReason,
 };
 pub use osier_runtime::{EphemeralStream, EventStream, Figure, NodeError, NodeMetrics, Problem};
-pub use osier_session::{Lsn, Mark, MarkTextInvalid, Mode};
+pub use osier_session::{Lsn, Mark, MarkTextInvalid, Mode, ReadMark, ReadMarkTextInvalid};
 pub use osier_status::{
     BehindCause, BehindState, BucketOutcome, BucketState, CommandError, CompletionDetail,
     Convergence, DegradedReason, EntryPhase, NextStep, NotGranted, NotGrantedBecause, PassedOn,
@@ -176,6 +180,8 @@ pub use self::{
         TimelineUpdate, Unproven, Window,
     },
     topic::{Topic, TopicInfo, Trusted},
+    unread::Unread,
+    value::{Selection, Subject, Value, ValueUpdate, ValueView, Values},
 };
 // These serve the `osier` command. Releases have exported them here, so they stay.
 #[doc(hidden)]
@@ -194,7 +200,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// The newest version of each format that this crate reads and writes, for `osier --version`.
 #[doc(hidden)]
 pub const FORMATS: &[(&str, u32)] = &[
-    ("wire", osier_session::WIRE_VERSION_RUNS as u32),
+    ("wire", osier_session::WIRE_VERSION_QUERY as u32),
     ("ticket", osier_core::TICKET_VERSION as u32),
     ("store", osier_store::FORMAT_VERSION),
     ("bucket", osier_bucket::FORMAT_VERSION as u32),

@@ -659,6 +659,10 @@ impl Inner {
     pub(crate) fn id(&self) -> NodeId {
         self.config.secret.node_id()
     }
+
+    pub(crate) const fn secret(&self) -> &osier_core::NodeSecret {
+        &self.config.secret
+    }
 }
 
 impl std::fmt::Debug for Inner {

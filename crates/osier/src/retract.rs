@@ -1,7 +1,7 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
-use osier_core::{Entry, EntryHash, Kind, NodeId, Retraction, Role, Seq};
-use osier_session::stored_entry;
+use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, SubjectId};
+use osier_session::{Mark, stored_entry};
 
 use crate::{
     error::{Error, Result},
@@ -17,7 +17,8 @@ impl Topic {
     ///
     /// Only the message's author and the topic's owner can. The entry keeps its place in the
     /// history, and its items become [`Item::Gone`](crate::Item::Gone). If this node has retracted
-    /// the message already, nothing is written.
+    /// the message already, nothing is written. The values about the message go with it, and a single
+    /// value can be retracted in the same way.
     ///
     /// Nodes of releases without retractions keep the text, as may anybody who has read it.
     ///
@@ -42,16 +43,33 @@ impl Topic {
         let target = self.entry(hash).await?.ok_or(Error::UnknownEntry(hash))?;
         let entry = target.hash();
         let header = target.header();
-        let me = self.inner.id();
         if header.kind() == Kind::NOSTR {
             return Err(Error::NostrEntry(entry));
         }
-        if !Retraction::is_retractable(header.kind()) {
+        if !header.kind().is_message() && !is_value(&target) {
             let kind = header.kind();
             return Err(Error::NotAMessage { entry, kind });
         }
-        if !Retraction::applies(me, self.owner(), header) {
-            let author = header.author();
+        self.retract_of(header.author(), entry).await
+    }
+
+    /// Like [`Topic::retract`], for a [`Value`](crate::Value) by its mark. A light node shows values that it does
+    /// not store, and could not find them by their hash.
+    ///
+    /// # Errors
+    /// As [`Topic::retract`].
+    pub async fn retract_at(&self, mark: Mark) -> Result<EntryHash> {
+        match self.retract(mark.hash()).await {
+            Err(Error::UnknownEntry(hash) | Error::EntryOutOfReach(hash)) => {
+                self.retract_of(mark.author(), hash).await
+            }
+            other => other,
+        }
+    }
+
+    async fn retract_of(&self, author: NodeId, entry: EntryHash) -> Result<EntryHash> {
+        let me = self.inner.id();
+        if me != author && me != self.owner() {
             return Err(Error::MayNotRetract { entry, author });
         }
         let store = self.inner.store()?;
@@ -64,7 +82,7 @@ impl Topic {
         records.first().copied().ok_or(Error::Stopped)
     }
 
-    /// Retracts all messages that `author` has written so far, and returns the hashes of the records.
+    /// Retracts all messages and values that `author` has written so far, and returns the hashes of the records.
     /// Nostr events stay. If the call is interrupted, another one retracts the rest.
     ///
     /// On the control topic of a space, it does so in every listed topic in which this node may.
@@ -93,7 +111,7 @@ impl Topic {
         Ok(records)
     }
 
-    /// An author's messages that are not retracted yet.
+    /// An author's messages and values that are not retracted yet.
     async fn standing_messages(&self, author: NodeId) -> Result<Vec<EntryHash>> {
         // A node without room cannot get up to date until it has made some.
         if self
@@ -108,25 +126,26 @@ impl Topic {
         }
         let store = self.inner.store()?;
         let standing = move |entry: &Entry| {
-            let is_standing =
-                entry.header().kind() == Kind::APPLICATION && !store.is_retracted(entry)?;
+            let has_content = entry.header().kind() == Kind::APPLICATION || is_value(entry);
+            let is_standing = has_content && !store.is_retracted(entry)?;
             Ok(is_standing.then(|| entry.hash()))
         };
         self.search_chain(author, None, standing).await
     }
 
-    /// Whether a record of `signer` has effect. A target that has yet to arrive will come without its text.
+    /// Whether a record of `signer` removes a message. A target that has yet to arrive will come without its text.
     pub(crate) async fn may_retract(&self, signer: NodeId, target: EntryHash) -> Result<bool> {
-        if signer == self.owner() {
-            return Ok(true);
-        }
-        let found = if self.role() == Role::Replay {
+        let found = if self.role() == Role::Replay && signer != self.owner() {
             self.entry(target).await?
         } else {
             self.read(move |view| stored_entry(view, &target).map_err(Error::read))
                 .await?
         };
-        Ok(found.is_some_and(|found| Retraction::applies(signer, self.owner(), found.header())))
+        let Some(found) = found else {
+            return Ok(signer == self.owner());
+        };
+        let header = found.header();
+        Ok(header.kind().is_message() && Retraction::applies(signer, self.owner(), header))
     }
 
     /// Signs again, as the owner, the retractions that revoking `author` after `last` would remove
@@ -138,8 +157,16 @@ impl Topic {
             let mut targets = Vec::new();
             for hash in named {
                 let target = stored_entry(view, &hash).map_err(Error::read)?;
+                // The values of others stay, even if the message leaves too.
+                let mut has_values = false;
+                let mut note = |_| {
+                    has_values = true;
+                    false
+                };
+                view.values(&SubjectId::of_message(hash), None, &mut note)
+                    .map_err(Error::read)?;
                 if target.is_some_and(|target| {
-                    target.signer() == author && target.header().seq() <= last
+                    target.signer() == author && (target.header().seq() <= last || has_values)
                 }) {
                     targets.push(hash);
                 }
@@ -185,6 +212,10 @@ impl Topic {
         }
         Ok(records)
     }
+}
+
+fn is_value(entry: &Entry) -> bool {
+    Label::of(entry).is_some() || Label::is_withheld(entry)
 }
 
 #[cfg(test)]

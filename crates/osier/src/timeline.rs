@@ -17,6 +17,7 @@ use std::{collections::VecDeque, sync::Arc};
 use osier_core::{Entry, EntryHash, Verified};
 use osier_session::stored_entry;
 pub use osier_sync::{Message, Removal, Unproven};
+use osier_sync::{Scope, Wanted};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -68,13 +69,13 @@ use crate::{
 #[derive(Debug)]
 pub struct Timeline {
     updates: watch::Receiver<TimelineUpdate>,
-    unread: Arc<Mutex<Unread>>,
+    backlog: Arc<Mutex<Backlog>>,
     pager: Pager,
 }
 
 /// What a reader must not miss, although it may skip updates.
 #[derive(Debug, Default)]
-struct Unread {
+struct Backlog {
     live: VecDeque<Message>,
     error: Option<Error>,
 }
@@ -93,15 +94,25 @@ impl Topic {
     /// If the window is empty or too large, too many timelines are open, or the store cannot be
     /// read.
     pub async fn timeline(&self, window: Window) -> Result<Timeline> {
-        let (requests, requested) = watch::channel(Request::new(window)?);
-        let unread = Arc::default();
-        let mut task = Task::start(self, requested, Arc::clone(&unread)).await?;
+        self.open_timeline(Request::new(window)?, window.wanted())
+            .await
+    }
+
+    pub(crate) async fn timeline_without_messages(&self, scope: Scope) -> Result<Timeline> {
+        self.open_timeline(Request::NOTHING, Wanted::without_messages(scope))
+            .await
+    }
+
+    async fn open_timeline(&self, request: Request, wanted: Wanted) -> Result<Timeline> {
+        let (requests, requested) = watch::channel(request);
+        let backlog = Arc::default();
+        let mut task = Task::start(self, wanted, requested, Arc::clone(&backlog)).await?;
         let (publisher, mut updates) = watch::channel(task.update().await?);
         updates.mark_changed();
         osier_task::spawn(task.run(publisher));
         Ok(Timeline {
             updates,
-            unread,
+            backlog,
             pager: Pager { requests },
         })
     }
@@ -134,12 +145,12 @@ impl Timeline {
     /// Returns `None` once the topic is left or the node is shut down. Cancel-safe.
     pub async fn next(&mut self) -> Option<Result<TimelineUpdate>> {
         if self.updates.changed().await.is_err() {
-            return self.unread.lock().error.take().map(Err);
+            return self.backlog.lock().error.take().map(Err);
         }
         // The task holds the same lock while it publishes, so the two belong together.
-        let mut unread = self.unread.lock();
+        let mut backlog = self.backlog.lock();
         let mut update = self.updates.borrow_and_update().clone();
-        update.live = unread.live.drain(..).collect();
+        update.live = backlog.live.drain(..).collect();
         Some(Ok(update))
     }
 
@@ -154,7 +165,7 @@ impl Timeline {
             |update: &TimelineUpdate| update.revision >= revision && !update.status.is_loading();
         let mut updates = self.updates.clone();
         let loaded = updates.wait_for(is_loaded).await.map(|found| found.clone());
-        loaded.map_err(|_| self.unread.lock().error.take().unwrap_or(Error::Stopped))
+        loaded.map_err(|_| self.backlog.lock().error.take().unwrap_or(Error::Stopped))
     }
 
     /// Adds up to `count` older messages to the window, and waits as [`Timeline::loaded`] does.

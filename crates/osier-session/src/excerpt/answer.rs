@@ -19,6 +19,7 @@ use crate::{
 pub(super) struct Answer {
     /// The range that the messages fill. `None` if the message that the anchor names is not here.
     pub(super) range: Option<MarkRange>,
+    pub(super) anchor: Option<Mark>,
     pub(super) messages: BTreeMap<Mark, Verified<Entry>>,
 }
 
@@ -41,7 +42,27 @@ impl Answer {
         });
         let mut messages = older.messages;
         messages.extend(newer.messages);
-        Ok(Self { range, messages })
+        Ok(Self {
+            range,
+            anchor: Some(anchor),
+            messages,
+        })
+    }
+
+    /// Leaves out the messages before `first`.
+    pub(super) fn start_at(&mut self, first: Mark) {
+        self.messages = self.messages.split_off(&first);
+        if let Some(range) = &mut self.range {
+            range.from = Some(first);
+        }
+    }
+
+    /// Leaves out the messages from `next` on.
+    pub(super) fn end_before(&mut self, next: Mark) {
+        self.messages.retain(|mark, _| *mark < next);
+        if let Some(range) = &mut self.range {
+            range.until = Some(next);
+        }
     }
 
     /// Equal on two nodes if they have the same messages, and the text of the same items.

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{Authenticity, Instant, KeyCache, Signed, SignedEntry, authenticate};
+use osier_core::{Authenticity, Instant, KeyCache, SignedEntry, authenticate};
 
-use super::{ExcerptMarker, Extent, answer::Answer, verify::verify};
+use super::{
+    answer::Answer,
+    query::Query,
+    verify::{End, verify},
+};
 use crate::{
     channel::Channel,
     client::ClientConfig,
@@ -17,14 +21,14 @@ use crate::{
     output::{ClientEnd, CutReason, SessionOutput},
     session::Session,
     successors::{self, Links},
-    version::WIRE_VERSION_EXCERPT,
+    version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY},
     view::ViewError,
 };
 
 /// Ends with [`ClientEnd::Excerpted`] if the marker holds.
 pub struct ExcerptSession {
     config: ClientConfig,
-    extent: Extent,
+    query: Query,
     /// What the local store has for the request.
     held: Answer,
     /// Only checks the form and the topic of each batch.
@@ -32,7 +36,7 @@ pub struct ExcerptSession {
     received: Vec<SignedEntry>,
     received_bytes: usize,
     /// The marker, while the successors of some entries are awaited.
-    marker: Option<Signed<ExcerptMarker>>,
+    marker: Option<End>,
     channel: Channel,
     is_over: bool,
 }
@@ -40,22 +44,27 @@ pub struct ExcerptSession {
 impl ExcerptSession {
     /// Queues the request. It does not wait for the provider's answer to `Hello`, so an excerpt
     /// takes one round trip.
-    pub fn new(config: ClientConfig, extent: Extent, now: Instant) -> Result<Self, ViewError> {
+    pub fn new(config: ClientConfig, query: Query, now: Instant) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
         // The provider can stand in for what this node fails to read, as from its bucket.
-        let held = Answer::select(&*view, &extent).unwrap_or_default();
+        let held = query.extent().map(|extent| Answer::select(&*view, extent));
+        let held = held.and_then(Result::ok).unwrap_or_default();
+        let (version, request) = match &query {
+            Query::Messages(extent) => (WIRE_VERSION_EXCERPT, Message::Extent(*extent)),
+            other => (WIRE_VERSION_QUERY, Message::Query(Box::new(other.clone()))),
+        };
         let hello = Hello {
-            versions: vec![WIRE_VERSION_EXCERPT],
+            versions: vec![version],
             token: held.token(),
             ..config.request(view.summary())
         };
         let mut channel = Channel::new(now);
         channel.send(Message::Hello(hello), now);
-        channel.send(Message::Extent(extent), now);
+        channel.send(request, now);
         Ok(Self {
             intake: Intake::new(config.topic, None),
             config,
-            extent,
+            query,
             held,
             received: Vec::new(),
             received_bytes: 0,
@@ -73,19 +82,12 @@ impl ExcerptSession {
             let judged = self.authenticate(&Links::of(headers, self.config.topic)?);
             return self.finish(marker, judged);
         }
+        let is_plain = matches!(self.query, Query::Messages(_));
         match message {
             Message::Checkpoints(checkpoints) => self.channel.on_checkpoints(checkpoints)?,
             Message::Entries(batch) => self.on_entries(batch)?,
-            Message::ExcerptEnd(signed) => {
-                let judged = self.authenticate(&Links::default());
-                if judged.waiting.is_empty() {
-                    self.finish(signed, judged)?;
-                } else {
-                    self.channel
-                        .push(SessionOutput::Send(successors::request(&judged.waiting)));
-                    self.marker = Some(signed);
-                }
-            }
+            Message::ExcerptEnd(signed) if is_plain => self.on_end(End::Excerpt(signed))?,
+            Message::QueryEnd(end) if !is_plain => self.on_end(End::Query(end))?,
             Message::Refuse(refuse) if refuse.request == self.config.request => {
                 self.end(ClientEnd::Refused {
                     reason: refuse.reason,
@@ -97,8 +99,19 @@ impl ExcerptSession {
         Ok(())
     }
 
-    fn finish(&mut self, marker: Signed<ExcerptMarker>, judged: Authenticity) -> Result<(), Fault> {
-        let end = verify(&self.config, &self.extent, &self.held, marker, judged)?;
+    fn on_end(&mut self, marker: End) -> Result<(), Fault> {
+        let judged = self.authenticate(&Links::default());
+        if judged.waiting.is_empty() {
+            return self.finish(marker, judged);
+        }
+        let request = successors::request(&judged.waiting);
+        self.channel.push(SessionOutput::Send(request));
+        self.marker = Some(marker);
+        Ok(())
+    }
+
+    fn finish(&mut self, marker: End, judged: Authenticity) -> Result<(), Fault> {
+        let end = verify(&self.config, &self.query, &self.held, marker, judged)?;
         self.end(end);
         Ok(())
     }
@@ -212,6 +225,6 @@ impl Session for ExcerptSession {
 
 impl std::fmt::Debug for ExcerptSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "ExcerptSession({:?}, {:?})", self.config, self.extent)
+        write!(f, "ExcerptSession({:?}, {:?})", self.config, self.query)
     }
 }

@@ -2,12 +2,12 @@
 
 use std::{fmt, str::FromStr};
 
-use osier_core::{Entry, EntryHash, NodeId, OrderKey, Retraction, Timestamp};
+use osier_core::{Entry, EntryHash, NodeId, OrderKey, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Whether an entry is meant to be shown: application data or Nostr events.
 pub fn is_message(entry: &Entry) -> bool {
-    Retraction::is_retractable(entry.header().kind())
+    entry.header().kind().is_message()
 }
 
 /// A place in a timeline. Messages sort by time, then author, then sequence number.
@@ -32,11 +32,16 @@ impl Mark {
     /// The place of an entry.
     pub fn of(entry: &Entry) -> Self {
         let header = entry.header();
+        Self::from_parts(entry.order_key(), header.author(), header.seq().get())
+    }
+
+    #[doc(hidden)]
+    pub fn from_parts(key: OrderKey, author: NodeId, seq: u64) -> Self {
         Self {
-            time: header.time().min(OrderKey::TIME_MAX),
-            author: header.author(),
-            seq: header.seq().get(),
-            hash: entry.hash(),
+            time: key.time.min(OrderKey::TIME_MAX),
+            author,
+            seq,
+            hash: key.hash,
         }
     }
 
@@ -53,6 +58,16 @@ impl Mark {
     /// The time on the author's clock.
     pub const fn time(&self) -> Timestamp {
         self.time
+    }
+
+    #[doc(hidden)]
+    pub const fn author(&self) -> NodeId {
+        self.author
+    }
+
+    #[doc(hidden)]
+    pub const fn hash(&self) -> EntryHash {
+        self.hash
     }
 }
 
@@ -103,6 +118,15 @@ impl MarkRange {
         from: None,
         until: None,
     };
+
+    /// The range of a request that asks for no messages.
+    pub fn empty() -> Self {
+        let start = Some(Mark::at(Timestamp::from_millis(0)));
+        Self {
+            from: start,
+            until: start,
+        }
+    }
 
     pub fn contains(&self, mark: &Mark) -> bool {
         self.from.is_none_or(|from| from <= *mark) && self.until.is_none_or(|until| *mark < until)

@@ -1,18 +1,20 @@
 //! The provider side of an excerpt: selects the messages from one snapshot, and signs their range.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use osier_core::{Instant, RequestId, Signed, WireEntry};
 
 use super::{
-    ExcerptMarker, Extent,
+    ExcerptMarker,
     answer::Answer,
+    query::{Findings, MessageFindings, Query, QueryEnd, QueryMarker},
     select::stored_entry,
+    values,
     verify::{gaps, sum_of},
 };
 use crate::{
     channel::Channel,
-    fault::Fault,
+    fault::{Fault, Violation},
     limit::{EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX},
     liveness::Moved,
     marker::FailureReason,
@@ -23,8 +25,9 @@ use crate::{
     successors::{self, without_items},
     token::Token,
     transfer::take_batch,
+    value::Subjects,
     version::WIRE_VERSION_EXCERPT,
-    view::ViewError,
+    view::{View, ViewError},
 };
 
 /// Serves one excerpt. Ends with [`ProviderEnd::Answered`] once the client has closed its side.
@@ -39,10 +42,10 @@ pub struct ExcerptProvider {
 }
 
 enum State {
-    AwaitingExtent,
+    AwaitingQuery,
     Sending {
         entries: VecDeque<WireEntry>,
-        marker: Box<ExcerptMarker>,
+        end: Box<Message>,
     },
     Sent,
     Over,
@@ -56,54 +59,99 @@ impl ExcerptProvider {
             config,
             request: hello.request,
             token: hello.token.clone(),
-            state: State::AwaitingExtent,
+            state: State::AwaitingQuery,
             has_sent_successors: false,
             channel: Channel::new(now),
         })
     }
 
     /// The snapshot is taken after the checkpoint was signed, and so holds all of it (`SES-208`).
-    fn answer(&self, extent: &Extent) -> Result<State, ViewError> {
+    fn answer(&self, query: &Query) -> Result<State, ViewError> {
         let view = &*self.config.source.view(self.config.topic)?;
+        let client = self.config.client;
         let mut entries = VecDeque::new();
-        if extent.with_grants {
+        if query.with_grants() {
             for hash in self.config.records.iter().take(EXCERPT_GRANTS_MAX) {
                 entries.extend(view.entry(hash)?);
             }
         }
-        let answer = Answer::select(view, extent)?;
+        let mut answer = match query.extent() {
+            Some(extent) => Answer::select(view, extent)?,
+            None => Answer::default(),
+        };
+        let subjects = values::select(view, query, &mut answer, client)?;
+        let mut findings = Findings {
+            session: self.config.session,
+            summary: view.summary(),
+            completeness: self.config.completeness.clone(),
+            messages: None,
+            values: subjects.as_ref().map(values::findings),
+            unread: None,
+        };
+        let subjects = subjects.unwrap_or_default();
+        if query.extent().is_some() {
+            findings.messages = Some(self.add_messages(view, &answer, &subjects, &mut entries)?);
+        }
+        entries.extend(values::all(&subjects).map(|value| value.entry().to_wire()));
+        if let Query::Unread { query, .. } = query {
+            findings.unread = Some(query.count(view, Some(self.config.store), client)?);
+        }
+        let end = Box::new(self.sign(query, findings));
+        Ok(State::Sending { entries, end })
+    }
+
+    /// Adds the messages, and what accounts for the gaps in their chains unless `subjects` does.
+    fn add_messages(
+        &self,
+        view: &dyn View,
+        answer: &Answer,
+        subjects: &Subjects,
+        entries: &mut VecDeque<WireEntry>,
+    ) -> Result<MessageFindings, ViewError> {
         if self.token.is_none() || self.token != answer.token() {
             entries.extend(answer.messages.values().map(|entry| entry.to_wire()));
         }
-        let Answer { range, messages } = answer;
+        let values = values::all(subjects);
+        let sent: BTreeSet<_> = values.map(|value| value.entry().hash()).collect();
         let mut holes = Vec::new();
-        for hash in gaps(&messages) {
-            match stored_entry(view, &hash)? {
+        for hash in gaps(&answer.messages).difference(&sent) {
+            match stored_entry(view, hash)? {
                 // The header alone shows that an entry is no message of the range.
                 Some(entry) => entries.push_back(without_items(&entry)),
-                None => holes.push(hash),
+                None => holes.push(*hash),
             }
         }
         holes.truncate(EXCERPT_HOLES_MAX);
-        let marker = Box::new(ExcerptMarker {
-            topic: self.config.topic,
-            session: self.config.session,
-            requester: self.config.client,
-            request: self.request,
-            range,
-            messages: sum_of(&messages),
+        Ok(MessageFindings {
+            range: answer.range,
+            sum: sum_of(&answer.messages),
             holes,
-            summary: view.summary(),
-            completeness: self.config.completeness.clone(),
-        });
-        Ok(State::Sending { entries, marker })
+        })
     }
 
-    fn on_extent(&mut self, extent: &Extent, now: Instant) {
-        match self.answer(extent) {
+    fn sign(&self, query: &Query, findings: Findings) -> Message {
+        let binding = (self.config.topic, self.config.client, self.request);
+        if let Query::Messages(_) = query {
+            let marker = ExcerptMarker::new(binding, findings);
+            return Message::ExcerptEnd(Signed::sign(&self.config.me, &marker));
+        }
+        let marker = QueryMarker::new(binding, query, &findings);
+        let marker = Signed::sign(&self.config.me, &marker);
+        Message::QueryEnd(Box::new(QueryEnd { findings, marker }))
+    }
+
+    fn on_query(&mut self, query: &Query, now: Instant) {
+        if !query.is_well_formed() {
+            return self.fault(Violation::QueryForm.into(), now);
+        }
+        match self.answer(query) {
             Ok(state) => {
                 self.state = state;
-                let checkpoints = self.config.checkpoints.take();
+                let mut checkpoints = self.config.checkpoints.take();
+                // A whole space is counted at once, and these would be most of its traffic.
+                if let (Query::Unread { .. }, Some(checkpoints)) = (query, &mut checkpoints) {
+                    checkpoints.passed_on.clear();
+                }
                 self.channel
                     .send_checkpoints(checkpoints, WIRE_VERSION_EXCERPT, now);
             }
@@ -127,7 +175,10 @@ impl Session for ExcerptProvider {
     fn handle(&mut self, message: Message, now: Instant) {
         self.channel.liveness.on_message(false, now);
         match (&self.state, message) {
-            (State::AwaitingExtent, Message::Extent(extent)) => self.on_extent(&extent, now),
+            (State::AwaitingQuery, Message::Extent(extent)) => {
+                self.on_query(&Query::Messages(extent), now);
+            }
+            (State::AwaitingQuery, Message::Query(query)) => self.on_query(&query, now),
             (State::Sent, Message::Want(want)) if !self.has_sent_successors => {
                 self.has_sent_successors = true;
                 let view = self.config.source.view(self.config.topic);
@@ -186,7 +237,7 @@ impl Session for ExcerptProvider {
     }
 
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
-        let State::Sending { entries, marker } = &mut self.state else {
+        let State::Sending { entries, end } = &mut self.state else {
             return None;
         };
         if self.channel.has_sends() {
@@ -196,9 +247,9 @@ impl Session for ExcerptProvider {
         if let Some(batch) = take_batch(entries) {
             return Some(Message::Entries(batch));
         }
-        let signed = Signed::sign(&self.config.me, &**marker);
+        let end = Message::clone(end);
         self.state = State::Sent;
-        Some(Message::ExcerptEnd(signed))
+        Some(end)
     }
 
     fn wants_input(&self) -> bool {

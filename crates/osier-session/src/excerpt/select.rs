@@ -5,14 +5,17 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use osier_core::{Entry, EntryHash, SignedEntry, Verified};
-use osier_reconcile::Bound;
+use osier_core::{Entry, EntryHash, SignedEntry, Verified, WireEntry};
+use osier_reconcile::{Bound, Item};
 
 use super::mark::{Mark, is_message};
 use crate::view::{View, ViewError};
 
 /// The fewest entries that a step reads, so that a run of other records is passed quickly.
-const STEP_ENTRIES_MIN: usize = 16;
+const STEP_ENTRIES_MIN: u64 = 16;
+
+/// The most to which steps grow, which bounds their memory.
+const STEP_ENTRIES_MAX: u64 = 16_384;
 
 /// The messages next to a mark.
 #[derive(Debug, Default)]
@@ -39,17 +42,14 @@ pub fn messages_before(
     let order = view.order();
     let mut selection = Selection::default();
     let mut end = rank_at(view, mark.time().as_millis().saturating_add(1))?;
+    let mut step = 0;
     while selection.next.is_none() && end > 0 {
-        let lowest = order.at(end.saturating_sub(selection.step(count)))?;
+        step = selection.step(count, step);
+        let lowest = order.at(end.saturating_sub(step))?;
         let start = rank_at(view, lowest.time)?;
-        for hash in hashes(view, start..end)? {
-            if let Some((place, entry)) = message(view, &hash)?
-                && place < mark
-            {
-                selection.insert(place, entry);
-                selection.trim(Direction::Older, count, bytes_max);
-            }
-        }
+        let mut items = without_values(view, start..end)?;
+        items.reverse();
+        selection.read(view, &items, (Direction::Older, mark), (count, bytes_max))?;
         end = start;
     }
     Ok(selection)
@@ -66,17 +66,13 @@ pub fn messages_from(
     let total = order.len()?;
     let mut selection = Selection::default();
     let mut start = rank_at(view, mark.time().as_millis())?;
+    let mut step = 0;
     while selection.next.is_none() && start < total {
-        let highest = order.at(total.min(start.saturating_add(selection.step(count))) - 1)?;
+        step = selection.step(count, step);
+        let highest = order.at(total.min(start.saturating_add(step)) - 1)?;
         let end = rank_at(view, highest.time.saturating_add(1))?;
-        for hash in hashes(view, start..end)? {
-            if let Some((place, entry)) = message(view, &hash)?
-                && place >= mark
-            {
-                selection.insert(place, entry);
-                selection.trim(Direction::Newer, count, bytes_max);
-            }
-        }
+        let items = without_values(view, start..end)?;
+        selection.read(view, &items, (Direction::Newer, mark), (count, bytes_max))?;
         start = end;
     }
     Ok(selection)
@@ -87,21 +83,49 @@ pub fn stored_entry(
     view: &dyn View,
     hash: &EntryHash,
 ) -> Result<Option<Verified<Entry>>, ViewError> {
-    let Some(wire) = view.entry(hash)? else {
-        return Ok(None);
-    };
-    let parsed = SignedEntry::parse(wire).map_err(|error| ViewError {
+    view.entry(hash)?.map(trusted).transpose()
+}
+
+pub(crate) fn trusted(stored: WireEntry) -> Result<Verified<Entry>, ViewError> {
+    let parsed = SignedEntry::parse(stored).map_err(|error| ViewError {
         doing: "reading an entry",
         cause: error.to_string(),
     })?;
-    Ok(Some(parsed.trust_stored()))
+    Ok(parsed.trust_stored())
 }
 
 impl Selection {
-    /// How many entries to read next. The one extra shows whether more messages follow.
-    fn step(&self, count: usize) -> u64 {
-        let missing = count.saturating_sub(self.messages.len());
-        missing.saturating_add(1).max(STEP_ENTRIES_MIN) as u64
+    /// How many entries to list next. The one extra shows whether more messages follow. Steps grow, so that
+    /// a long run of values takes few of them.
+    fn step(&self, count: usize, last_step: u64) -> u64 {
+        let missing = count.saturating_sub(self.messages.len()) as u64;
+        let grown = (2 * last_step).clamp(STEP_ENTRIES_MIN, STEP_ENTRIES_MAX);
+        missing.saturating_add(1).max(grown)
+    }
+
+    /// Takes the messages on one side of `mark`, one millisecond after another, until it has enough.
+    fn read(
+        &mut self,
+        view: &dyn View,
+        nearest_first: &[Item],
+        (direction, mark): (Direction, Mark),
+        (count, bytes_max): (usize, usize),
+    ) -> Result<(), ViewError> {
+        for millisecond in nearest_first.chunk_by(|one, other| one.time == other.time) {
+            for item in millisecond {
+                let Some((place, entry)) = message(view, &EntryHash::from_bytes(item.id))? else {
+                    continue;
+                };
+                if (place < mark) == (direction == Direction::Older) {
+                    self.insert(place, entry);
+                    self.trim(direction, count, bytes_max);
+                }
+            }
+            if self.next.is_some() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn insert(&mut self, mark: Mark, entry: Verified<Entry>) {
@@ -143,11 +167,15 @@ fn rank_at(view: &dyn View, time_ms: u64) -> Result<u64, ViewError> {
     view.order().rank(&Bound::at_time(time_ms))
 }
 
-fn hashes(view: &dyn View, ranks: Range<u64>) -> Result<Vec<EntryHash>, ViewError> {
-    let mut hashes = Vec::new();
-    let mut take = |item: osier_reconcile::Item| hashes.push(EntryHash::from_bytes(item.id));
-    view.order().items(ranks, &mut take)?;
-    Ok(hashes)
+/// Two scans of keys cost far less than reading each entry for its kind.
+fn without_values(view: &dyn View, ranks: Range<u64>) -> Result<Vec<Item>, ViewError> {
+    let mut items = Vec::new();
+    view.order().items(ranks, &mut |item| items.push(item))?;
+    if let (Some(first), Some(last)) = (items.first(), items.last()) {
+        let values = view.values_between(first, last)?;
+        items.retain(|item| values.binary_search(item).is_err());
+    }
+    Ok(items)
 }
 
 /// The mark of the stored message with this hash.

@@ -10,11 +10,15 @@ use super::{
     Anchor, ExcerptMarker, Extent,
     answer::Answer,
     mark::{Mark, MarkRange, is_message},
+    query::{Query, QueryEnd, QueryMarker, ValueFindings},
+    values,
 };
 use crate::{
     client::ClientConfig,
     fault::{Fault, Violation},
     output::{ClientEnd, CutReason},
+    unread::UnreadCount,
+    value::{Labelled, Subjects},
 };
 
 /// Evidence that these are all the messages that a provider has in a range. Only verifying a marker
@@ -24,6 +28,21 @@ pub struct Excerpt {
     marker: ExcerptMarker,
     messages: BTreeMap<Mark, Verified<Entry>>,
     controls: Vec<Verified<Entry>>,
+    subjects: Option<Subjects>,
+    unread: Option<UnreadCount>,
+}
+
+/// The last message of an answer.
+pub(super) enum End {
+    Excerpt(Signed<ExcerptMarker>),
+    Query(Box<QueryEnd>),
+}
+
+/// What the provider has signed for this request.
+struct Statement {
+    marker: ExcerptMarker,
+    values: Option<ValueFindings>,
+    unread: Option<UnreadCount>,
 }
 
 impl Excerpt {
@@ -39,22 +58,36 @@ impl Excerpt {
     pub fn controls(&self) -> &[Verified<Entry>] {
         &self.controls
     }
+
+    /// The values of every subject that was asked about. `None` if the provider has not looked for any.
+    pub const fn subjects(&self) -> Option<&Subjects> {
+        self.subjects.as_ref()
+    }
+
+    pub const fn unread(&self) -> Option<UnreadCount> {
+        self.unread
+    }
 }
 
 pub(super) fn verify(
     config: &ClientConfig,
-    extent: &Extent,
+    query: &Query,
     held: &Answer,
-    signed: Signed<ExcerptMarker>,
+    end: End,
     judged: Authenticity,
 ) -> Result<ClientEnd, Fault> {
-    let marker = open(config, signed, &mut KeyCache::new())?;
+    let statement = match end {
+        End::Excerpt(signed) => open(config, signed)?,
+        End::Query(end) => open_query(config, query, *end)?,
+    };
+    let marker = statement.marker;
     if !judged.waiting.is_empty() {
         return Ok(cut(CutReason::Unauthentic));
     }
     let mut shown = BTreeSet::new();
     let mut messages = BTreeMap::new();
     let mut controls = Vec::new();
+    let mut labelled = Vec::new();
     for entry in judged.verified {
         shown.insert(entry.hash());
         let mark = Mark::of(&entry);
@@ -62,6 +95,8 @@ pub(super) fn verify(
             messages.insert(mark, entry);
         } else if Control::of(&entry).is_some() {
             controls.push(entry);
+        } else {
+            labelled.extend(Labelled::new(entry));
         }
     }
     // The provider sends none if it has the same as this node (`TML-16`).
@@ -79,17 +114,29 @@ pub(super) fn verify(
     if arrived != marker.messages {
         return Ok(cut(CutReason::Set));
     }
-    check_range(extent, marker.range, &messages)?;
+    if let Some(extent) = query.extent() {
+        check_range(extent, marker.range, &messages)?;
+    }
     let mut open = gaps(&messages);
     open.retain(|hash| !shown.contains(hash) && !marker.holes.contains(hash));
     if !open.is_empty() {
         let open = open.len() as u64;
         return Ok(cut(CutReason::Holes { open }));
     }
+    let mut subjects = None;
+    if let Some(findings) = &statement.values {
+        let lookups = values::lookups(query, messages.keys(), config.me);
+        subjects = values::verify(&lookups, labelled, findings)?;
+        if subjects.is_none() {
+            return Ok(cut(CutReason::Set));
+        }
+    }
     Ok(ClientEnd::Excerpted(Box::new(Excerpt {
         marker,
         messages,
         controls,
+        subjects,
+        unread: statement.unread,
     })))
 }
 
@@ -128,13 +175,9 @@ const fn cut(reason: CutReason) -> ClientEnd {
 }
 
 /// Verifies the signature, and that the marker answers this very request (`CMP-6`).
-fn open(
-    config: &ClientConfig,
-    signed: Signed<ExcerptMarker>,
-    keys: &mut KeyCache,
-) -> Result<ExcerptMarker, Violation> {
+fn open(config: &ClientConfig, signed: Signed<ExcerptMarker>) -> Result<Statement, Violation> {
     let verified = signed
-        .verify(keys)
+        .verify(&mut KeyCache::new())
         .map_err(|_| Violation::MarkerSignature)?;
     if verified.signer() != config.provider {
         Err(Violation::MarkerSigner)
@@ -147,7 +190,38 @@ fn open(
     } else if !verified.completeness.is_well_formed() {
         Err(Violation::MarkerContent)
     } else {
-        Ok(verified.into_inner())
+        Ok(Statement {
+            marker: verified.into_inner(),
+            values: None,
+            unread: None,
+        })
+    }
+}
+
+/// The same for a query, whose marker also binds the query itself (`VAL-8`).
+fn open_query(config: &ClientConfig, query: &Query, end: QueryEnd) -> Result<Statement, Violation> {
+    let QueryEnd {
+        mut findings,
+        marker,
+    } = end;
+    let verified = marker
+        .verify(&mut KeyCache::new())
+        .map_err(|_| Violation::MarkerSignature)?;
+    let binding = (config.topic, config.me, config.request);
+    let is_answer = findings.messages.is_some() == query.extent().is_some()
+        && findings.unread.is_some() == matches!(query, Query::Unread { .. });
+    if verified.signer() != config.provider {
+        Err(Violation::MarkerSigner)
+    } else if *verified != QueryMarker::new(binding, query, &findings) {
+        Err(Violation::MarkerRequest)
+    } else if !is_answer || !findings.completeness.is_well_formed() {
+        Err(Violation::MarkerContent)
+    } else {
+        Ok(Statement {
+            values: findings.values.take(),
+            unread: findings.unread,
+            marker: ExcerptMarker::new(binding, findings),
+        })
     }
 }
 

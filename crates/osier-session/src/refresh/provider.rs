@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Entry, EntryHash, Instant, KeyCache, RequestId, SetSum, Signed, Verified, authenticate,
+    Entry, EntryHash, Instant, KeyCache, Label, RequestId, SetSum, Signed, Verified, authenticate,
 };
 
 use super::{
@@ -152,7 +152,10 @@ impl RefreshProvider {
             wanted.extend(&self.config.records);
         }
         for hash in wanted {
-            if stored_entry(view, &hash)?.is_some_and(|entry| entry.has_all_text()) {
+            // A retracted value still has its label, which may be what the client lacks.
+            let is_useful =
+                |entry: Verified<Entry>| entry.has_all_text() || Label::of(&entry).is_some();
+            if stored_entry(view, &hash)?.is_some_and(is_useful) {
                 hashes.insert(hash);
             }
         }

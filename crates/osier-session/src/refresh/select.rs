@@ -6,7 +6,7 @@ use osier_reconcile::Item;
 use super::{CacheGoal, CacheSize};
 use crate::{
     excerpt::{is_message, stored_entry},
-    limit::CACHE_SIZE_MAX,
+    limit::{CACHE_SIZE_MAX, CACHE_VALUES_PER_MESSAGE},
     transfer::damaged,
     view::{View, ViewError},
 };
@@ -71,6 +71,10 @@ fn newest(view: &dyn View, goal: &CacheGoal, floor_min: Timestamp) -> Result<Sel
     let size = limited(goal.newest);
     let mut entries: Vec<Listed> = Vec::new();
     let mut taken = CacheSize::default();
+    // Values take neither the places nor the bytes of a screen's messages, but they stay within the share.
+    let share = limited(goal.whole);
+    let values_max = share.entries.min(CACHE_VALUES_PER_MESSAGE * size.entries);
+    let mut values = CacheSize::default();
     let mut floor = floor_min;
     walk_back(view, |entry| {
         let listed = Listed::of(entry);
@@ -88,11 +92,20 @@ fn newest(view: &dyn View, goal: &CacheGoal, floor_min: Timestamp) -> Result<Sel
         } else {
             entry.size() as u64
         };
-        if taken.entries >= places || taken.bytes + bytes > size.bytes {
+        if entry.header().kind() == Kind::VALUE {
+            values.entries += 1;
+            values.bytes += bytes;
+        } else {
+            taken.bytes += bytes;
+        }
+        if taken.entries >= places
+            || taken.bytes > size.bytes
+            || values.entries > values_max
+            || taken.bytes + values.bytes > share.bytes.max(size.bytes)
+        {
             floor = Timestamp::from_millis(listed.time.as_millis().saturating_add(1));
             return false;
         }
-        taken.bytes += bytes;
         taken.entries += u64::from(is_message(entry) && listed.time <= goal.horizon);
         if !listed.is_control {
             entries.push(listed);

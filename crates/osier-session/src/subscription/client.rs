@@ -1,6 +1,6 @@
 //! The subscriber's side: collects the entries of each update, and checks that they add up.
 
-use osier_core::{Instant, KeyCache, Signed, SignedEntry, authenticate};
+use osier_core::{Entry, Instant, KeyCache, Label, Signed, SignedEntry, Verified, authenticate};
 
 use super::{Appended, Interest, Listing, LogEnd, LogPrefix, Notice, Update, notice::Notices};
 use crate::{
@@ -24,6 +24,7 @@ use crate::{
 pub struct SubscriptionClient {
     config: ClientConfig,
     prefix: LogPrefix,
+    is_light: bool,
     state: State,
     keys: KeyCache,
     notices: Notices,
@@ -67,6 +68,7 @@ impl SubscriptionClient {
         Self {
             config,
             prefix,
+            is_light: interest.is_some(),
             state: State::Asked,
             keys: KeyCache::new(),
             notices: Notices::default(),
@@ -191,11 +193,30 @@ impl SubscriptionClient {
         let Incoming { end, entries, .. } = *incoming;
         // An entry that is not authentic is left out, so that the sums differ.
         let entries = authenticate(entries, &mut self.keys, &|_, _| false).verified;
+        if self.is_light && self.has_erased_content(&entries) {
+            return self.end(ClientEnd::LogChanged);
+        }
         self.append(Appended {
             entries,
             end,
             is_cached: false,
         });
+    }
+
+    /// Whether the cache has the content of a value that the archive has stored without. The retraction of its
+    /// message may lie outside the cache, where only a refresh finds it (`VAL-5`).
+    fn has_erased_content(&self, entries: &[Verified<Entry>]) -> bool {
+        let is_cached = |entry: &Verified<Entry>| {
+            let view = self.config.source.view(self.config.topic);
+            let stored = view.and_then(|view| stored_entry(&*view, &entry.hash()));
+            // A refresh reports a store that cannot be read.
+            stored.map_or(true, |stored| {
+                stored.is_some_and(|stored| stored.has_all_text())
+            })
+        };
+        entries
+            .iter()
+            .any(|entry| !entry.has_all_text() && Label::of(entry).is_some() && is_cached(entry))
     }
 
     fn append(&mut self, appended: Appended) {

@@ -3,7 +3,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use osier_core::{Instant, TopicId, WireEntry};
+use osier_core::{Instant, SubjectId, TopicId, WireEntry};
 
 use super::{Advance, Interest, Listing, Notice, Update, notice::Notices};
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     provider::ProviderConfig,
     session::Session,
     transfer::take_batch,
-    view::{Lsn, Source, ViewError},
+    view::{Lsn, Source, View, ViewError},
 };
 
 /// Serves one subscription, until either side closes it.
@@ -75,8 +75,8 @@ impl SubscriptionProvider {
         })
     }
 
-    /// The entries between two positions. If any is gone or they are too many, there are none, which
-    /// the subscriber notices.
+    /// The entries between two positions. If they are no plain append or too many, there are none,
+    /// which the subscriber notices.
     fn entries(&self, after: Lsn, upto: Lsn) -> Result<Vec<WireEntry>, ViewError> {
         let count = u32::try_from(upto.get().saturating_sub(after.get())).unwrap_or(u32::MAX);
         if count == 0 || count > UPDATE_ENTRIES_MAX {
@@ -88,6 +88,11 @@ impl SubscriptionProvider {
         let bytes: usize = entries.iter().map(|(_, entry)| entry.size()).sum();
         if entries.len() < count as usize || bytes > UPDATE_BYTES_MAX {
             return Ok(Vec::new());
+        }
+        for (_, entry) in &entries {
+            if has_earlier_values(&*view, entry, after)? {
+                return Ok(Vec::new());
+            }
         }
         Ok(entries.into_iter().map(|(_, entry)| entry).collect())
     }
@@ -138,6 +143,17 @@ impl SubscriptionProvider {
             self.state = State::Over(Some(end));
         }
     }
+}
+
+/// A subscriber keeps only the values of the messages that it has. So it lacks those that have arrived before
+/// their message (`VAL-10`).
+fn has_earlier_values(view: &dyn View, entry: &WireEntry, after: Lsn) -> Result<bool, ViewError> {
+    let mut is_found = false;
+    view.values(&SubjectId::of_message(entry.hash()), None, &mut |row| {
+        is_found = row.position <= after;
+        !is_found
+    })?;
+    Ok(is_found)
 }
 
 impl Session for SubscriptionProvider {

@@ -11,13 +11,16 @@ use std::{
 };
 
 use osier_core::{
-    Coverage, DropReason, Entry, EntryHash, Head, Item as EntryItem, NodeId, OrderKey, Seq,
-    SignedEntry, StateHash, StoreId, TopicId, Verified, WireEntry, limit::AUTHOR_TIPS_MAX,
+    Coverage, DropReason, Entry, EntryHash, Head, Item as EntryItem, Label, NodeId, OrderKey, Seq,
+    SignedEntry, StateHash, StoreId, SubjectId, TopicId, Verified, WireEntry,
+    limit::AUTHOR_TIPS_MAX,
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
 
 use crate::{
     message::Summary,
+    unread::Outline,
+    value::{Labelled, ValueRow, ValueSet},
     view::{LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item},
 };
 
@@ -335,6 +338,60 @@ impl View for MemoryView {
             page.entries.push((*lsn, entry.to_wire()));
         }
         Ok(page)
+    }
+
+    fn values(
+        &self,
+        subject: &SubjectId,
+        author: Option<&NodeId>,
+        goes_on: &mut dyn FnMut(ValueRow) -> bool,
+    ) -> Result<(), ViewError> {
+        let mut set = ValueSet::default();
+        for entry in self.log.entries.values() {
+            if let Some(value) = Labelled::new(Verified::clone(entry))
+                && value.label().subject == *subject
+                && author.is_none_or(|author| *author == entry.signer())
+            {
+                set.merge(value);
+            }
+        }
+        for value in set.slots.values() {
+            let position = self.log.places[&value.entry().hash()];
+            if !goes_on(ValueRow {
+                position,
+                ..value.row()
+            }) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn values_between(&self, first: &Item, last: &Item) -> Result<Vec<Item>, ViewError> {
+        let entries = self.log.entries.values();
+        let values = entries.filter(|entry| Label::of(entry).is_some());
+        let mut items: Vec<Item> = values.map(|entry| range_item(&entry.order_key())).collect();
+        items.retain(|item| (first..=last).contains(&item));
+        items.sort_unstable();
+        Ok(items)
+    }
+
+    fn outlines(&self, after: Lsn, max: usize) -> Result<Vec<Outline>, ViewError> {
+        let mut outlines = Vec::new();
+        for (position, entry) in self
+            .log
+            .entries
+            .range(Lsn::new(after.get() + 1)..)
+            .take(max)
+        {
+            let has_content = entry.items().iter().any(|item| item.bytes().is_some());
+            outlines.push(Outline {
+                position: *position,
+                author: Some(entry.signer()),
+                is_readable: entry.header().kind().is_message() && has_content,
+            });
+        }
+        Ok(outlines)
     }
 
     fn heads(&self, after: Option<NodeId>, heads_min: usize) -> Result<Vec<Head>, ViewError> {

@@ -118,6 +118,7 @@ impl PairConfig {
         let me = secret(self.provider_node);
         let keys = self.provider_topic.as_ref().unwrap_or(&self.topic);
         ProviderConfig {
+            store: osier_core::StoreId::UNNAMED,
             runs: None,
             records: Vec::new(),
             upload_max: None,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use osier_core::{
     Control, Entry, EntryHash, NodeId, OrderKey, Seq, TopicId, Verified, WriteAccess,
 };
-use osier_session::{Mark, is_message};
+use osier_session::{Labelled, Mark, is_message};
 use osier_sync::Commit;
 
 use super::Checks;
@@ -77,6 +77,9 @@ impl Checks {
         for commit in commits {
             for entry in &commit.entries {
                 self.known.insert(entry.hash(), EntryInfo::of(entry));
+                if let Some(value) = Labelled::new(entry.clone()) {
+                    self.values.insert(entry.hash(), value);
+                }
                 if !entry.has_all_text() {
                     self.textless.insert((node, entry.hash()));
                 }

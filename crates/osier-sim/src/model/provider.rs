@@ -73,6 +73,7 @@ impl Provider {
         name[0] = self.next.to_le_bytes()[0];
         name[1..9].copy_from_slice(&self.id.as_bytes()[..8]);
         let config = ProviderConfig {
+            store: osier_core::StoreId::UNNAMED,
             runs: None,
             records: Vec::new(),
             upload_max: None,

@@ -41,6 +41,8 @@ pub enum Flaw {
     DropsRetractions,
     /// A refresh evicts a light node's last entry, although it is pending (`LGT-9`).
     EvictsPending,
+    /// A subscription brings no values (`VAL-10`).
+    DropsValues,
 }
 
 impl World {
@@ -98,6 +100,9 @@ impl World {
                 } else if self.has_flaw(Flaw::DropsRetractions) {
                     let entries = &mut appended.entries;
                     entries.retain(|entry| entry.header().kind() != Kind::RETRACTION);
+                } else if self.has_flaw(Flaw::DropsValues) {
+                    let entries = &mut appended.entries;
+                    entries.retain(|entry| entry.header().kind() != Kind::VALUE);
                 }
             }
             Input::Session {

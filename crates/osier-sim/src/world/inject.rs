@@ -45,6 +45,14 @@ impl World {
                 topic,
                 choice,
             } => self.retract_any(node, topic, choice),
+            Action::SetValue {
+                node,
+                topic,
+                choice,
+            } => self.set_any_value((node, topic), choice),
+            Action::ReadValues { node, topic, limit } if self.is_awake(node) => {
+                self.open_values(node, topic, limit);
+            }
             Action::Start { node } if !self.is_up(node) => self.start(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {
                 self.restart_in(node, span);

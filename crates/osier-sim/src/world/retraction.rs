@@ -1,10 +1,10 @@
-//! Retracts messages, and checks that their text leaves every node (`RET-5`).
+//! Retracts messages, and checks that their text leaves every node (`RET-5`, `VAL-5`).
 
 use osier_core::{EntryHash, Kind, Retraction};
 use osier_session::Lsn;
 
 use super::World;
-use crate::{disk::read_log, event::NodeIndex};
+use crate::{check::value::ValueLog, disk::read_log, event::NodeIndex};
 
 impl World {
     pub fn retract(&mut self, node: NodeIndex, topic: usize, target: EntryHash) {
@@ -12,7 +12,7 @@ impl World {
         self.write(node, topic, Kind::RETRACTION, vec![vec![record.into()]]);
     }
 
-    /// Retracts one of the stored messages that the node may retract, counting from the latest.
+    /// Retracts one of the stored messages or values that the node may retract, counting from the latest.
     pub(super) fn retract_any(&mut self, node: NodeIndex, topic: usize, choice: usize) {
         if !self.is_awake(node) {
             return;
@@ -20,7 +20,7 @@ impl World {
         let owner = self.topics[topic].owner();
         let mut log = read_log(&*self.view(node, topic), Lsn::START);
         log.retain(|_, entry| {
-            entry.header().kind() == Kind::APPLICATION
+            [Kind::APPLICATION, Kind::VALUE].contains(&entry.header().kind())
                 && Retraction::applies(self.node_id(node), owner, entry.header())
         });
         if let Some(target) = log.values().nth_back(choice % log.len().max(1)) {
@@ -37,8 +37,12 @@ impl World {
             archives.retain(|archive| nodes.contains(archive));
             for archive in archives {
                 let view = self.view(archive, topic);
+                let history = read_log(&*view, Lsn::START);
+                let values = ValueLog::of(self.topics[topic].owner(), history.values());
                 for entry in log.values() {
-                    if view.is_retracted(entry).expect("memory can be read") {
+                    if view.is_retracted(entry).expect("memory can be read")
+                        || values.retracts(entry)
+                    {
                         let hash = entry.hash();
                         return Some(format!("n{node} keeps {hash:?}, retracted at n{archive}"));
                     }

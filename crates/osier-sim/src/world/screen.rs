@@ -12,6 +12,7 @@ use osier_sync::{Composer, Composition, News, TimelineId, TimelineVerdict, horiz
 
 use super::{World, timeline::Reader};
 use crate::{
+    check::value::WrongValue,
     clock::{SEC, Time},
     disk::read_log,
     event::NodeIndex,
@@ -36,6 +37,7 @@ enum Difference {
     LacksMessageOf(NodeIndex, EntryHash),
     ShowsTextRetractedAt(NodeIndex, EntryHash),
     ShowsWhatNoProviderHas(EntryHash),
+    Value(WrongValue),
 }
 
 impl Screen {
@@ -57,7 +59,7 @@ impl World {
         let view = self.nodes[reader.node].storage.view(reader.topic);
         let news = std::mem::take(&mut reader.screen.news);
         let composer = &mut reader.screen.composer;
-        let wanted = composer.wanted;
+        let wanted = composer.wanted.clone();
         let composed = composer.compose(&*view, reader.state.as_ref(), &news, wall);
         if composer.wanted != wanted {
             self.scroll_back(id, 0);
@@ -83,7 +85,8 @@ impl World {
         for id in self.readers.keys().copied().collect::<Vec<_>>() {
             let reader = &self.readers[&id];
             let node = reader.node;
-            let Some(archives) = self.archives_in_reach(reader) else {
+            let archives = self.archives_in_reach(reader);
+            let Some(sources) = archives.clone().or_else(|| self.own_source(reader)) else {
                 self.screen_mut(id).differences.clear();
                 continue;
             };
@@ -92,7 +95,12 @@ impl World {
                 continue;
             }
             let shown = self.screen(id);
-            let found = self.differences(&self.readers[&id], &shown, &archives);
+            let reader = &self.readers[&id];
+            let wrong_values = self.wrong_values(reader, &shown, &sources);
+            let mut found: BTreeSet<_> = wrong_values.into_iter().map(Difference::Value).collect();
+            if archives.is_some() && reader.screen.composer.wanted.scope.has_messages() {
+                found.extend(self.differences(reader, &shown, &sources));
+            }
             let screen = self.screen_mut(id);
             screen.next_look = now + LOOK_EVERY;
             screen.differences.retain(|known, _| found.contains(known));
@@ -132,6 +140,16 @@ impl World {
                 && self.network.is_working(*archive, reader.node, self.now)
         };
         archives.iter().all(can_send).then_some(archives)
+    }
+
+    /// A complete node's messages are its log, but its values come from an index.
+    fn own_source(&self, reader: &Reader) -> Option<Vec<NodeIndex>> {
+        let verdict = &reader.state.as_ref()?.verdict;
+        let is_checked = matches!(verdict, TimelineVerdict::Proven { began: None, .. })
+            && reader.screen.composer.wanted.scope.has_values()
+            && self.is_current(reader.node, reader.epoch)
+            && self.is_awake(reader.node);
+        is_checked.then(|| vec![reader.node])
     }
 
     fn differences(
@@ -183,16 +201,20 @@ impl World {
     }
 
     fn has_any_provider(&self, reader: &Reader, hash: &EntryHash) -> bool {
+        self.trusted_providers(reader).into_iter().any(|provider| {
+            let view = self.nodes[provider].storage.view(reader.topic);
+            stored_entry(&*view, hash)
+                .expect("memory can be read")
+                .is_some()
+        })
+    }
+
+    pub(super) fn trusted_providers(&self, reader: &Reader) -> Vec<NodeIndex> {
         let state = self.topic_state(reader.node, reader.topic).into_iter();
         let providers = state.flat_map(|state| state.providers);
         let trusted = providers.filter(|provider| provider.trusted);
         trusted
             .filter_map(|provider| self.index_of(provider.node))
-            .any(|provider| {
-                let view = self.nodes[provider].storage.view(reader.topic);
-                stored_entry(&*view, hash)
-                    .expect("memory can be read")
-                    .is_some()
-            })
+            .collect()
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use osier_core::{Away, EntryHash, TopicId};
 use osier_session::{Anchor, Mark, MarkRange};
-use osier_sync::{Composer, Input, TimelineId, TimelineState, TimelineVerdict, Wanted};
+use osier_sync::{Composer, Input, Scope, TimelineId, TimelineState, TimelineVerdict, Wanted};
 
 use super::{World, screen::Screen};
 use crate::{
@@ -35,13 +35,28 @@ impl World {
         anchor: Option<Anchor>,
         size: u32,
     ) -> TimelineId {
-        let id = TimelineId(self.readers.len() as u64);
+        let scope = if self.knobs.values > 0 {
+            Scope::MessagesWithValues
+        } else {
+            Scope::Messages
+        };
         let wanted = Wanted {
+            scope,
             anchor,
             older: size,
             newer: size,
             grown: 0,
         };
+        self.open_reader(node, topic, wanted)
+    }
+
+    pub(super) fn open_reader(
+        &mut self,
+        node: NodeIndex,
+        topic: usize,
+        wanted: Wanted,
+    ) -> TimelineId {
+        let id = TimelineId(self.readers.len() as u64);
         let composer = Composer::new(self.node_id(node), self.topics[topic].owner(), wanted);
         let reader = Reader {
             node,
@@ -63,7 +78,7 @@ impl World {
         let input = Input::Timeline {
             topic: reader.topic,
             timeline,
-            wanted: Some(*wanted),
+            wanted: Some(wanted.clone()),
         };
         self.push_input(node, input);
         self.settle();
@@ -79,7 +94,9 @@ impl World {
             return;
         }
         let place = (node, self.nodes[node].epoch, self.topics[topic].topic());
-        let mut readers = self.readers.iter();
+        let readers = self.readers.iter();
+        let mut readers =
+            readers.filter(|(_, reader)| reader.screen.composer.wanted.scope.has_messages());
         match readers.find(|(_, reader)| (reader.node, reader.epoch, reader.topic) == place) {
             Some((id, _)) => self.scroll_back(*id, size),
             None => _ = self.open_timeline(node, topic, None, size),
@@ -97,7 +114,8 @@ impl World {
         } = &state.verdict
         {
             let began = self.nodes[index].clock.when(*began);
-            let lacking = self.lacking(index, topic, &state, *range);
+            let mut lacking = self.lacking(index, topic, &state, *range);
+            lacking.extend(self.lacking_values(&self.readers[&id], &state, *range));
             if let Some(what) = self.refutes_range(index, topic, lacking, away, began) {
                 self.fail(format!("n{index}: a timeline is proven, and {what}"));
             }

@@ -35,6 +35,7 @@ mod support;
 mod swarm;
 mod timeline;
 mod trust;
+mod value;
 
 use osier_core::{Coverage, Role};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};

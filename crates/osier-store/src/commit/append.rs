@@ -5,7 +5,7 @@ use std::{borrow::Cow, ops::Bound};
 use super::Stored;
 use crate::{
     commit::topic_txn::TopicTxn, error::Result, log, log::missing_text, retention, retraction,
-    schema::key,
+    schema::key, value,
 };
 
 /// Appends entries with consecutive positions. The text of a retracted one is never written, and
@@ -20,12 +20,15 @@ pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Res
         stored.to_mut()[*at].1 = entry;
     }
     write(topic, &stored)?;
-    for (at, _) in &retracted {
-        missing_text::set(topic.tables, topic.no, stored[*at].0, &[])?;
+    for (at, entry) in &retracted {
+        retraction::excuse_text(topic.tables, topic.no, stored[*at].0, entry)?;
+    }
+    for &(lsn, entry) in &*stored {
+        value::index(topic.tables, topic.no, lsn, entry)?;
     }
     retention::moderation::list_new(topic, &stored)?;
     let tables = &mut *topic.tables;
-    log::search::advance(&mut tables.moderation_searched, topic.no, (first, last))?;
+    log::search::advance(&mut tables.records_searched, topic.no, (first, last))?;
     log::search::advance(&mut tables.retraction_searched, topic.no, (first, last))
 }
 

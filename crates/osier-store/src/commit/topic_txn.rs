@@ -30,6 +30,7 @@ use crate::{
         table::remove_range,
     },
     store::{Store, WriteTxn},
+    value,
 };
 
 /// Changes to `stats` and `authors` reach the tables in [`TopicTxn::save`].
@@ -140,6 +141,9 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         let no = self.no;
         let (author, tables) = self.author(header.author())?;
         let chain_key = key::chain(no, author.row.number, header.seq().get(), lsn);
+        if header.kind() == Kind::VALUE {
+            value::unindex(tables, no, lsn)?;
+        }
         tables.chain.remove(&chain_key)?;
         tables.by_hash.remove(&key::by_hash(no, hash, lsn))?;
         tables.log.remove(&key::log(no, lsn))?;

@@ -166,7 +166,7 @@ impl StoreOptions {
         store.recover()?;
         catch_corruption(|| store.list_missing_text())?;
         catch_corruption(|| store.search_retractions())?;
-        catch_corruption(|| store.search_moderation())?;
+        catch_corruption(|| store.search_records())?;
         Ok(store)
     }
 }

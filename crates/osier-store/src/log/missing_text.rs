@@ -118,7 +118,7 @@ pub(crate) fn fill(
 
 fn fill_entry(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, copy: &Entry) -> Result<Option<Lsn>> {
     let missing = topic.tables.missing_items(topic.no, lsn)?.into_iter();
-    let (found, still_missing): (Vec<u16>, Vec<u16>) =
+    let (found, mut still_missing): (Vec<u16>, Vec<u16>) =
         missing.partition(|number| copy.has_text(*number));
     if found.is_empty() {
         return Ok(None);
@@ -136,6 +136,9 @@ fn fill_entry(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, copy: &Entry) -> Result<Op
         return Ok(None);
     };
     let moved_to = move_to_end(topic, (lsn, stored), &filled)?;
+    // A value that has gained its label may turn out to be retracted.
+    let listed = topic.tables.missing_items(topic.no, moved_to)?;
+    still_missing.retain(|number| listed.contains(number));
     set(topic.tables, topic.no, moved_to, &still_missing)?;
     Ok(Some(moved_to))
 }

@@ -11,28 +11,38 @@ use crate::{
     commit::topic_txn::TopicTxn,
     error::{Cause, Result, StoreFault},
     log,
+    retention::moderation,
+    schema,
     schema::{
-        Fixed, ReadTables, key,
+        Fixed, ReadTables, Tables, key,
         key::TopicNo,
         table::{Scan, counter},
     },
     store::Store,
+    value,
 };
 
 impl Store {
-    /// Passes the positions of the entries of `kind` that are not yet `searched` to `list`, for each topic.
+    /// Lists moderation records and values. They share one table of positions, which every commit writes.
+    pub(crate) fn search_records(&self) -> Result<()> {
+        self.search_log(schema::records_searched, |topic, after| {
+            moderation::search(topic, after)?;
+            value::search::search(topic, after)?;
+            let searched = &mut topic.tables.records_searched;
+            finish(searched, topic.no, topic.stats.last)
+        })
+    }
+
+    /// Calls `search` for each topic that has entries after the position in `searched`, with that position.
     /// Reads no log row unless an older release has written to the store.
     pub(crate) fn search_log(
         &self,
         searched: TableDefinition<'static, Fixed<4>, Fixed<8>>,
-        kind: Kind,
-        list: fn(&mut TopicTxn<'_, '_>, &[Lsn]) -> Result<()>,
+        search: fn(&mut TopicTxn<'_, '_>, Lsn) -> Result<()>,
     ) -> Result<()> {
         for (id, no, after) in self.unsearched(searched)? {
             let done = self.write_with(&mut *self.writer()?, |txn| {
-                let topic = &mut TopicTxn::open(txn, id, no)?;
-                let found = positions_of(topic, kind, after)?;
-                list(topic, &found)
+                search(&mut TopicTxn::open(txn, id, no)?, after)
             });
             // Reads and `check` report damage, which must not keep the store from opening.
             match done.map_err(Cause::into_fault) {
@@ -84,9 +94,14 @@ pub(crate) fn finish(
     Ok(())
 }
 
-fn positions_of(topic: &TopicTxn<'_, '_>, kind: Kind, after: Lsn) -> Result<Vec<Lsn>> {
+pub(crate) fn positions_of(
+    tables: &Tables<'_>,
+    no: TopicNo,
+    kind: Kind,
+    after: Lsn,
+) -> Result<Vec<Lsn>> {
     let mut found = Vec::new();
-    for row in topic.tables.log.scan(log::after(topic.no, after))? {
+    for row in tables.log.scan(log::after(no, after))? {
         let (key, row) = row?;
         if log::kind(row.value()) == Some(kind) {
             found.push(key::fields(key.value())?);

@@ -8,7 +8,7 @@ mod log;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Control, EntryHash, Kind, Retraction, TopicId};
+use osier_core::{Control, Entry, EntryHash, Kind, Retraction, TopicId};
 use osier_reconcile::Summary;
 use osier_session::{Lsn, View};
 use redb::{ReadOnlyTable, ReadTransaction, TableHandle, Value};
@@ -111,6 +111,8 @@ struct LogTotals {
     entries: u64,
     set: osier_core::SetSum,
     body_rows: u64,
+    values: u64,
+    claims: u64,
     missing: Missing,
     /// The offloaded entries with an unusual `prev`. Walking the chains would otherwise read the
     /// bucket once per author.
@@ -195,6 +197,9 @@ impl TopicCheck<'_> {
         self.compare_rows(&self.tables.by_hash, self.totals.entries)?;
         self.compare_rows(&self.tables.chain, self.totals.entries)?;
         self.compare_rows(&self.tables.order, self.totals.entries)?;
+        self.compare_rows(&self.tables.value, self.totals.values)?;
+        self.compare_rows(&self.tables.value_order, self.totals.values)?;
+        self.compare_rows(&self.tables.value_claim, self.totals.claims)?;
         self.compare_rows(&self.tables.body, self.totals.body_rows)
     }
 
@@ -268,12 +273,22 @@ impl TopicCheck<'_> {
             }
             if let Ok(Some(at)) = tables.find(no, &target)
                 && let Some(message) = read(at)
-                && retraction::has_text(&message)
-                && tables.is_retracted(no, &message)?
-                && !tables.retraction_due.contains(&key::log(no, at))?
             {
-                self.inconsistent(format!("{target:?} is retracted, but has its text"));
+                self.check_erased(at, &message)?;
             }
+        }
+        Ok(())
+    }
+
+    fn check_erased(&mut self, lsn: Lsn, entry: &Entry) -> Result<()> {
+        if retraction::has_text(entry)
+            && self.tables.is_retracted(self.no, entry)?
+            && !self
+                .tables
+                .retraction_due
+                .contains(&key::log(self.no, lsn))?
+        {
+            self.inconsistent(format!("{:?} is retracted, but has its text", entry.hash()));
         }
         Ok(())
     }

@@ -175,7 +175,10 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.retraction_due, no, budget)?;
     clear(&mut tables.retraction_searched, no, budget)?;
     clear(&mut tables.moderation_entry, no, budget)?;
-    clear(&mut tables.moderation_searched, no, budget)?;
+    clear(&mut tables.value, no, budget)?;
+    clear(&mut tables.value_claim, no, budget)?;
+    clear(&mut tables.value_order, no, budget)?;
+    clear(&mut tables.records_searched, no, budget)?;
     clear(&mut tables.settings, no, budget)?;
     clear(&mut tables.write_key, no, budget)?;
     clear(&mut tables.cache, no, budget)?;

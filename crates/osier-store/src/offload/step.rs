@@ -27,7 +27,7 @@ use crate::{
 
 /// Log rows visited per step: as many as the largest commit has, because each step rewrites index
 /// pages all over the file.
-const STEP_ROWS: usize = 16_384;
+pub(super) const STEP_ROWS: usize = 16_384;
 
 /// Like [`STEP_ROWS`], in bytes of entries.
 const STEP_BYTES: usize = 16 * 1024 * 1024;
@@ -41,12 +41,14 @@ type Answers = Vec<(Lsn, Option<Arc<Verified<Entry>>>)>;
 /// Entries that the store wants to have read back from a topic's bucket.
 #[derive(Debug)]
 pub struct OffloadStep {
-    topic: TopicId,
-    no: TopicNo,
-    sweep: Sweep,
-    wanted: Vec<(Lsn, OrderKey)>,
+    pub(super) topic: TopicId,
+    pub(super) no: TopicNo,
+    pub(super) sweep: Sweep,
+    pub(super) wanted: Vec<(Lsn, OrderKey)>,
     /// The position that the step reaches if all are answered.
-    last: Lsn,
+    pub(super) last: Lsn,
+    /// Whether it only looks for values, and leaves the sweep as it is.
+    pub(super) is_search: bool,
 }
 
 impl OffloadStep {
@@ -60,15 +62,22 @@ impl Store {
     /// Begins to offload some entries of a replay node, or to recall some if the topic now keeps
     /// everything. Returns `None` if there is nothing to do. Sends no request.
     pub fn next_offload_step(&self, topic: TopicId) -> Result<Option<OffloadStep>, StoreError> {
-        let Some((no, sweep)) = self.sweep(topic)?.filter(|(_, sweep)| !sweep.is_finished()) else {
+        let Some((no, sweep)) = self.sweep(topic)? else {
             return Ok(None);
         };
+        if let Some(step) = self.next_search_step(topic, no, sweep)? {
+            return Ok(Some(step));
+        }
+        if sweep.is_finished() {
+            return Ok(None);
+        }
         let mut step = OffloadStep {
             topic,
             no,
             sweep,
             wanted: Vec::new(),
             last: sweep.due,
+            is_search: false,
         };
         self.read(DOING, |txn| self.select(&ReadTables::open(txn)?, &mut step))?;
         Ok(Some(step))
@@ -82,6 +91,9 @@ impl Store {
         step: OffloadStep,
         copies: Result<Copies, String>,
     ) -> Result<bool, StoreError> {
+        if step.is_search {
+            return self.finish_search_step(&step, copies);
+        }
         let no = step.no;
         let mut sweep = step.sweep;
         let applied = match copies {
@@ -143,11 +155,12 @@ impl Store {
         Ok(())
     }
 
-    /// Records that govern the topic must be readable while the bucket is not.
+    /// Records that govern the topic must be readable while the bucket is not. Values are small, and one
+    /// screen would read them from all over the bucket.
     fn pins(&self, entry: &Entry) -> bool {
         matches!(
             entry.header().kind(),
-            Kind::CONTROL | Kind::RETRACTION | Kind::MODERATION
+            Kind::CONTROL | Kind::RETRACTION | Kind::MODERATION | Kind::VALUE
         ) || self
             .projections()
             .iter()
@@ -204,7 +217,9 @@ impl Store {
                 // Items may have been dropped since the step began.
                 if let (Some(stub), Some(copy)) = (tables.stub_at(no, *lsn)?, copy) {
                     let entry = log::trusted(stub.restore(copy))?;
-                    log::rewrite(tables, no, *lsn, &entry)?;
+                    if !self.adopt_value(tables, no, *lsn, &entry)? {
+                        log::rewrite(tables, no, *lsn, &entry)?;
+                    }
                 }
             }
             // In the transaction that restores the last entries, so that a crash cannot separate

@@ -7,28 +7,19 @@ use osier_session::{Lsn, ViewError};
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},
     error::{Result, view},
-    log, schema,
+    log,
     schema::{ReadTables, key, key::TopicNo, table::Scan},
-    store::Store,
 };
 
 /// The most such entries that a provider sends from below a floor: half of what a session can queue.
 pub(crate) const SENT_MAX: usize = osier_session::limit::PLANNED_HASHES_MAX / 2;
 
-impl Store {
-    pub(crate) fn search_moderation(&self) -> Result<()> {
-        self.search_log(
-            schema::moderation_searched,
-            Kind::MODERATION,
-            |topic, found| {
-                for &lsn in found {
-                    list(topic, lsn)?;
-                }
-                let searched = &mut topic.tables.moderation_searched;
-                log::search::finish(searched, topic.no, topic.stats.last)
-            },
-        )
+/// Lists those that an older release has stored after `after`.
+pub(crate) fn search(topic: &mut TopicTxn<'_, '_>, after: Lsn) -> Result<()> {
+    for lsn in log::search::positions_of(topic.tables, topic.no, Kind::MODERATION, after)? {
+        list(topic, lsn)?;
     }
+    Ok(())
 }
 
 impl ReadTables {

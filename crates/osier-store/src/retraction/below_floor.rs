@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, OrderKey, Timestamp};
+use osier_core::{EntryHash, NodeId, OrderKey, Retraction, Timestamp};
 use osier_session::Lsn;
 
 use crate::{
     error::Result,
+    log,
     schema::{ReadTables, key, key::TopicNo, table::Scan},
 };
 
@@ -22,38 +23,52 @@ impl ReadTables {
         if !self.has_retractions(no)? {
             return Ok(records);
         }
+        let has_values = self.has_values(no)?;
         // Two scans cost less than a lookup for each row of either table.
         let mut kept: BTreeSet<EntryHash> = tips.iter().copied().collect();
         for row in self.order.keys(key::between((no, floor.time), no))? {
             let (_, hash): (Timestamp, EntryHash) = row?;
             kept.insert(hash);
         }
+        let owner = self.owner(no)?;
         // One record of each signer is enough, and those of one target and signer are adjacent.
-        let mut taken = None;
+        let mut judged = None;
         for row in self.retraction.keys(key::prefix(no))? {
             let (target, signer, lsn): (EntryHash, NodeId, Lsn) = row?;
-            let is_needed = kept.contains(&target) && taken != Some((target, signer));
+            let may_matter =
+                kept.contains(&target) || (has_values && self.has_claims(no, target)?);
+            let is_needed = may_matter && judged != Some((target, signer));
             if !is_needed || !self.log.contains(&key::log(no, lsn))? {
                 continue;
             }
             let record = self.order_key_at(no, lsn)?;
-            if record < *floor && self.may_retract(no, signer, &target)? {
-                records.push(record.hash);
-                taken = Some((target, signer));
+            if record >= *floor {
+                continue;
+            }
+            judged = Some((target, signer));
+            for named in self.named_by(no, (target, signer))? {
+                if kept.contains(&self.hash_at(no, named)?)
+                    && self.is_removed_by(no, named, (target, signer, owner))?
+                {
+                    records.push(record.hash);
+                    break;
+                }
             }
         }
         Ok(records)
     }
 
-    fn may_retract(&self, no: TopicNo, signer: NodeId, target: &EntryHash) -> Result<bool> {
-        let Some(lsn) = self.find(no, target)? else {
-            return Ok(false);
-        };
+    fn is_removed_by(
+        &self,
+        no: TopicNo,
+        lsn: Lsn,
+        (target, signer, owner): (EntryHash, NodeId, NodeId),
+    ) -> Result<bool> {
         // The session must not need the bucket for this. The client judges each record anyway.
         if let Some(stub) = self.stub_at(no, lsn)? {
             return Ok(!stub.gone.is_empty());
         }
-        let (header, _) = self.header_at(no, lsn)?;
-        self.is_retracted_by(no, &[signer], &header)
+        let entry = log::trusted(self.entry_at(no, lsn)?)?;
+        Ok(Retraction::new(target).removes(signer, owner, &entry))
     }
 }

@@ -1,7 +1,9 @@
 //! The encoding of keys and rows (`STO-2`): fields back to back, integers big-endian.
 
 use bytes::BufMut;
-use osier_core::{DropReason, EntryHash, ItemHash, NodeId, Seq, SetSum, StateHash, Timestamp};
+use osier_core::{
+    DropReason, EntryHash, ItemHash, NodeId, Seq, SetSum, Slot, StateHash, SubjectId, Timestamp,
+};
 use osier_session::Lsn;
 
 use crate::{
@@ -105,6 +107,8 @@ converted_fields! {
     NodeId as [u8; 32]: |id| *id.as_bytes(), Self::from_bytes;
     EntryHash as [u8; 32]: |hash| *hash.as_bytes(), Self::from_bytes;
     ItemHash as [u8; 32]: |hash| *hash.as_bytes(), Self::from_bytes;
+    SubjectId as [u8; 32]: |id| *id.as_bytes(), Self::from_bytes;
+    Slot as [u8; 16]: |slot| *slot.as_bytes(), Self::from_bytes;
     StateHash as [u8; 32]: |hash| *hash.as_bytes(), Self::from_bytes;
     SetSum as (u64, [u8; 32]): |set| (set.count(), *set.sum()), |(n, sum)| Self::from_parts(n, sum);
 }

@@ -20,15 +20,15 @@ use crate::{
     testing::SimDisk,
 };
 
-const ID: StoreId = StoreId::from_bytes([6; 16]);
-const NO: TopicNo = TopicNo(1);
-const OWNER: u64 = 0;
+pub(super) const ID: StoreId = StoreId::from_bytes([6; 16]);
+pub(super) const NO: TopicNo = TopicNo(1);
+pub(super) const OWNER: u64 = 0;
 
-fn node(n: u64) -> NodeId {
+pub(super) fn node(n: u64) -> NodeId {
     secret(n).node_id()
 }
 
-fn configured(store: Store, writing: Writing, retention: Retention) -> Store {
+pub(super) fn configured(store: Store, writing: Writing, retention: Retention) -> Store {
     let key = TopicSecret::from_bytes([3; 32]);
     let ticket = Ticket::of(writing, node(OWNER), key, "lobby").unwrap();
     let record = TopicRecord {
@@ -41,16 +41,16 @@ fn configured(store: Store, writing: Writing, retention: Retention) -> Store {
     store
 }
 
-fn in_memory(writing: Writing, retention: Retention) -> Store {
+pub(super) fn in_memory(writing: Writing, retention: Retention) -> Store {
     configured(Store::in_memory(ID).unwrap(), writing, retention)
 }
 
-fn open(disk: &SimDisk) -> Store {
+pub(super) fn open(disk: &SimDisk) -> Store {
     let options = StoreOptions::new().cache_bytes(1 << 20);
     disk.open(options, ID).unwrap()
 }
 
-fn commit(store: &Store, entries: &[Verified<Entry>]) -> Vec<InsertOutcome> {
+pub(super) fn commit(store: &Store, entries: &[Verified<Entry>]) -> Vec<InsertOutcome> {
     let mut batch = Batch::new();
     batch.extend(entries.iter().cloned());
     for entry in entries {
@@ -77,12 +77,12 @@ fn has_text(store: &Store, entry: &Entry) -> bool {
     stored.has_all_text()
 }
 
-fn missing(store: &Store) -> u64 {
+pub(super) fn missing(store: &Store) -> u64 {
     let view = store.snapshot(topic()).unwrap();
     view.missing_text().unwrap().items
 }
 
-fn assert_clean(store: &Store) {
+pub(super) fn assert_clean(store: &Store) {
     assert_eq!(store.check(&mut |_, _| {}).unwrap().findings, []);
 }
 
@@ -92,7 +92,7 @@ fn rows(store: &Store) -> (u64, u64) {
     (records, tables.retraction_due.len().unwrap())
 }
 
-fn is_in_a_file(folder: &Path, text: &str) -> bool {
+pub(super) fn is_in_a_file(folder: &Path, text: &str) -> bool {
     let mut files = fs::read_dir(folder).unwrap();
     files.any(|file| {
         let bytes = fs::read(file.unwrap().path()).unwrap();
@@ -109,7 +109,8 @@ fn history(steps: &[(u64, u16, usize)]) -> Vec<Verified<Entry>> {
         let entry = match (kind, entries.len()) {
             (2 | 3, count @ 1..) => chain.retract(entries[target % count].hash()),
             (2 | 3, _) => chain.next(&vec![7; 20_000]),
-            _ => chain.next_of(Kind::from_u16(kind), vec![Bytes::from_static(b"text")]),
+            (0 | 1, _) => chain.next_of(Kind::from_u16(kind), vec![Bytes::from_static(b"text")]),
+            _ => chain.next_of(Kind::MODERATION, vec![Bytes::from_static(b"text")]),
         };
         entries.push(entry);
     }

@@ -1,15 +1,23 @@
 //! Puts a timeline's stored and fetched messages together, and says what is proven of the result.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, Timestamp};
 use osier_policy::Archived;
-use osier_session::{Anchor, Lsn, Mark, MarkRange, View, ViewError, is_message, stored_mark};
+use osier_session::{
+    Anchor, Lookup, Lsn, Mark, MarkRange, ReadMark, Subjects, UnreadCount, UnreadQuery, View,
+    ViewError, is_message, stored_mark, withheld_labels,
+};
 
 use super::{
-    Messages, TimelineState, TimelineVerdict, Wanted, horizon,
+    Messages, Scope, TimelineState, TimelineVerdict, Wanted, horizon,
     message::{Message, Removal, Unproven},
     stored::{NEW_ENTRIES_MAX, Stored, read_log, stored_message},
+    value::Values,
+    values::{OwnEntries, Sources, StoredValues},
 };
 use crate::limit::TIMELINE_MESSAGES_MAX;
 
@@ -31,6 +39,13 @@ pub struct Composition {
     pub away: Vec<Away>,
     pub has_older: bool,
     pub has_newer: bool,
+    pub read_mark: ReadMark,
+    /// For [`Scope::Values`].
+    pub values: Values,
+    /// The topic's values that have come without their label.
+    pub withheld_labels: u64,
+    /// For [`Scope::Unread`].
+    pub unread: UnreadCount,
 }
 
 #[derive(Debug)]
@@ -52,11 +67,18 @@ pub struct Composer {
     shown_marks: BTreeSet<Mark>,
     /// As [`TimelineState::is_subscribed`], in the last state.
     is_subscribed: bool,
-    archived: Archived,
+    /// This node's own entries that are not pending. Each state replaces it.
+    pub archived: Archived,
     /// The first own message that the subscription has yet to bring. Its receipt may come sooner.
     own_awaited: Seq,
     /// Live messages that gossip has brought before the subscription, and that are not shown yet.
     early: Vec<Message>,
+    /// The values of the last state.
+    subjects: Vec<Arc<Subjects>>,
+    stored_values: StoredValues,
+    read_mark: ReadMark,
+    /// Whether the store's index of values was not whole at the last composition.
+    was_indexing: bool,
 }
 
 impl Composer {
@@ -76,6 +98,10 @@ impl Composer {
             archived: Archived::default(),
             own_awaited: Seq::FIRST,
             early: Vec::new(),
+            subjects: Vec::new(),
+            stored_values: StoredValues::default(),
+            read_mark: ReadMark::START,
+            was_indexing: false,
         }
     }
 
@@ -88,26 +114,73 @@ impl Composer {
         news: &News,
         wall: Timestamp,
     ) -> Result<Composition, ViewError> {
-        let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
-        let horizon = horizon(wall, clock_lag);
-        let mut composition = Composition {
-            live: read_live(view, news)?,
-            ..Composition::default()
-        };
-        if let Some(state) = state.filter(|state| state.excerpts != self.excerpts) {
-            self.adopt(view, &state.excerpts)?;
+        let has_new_excerpts = state.is_some_and(|state| state.excerpts != self.excerpts);
+        let was_subscribed = self.take_in(view, state)?;
+        let mut composition = Composition::default();
+        let bounds = self.judge(state, &mut composition);
+        match self.wanted.scope.clone() {
+            Scope::Messages | Scope::MessagesWithValues => {
+                let clock_lag = state.map(|state| state.clock_lag).unwrap_or_default();
+                let horizon = horizon(wall, clock_lag);
+                composition.live = read_live(view, news)?;
+                self.hold_back_early(view, &mut composition.live)?;
+                self.grow(
+                    &composition.live,
+                    was_subscribed && self.is_subscribed,
+                    horizon,
+                );
+                let shown_before = self.shown_marks.clone();
+                self.add_messages(view, news, (bounds, horizon), &mut composition)?;
+                let is_news = has_new_excerpts
+                    || shown_before != self.shown_marks
+                    || !composition.live.is_empty();
+                // Otherwise every reaction and record would wake the reader.
+                let mark = read_mark(view, state, &composition);
+                if is_news || mark.has_position() != self.read_mark.has_position() {
+                    self.read_mark = mark;
+                }
+                composition.read_mark = self.read_mark.clone();
+            }
+            Scope::Unread(query) => composition.unread = self.count(view, state, &query)?,
+            Scope::Values(_) => {}
         }
+        if self.wanted.scope.has_values() {
+            self.add_values(view, &mut composition)?;
+        }
+        Ok(composition)
+    }
+
+    /// Returns whether the last state was subscribed.
+    fn take_in(
+        &mut self,
+        view: &dyn View,
+        state: Option<&TimelineState>,
+    ) -> Result<bool, ViewError> {
         if let Some(state) = state {
+            if state.excerpts != self.excerpts {
+                self.adopt(view, &state.excerpts)?;
+            }
             self.archived.clone_from(&state.archived);
+            self.subjects.clone_from(&state.subjects);
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
         let was_subscribed = std::mem::replace(&mut self.is_subscribed, is_subscribed);
         if !was_subscribed {
             self.own_awaited = self.archived.first_pending(Seq::FIRST);
         }
-        self.hold_back_early(view, &mut composition.live)?;
-        self.grow(&composition.live, was_subscribed && is_subscribed, horizon);
-        let bounds = self.judge(state, &mut composition);
+        Ok(was_subscribed)
+    }
+
+    fn add_messages(
+        &mut self,
+        view: &dyn View,
+        news: &News,
+        (bounds, horizon): (MarkRange, Mark),
+        composition: &mut Composition,
+    ) -> Result<(), ViewError> {
+        for message in &mut composition.live {
+            self.flag(message, horizon);
+        }
         composition.place = self.find_place(view)?;
         let anchor = match (self.wanted.anchor, composition.place) {
             (None, _) => horizon,
@@ -118,14 +191,14 @@ impl Composer {
             }
             (Some(_), None) => {
                 composition.unproven.get_or_insert(Unproven::NoSuchMessage);
-                return Ok(composition);
+                return Ok(());
             }
         };
         let stored = self.read_store(view, anchor, news)?;
-        self.select(&stored, anchor, bounds, &mut composition);
+        self.select(&stored, anchor, bounds, composition);
         self.stored = Some(stored);
-        for message in composition.messages.iter_mut().chain(&mut composition.live) {
-            message.is_future = message.mark >= horizon;
+        for message in &mut composition.messages {
+            self.flag(message, horizon);
         }
         // Such a placeholder would stay below every new message until its date arrives (`TML-9`).
         if self.wanted.anchor.is_none() {
@@ -138,7 +211,79 @@ impl Composer {
                 !message.is_future || message.removed.is_none() || has_text(message.mark)
             });
         }
-        Ok(composition)
+        Ok(())
+    }
+
+    fn flag(&self, message: &mut Message, horizon: Mark) {
+        message.is_future = message.mark >= horizon;
+        message.is_pending = self.own().is_pending(&message.entry);
+    }
+
+    fn add_values(
+        &mut self,
+        view: &dyn View,
+        composition: &mut Composition,
+    ) -> Result<(), ViewError> {
+        let is_indexing = view.has_unindexed_values()?;
+        // Indexing appends nothing to the log, which is how changes are noticed.
+        if std::mem::replace(&mut self.was_indexing, is_indexing) {
+            self.stored_values = StoredValues::default();
+        }
+        if is_indexing && self.subjects.is_empty() {
+            composition.unproven.get_or_insert(Unproven::Indexing);
+        }
+        let counts = self.subjects.iter().map(|found| found.withheld_labels);
+        composition.withheld_labels = match counts.max() {
+            Some(count) => count,
+            None => withheld_labels(view)?,
+        };
+        let mut shown: Vec<&mut Message> = composition.messages.iter_mut().collect();
+        // A value that misstates the message's author has survived its retraction.
+        shown.retain(|message| message.removed != Some(Removal::Retracted));
+        let of_message =
+            |message: &&mut Message| Lookup::of_message(message.hash(), message.author(), self.me);
+        let lookups = match &self.wanted.scope {
+            Scope::Values(query) => vec![Lookup::of_query(query)],
+            _ => shown.iter().map(of_message).collect(),
+        };
+        let sources = Sources {
+            view,
+            fetched: &self.subjects,
+            own: OwnEntries {
+                me: self.me,
+                archived: &self.archived,
+                awaited: self.own_awaited,
+            },
+            is_subscribed: self.is_subscribed,
+        };
+        let mut composed = self.stored_values.compose(&lookups, &sources)?.into_iter();
+        for (message, values) in shown.into_iter().zip(&mut composed) {
+            message.values = values;
+        }
+        composition.values = composed.next().unwrap_or_default();
+        Ok(())
+    }
+
+    /// A count by position beats one by date, and of two archives the one that has more.
+    fn count(
+        &self,
+        view: &dyn View,
+        state: Option<&TimelineState>,
+        query: &UnreadQuery,
+    ) -> Result<UnreadCount, ViewError> {
+        let counts = state.iter().flat_map(|state| &state.unread);
+        match counts.max_by_key(|found| (!found.is_by_date, found.count, found.has_more)) {
+            Some(found) => Ok(*found),
+            None => query.count(view, state.and_then(|state| state.own_log), self.me),
+        }
+    }
+
+    const fn own(&self) -> OwnEntries<'_> {
+        OwnEntries {
+            me: self.me,
+            archived: &self.archived,
+            awaited: self.own_awaited,
+        }
     }
 
     /// Announces a live message together with the window that shows it.
@@ -202,10 +347,9 @@ impl Composer {
     /// The archives decide which messages count, because this node may lack the chains and records
     /// that it takes (`TML-12`).
     fn shows_stored(&self, message: &Message) -> bool {
-        let seq = message.entry.header().seq();
-        let is_pending = message.author() == self.me
-            && (seq >= self.own_awaited || !self.archived.contains(seq));
-        !self.is_subscribed || is_pending || self.fetched.contains_key(&message.mark)
+        !self.is_subscribed
+            || self.own().is_awaited(&message.entry)
+            || self.fetched.contains_key(&message.mark)
     }
 
     fn adopt(&mut self, view: &dyn View, excerpts: &[Messages]) -> Result<(), ViewError> {
@@ -349,6 +493,22 @@ impl Composer {
         composition.messages = messages;
         self.shown = Some(range);
     }
+}
+
+/// Only a proven window that reaches the end has shown all that its logs have brought (`VAL-12`).
+fn read_mark(view: &dyn View, state: Option<&TimelineState>, shown: &Composition) -> ReadMark {
+    let newest = shown.messages.iter().rfind(|message| !message.is_future);
+    let time = newest.map(|newest| newest.mark.time()).unwrap_or_default();
+    let Some(state) = state.filter(|_| shown.unproven.is_none() && !shown.has_newer) else {
+        return ReadMark::new(time, Vec::new());
+    };
+    let mut positions = state.log_ends.clone();
+    if let (TimelineVerdict::Proven { began: None, .. }, Some(own)) =
+        (&state.verdict, state.own_log)
+    {
+        positions.push((own, view.point().last));
+    }
+    ReadMark::new(time, positions)
 }
 
 /// Reads the messages that arrived live.

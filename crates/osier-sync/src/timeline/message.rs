@@ -1,8 +1,10 @@
 //! The messages that a timeline shows, and why it may not be proven. The crate `osier` exports these.
 
-use osier_core::{DropReason, Entry, EntryHash, Item, Kind, NodeId, SignedEntry, Verified};
+use osier_core::{DropReason, Entry, EntryHash, Item, Kind, NodeId, Retraction, Verified};
 use osier_session::Mark;
 use osier_status::DegradedReason;
+
+use super::value::Values;
 
 /// An entry that is meant to be shown: application data or Nostr events.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub struct Message {
     pub is_future: bool,
     /// Whether this node wrote it, and no trusted archive is known to have stored it.
     pub is_pending: bool,
+    /// Its edits, reactions and other values, if the timeline was opened with them.
+    pub values: Values,
 }
 
 /// Why a message has no content.
@@ -47,6 +51,8 @@ pub enum Unproven {
     NoSuchMessage,
     /// The node was opened offline.
     Offline,
+    /// An earlier release has offloaded entries, and the node is reading them back to find their values.
+    Indexing,
 }
 
 impl Message {
@@ -66,13 +72,14 @@ impl Message {
             removed: (!has_content).then_some(removal),
             is_future: false,
             is_pending: false,
+            values: Values::default(),
             entry,
         }
     }
 
     /// Drops the content of a copy that was made before its retraction arrived.
     pub(super) fn retract(&mut self) {
-        self.entry = retracted(&self.entry);
+        self.entry = Retraction::erase(&self.entry);
         self.removed = Some(Removal::Retracted);
     }
 
@@ -90,16 +97,4 @@ impl Message {
     pub fn text(&self) -> Option<&str> {
         str::from_utf8(self.entry.items().first()?.bytes()?).ok()
     }
-}
-
-/// An entry as a store holds it after its retraction (`RET-3`).
-pub(crate) fn retracted(entry: &Entry) -> Verified<Entry> {
-    let numbers = (0..=u16::MAX).take(entry.items().len());
-    let gone = numbers
-        .map(|number| (number, DropReason::Deleted))
-        .collect();
-    let parsed = SignedEntry::parse(entry.to_wire_without(&gone));
-    parsed
-        .expect("dropping items keeps an entry valid")
-        .trust_stored()
 }

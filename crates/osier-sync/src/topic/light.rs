@@ -221,7 +221,7 @@ impl Topic {
 
     fn is_shown(&self) -> bool {
         let light = self.light.as_ref();
-        self.timelines.is_any_open() || light.is_some_and(|light| light.demand() > Demand::Screens)
+        self.timelines.is_any_live() || light.is_some_and(|light| light.demand() > Demand::Screens)
     }
 
     pub(crate) fn interest_in(&self, node: NodeId, me: NodeId) -> Option<Interest> {

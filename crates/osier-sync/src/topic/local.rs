@@ -15,7 +15,7 @@ use osier_core::{Entry, EntryHash, Kind, Retraction, Verified};
 use osier_session::{Gossip, Notice, limit::EPHEMERAL_BYTES_MAX};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause, PassedOn};
 
-use super::{Topic, ingest::Origin};
+use super::{Topic, ingest::Origin, message_clock::is_dated_in_order};
 use crate::{
     context::Context, input::CommandId, limit::EPHEMERAL_SENT, output::Reply, own_chain::Write,
 };
@@ -28,7 +28,7 @@ impl Topic {
         } else if write.entries.is_empty() {
             cx.reply(command, Ok(Reply::Published(Vec::new())));
         } else if Retraction::is_retractable(write.kind) && self.is_outbox_full() {
-            // Only messages are refused, so that one which waits can still be retracted.
+            // Records are not refused, so that a message which waits can still be retracted.
             cx.reply(command, Err(CommandError::OutboxFull));
         } else if let Err(error) = self.own.queue(write) {
             cx.reply(command, Err(error));
@@ -52,7 +52,7 @@ impl Topic {
         let of_records = self.stamp(cx.wall);
         let of_messages = self.stamp(self.message_time(cx));
         let date = |kind| {
-            if kind == Kind::APPLICATION {
+            if is_dated_in_order(kind) {
                 of_messages
             } else {
                 of_records

@@ -65,6 +65,11 @@ impl MessageClock {
     }
 }
 
+/// Whether readers see entries of this kind in the order of their dates: messages, and values such as replies.
+pub(super) fn is_dated_in_order(kind: Kind) -> bool {
+    kind == Kind::APPLICATION || kind == Kind::VALUE
+}
+
 impl Topic {
     pub(super) fn message_time(&self, cx: &Context<'_>) -> Timestamp {
         self.clock.next(cx.wall, self.agreed_time(cx))
@@ -78,7 +83,7 @@ impl Topic {
         let now = horizon(cx.wall.max(self.agreed_time(cx)));
         for entry in entries {
             let header = entry.header();
-            match (header.kind() == Kind::APPLICATION, entry.signer() == cx.me) {
+            match (is_dated_in_order(header.kind()), entry.signer() == cx.me) {
                 (false, _) => {}
                 (true, true) => self.clock.written = header.time(),
                 (true, false) => self.clock.see(header.time(), now),

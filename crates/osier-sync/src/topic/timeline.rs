@@ -5,6 +5,7 @@
 //! | module | what it decides |
 //! | --- | --- |
 //! | `evidence` | which messages one provider has in a range |
+//! | `values` | the same for values |
 //! | `subscribe` | how that stays true |
 //! | `inquiry` | what one provider has proved for one timeline, and what to ask it next |
 //! | `ask` | whom to ask, and what an answer means |
@@ -14,25 +15,27 @@ mod ask;
 mod evidence;
 mod inquiry;
 mod subscribe;
+mod values;
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Duration, Instant, NodeId};
+use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
 use osier_policy::no_provider_at;
-use osier_session::MarkRange;
+use osier_session::{LogPrefix, Lsn, MarkRange};
 
 use self::{
     evidence::{Evidence, Upkeep},
     inquiry::Inquiry,
     subscribe::Subscription,
+    values::ValueEvidence,
 };
 use super::Topic;
 use crate::{
     context::Context,
     output::Output,
     schedule::TopicTimer,
-    timeline::{TimelineId, TimelineState, TimelineVerdict, Wanted, horizon},
+    timeline::{Scope, TimelineId, TimelineState, TimelineVerdict, Wanted, horizon},
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -45,6 +48,8 @@ pub(super) struct Timelines {
     older_releases: BTreeSet<NodeId>,
     /// The connected providers whose release has excerpts, but no subscriptions.
     without_subscriptions: BTreeSet<NodeId>,
+    /// The connected providers whose release cannot look up values.
+    without_queries: BTreeSet<NodeId>,
     subscriptions: BTreeMap<NodeId, Subscription>,
     /// The connected providers that have sent their records of grants.
     consulted: BTreeSet<NodeId>,
@@ -81,7 +86,7 @@ impl Topic {
         // The first timeline can make an announcement worth asking about.
         self.facts_changed |= self.timelines.open.is_empty();
         let timeline = self.timelines.open.entry(id).or_insert(Timeline {
-            wanted,
+            wanted: wanted.clone(),
             inquiries: BTreeMap::new(),
             reported: None,
             unproven_since: cx.now,
@@ -98,6 +103,7 @@ impl Topic {
         self.timelines.older_releases.retain(is_connected);
         self.timelines.consulted.retain(is_connected);
         self.timelines.without_subscriptions.retain(is_connected);
+        self.timelines.without_queries.retain(is_connected);
         if self.timelines.open.is_empty() {
             return self.end_unused_subscriptions(cx);
         }
@@ -113,6 +119,8 @@ impl Topic {
             }
             deadlines.extend(timeline.inquiries.values().filter_map(Inquiry::deadline));
             deadlines.extend(timeline.evidence().filter_map(Evidence::expires_at));
+            let values = timeline.inquiries.values().filter_map(Inquiry::values);
+            deadlines.extend(values.flat_map(ValueEvidence::ask_times));
             if timeline.reported.as_ref() != Some(&state) {
                 timeline.reported = Some(state.clone());
                 let timeline = *id;
@@ -147,6 +155,7 @@ impl Topic {
         } else {
             let horizon = horizon(cx.wall, clock_lag);
             self.expire_excerpts(timeline, horizon, cx);
+            timeline.share_subjects(cx.now);
             let verdict = self.timeline_verdict(timeline, horizon, cx);
             self.ask_for_excerpts(timeline, &verdict, horizon, cx);
             verdict
@@ -159,7 +168,11 @@ impl Topic {
         TimelineState {
             verdict,
             is_subscribed,
-            excerpts: shown.filter_map(Inquiry::messages).collect(),
+            excerpts: shown.clone().filter_map(Inquiry::messages).collect(),
+            subjects: shown.filter_map(Inquiry::subjects).collect(),
+            unread: timeline.evidence().filter_map(|held| held.unread).collect(),
+            own_log: (!self.is_light()).then(|| self.ledger.store()),
+            log_ends: timeline.log_ends(),
             clock_lag,
             archived: self.archived(cx.me),
         }
@@ -201,12 +214,69 @@ impl Timelines {
     pub(super) fn is_any_open(&self) -> bool {
         !self.open.is_empty()
     }
+
+    /// Whether one is open that follows the topic, and does not only count once.
+    pub(super) fn is_any_live(&self) -> bool {
+        let mut timelines = self.open.values();
+        timelines.any(|timeline| !matches!(timeline.wanted.scope, Scope::Unread(_)))
+    }
 }
 
 impl Timeline {
     fn evidence(&self) -> impl Iterator<Item = &Evidence> {
         let inquiries = self.inquiries.values();
         inquiries.filter_map(|inquiry| inquiry.evidence.as_ref())
+    }
+
+    /// A provider that lags would count as unread what another has already shown (`VAL-12`).
+    fn log_ends(&self) -> Vec<(StoreId, Lsn)> {
+        if !self.wanted.scope.has_messages() {
+            return Vec::new();
+        }
+        let mut logs: Vec<_> = self.evidence().map(Evidence::log_prefix).collect();
+        let largest = logs.iter().map(|log| log.set).max_by_key(SetSum::count);
+        logs.retain(|log| Some(log.set) == largest);
+        let end = |log: &LogPrefix| (log.store, Lsn::new(log.position));
+        logs.iter().map(end).collect()
+    }
+
+    /// Has each provider account for the values of the messages that only others have (`VAL-10`).
+    fn share_subjects(&mut self, now: Instant) {
+        if self.wanted.scope != Scope::MessagesWithValues {
+            return;
+        }
+        let was_proven = self.reported.as_ref().is_some_and(is_proven);
+        let mut lacking = Vec::new();
+        for (node, inquiry) in &self.inquiries {
+            let Some(own) = &inquiry.evidence else {
+                continue;
+            };
+            for other in self.evidence() {
+                let Some(values) = &other.values else {
+                    continue;
+                };
+                if std::ptr::eq(other, own) {
+                    continue;
+                }
+                for mark in other.messages.keys() {
+                    let is_in_range = own.range.is_some_and(|range| range.contains(mark));
+                    if is_in_range && !own.messages.contains_key(mark) {
+                        // A proof that waited for live messages too might never catch up with them.
+                        let blocks_proof = !was_proven && !values.was_appended(*mark);
+                        lacking.push((*node, *mark, blocks_proof));
+                    }
+                }
+            }
+        }
+        for (node, mark, blocks_proof) in lacking {
+            let evidence = self
+                .inquiries
+                .get_mut(&node)
+                .and_then(|inquiry| inquiry.evidence.as_mut());
+            if let Some(values) = evidence.and_then(|evidence| evidence.values.as_mut()) {
+                values.expect(mark, blocks_proof, now);
+            }
+        }
     }
 
     fn cancel_requests(&mut self, cx: &mut Context<'_>) {

@@ -26,6 +26,9 @@ impl Error {
             Self::TooManyTopics { .. } => "leave another topic first, or run a second node",
             Self::NotOwner { .. } => "ask the topic's owner",
             Self::UnknownEntry(_) => "check the hash, or wait until the topic has synced",
+            Self::UnknownSubject(_) => {
+                "check the hash; to use an id as a name, give it a prefix, such as `member/`"
+            }
             Self::MayNotRetract { .. } => "ask its author or the topic's owner to retract it",
             Self::NotAMessage { .. } => "name an entry of kind 0",
             Self::NostrEntry(_) => "have the relay's moderator remove the event",

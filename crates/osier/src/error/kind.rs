@@ -72,6 +72,7 @@ impl Error {
             | Self::Bucket(BucketError::Invalid(_)) => ErrorKind::InvalidInput,
             Self::UnknownTopic(_)
             | Self::UnknownEntry(_)
+            | Self::UnknownSubject(_)
             | Self::NoSpace(_)
             | Self::NoBucket(_) => ErrorKind::NotFound,
             Self::NotOwner { .. } | Self::MayNotRetract { .. } => ErrorKind::NotPermitted,

@@ -7,17 +7,17 @@ use std::{
 };
 
 use futures_util::FutureExt;
-use osier_core::{NodeId, TopicId};
+use osier_core::TopicId;
 use osier_runtime::{EventStream, TimelineFeed, wall_clock};
 use osier_session::{Anchor, Lsn, stored_mark};
 use osier_status::{EntryPhase, SyncEvent, TopicPhase};
-use osier_sync::{Archived, Composer, News, Wanted};
+use osier_sync::{Composer, News, Unproven, Wanted};
 use osier_task::sleep;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    Unread,
+    Backlog,
     update::{TimelineStatus, TimelineUpdate},
     window::Request,
 };
@@ -31,8 +31,8 @@ use crate::{
 /// Live messages that wait for the reader. Beyond it the oldest goes unannounced.
 const LIVE_WAITING_MAX: usize = 1024;
 
-/// How often to look whether the clock has reached a message that was dated in the future.
-const FUTURE_CHECK_EVERY: Duration = Duration::from_secs(10);
+/// How often to look whether a window has changed although nothing was reported.
+const LOOK_AGAIN_EVERY: Duration = Duration::from_secs(10);
 
 pub(super) struct Task {
     /// Weak, so that a timeline keeps neither the node running nor its store open.
@@ -40,9 +40,6 @@ pub(super) struct Task {
     /// `None` while offline.
     engine: Option<(TimelineFeed, EventStream)>,
     topic: TopicId,
-    me: NodeId,
-    /// This node's own messages that are not pending.
-    archived: Archived,
     requests: watch::Receiver<Request>,
     /// The last request that the composer has seen.
     request: Request,
@@ -53,40 +50,33 @@ pub(super) struct Task {
     news: News,
     phase: Option<TopicPhase>,
     is_complete: bool,
-    unread: Arc<Mutex<Unread>>,
+    backlog: Arc<Mutex<Backlog>>,
 }
 
 impl Task {
     pub(super) async fn start(
         topic: &Topic,
+        mut wanted: Wanted,
         requests: watch::Receiver<Request>,
-        unread: Arc<Mutex<Unread>>,
+        backlog: Arc<Mutex<Backlog>>,
     ) -> Result<Self> {
         let request = *requests.borrow();
-        let wanted = Wanted {
-            anchor: locate(topic, request.window.anchor).await?,
-            older: request.window.older,
-            newer: request.window.newer,
-            grown: 0,
-        };
+        wanted.anchor = locate(topic, wanted.anchor).await?;
         let mut engine = None;
         if let Some(node) = topic.inner.running() {
             // A topic that a space is joining is in the store a moment before the engine has it.
             let _joined = topic.inner.lock_topic(topic.id()).await;
-            let feed = node.timeline(topic.id(), wanted).await?;
+            let feed = node.timeline(topic.id(), wanted.clone()).await?;
             engine = Some((feed, node.events(topic.id()).await?));
         }
-        let archived = match engine {
-            Some(_) => Archived::default(),
-            None => topic.stored_archived().await?,
-        };
-        let composer = Composer::new(topic.inner.id(), topic.owner(), wanted);
+        let mut composer = Composer::new(topic.inner.id(), topic.owner(), wanted.clone());
+        if engine.is_none() {
+            composer.archived = topic.stored_archived().await?;
+        }
         Ok(Self {
             node: Arc::downgrade(&topic.inner),
             engine,
             topic: topic.id(),
-            me: topic.inner.id(),
-            archived,
             requests,
             request,
             wanted,
@@ -94,34 +84,33 @@ impl Task {
             news: News::default(),
             phase: None,
             is_complete: false,
-            unread,
+            backlog,
         })
     }
 
     /// Runs until the timeline is dropped, the topic is left or the node stops.
     pub(super) async fn run(mut self, updates: watch::Sender<TimelineUpdate>) {
         loop {
-            let last = updates.borrow().messages.last().cloned();
-            let has_future = last.is_some_and(|last| last.is_future);
+            let is_timed = changes_with_time(&updates.borrow());
             let goes_on = tokio::select! {
                 () = updates.closed() => false,
-                goes_on = self.wait(has_future) => goes_on,
+                goes_on = self.wait(is_timed) => goes_on,
             };
             if !goes_on {
                 return;
             }
             let update = self.update().await;
-            let mut unread = self.unread.lock();
+            let mut backlog = self.backlog.lock();
             match update {
-                Ok(update) => publish(&updates, &mut unread, update),
+                Ok(update) => publish(&updates, &mut backlog, update),
                 Err(Error::Stopped) => return,
-                Err(error) => return unread.error = Some(error),
+                Err(error) => return backlog.error = Some(error),
             }
         }
     }
 
     /// Waits until the window may have changed. Returns `false` if the timeline is over.
-    async fn wait(&mut self, has_future: bool) -> bool {
+    async fn wait(&mut self, is_timed: bool) -> bool {
         let engine = async {
             let Some((feed, events)) = &mut self.engine else {
                 return pending().await;
@@ -133,7 +122,7 @@ impl Task {
         };
         let event = tokio::select! {
             requested = self.requests.changed() => return requested.is_ok(),
-            () = sleep(FUTURE_CHECK_EVERY), if has_future => return true,
+            () = sleep(LOOK_AGAIN_EVERY), if is_timed => return true,
             event = engine => event,
         };
         if let Some(Some((_, event))) = &event {
@@ -176,9 +165,6 @@ impl Task {
         {
             self.note(&event);
         }
-        if let Some(state) = &state {
-            self.archived.clone_from(&state.archived);
-        }
         let store = node.store()?;
         drop(node);
         let news = std::mem::take(&mut self.news);
@@ -191,11 +177,7 @@ impl Task {
                 .compose(&*view, state.as_ref(), &news, wall_clock());
             composed.map_err(Error::read)
         };
-        let mut composition = blocking(compose).await?;
-        for message in composition.messages.iter_mut().chain(&mut composition.live) {
-            let seq = message.entry.header().seq();
-            message.is_pending = message.author() == self.me && !self.archived.contains(seq);
-        }
+        let composition = blocking(compose).await?;
         Ok(TimelineUpdate {
             messages: composition.messages.into(),
             live: composition.live,
@@ -206,9 +188,13 @@ impl Task {
                 is_topic_complete: self.is_complete,
                 topic_phase: self.phase,
                 away: composition.away,
+                withheld_values: composition.withheld_labels,
             },
             place: composition.place,
             revision: self.request.revision,
+            read_mark: composition.read_mark,
+            values: composition.values,
+            unread: composition.unread,
         })
     }
 
@@ -224,11 +210,11 @@ impl Task {
                 wanted.newer = newer + (request.window.newer - self.request.window.newer);
                 wanted.grown = 0;
             }
-            *wanted
+            wanted.clone()
         };
         self.request = request;
         if let (Some((feed, _)), Some(running)) = (&self.engine, node.running())
-            && std::mem::replace(&mut self.wanted, wanted) != wanted
+            && std::mem::replace(&mut self.wanted, wanted.clone()) != wanted
         {
             feed.resize(running, wanted).await?;
         }
@@ -249,12 +235,22 @@ async fn locate(topic: &Topic, anchor: Option<Anchor>) -> Result<Option<Anchor>>
     }
 }
 
+/// No event says that the clock has reached a message from the future, or that the store's index is whole.
+fn changes_with_time(update: &TimelineUpdate) -> bool {
+    update.messages.last().is_some_and(|last| last.is_future)
+        || update.status.unproven == Some(Unproven::Indexing)
+}
+
 /// Wakes the reader, unless nothing has changed for it.
-fn publish(updates: &watch::Sender<TimelineUpdate>, unread: &mut Unread, mut new: TimelineUpdate) {
+fn publish(
+    updates: &watch::Sender<TimelineUpdate>,
+    backlog: &mut Backlog,
+    mut new: TimelineUpdate,
+) {
     let has_live = !new.live.is_empty();
-    unread.live.extend(new.live.drain(..));
-    let excess = unread.live.len().saturating_sub(LIVE_WAITING_MAX);
-    unread.live.drain(..excess);
+    backlog.live.extend(new.live.drain(..));
+    let excess = backlog.live.len().saturating_sub(LIVE_WAITING_MAX);
+    backlog.live.drain(..excess);
     updates.send_if_modified(|old| {
         let is_news = has_live || *old != new;
         *old = new;

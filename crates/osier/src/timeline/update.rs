@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use osier_core::Away;
-use osier_session::Mark;
+use osier_session::{Mark, ReadMark, UnreadCount};
 use osier_status::TopicPhase;
-use osier_sync::{Message, Unproven};
+use osier_sync::{Message, Unproven, Values};
 
 /// A timeline at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +22,11 @@ pub struct TimelineUpdate {
     pub place: Option<Mark>,
     /// The number of pages that have been asked for and that this update reflects.
     pub revision: u64,
+    /// Save it once the person has seen this window, for [`Topic::unread`](crate::Topic::unread).
+    pub read_mark: ReadMark,
+    /// What a timeline without messages has found.
+    pub(crate) values: Values,
+    pub(crate) unread: UnreadCount,
 }
 
 /// What is known about a timeline's window.
@@ -42,6 +47,9 @@ pub struct TimelineStatus {
     pub topic_phase: Option<TopicPhase>,
     /// The archives that are out of reach. A proof leaves out what they took after their `since`.
     pub away: Vec<Away>,
+    /// The topic's values that a member has passed on without their label, so that nobody knows what they are
+    /// about. Counted only if values were asked for.
+    pub withheld_values: u64,
 }
 
 impl TimelineStatus {

@@ -3,9 +3,8 @@
 use std::str::FromStr;
 
 use osier_core::EntryHash;
-use osier_runtime::NodeError;
 use osier_session::{Anchor, Mark, MarkTextInvalid};
-use osier_status::CommandError;
+use osier_sync::{Scope, Wanted};
 
 use crate::error::{Error, Result};
 
@@ -19,6 +18,7 @@ pub struct Window {
     pub(super) anchor: Option<Anchor>,
     pub(super) older: u32,
     pub(super) newer: u32,
+    with_values: bool,
 }
 
 /// A place in a timeline: a [`Mark`], or the [`EntryHash`] of a message. It parses from either.
@@ -35,6 +35,7 @@ impl Window {
             anchor: None,
             older: count,
             newer: count,
+            with_values: false,
         }
     }
 
@@ -47,6 +48,30 @@ impl Window {
             older,
             // Only the message itself tells where it stands.
             newer: newer.max(u32::from(matches!(anchor, Anchor::Message(_)))),
+            with_values: false,
+        }
+    }
+
+    /// Brings each message's [values](crate::Message::values) too, under the same proof: the newest 200 of its
+    /// author, as many of this node, and 50 of all others.
+    #[must_use]
+    pub const fn with_values(mut self) -> Self {
+        self.with_values = true;
+        self
+    }
+
+    pub(super) const fn wanted(self) -> Wanted {
+        let scope = if self.with_values {
+            Scope::MessagesWithValues
+        } else {
+            Scope::Messages
+        };
+        Wanted {
+            scope,
+            anchor: self.anchor,
+            older: self.older,
+            newer: self.newer,
+            grown: 0,
         }
     }
 }
@@ -83,6 +108,12 @@ pub(super) struct Request {
 }
 
 impl Request {
+    /// That of a timeline without messages, which nobody can widen.
+    pub(super) const NOTHING: Self = Self {
+        window: Window::newest(0),
+        revision: 0,
+    };
+
     pub(super) fn new(window: Window) -> Result<Self> {
         check(window)?;
         let revision = 0;
@@ -113,9 +144,7 @@ fn check(window: Window) -> Result<()> {
     } else {
         return Ok(());
     };
-    Err(Error::Node(NodeError::Command(CommandError::Invalid(
-        cause,
-    ))))
+    Err(Error::invalid(cause))
 }
 
 #[cfg(test)]

@@ -9,3 +9,4 @@ mod replay;
 mod space;
 mod timeline;
 mod topic_limit;
+mod value;

@@ -251,6 +251,14 @@ fn archive_is_complete_again_after_gossip_fills_a_gap() {
     assert_eq!(vouchers(&world, 0).last(), Some(&world.node_id(0)));
 }
 
+/// Values would change all that follows in a run.
+fn without_values(seed: u64) -> Knobs {
+    Knobs {
+        values: 0,
+        ..Knobs::draw(seed)
+    }
+}
+
 fn archive_and_replay_node() -> Vec<NodeSpec> {
     vec![NodeSpec::archive(), NodeSpec::replay(4)]
 }
@@ -320,7 +328,7 @@ fn a_clock_jump_does_not_put_off_the_failure() {
 #[test]
 fn complete_until_does_not_run_ahead_of_watchers() {
     let seed = 237_595_793_076_949;
-    let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
+    let outcome = run_knobs(seed, &without_values(seed), TraceMode::Off);
     assert_eq!(outcome.violation, None);
 }
 
@@ -329,7 +337,7 @@ fn complete_until_does_not_run_ahead_of_watchers() {
 #[test]
 fn a_declaration_reaches_a_member_that_heard_of_the_rollback_first() {
     let seed = 204_613_297_533_833;
-    let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
+    let outcome = run_knobs(seed, &without_values(seed), TraceMode::Off);
     assert_eq!(outcome.violation, None);
 }
 
@@ -338,6 +346,6 @@ fn a_declaration_reaches_a_member_that_heard_of_the_rollback_first() {
 #[test]
 fn an_own_bucket_that_was_rolled_back_confirms_nothing() {
     let seed = 771_234_500_000_874;
-    let outcome = run_knobs(seed, &Knobs::draw(seed), TraceMode::Off);
+    let outcome = run_knobs(seed, &without_values(seed), TraceMode::Off);
     assert_eq!(outcome.violation, None);
 }

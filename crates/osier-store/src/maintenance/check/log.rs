@@ -12,6 +12,7 @@ use crate::{
     log,
     offload::{storage::OffloadFault, stub::is_stub},
     schema::{key, table::Scan},
+    value::{ValueKey, claim_key},
 };
 
 /// Entries authenticated together. Each batch costs one signature per author; hash links cover the
@@ -89,6 +90,7 @@ impl TopicCheck<'_> {
         for (table, _) in present.into_iter().filter(|(_, present)| !present) {
             self.inconsistent(format!("{hash:?} is missing in {table}"));
         }
+        self.check_value(lsn, entry)?;
         if header.topic() != self.topic {
             self.add_finding(ADVICE_LOST, format!("{hash:?} belongs to another topic"));
         }
@@ -113,6 +115,23 @@ impl TopicCheck<'_> {
             if tables.find(no, &link)?.is_none() {
                 self.totals.missing.add(link, lsn, header);
             }
+        }
+        Ok(())
+    }
+
+    fn check_value(&mut self, lsn: Lsn, entry: &Entry) -> Result<()> {
+        let tables = self.tables;
+        if ValueKey::of(entry).is_none() {
+            return Ok(());
+        }
+        if tables.is_indexed(self.no, lsn, entry)? {
+            self.totals.values += 1;
+            self.totals.claims += u64::from(claim_key(self.no, lsn, entry).is_some());
+            return self.check_erased(lsn, entry);
+        }
+        let is_unsearched = |(after, last)| after < lsn && lsn <= last;
+        if !tables.unindexed(self.no)?.is_some_and(is_unsearched) {
+            self.inconsistent(format!("{:?} is missing in value", entry.hash()));
         }
         Ok(())
     }

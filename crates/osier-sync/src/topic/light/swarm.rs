@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use osier_core::{Entry, Head, Instant, NodeId, Verified};
+use osier_core::{Entry, Head, Instant, NodeId, Retraction, Verified};
 use osier_session::PeerAddress;
 
 use crate::{
@@ -137,11 +137,13 @@ impl Topic {
             let written = &mut light.swarm.written;
             let retracted: Vec<_> = written
                 .iter()
-                .filter_map(|entry| osier_core::Retraction::of(entry))
+                .filter_map(|entry| Retraction::of(entry))
                 .map(|record| record.target())
                 .collect();
             written.retain(|entry| {
-                !archived.contains(entry.header().seq()) && !retracted.contains(&entry.hash())
+                let mut targets = Retraction::targets_for(entry);
+                !archived.contains(entry.header().seq())
+                    && !targets.any(|(target, _)| retracted.contains(&target))
             });
             let entries = written.iter().cloned().collect();
             self.gossip_own(entries, cx);

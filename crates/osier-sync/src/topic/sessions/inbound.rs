@@ -166,6 +166,7 @@ impl Topic {
             keys: self.keys.clone(),
             session: name,
             role: self.role,
+            store: self.ledger.store(),
             completeness,
             checkpoints: Some(checkpoints),
             runs: None,

@@ -85,10 +85,14 @@ impl Topic {
                     self.access.records_for(client),
                 )
             }
-            _ => (
-                Some(self.checkpoints_for(client, &completeness, cx)),
-                self.access.provider_records(),
-            ),
+            _ => {
+                let mut checkpoints = self.checkpoints_for(client, &completeness, cx);
+                // The tips only help a node that stores the whole history.
+                if hello.asks_query() && hello.role == Role::Replay {
+                    checkpoints.own = self.sign_short_checkpoint(&completeness, cx);
+                }
+                (Some(checkpoints), self.access.provider_records())
+            }
         };
         cx.push(Output::AdmitSession(AdmitSession {
             ask,
@@ -97,6 +101,7 @@ impl Topic {
             keys: self.keys.clone(),
             session,
             role: self.role,
+            store: self.ledger.store(),
             completeness,
             checkpoints,
             runs: hello.asks_for_runs().then(|| self.ledger.vector().clone()),

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use osier_core::{Duration, NodeId, RequestId, Timestamp};
 use osier_policy::{CutReason, Outcome, Phase};
-use osier_session::{ClientEnd, Excerpt, Extent, LogPrefix, Mark, RefuseReason};
+use osier_session::{ClientEnd, Excerpt, LogPrefix, Mark, Query, RefuseReason};
 use osier_status::DegradedReason;
 
 use super::{
     Timeline,
     evidence::{Evidence, Upkeep},
     inquiry::{Inquiry, Purpose, Request},
+    values::Follower,
 };
 use crate::{
     context::Context,
@@ -19,7 +20,7 @@ use crate::{
     output::{OpenSession, Output},
     routes::Side,
     schedule::TopicTimer,
-    timeline::{TimelineVerdict, Wanted},
+    timeline::{Scope, TimelineVerdict, Wanted},
     topic::{Topic, sessions::result::SessionResult},
 };
 
@@ -32,7 +33,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let floor = self.floor_time();
-        let wanted = timeline.wanted;
+        let wanted = &timeline.wanted;
         timeline.inquiries.retain(|node, inquiry| {
             let peer = self.peers.get(node);
             let is_connected = peer.is_some_and(|peer| peer.is_connected());
@@ -42,12 +43,12 @@ impl Topic {
                 inquiry.cancel_request(cx);
             }
             if let Some(evidence) = &mut inquiry.evidence {
-                if self.is_stale(*node, evidence, &wanted) {
+                if self.is_stale(*node, evidence, wanted) {
                     evidence.stale_since.get_or_insert(cx.now);
                 }
                 if is_void(evidence.began)
                     || evidence.expires_at().is_some_and(|at| at <= cx.now)
-                    || evidence.is_overtaken(&wanted, horizon, floor)
+                    || evidence.is_overtaken(wanted, horizon, floor)
                 {
                     inquiry.expire();
                 }
@@ -93,7 +94,10 @@ impl Topic {
             let evidence = inquiry.evidence.as_ref();
             let is_stale = is_stuck || evidence.is_some_and(|held| held.stale_since.is_some());
             let next = inquiry.next_request(&timeline.wanted, horizon, is_stale, cx.now);
-            let Some((purpose, extent)) = next else {
+            let Some((purpose, query)) = next else {
+                continue;
+            };
+            let Some(query) = self.understood_by(node, query) else {
                 continue;
             };
             if open >= limit::EXCERPTS_ASKED_PER_TIMELINE_MAX {
@@ -101,7 +105,8 @@ impl Topic {
             }
             open += 1;
             inquiry.request = Some(Request {
-                key: self.request_excerpt(node, extent, cx),
+                is_query: !matches!(query, Query::Messages(_)),
+                key: self.request_excerpt(node, query, cx),
                 purpose,
                 horizon,
                 floor: self.floor_time(),
@@ -111,6 +116,14 @@ impl Topic {
                 overtaking: Vec::new(),
             });
         }
+    }
+
+    /// An earlier release can still send the messages, which are shown without a proof (`VAL-11`).
+    fn understood_by(&self, node: NodeId, query: Query) -> Option<Query> {
+        if !self.timelines.without_queries.contains(&node) {
+            return Some(query);
+        }
+        query.extent().copied().map(Query::Messages)
     }
 
     /// The providers that the verdict needs. Until one has answered, also a few others: the first
@@ -144,6 +157,7 @@ impl Topic {
             }
             Upkeep::Subscribed => evidence.has_outgrown(wanted),
             Upkeep::Interrupted => true,
+            Upkeep::Unneeded => false,
             Upkeep::Polled => {
                 let known = [evidence.checkpoint.checkpoint.set, evidence.summary.set];
                 let latest = self.ledger.latest(node);
@@ -157,18 +171,20 @@ impl Topic {
     fn request_excerpt(
         &mut self,
         node: NodeId,
-        extent: Extent,
+        mut query: Query,
         cx: &mut Context<'_>,
     ) -> SessionKey {
         self.postpone_session(node, cx);
         let key = cx.next_session(node, Side::ExcerptClient);
         let request = RequestId::from_bytes(cx.random_bytes());
-        let extent = Extent {
-            with_grants: !self.timelines.consulted.contains(&node),
-            ..extent
-        };
+        // A cache's refresh has brought them, and a whole space is counted at once.
+        let has_grants = self.timelines.consulted.contains(&node)
+            || matches!(query, Query::Unread { .. }) && self.timelines.feeds_cache(node);
+        if !has_grants {
+            query.ask_for_grants();
+        }
         let open = OpenSession {
-            excerpt: Some(Box::new(extent)),
+            excerpt: Some(Box::new(query)),
             ..self.bare_request(key, node, request)
         };
         cx.push(Output::OpenSession(open));
@@ -214,14 +230,13 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let mut open = std::mem::take(&mut self.timelines.open);
-        let mut inquiries = open
-            .values_mut()
-            .filter_map(|timeline| timeline.inquiries.get_mut(&node));
-        let is_asking = |inquiry: &&mut Inquiry| {
-            (inquiry.request.as_ref()).is_some_and(|request| request.key == key)
-        };
-        if let Some(inquiry) = inquiries.find(is_asking) {
-            self.on_inquiry_event(node, inquiry, event, cx);
+        for timeline in open.values_mut() {
+            if let Some(inquiry) = timeline.inquiries.get_mut(&node)
+                && (inquiry.request.as_ref()).is_some_and(|request| request.key == key)
+            {
+                self.on_inquiry_event(node, (inquiry, &timeline.wanted.scope), event, cx);
+                break;
+            }
         }
         self.timelines.open = open;
     }
@@ -229,7 +244,7 @@ impl Topic {
     fn on_inquiry_event(
         &mut self,
         node: NodeId,
-        inquiry: &mut Inquiry,
+        (inquiry, scope): (&mut Inquiry, &Scope),
         event: SessionEvent,
         cx: &mut Context<'_>,
     ) {
@@ -243,14 +258,18 @@ impl Topic {
         match event {
             SessionEvent::ClientEnded(ClientEnd::Excerpted(excerpt)) => {
                 self.resume_session(node, cx);
-                return self.on_excerpt(node, inquiry, &request, &excerpt, cx);
+                return self.on_excerpt(node, (inquiry, scope), &request, &excerpt, cx);
             }
             SessionEvent::ClientEnded(ClientEnd::Refused {
                 reason: RefuseReason::Version,
                 ..
             }) => {
                 self.resume_session(node, cx);
-                self.timelines.older_releases.insert(node);
+                if request.is_query {
+                    self.timelines.without_queries.insert(node);
+                } else {
+                    self.timelines.older_releases.insert(node);
+                }
                 return inquiry.expire();
             }
             SessionEvent::ClientEnded(end) => return fail(inquiry, end.into(), cx),
@@ -270,7 +289,7 @@ impl Topic {
     fn on_excerpt(
         &mut self,
         node: NodeId,
-        inquiry: &mut Inquiry,
+        (inquiry, scope): (&mut Inquiry, &Scope),
         request: &Request,
         excerpt: &Excerpt,
         cx: &mut Context<'_>,
@@ -296,14 +315,25 @@ impl Topic {
         self.note_message_times(excerpt.messages().values(), cx);
         if request.purpose == Purpose::Start {
             let start = LogPrefix::from(&checkpoint.checkpoint);
-            let upkeep = self.subscribe(node, start, excerpt, cx);
+            let upkeep = match scope {
+                Scope::Unread(_) => Upkeep::Unneeded,
+                _ => self.subscribe(node, start, excerpt, cx),
+            };
             inquiry.replace_evidence(Evidence::new(request, excerpt, checkpoint, upkeep));
         } else {
             inquiry.extend_evidence(request.purpose, excerpt, &checkpoint);
         }
-        inquiry.answered(request, self.ticket.owner(), cx.now);
-        // An archive that stays incomplete is asked less and less often.
-        if request.purpose == Purpose::Start && !excerpt.marker().completeness.is_complete() {
+        let follower = Follower {
+            scope,
+            me: cx.me,
+            owner: self.ticket.owner(),
+            now: cx.now,
+        };
+        inquiry.answered(request, follower);
+        // An archive that stays incomplete, or cannot say, is asked less and less often.
+        let is_useful = excerpt.marker().completeness.is_complete()
+            && (inquiry.evidence.as_ref()).is_some_and(|evidence| evidence.covers(scope));
+        if request.purpose == Purpose::Start && !is_useful {
             let paced = inquiry.backoff.failed(cx.now, None, cx.random_u64());
             inquiry.repeat_at = paced.min(cx.now.after(limit::EXCERPT_REFRESH_GAP_MAX));
         }

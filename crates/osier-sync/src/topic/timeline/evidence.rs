@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
-use osier_core::{Entry, Instant, NodeId, Retraction, Timestamp, Verified};
+use osier_core::{Entry, Instant, Retraction, Timestamp, Verified};
 use osier_policy::Heard;
-use osier_session::{Anchor, Excerpt, Extent, LogEnd, Mark, MarkRange, Summary, is_message};
+use osier_session::{
+    Anchor, Excerpt, Extent, LogEnd, LogPrefix, Mark, MarkRange, Summary, UnreadCount, is_message,
+};
 
 use super::{
     inquiry::{Purpose, Request},
+    values::{Follower, ValueEvidence},
     verdict::RangeProof,
 };
 use crate::{
     limit::{STALE_PROOF_MAX, TIMELINE_BYTES_MAX, TIMELINE_SURPLUS_MAX},
-    timeline::{Messages, Wanted, message::retracted},
+    timeline::{Messages, Scope, Wanted},
 };
 
 /// One excerpt, or several that adjoin.
@@ -27,6 +30,9 @@ pub(super) struct Evidence {
     /// `None` if the provider lacks the message that the anchor names.
     pub(super) range: Option<MarkRange>,
     pub(super) messages: Messages,
+    /// `None` if none were asked for, or the provider cannot say.
+    pub(super) values: Option<ValueEvidence>,
+    pub(super) unread: Option<UnreadCount>,
     pub(super) upkeep: Upkeep,
     /// How far the subscription has brought it.
     pub(super) followed_to: Option<LogEnd>,
@@ -46,6 +52,8 @@ pub(super) enum Upkeep {
     /// The provider offers no subscription. It is asked again when it announces a change, and until
     /// then the store supplies what gossip brings.
     Polled,
+    /// It answers a question about one moment.
+    Unneeded,
 }
 
 impl Evidence {
@@ -78,6 +86,8 @@ impl Evidence {
             // With the floor among them, wrong clocks cannot make it expire as soon as it arrives.
             reaches: newest.max(signed).max(request.floor),
             messages: Arc::new(messages.clone()),
+            values: excerpt.subjects().map(ValueEvidence::new),
+            unread: excerpt.unread(),
         }
     }
 
@@ -87,28 +97,38 @@ impl Evidence {
             match purpose {
                 Purpose::Older => range.from = added.from,
                 Purpose::Newer | Purpose::Start => range.until = added.until,
+                Purpose::Values => {}
             }
+        }
+        match (&mut self.values, excerpt.subjects()) {
+            (Some(values), Some(subjects)) => values.adopt(subjects),
+            (values, _) => *values = None,
         }
         // The whole is only as well proven as its weakest part.
         if !marker.completeness.is_complete() {
             self.proof.completeness = marker.completeness.clone();
         }
-        let messages = Arc::make_mut(&mut self.messages);
         for (mark, entry) in excerpt.messages() {
             self.bytes += entry.size();
-            messages.insert(*mark, entry.clone());
+            Arc::make_mut(&mut self.messages).insert(*mark, entry.clone());
         }
     }
 
     /// Takes in entries of the subscription. It does no harm if an excerpt had them already.
-    pub(super) fn append(&mut self, entries: &[Verified<Entry>], owner: NodeId) {
+    pub(super) fn append(&mut self, entries: &[Verified<Entry>], follower: Follower<'_>) {
         for entry in entries.iter().filter(|entry| is_message(entry)) {
             let mark = Mark::of(entry);
             let is_in_range = self.range.is_some_and(|range| range.contains(&mark));
             if is_in_range && !self.messages.contains_key(&mark) {
                 self.bytes += entry.size();
                 Arc::make_mut(&mut self.messages).insert(mark, entry.clone());
+                if let Some(values) = &mut self.values {
+                    values.add_message(mark, follower.me);
+                }
             }
+        }
+        if let Some(values) = &mut self.values {
+            values.append(entries, follower);
         }
         for record in entries {
             let Some(target) = Retraction::of(record).map(|found| found.target()) else {
@@ -116,9 +136,9 @@ impl Evidence {
             };
             let found = self.messages.values().find(|entry| entry.hash() == target);
             if let Some(entry) = found
-                && Retraction::applies(record.signer(), owner, entry.header())
+                && Retraction::applies(record.signer(), follower.owner, entry.header())
             {
-                let entry = retracted(entry);
+                let entry = Retraction::erase(entry);
                 Arc::make_mut(&mut self.messages).insert(Mark::of(&entry), entry);
             }
         }
@@ -128,12 +148,39 @@ impl Evidence {
     pub(super) fn has_outgrown(&self, wanted: &Wanted) -> bool {
         let (older, newer) = wanted.sides();
         self.messages.len() > older as usize + newer as usize + TIMELINE_SURPLUS_MAX
-            || self.bytes > 2 * TIMELINE_BYTES_MAX
+            || self.bytes() > 2 * TIMELINE_BYTES_MAX
+    }
+
+    fn bytes(&self) -> usize {
+        self.bytes + self.values.as_ref().map_or(0, |values| values.bytes)
+    }
+
+    /// Whether the provider has answered all that the timeline asks.
+    pub(super) const fn covers(&self, scope: &Scope) -> bool {
+        match scope {
+            Scope::Messages => true,
+            Scope::MessagesWithValues | Scope::Values(_) => self.values.is_some(),
+            Scope::Unread(_) => self.unread.is_some(),
+        }
+    }
+
+    /// The part of the provider's log that it reflects. The snapshot may be a few entries past its checkpoint.
+    pub(super) fn log_prefix(&self) -> LogPrefix {
+        let mut prefix = LogPrefix::from(&self.checkpoint.checkpoint);
+        let appended = self.summary.set.count().saturating_sub(prefix.set.count());
+        prefix.position = prefix.position.saturating_add(appended);
+        prefix.set = self.summary.set;
+        let followed = self.followed_to.as_ref().map(LogPrefix::from);
+        followed
+            .filter(|end| prefix.is_within(end))
+            .unwrap_or(prefix)
     }
 
     /// When it stops counting, unless it has been replaced by then.
     pub(super) fn expires_at(&self) -> Option<Instant> {
-        Some(self.stale_since?.after(STALE_PROOF_MAX))
+        let stale = self.stale_since.map(|since| since.after(STALE_PROOF_MAX));
+        let doubted = self.values.as_ref().and_then(ValueEvidence::expires_at);
+        stale.into_iter().chain(doubted).min()
     }
 
     /// Whether the timeline may have missed something that came after this evidence.
@@ -149,7 +196,7 @@ impl Evidence {
 
     /// The request that continues it, if it has fewer messages than are wanted.
     pub(super) fn continuation(&self, wanted: &Wanted, horizon: Mark) -> Option<(Purpose, Extent)> {
-        let range = self.range.filter(|_| self.bytes < TIMELINE_BYTES_MAX)?;
+        let range = self.range.filter(|_| self.bytes() < TIMELINE_BYTES_MAX)?;
         let anchor = match wanted.anchor {
             None => horizon,
             Some(Anchor::At(mark)) => mark,

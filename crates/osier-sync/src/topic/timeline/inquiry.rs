@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
-use osier_core::{Duration, Entry, Instant, NodeId, Timestamp, Verified};
+use osier_core::{Duration, Entry, Instant, Timestamp, Verified};
 use osier_policy::{Backoff, Heard, Outcome, Phase, silent_at};
-use osier_session::{Anchor, Appended, Excerpt, Extent, Mark};
+use osier_session::{Anchor, Appended, Excerpt, Extent, Mark, Query, Subjects};
 use osier_status::DegradedReason;
 
 use super::{
     evidence::{Evidence, Upkeep},
+    values::{Follower, ValueEvidence},
     verdict::RangeProof,
 };
 use crate::{
     context::Context,
     input::SessionKey,
     limit::{EXCERPT_REFRESH_GAP, TIMELINE_BYTES_MAX, TIMELINE_SURPLUS_MAX},
-    timeline::{Messages, Wanted},
+    timeline::{Messages, Scope, Wanted},
 };
 
 #[derive(Debug, Default)]
@@ -23,6 +24,8 @@ pub(super) struct Inquiry {
     pub(super) evidence: Option<Evidence>,
     /// The messages of evidence that has expired. They stay on the screen until there are new ones.
     expired: Option<Messages>,
+    /// Its values, likewise.
+    expired_subjects: Option<Arc<Subjects>>,
     pub(super) request: Option<Request>,
     /// Stands until the provider answers, so that a retry hides nothing (`POL-220`).
     pub(super) failure: Option<(Outcome<RangeProof>, DegradedReason)>,
@@ -35,6 +38,8 @@ pub(super) struct Inquiry {
 pub(super) struct Request {
     pub(super) key: SessionKey,
     pub(super) purpose: Purpose,
+    /// Whether it asks for more than messages, which needs a later release.
+    pub(super) is_query: bool,
     pub(super) horizon: Mark,
     /// The time of the store's floor when it was made.
     pub(super) floor: Timestamp,
@@ -53,12 +58,23 @@ pub(super) enum Purpose {
     Older,
     /// Continues the evidence upwards.
     Newer,
+    /// Replaces the values of some messages.
+    Values,
 }
 
 impl Inquiry {
     pub(super) fn messages(&self) -> Option<Messages> {
         let current = self.evidence.as_ref().map(|evidence| &evidence.messages);
         current.or(self.expired.as_ref()).cloned()
+    }
+
+    pub(super) fn subjects(&self) -> Option<Arc<Subjects>> {
+        let current = self.values().map(|values| &values.subjects);
+        current.or(self.expired_subjects.as_ref()).cloned()
+    }
+
+    pub(super) fn values(&self) -> Option<&ValueEvidence> {
+        self.evidence.as_ref()?.values.as_ref()
     }
 
     pub(super) fn checkpoint(&self) -> Option<&Arc<Heard>> {
@@ -73,10 +89,13 @@ impl Inquiry {
         }
     }
 
-    /// The evidence, if it has all the messages that are wanted.
+    /// The evidence, if it has all that is wanted.
     pub(super) fn sufficient_evidence(&self, wanted: &Wanted, horizon: Mark) -> Option<&Evidence> {
-        let evidence = self.evidence.as_ref();
-        evidence.filter(|evidence| evidence.continuation(wanted, horizon).is_none())
+        let evidence = self.evidence.as_ref()?;
+        let is_sufficient = evidence.covers(&wanted.scope)
+            && evidence.continuation(wanted, horizon).is_none()
+            && !self.values().is_some_and(ValueEvidence::blocks_proof);
+        is_sufficient.then_some(evidence)
     }
 
     /// The next request, if one is due. `is_stale` says that the provider may have more by now.
@@ -86,7 +105,7 @@ impl Inquiry {
         horizon: Mark,
         is_stale: bool,
         now: Instant,
-    ) -> Option<(Purpose, Extent)> {
+    ) -> Option<(Purpose, Query)> {
         let may_repeat = now >= self.repeat_at;
         if self.request.is_some() || (self.failure.is_some() && !may_repeat) {
             return None;
@@ -98,19 +117,30 @@ impl Inquiry {
             newer,
             with_grants: false,
         };
+        let start = (Purpose::Start, query_for(&wanted.scope, start));
         let Some(evidence) = &self.evidence else {
-            return Some((Purpose::Start, start));
+            return Some(start);
         };
-        let repeat = (is_stale && may_repeat).then_some((Purpose::Start, start));
-        evidence.continuation(wanted, horizon).or(repeat)
+        if let Some((purpose, extent)) = evidence.continuation(wanted, horizon) {
+            return Some((purpose, query_for(&wanted.scope, extent)));
+        }
+        let values = self.values();
+        let is_stale = is_stale || values.is_some_and(|values| values.needs_new_start(now));
+        if is_stale && may_repeat {
+            return Some(start);
+        }
+        let due = values
+            .filter(|values| may_repeat || values.has_unasked(now))?
+            .due_messages(now);
+        (!due.is_empty()).then_some((Purpose::Values, Query::ValuesOf(due)))
     }
 
     /// Takes in an update of the subscription. Returns `false` if there is no room for more.
-    pub(super) fn follow(&mut self, appended: &Appended, owner: NodeId) -> bool {
+    pub(super) fn follow(&mut self, appended: &Appended, follower: Follower<'_>) -> bool {
         if let Some(evidence) = &mut self.evidence
             && evidence.upkeep == Upkeep::Subscribed
         {
-            evidence.append(&appended.entries, owner);
+            evidence.append(&appended.entries, follower);
             evidence.followed_to = Some(appended.end);
         }
         let Some(Request { overtaking, .. }) = &mut self.request else {
@@ -124,14 +154,15 @@ impl Inquiry {
     pub(super) fn replace_evidence(&mut self, evidence: Evidence) {
         self.evidence = Some(evidence);
         self.expired = None;
+        self.expired_subjects = None;
     }
 
     /// Ends a request whose answer is part of the evidence now.
-    pub(super) fn answered(&mut self, request: &Request, owner: NodeId, now: Instant) {
+    pub(super) fn answered(&mut self, request: &Request, follower: Follower<'_>) {
         self.failure = None;
-        self.repeat_at = now.after(EXCERPT_REFRESH_GAP);
+        self.repeat_at = follower.now.after(EXCERPT_REFRESH_GAP);
         if let Some(evidence) = &mut self.evidence {
-            evidence.append(&request.overtaking, owner);
+            evidence.append(&request.overtaking, follower);
         }
     }
 
@@ -179,6 +210,7 @@ impl Inquiry {
     pub(super) fn expire(&mut self) {
         if let Some(evidence) = self.evidence.take() {
             self.expired = Some(evidence.messages);
+            self.expired_subjects = evidence.values.map(|values| values.subjects);
         }
     }
 
@@ -186,5 +218,21 @@ impl Inquiry {
         if let Some(Request { key, .. }) = self.request.take() {
             cx.abandon_session(key);
         }
+    }
+}
+
+fn query_for(scope: &Scope, extent: Extent) -> Query {
+    let with_grants = false;
+    match scope {
+        Scope::Messages => Query::Messages(extent),
+        Scope::MessagesWithValues => Query::MessagesWithValues(extent),
+        Scope::Values(query) => Query::Values {
+            query: (**query).clone(),
+            with_grants,
+        },
+        Scope::Unread(query) => Query::Unread {
+            query: (**query).clone(),
+            with_grants,
+        },
     }
 }

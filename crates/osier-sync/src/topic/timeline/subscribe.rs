@@ -8,6 +8,7 @@ use super::{
     Timelines,
     evidence::{Evidence, Upkeep},
     inquiry::Inquiry,
+    values::Follower,
 };
 use crate::{
     context::Context,
@@ -155,10 +156,17 @@ impl Topic {
     }
 
     fn on_appended(&mut self, node: NodeId, appended: Appended, cx: &mut Context<'_>) {
-        let owner = self.ticket.owner();
         let mut has_room = true;
-        for inquiry in self.timelines.inquiries_of(node) {
-            has_room &= inquiry.follow(&appended, owner);
+        for timeline in self.timelines.open.values_mut() {
+            let follower = Follower {
+                scope: &timeline.wanted.scope,
+                me: cx.me,
+                owner: self.ticket.owner(),
+                now: cx.now,
+            };
+            if let Some(inquiry) = timeline.inquiries.get_mut(&node) {
+                has_room &= inquiry.follow(&appended, follower);
+            }
         }
         self.note_message_times(&appended.entries, cx);
         self.confirm_by_subscription(node, &appended);

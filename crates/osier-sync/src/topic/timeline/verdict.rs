@@ -9,13 +9,18 @@ use std::collections::BTreeMap;
 use osier_core::{Away, Completeness, Coverage, Instant, NodeId, Role, SessionId, StateHash};
 use osier_policy::{
     Account, Contiguous, Facts, Heard, Ledger, LocalFacts, Outcome, Proof, ProviderFacts,
-    ProviderWait, Reason, Rule, Verdict, Voucher, no_provider_at, verdict,
+    ProviderWait, Reason, RefuseReason, Rule, Verdict, Voucher, no_provider_at, verdict,
 };
 use osier_session::{Anchor, LogEnd, Mark, MarkRange, Summary};
 use osier_status::{DegradedReason, TopicPhase};
 
 use super::Timeline;
-use crate::{context::Context, reason, timeline::TimelineVerdict, topic::Topic};
+use crate::{
+    context::Context,
+    reason,
+    timeline::{Scope, TimelineVerdict},
+    topic::Topic,
+};
 
 /// What the policy needs to know of an excerpt.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -147,6 +152,9 @@ impl Topic {
         timeline: &'a Timeline,
         horizon: Mark,
     ) -> Option<Answer<'a>> {
+        if self.inability(node, timeline).is_some() {
+            return None;
+        }
         if self.timelines.older_releases.contains(&node) {
             return self.answer_in_session(node, timeline.wanted.anchor);
         }
@@ -162,7 +170,39 @@ impl Topic {
         })
     }
 
+    /// Why a provider that answers cannot send all that the timeline wants (`VAL-11`).
+    fn inability(&self, node: NodeId, timeline: &Timeline) -> Option<&'static str> {
+        let scope = &timeline.wanted.scope;
+        let is_older = self.timelines.without_queries.contains(&node)
+            || self.timelines.older_releases.contains(&node);
+        match scope {
+            Scope::Messages => None,
+            Scope::Unread(_) if is_older => Some("its release cannot count messages; upgrade it"),
+            _ if is_older => Some("its release cannot look up values; upgrade it"),
+            _ => {
+                let evidence = timeline.inquiries.get(&node)?.evidence.as_ref()?;
+                (!evidence.covers(scope))
+                    .then_some("it is still searching its bucket for values, after an upgrade")
+            }
+        }
+    }
+
     fn outcome_without_answer(&self, node: NodeId, timeline: &Timeline) -> Outcome<RangeProof> {
+        let inquiry = timeline.inquiries.get(&node);
+        if self.inability(node, timeline).is_some() {
+            // Its messages are still worth waiting for.
+            let is_loading = timeline.wanted.scope.has_messages()
+                && !self.timelines.older_releases.contains(&node)
+                && inquiry
+                    .is_none_or(|inquiry| inquiry.evidence.is_none() && inquiry.failure.is_none());
+            if is_loading {
+                return Outcome::Unasked;
+            }
+            return Outcome::Refused {
+                reason: RefuseReason::Version,
+                retry_at: None,
+            };
+        }
         if self.timelines.older_releases.contains(&node) {
             let peer = self.peers.get(&node);
             let is_open = peer.is_some_and(|peer| peer.reported_outcome().is_open());
@@ -172,7 +212,6 @@ impl Topic {
                 Outcome::Lost
             };
         }
-        let inquiry = timeline.inquiries.get(&node);
         match inquiry.and_then(|inquiry| inquiry.failure.as_ref()) {
             Some((failure, _)) => failure.clone(),
             None => Outcome::Unasked,
@@ -298,6 +337,10 @@ impl Topic {
         let inquiry = timeline.inquiries.get(&node);
         if let Some((_, failure)) = inquiry.and_then(|inquiry| inquiry.failure.as_ref()) {
             return failure.clone();
+        }
+        if let Some(inability) = self.inability(node, timeline) {
+            let reason = inability.to_owned();
+            return DegradedReason::Refused { reason };
         }
         if self.timelines.older_releases.contains(&node) && answer.is_none() {
             let reason = "its release cannot send older messages alone; upgrade it".to_owned();

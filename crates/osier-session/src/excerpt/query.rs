@@ -1,0 +1,142 @@
+//! What a client can ask beyond messages, and the marker that answers it (`VAL-8`).
+
+use osier_core::{
+    Completeness, Domain, EntryHash, NodeId, Payload, RequestId, SessionId, SetSum, Signed,
+    SubjectId, TopicId, encode_canonical,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Extent, Mark, MarkRange};
+use crate::{
+    limit::{QUERY_MEMBERS_MAX, QUERY_MESSAGES_MAX},
+    message::Summary,
+    unread::{UnreadCount, UnreadQuery},
+    value::ValueQuery,
+};
+
+/// The order of variants and fields is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Query {
+    /// Sent as a bare [`Extent`], which earlier releases understand.
+    Messages(Extent),
+    MessagesWithValues(Extent),
+    /// The values of these messages, each given with its author.
+    ValuesOf(Vec<(EntryHash, NodeId)>),
+    Values {
+        query: ValueQuery,
+        with_grants: bool,
+    },
+    Unread {
+        query: UnreadQuery,
+        with_grants: bool,
+    },
+}
+
+/// Ends the answer to a [`Query`]. The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueryEnd {
+    pub findings: Findings,
+    pub marker: Signed<QueryMarker>,
+}
+
+/// What a snapshot has for a query. The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Findings {
+    pub session: SessionId,
+    pub summary: Summary,
+    pub completeness: Completeness,
+    /// Absent if no messages were asked for.
+    pub messages: Option<MessageFindings>,
+    /// Absent if none were asked for, or the provider's index is not whole yet (`VAL-4`).
+    pub values: Option<ValueFindings>,
+    pub unread: Option<UnreadCount>,
+}
+
+/// As in an [`ExcerptMarker`](super::ExcerptMarker).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageFindings {
+    pub range: Option<MarkRange>,
+    pub sum: SetSum,
+    pub holes: Vec<EntryHash>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValueFindings {
+    /// All values that were sent.
+    pub sum: SetSum,
+    /// The subjects of which some are left out.
+    pub partial: Vec<Omission>,
+    pub withheld_labels: u64,
+}
+
+/// As in a [`ValueSet`](crate::ValueSet).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Omission {
+    pub subject: SubjectId,
+    pub omitted: u64,
+    pub older: Option<Mark>,
+}
+
+/// Signs a digest, because the findings may exceed an envelope, and the client knows the rest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueryMarker {
+    pub digest: [u8; 32],
+}
+
+impl Payload for QueryMarker {
+    const DOMAIN: Domain = Domain::Query;
+    const WHAT: &'static str = "query marker";
+}
+
+impl Query {
+    pub const fn extent(&self) -> Option<&Extent> {
+        match self {
+            Self::Messages(extent) | Self::MessagesWithValues(extent) => Some(extent),
+            Self::ValuesOf(_) | Self::Values { .. } | Self::Unread { .. } => None,
+        }
+    }
+
+    /// As [`Extent::with_grants`].
+    pub const fn with_grants(&self) -> bool {
+        match self {
+            Self::Messages(extent) | Self::MessagesWithValues(extent) => extent.with_grants,
+            Self::ValuesOf(_) => false,
+            Self::Values { with_grants, .. } | Self::Unread { with_grants, .. } => *with_grants,
+        }
+    }
+
+    pub const fn ask_for_grants(&mut self) {
+        match self {
+            Self::Messages(extent) | Self::MessagesWithValues(extent) => extent.with_grants = true,
+            Self::ValuesOf(_) => {}
+            Self::Values { with_grants, .. } | Self::Unread { with_grants, .. } => {
+                *with_grants = true;
+            }
+        }
+    }
+
+    /// Whether its lists are within their bounds.
+    pub(super) fn is_well_formed(&self) -> bool {
+        match self {
+            Self::ValuesOf(messages) => messages.len() <= QUERY_MESSAGES_MAX,
+            Self::Values { query, .. } => query.members.as_ref().is_none_or(|members| {
+                members.len() <= QUERY_MEMBERS_MAX && members.is_sorted_by(|a, b| a < b)
+            }),
+            Self::Messages(_) | Self::MessagesWithValues(_) | Self::Unread { .. } => true,
+        }
+    }
+}
+
+impl QueryMarker {
+    /// Binds the findings to one request (`CMP-6`).
+    pub fn new(
+        (topic, requester, request): (TopicId, NodeId, RequestId),
+        query: &Query,
+        findings: &Findings,
+    ) -> Self {
+        let bytes = encode_canonical(&(topic, requester, request, query, findings));
+        Self {
+            digest: Domain::QueryDigest.hash(&[&bytes]),
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! Counts the messages that have arrived since a read mark (`VAL-12`).
+//!
+//! A date cannot say what is new, because a message that was written offline arrives with an old one. A
+//! position in a log can, but only in the store that it comes from.
+
+use std::{fmt, str::FromStr};
+
+use osier_core::{EntryHash, NodeId, StoreId, Timestamp};
+use osier_reconcile::Bound;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    limit::{READ_MARK_POSITIONS_MAX, UNREAD_COUNTED_MAX, UNREAD_EXAMINED_MAX},
+    view::{Lsn, View, ViewError},
+};
+
+/// Entries that are read at a time.
+const PAGE_ENTRIES: usize = 128;
+
+/// How far a person has read a topic. Save it as text, and pass it to `Topic::unread`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadMark {
+    /// The date of the newest message that was shown.
+    time: Timestamp,
+    /// Where the logs ended whose messages were shown.
+    positions: Vec<(StoreId, Lsn)>,
+}
+
+/// The text is not a [`ReadMark`].
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0:?} is not a read mark; use the `read_mark` of a timeline")]
+pub struct ReadMarkTextInvalid(String);
+
+/// The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreadQuery {
+    pub since: ReadMark,
+    /// Where to stop counting.
+    pub limit: u32,
+}
+
+/// The field order is the wire format.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreadCount {
+    pub count: u32,
+    /// Whether the count stopped early.
+    pub has_more: bool,
+    /// Whether the mark has no position in the log, so that only later dates were counted.
+    pub is_by_date: bool,
+}
+
+/// What a store knows of an entry without reading its body or a bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Outline {
+    pub position: Lsn,
+    /// Unknown for some offloaded entries.
+    pub author: Option<NodeId>,
+    /// Whether it is a message that has some of its content.
+    pub is_readable: bool,
+}
+
+#[deny(missing_docs)]
+impl ReadMark {
+    /// Before the first message.
+    pub const START: Self = Self {
+        time: Timestamp::from_millis(0),
+        positions: Vec::new(),
+    };
+
+    #[doc(hidden)]
+    pub fn new(time: Timestamp, mut positions: Vec<(StoreId, Lsn)>) -> Self {
+        positions.truncate(READ_MARK_POSITIONS_MAX);
+        Self { time, positions }
+    }
+
+    #[doc(hidden)]
+    pub const fn has_position(&self) -> bool {
+        !self.positions.is_empty()
+    }
+
+    fn position_in(&self, store: Option<StoreId>) -> Option<Lsn> {
+        if *self == Self::START {
+            return Some(Lsn::START);
+        }
+        let found = self.positions.iter().find(|(of, _)| Some(*of) == store);
+        found.map(|(_, position)| *position)
+    }
+}
+
+impl Default for ReadMark {
+    fn default() -> Self {
+        Self::START
+    }
+}
+
+impl UnreadQuery {
+    /// Counts the messages of others than `reader`. `store` names the log of `view`, if its positions last.
+    pub fn count(
+        &self,
+        view: &dyn View,
+        store: Option<StoreId>,
+        reader: NodeId,
+    ) -> Result<UnreadCount, ViewError> {
+        let mut tally = Tally {
+            reader,
+            limit: self.limit.min(UNREAD_COUNTED_MAX),
+            examined: 0,
+            found: UnreadCount::default(),
+        };
+        let position = self.since.position_in(store);
+        match position.filter(|position| *position <= view.point().last) {
+            Some(position) => tally.count_arrivals(view, position)?,
+            None => tally.count_by_date(view, self.since.time)?,
+        }
+        Ok(tally.found)
+    }
+}
+
+struct Tally {
+    reader: NodeId,
+    limit: u32,
+    examined: u32,
+    found: UnreadCount,
+}
+
+impl Tally {
+    fn count_arrivals(&mut self, view: &dyn View, mut after: Lsn) -> Result<(), ViewError> {
+        while !self.found.has_more {
+            let page = view.outlines(after, PAGE_ENTRIES)?;
+            let Some(last) = page.last() else { break };
+            after = last.position;
+            for outline in &page {
+                self.add(outline);
+            }
+        }
+        Ok(())
+    }
+
+    fn count_by_date(&mut self, view: &dyn View, time: Timestamp) -> Result<(), ViewError> {
+        self.found.is_by_date = true;
+        let order = view.order();
+        let end = order.len()?;
+        let mut start = order.rank(&Bound::at_time(time.as_millis().saturating_add(1)))?;
+        while !self.found.has_more && start < end {
+            let page = start..end.min(start + PAGE_ENTRIES as u64);
+            start = page.end;
+            let mut hashes = Vec::new();
+            order.items(page, &mut |item| {
+                hashes.push(EntryHash::from_bytes(item.id));
+            })?;
+            for hash in &hashes {
+                let Some(position) = view.place(hash)? else {
+                    continue;
+                };
+                for outline in &view.outlines(Lsn::new(position.get() - 1), 1)? {
+                    self.add(outline);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, outline: &Outline) {
+        let is_unread = outline.is_readable && outline.author != Some(self.reader);
+        self.examined += 1;
+        if self.examined > UNREAD_EXAMINED_MAX || (is_unread && self.found.count == self.limit) {
+            self.found.has_more = true;
+        } else if is_unread {
+            self.found.count += 1;
+        }
+    }
+}
+
+impl fmt::Display for ReadMark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{PREFIX}{:x}", self.time.as_millis())?;
+        for (store, position) in &self.positions {
+            let store = u128::from_be_bytes(*store.as_bytes());
+            write!(f, "_{store:032x}.{:x}", position.get())?;
+        }
+        Ok(())
+    }
+}
+
+impl FromStr for ReadMark {
+    type Err = ReadMarkTextInvalid;
+
+    fn from_str(text: &str) -> Result<Self, ReadMarkTextInvalid> {
+        parse(text).ok_or_else(|| ReadMarkTextInvalid(text.chars().take(100).collect()))
+    }
+}
+
+/// Tells the text apart from a number, a hash and a message's mark.
+const PREFIX: &str = "read-";
+
+fn parse(text: &str) -> Option<ReadMark> {
+    let mut parts = text.strip_prefix(PREFIX)?.split('_');
+    let time = Timestamp::from_millis(u64::from_str_radix(parts.next()?, 16).ok()?);
+    let mut positions = Vec::new();
+    for part in parts {
+        let (store, position) = part.split_once('.')?;
+        let store = StoreId::from_bytes(u128::from_str_radix(store, 16).ok()?.to_be_bytes());
+        positions.push((store, Lsn::new(u64::from_str_radix(position, 16).ok()?)));
+    }
+    (positions.len() <= READ_MARK_POSITIONS_MAX).then_some(ReadMark { time, positions })
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::{Chain, secret, topic};
+
+    use super::*;
+    use crate::{
+        Source,
+        testing::{MemorySource, without_text},
+    };
+
+    const STORE: StoreId = StoreId::from_bytes([7; 16]);
+
+    /// Node 1 has read the first message. Since then have come a back-dated message, a new one, its own, one
+    /// without text, and a reaction.
+    fn count(since: ReadMark, limit: u32) -> UnreadCount {
+        let mut other = Chain::new(2);
+        let read = other.at(5_000).next(b"read");
+        let entries = [
+            read.clone(),
+            Chain::new(3).at(1_000).next(b"written offline"),
+            other.next(b"new"),
+            Chain::new(1).at(7_000).next(b"own"),
+            without_text(&other.next(b"retracted")),
+            other.set_on(&read, "reaction", Some("yes")),
+        ];
+        let view = MemorySource::with(9, &entries).view(topic()).unwrap();
+        let query = UnreadQuery { since, limit };
+        query
+            .count(&*view, Some(STORE), secret(1).node_id())
+            .unwrap()
+    }
+
+    fn mark(store: StoreId, position: u64) -> ReadMark {
+        ReadMark::new(
+            Timestamp::from_millis(5_000),
+            vec![(store, Lsn::new(position))],
+        )
+    }
+
+    /// `VAL-12`.
+    #[test]
+    fn the_messages_of_others_count_whatever_their_dates() {
+        let found = count(mark(STORE, 1), 2);
+        assert_eq!(
+            (found.count, found.has_more, found.is_by_date),
+            (2, false, false)
+        );
+        assert_eq!(count(ReadMark::START, 10).count, 3);
+        let found = count(mark(STORE, 1), 1);
+        assert_eq!((found.count, found.has_more), (1, true));
+    }
+
+    #[test]
+    fn a_mark_of_another_log_counts_by_date_and_says_so() {
+        for since in [mark(StoreId::from_bytes([8; 16]), 1), mark(STORE, 7)] {
+            let found = count(since, 10);
+            assert_eq!((found.count, found.is_by_date), (1, true));
+        }
+    }
+
+    #[test]
+    fn a_marks_text_parses() {
+        for mark in [ReadMark::START, mark(STORE, 300)] {
+            assert_eq!(mark.to_string().parse(), Ok(mark));
+        }
+        for text in ["", "17", "read-", "read-1_07", "read-1_x.1"] {
+            assert!(text.parse::<ReadMark>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The values of a subject, as one store or one answer has them (`specs/21-values.md`).
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | this one | a value, and the values of one subject |
+//! | `lookup` | which of a subject's values an answer has |
+
+mod lookup;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use osier_core::{
+    DropReason, Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, ValueContent,
+    Verified,
+};
+
+pub use self::lookup::{Lookup, ValueQuery, withheld_labels};
+use crate::{excerpt::Mark, view::Lsn};
+
+/// What a store's index says of the latest entry in a slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ValueRow {
+    pub mark: Mark,
+    pub slot: Slot,
+    pub position: Lsn,
+    /// Whether it sets the slot and is not retracted.
+    pub is_standing: bool,
+}
+
+/// An entry with a valid label.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Labelled {
+    entry: Verified<Entry>,
+    label: Label,
+}
+
+/// The latest entries in the slots of one subject, including those that clear their slot. Without them, an
+/// older value that arrives later or from another archive would seem to be current.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ValueSet {
+    /// Who wrote the subject, if it was looked up as a message of a timeline.
+    pub message_author: Option<NodeId>,
+    pub slots: BTreeMap<(NodeId, Slot), Labelled>,
+    /// The standing values that are left out.
+    pub omitted: u64,
+    /// The newest entry that is left out for lack of room.
+    pub older: Option<Mark>,
+}
+
+/// What one provider has of the subjects that it was asked about.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Subjects {
+    pub sets: BTreeMap<SubjectId, Arc<ValueSet>>,
+    /// The topic's values that have come without their label, and so may be about any subject.
+    pub withheld_labels: u64,
+}
+
+impl Labelled {
+    pub fn new(entry: Verified<Entry>) -> Option<Self> {
+        let label = Label::of(&entry)?;
+        Some(Self { entry, label })
+    }
+
+    pub const fn entry(&self) -> &Verified<Entry> {
+        &self.entry
+    }
+
+    pub const fn label(&self) -> &Label {
+        &self.label
+    }
+
+    pub fn slot(&self) -> (NodeId, Slot) {
+        (self.entry.signer(), self.label.slot)
+    }
+
+    /// Of two entries in a slot, the one with the greater version counts (`VAL-3`).
+    pub fn version(&self) -> (Seq, EntryHash) {
+        (self.entry.header().seq(), self.entry.hash())
+    }
+
+    /// Whether it sets the slot and is not retracted. A [`Lookup`] leaves no other reason on an item.
+    pub fn is_standing(&self) -> bool {
+        let content = &self.entry.items()[usize::from(ValueContent::ITEM)];
+        self.label.is_set && content.reason() != Some(DropReason::Deleted)
+    }
+
+    /// `None` if it is not here, or has a form that this release cannot read.
+    pub fn content(&self) -> Option<ValueContent> {
+        let content = &self.entry.items()[usize::from(ValueContent::ITEM)];
+        ValueContent::parse(content.bytes()?).ok()
+    }
+
+    pub fn retract(&mut self) {
+        self.entry = Retraction::erase(&self.entry);
+    }
+
+    /// Its row, for an entry that is in no log.
+    pub fn row(&self) -> ValueRow {
+        ValueRow {
+            mark: Mark::of(&self.entry),
+            slot: self.label.slot,
+            position: Lsn::START,
+            is_standing: self.is_standing(),
+        }
+    }
+}
+
+impl ValueSet {
+    /// The standing values, including those that are left out.
+    pub fn count(&self) -> u64 {
+        let standing = self.slots.values().filter(|value| value.is_standing());
+        self.omitted.saturating_add(standing.count() as u64)
+    }
+
+    /// Whether it has the latest entry of the value's slot, or of a later one.
+    pub fn reflects(&self, value: &Labelled) -> bool {
+        let held = self.slots.get(&value.slot());
+        held.is_some_and(|held| held.version() >= value.version())
+    }
+
+    /// Keeps the later of two entries in a slot. Of two copies of one entry, a retracted one beats one with
+    /// content, and that beats one without.
+    pub fn merge(&mut self, new: Labelled) {
+        let rank = |value: &Labelled| {
+            let has_content = value.entry.has_all_text();
+            (value.version(), !value.is_standing(), has_content)
+        };
+        let held = self.slots.get(&new.slot());
+        if held.is_none_or(|held| rank(held) < rank(&new)) {
+            self.slots.insert(new.slot(), new);
+        }
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.slots.values().map(|value| value.entry.size()).sum()
+    }
+}

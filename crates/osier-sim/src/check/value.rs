@@ -1,0 +1,151 @@
+//! The values on a proven screen, compared with the logs on the disks (`VAL-9`).
+//!
+//! It reads whole logs, and uses neither the stores' index nor the code that chooses values.
+
+use std::collections::BTreeMap;
+
+use osier_core::{
+    Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, ValueContent, Verified,
+};
+use osier_session::Mark;
+use osier_sync::Values;
+
+/// The values and retractions of some logs.
+#[derive(Debug)]
+pub(crate) struct ValueLog {
+    owner: NodeId,
+    /// Of several copies, one with content.
+    values: BTreeMap<EntryHash, (Label, Verified<Entry>)>,
+    /// Targets and signers.
+    records: Vec<(EntryHash, NodeId)>,
+    /// The values of which some copy has no content.
+    emptied: Vec<EntryHash>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum WrongValue {
+    Lacks(EntryHash),
+    ShowsOverwritten(EntryHash),
+    ShowsRetracted(EntryHash),
+    ShowsWhatNobodyHas(EntryHash),
+    /// With the right count.
+    Miscounts(SubjectId, u64),
+}
+
+impl ValueLog {
+    pub(crate) fn of<'a>(
+        owner: NodeId,
+        entries: impl Iterator<Item = &'a Verified<Entry>>,
+    ) -> Self {
+        let mut log = Self {
+            owner,
+            values: BTreeMap::new(),
+            records: Vec::new(),
+            emptied: Vec::new(),
+        };
+        for entry in entries {
+            if let Some(record) = Retraction::of(entry) {
+                log.records.push((record.target(), entry.signer()));
+            } else if let Some(label) = Label::of(entry) {
+                if entry.has_all_text() || !log.values.contains_key(&entry.hash()) {
+                    log.values.insert(entry.hash(), (label, entry.clone()));
+                }
+                if !entry.has_all_text() {
+                    log.emptied.push(entry.hash());
+                }
+            }
+        }
+        log
+    }
+
+    /// Whether a record retracts this value, or the message that it is about.
+    pub(crate) fn retracts(&self, value: &Entry) -> bool {
+        let Some(label) = Label::of(value) else {
+            return false;
+        };
+        let mut targets = vec![(value.hash(), value.header().author())];
+        targets.extend(label.message());
+        targets.iter().any(|(hash, author)| {
+            self.records.contains(&(*hash, *author)) || self.records.contains(&(*hash, self.owner))
+        })
+    }
+
+    fn latest(&self, subject: SubjectId) -> BTreeMap<(NodeId, Slot), &Verified<Entry>> {
+        let mut latest: BTreeMap<_, &Verified<Entry>> = BTreeMap::new();
+        for (label, entry) in self.values.values() {
+            let slot = (entry.signer(), label.slot);
+            let is_later = latest
+                .get(&slot)
+                .is_none_or(|held| version(held) < version(entry));
+            if label.subject == subject && is_later {
+                latest.insert(slot, entry);
+            }
+        }
+        latest
+    }
+
+    fn is_set(&self, entry: &Entry) -> bool {
+        let is_set = Label::of(entry).is_some_and(|label| label.is_set);
+        is_set && !self.emptied.contains(&entry.hash()) && !self.retracts(entry)
+    }
+
+    /// `self` has what the screen must reflect. `allowed` also has what it may.
+    pub(crate) fn refutes(
+        &self,
+        allowed: &Self,
+        subject: SubjectId,
+        shown: &Values,
+    ) -> Vec<WrongValue> {
+        let mut wrong = Vec::new();
+        let mut unseen = self.latest(subject);
+        for value in shown.list.iter() {
+            let hash = value.mark.hash();
+            let Some((label, entry)) = allowed.values.get(&hash) else {
+                wrong.push(WrongValue::ShowsWhatNobodyHas(hash));
+                continue;
+            };
+            let content = entry.items()[1]
+                .bytes()
+                .map(|bytes| ValueContent::parse(bytes));
+            let is_as_written = content
+                .and_then(Result::ok)
+                .is_none_or(|content| (&content.key, &content.bytes) == (&value.key, &value.bytes));
+            let latest = unseen.remove(&(entry.signer(), label.slot));
+            if label.subject != subject || !label.is_set || !is_as_written {
+                wrong.push(WrongValue::ShowsWhatNobodyHas(hash));
+            } else if self.retracts(entry) {
+                wrong.push(WrongValue::ShowsRetracted(hash));
+            } else if latest.is_some_and(|latest| version(latest) > version(entry)) {
+                wrong.push(WrongValue::ShowsOverwritten(hash));
+            }
+        }
+        for (slot, entry) in unseen {
+            let is_on_page = shown.older.is_none_or(|older| older < Mark::of(entry));
+            let is_ended = allowed.values.values().any(|(label, later)| {
+                (label.subject, (later.signer(), label.slot)) == (subject, slot)
+                    && version(later) >= version(entry)
+                    && (!allowed.is_set(later) || shown.older >= Some(Mark::of(later)))
+            });
+            if self.is_set(entry) && is_on_page && !is_ended {
+                wrong.push(WrongValue::Lacks(entry.hash()));
+            }
+        }
+        // Only archives that agree have one count.
+        let count = self.count(subject);
+        let is_agreed =
+            self.latest(subject) == allowed.latest(subject) && count == allowed.count(subject);
+        if is_agreed && shown.withheld == 0 && shown.count != count {
+            wrong.push(WrongValue::Miscounts(subject, count));
+        }
+        wrong
+    }
+
+    pub(crate) fn count(&self, subject: SubjectId) -> u64 {
+        let latest = self.latest(subject).into_values();
+        latest.filter(|entry| self.is_set(entry)).count() as u64
+    }
+}
+
+fn version(entry: &Entry) -> (Seq, EntryHash) {
+    (entry.header().seq(), entry.hash())
+}

@@ -1,0 +1,400 @@
+//! Values on a light node (`specs/21-values.md`), where random runs are too small or too mild to test them.
+
+use osier_core::{Control, Entry, Role, Verified, testing::Chain};
+use osier_session::{Mark, ReadMark};
+use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
+use osier_sync::{Message, TimelineId, Values};
+
+use super::support::{no_violation, start_all, tuned};
+
+const ARCHIVE: usize = 0;
+const LIGHT: usize = 1;
+const OTHER: usize = 2;
+
+fn with_values(specs: Vec<NodeSpec>, flaw: Option<Flaw>) -> World {
+    tuned(specs, |knobs| {
+        knobs.values = 1;
+        knobs.canary = flaw.map_or(0, |flaw| flaw as u64);
+    })
+}
+
+fn three_nodes() -> World {
+    let light = NodeSpec::light(100);
+    with_values(vec![NodeSpec::archive(), light.clone(), light], None)
+}
+
+/// An author who is no node, and has written an hour ago.
+fn author(world: &World, n: u64) -> Chain {
+    let mut chain = Chain::in_topic(10_000 + n, world.topic(0));
+    chain.at(world.wall(ARCHIVE).as_millis() - 3_600_000 + n);
+    chain
+}
+
+fn reactions(world: &World, message: &Entry, count: u64) -> Vec<Verified<Entry>> {
+    let react = |n| author(world, 100_000 + n).set_on(message, "reaction", Some("yes"));
+    (0..count).map(react).collect()
+}
+
+fn texts(values: &Values) -> Vec<&str> {
+    values
+        .list
+        .iter()
+        .filter_map(|value| value.text())
+        .collect()
+}
+
+/// The last message of a window, which must be proven after `span`.
+fn newest(world: &mut World, timeline: TimelineId, span: u64) -> Message {
+    world.run_for(span);
+    no_violation(world);
+    let mut screen = world.screen(timeline);
+    assert_eq!(screen.unproven, None);
+    screen.messages.pop().expect("the window has a message")
+}
+
+fn edit(message: &Message) -> Option<&str> {
+    message.values.get(message.author(), "edit")?.text()
+}
+
+fn traffic(world: &World) -> u64 {
+    world.bytes_sent(ARCHIVE, LIGHT) + world.bytes_sent(LIGHT, ARCHIVE)
+}
+
+/// `VAL-7`, `VAL-10`.
+#[test]
+fn a_crowd_of_reactions_hides_neither_an_edit_nor_the_readers_own() {
+    let mut world = three_nodes();
+    let mut writer = author(&world, 0);
+    let message = writer.next(b"Monday");
+    let mut entries = vec![
+        message.clone(),
+        writer.set_on(&message, "edit", Some("Friday")),
+    ];
+    entries.extend(reactions(&world, &message, 2_000));
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    let timeline = world.open_timeline(LIGHT, 0, None, 50);
+    let shown = newest(&mut world, timeline, 2 * SEC);
+    assert_eq!(edit(&shown), Some("Friday"));
+    assert_eq!((shown.values.list.len(), shown.values.count), (51, 2_001));
+
+    // The edit needs no request. The count does, and the window stays proven meanwhile.
+    let mark = Some(Mark::of(&message));
+    for round in 0..20 {
+        world.set_value((OTHER, 0), mark, &format!("reaction {round}"), Some("yes"));
+        let text = format!("day {round}");
+        world.deliver(ARCHIVE, [writer.set_on(&message, "edit", Some(&text))]);
+        assert_eq!(edit(&newest(&mut world, timeline, 300 * MS)), Some(&*text));
+    }
+    world.set_value((LIGHT, 0), mark, "reaction", Some("mine"));
+    let shown = newest(&mut world, timeline, 3 * SEC);
+    assert_eq!(shown.values.count, 2_022);
+    assert!(texts(&shown.values).contains(&"mine"));
+}
+
+#[test]
+fn live_values_cost_no_request() {
+    let mut world = three_nodes();
+    start_all(&mut world);
+    world.publish(ARCHIVE, 0, 50);
+    let timeline = world.open_timeline(LIGHT, 0, None, 50);
+    let mark = Some(newest(&mut world, timeline, 5 * SEC).mark);
+    let before = world.entries_sent(ARCHIVE, LIGHT);
+    for round in 0..10 {
+        world.set_value((OTHER, 0), mark, "reaction", Some(&round.to_string()));
+        let shown = newest(&mut world, timeline, 300 * MS);
+        assert_eq!(texts(&shown.values), [round.to_string()]);
+    }
+    assert_eq!(world.entries_sent(ARCHIVE, LIGHT) - before, 10);
+}
+
+/// `VAL-10`.
+#[test]
+fn a_value_that_arrives_before_its_message_is_shown_with_it() {
+    let mut world = three_nodes();
+    start_all(&mut world);
+    let timeline = world.open_timeline(LIGHT, 0, None, 50);
+    world.run_for(5 * SEC);
+    let message = author(&world, 0).next(b"late");
+    world.set_value(
+        (OTHER, 0),
+        Some(Mark::of(&message)),
+        "reaction",
+        Some("early"),
+    );
+    world.run_for(5 * SEC);
+    world.deliver(ARCHIVE, [message]);
+    assert_eq!(
+        texts(&newest(&mut world, timeline, 3 * SEC).values),
+        ["early"]
+    );
+}
+
+/// `VAL-10`: neither archive has both.
+#[test]
+fn a_message_of_one_archive_gets_its_values_from_another() {
+    let second = NodeSpec::archive();
+    let light = NodeSpec::light(100).trusting(OTHER, 1, Role::Archive);
+    let mut world = with_values(vec![NodeSpec::archive(), light, second], None);
+    start_all(&mut world);
+    let timeline = world.open_timeline(LIGHT, 0, None, 50);
+    world.run_for(10 * SEC);
+    world.partition(&[ARCHIVE], &[OTHER]);
+    let message = author(&world, 0).next(b"text");
+    world.set_value(
+        (OTHER, 0),
+        Some(Mark::of(&message)),
+        "reaction",
+        Some("elsewhere"),
+    );
+    world.run_for(3 * SEC);
+    world.deliver(ARCHIVE, [message]);
+    assert_eq!(
+        texts(&newest(&mut world, timeline, 4 * SEC).values),
+        ["elsewhere"]
+    );
+}
+
+#[test]
+fn an_archive_that_lacks_many_messages_is_asked_about_each_once() {
+    let light = NodeSpec::light(100).trusting(OTHER, 1, Role::Archive);
+    let mut world = with_values(vec![NodeSpec::archive(), light, NodeSpec::archive()], None);
+    start_all(&mut world);
+    let timeline = world.open_timeline(LIGHT, 0, None, 50);
+    world.run_for(10 * SEC);
+    world.partition(&[ARCHIVE], &[OTHER]);
+    let mut writer = author(&world, 0);
+    let messages: Vec<_> = (0..40).map(|_| writer.next(b"text")).collect();
+    world.set_value(
+        (OTHER, 0),
+        Some(Mark::of(&messages[39])),
+        "reaction",
+        Some("elsewhere"),
+    );
+    world.run_for(3 * SEC);
+    world.deliver(ARCHIVE, messages);
+    assert_eq!(
+        texts(&newest(&mut world, timeline, 5 * SEC).values),
+        ["elsewhere"]
+    );
+}
+
+#[test]
+fn an_own_value_beyond_the_page_is_counted_once() {
+    let mut world = three_nodes();
+    start_all(&mut world);
+    let view = world.open_values(LIGHT, 0, 0);
+    world.run_for(5 * SEC);
+    world.set_value((LIGHT, 0), None, "reply", Some("mine"));
+    world.run_for(3 * SEC);
+    let screen = world.screen(view);
+    assert_eq!((screen.values.count, screen.unproven), (1, None));
+}
+
+/// `VAL-5`: the retraction is older than all that the cache holds.
+#[test]
+fn a_writer_erases_its_value_about_a_message_that_was_retracted_long_ago() {
+    let mut world = three_nodes();
+    let mut writer = author(&world, 0);
+    let message = writer.next(b"old");
+    let mut entries = vec![message.clone(), writer.retract(message.hash())];
+    entries.extend((0..300).map(|_| writer.next(b"later")));
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.set_value(
+        (LIGHT, 0),
+        Some(Mark::of(&message)),
+        "reply",
+        Some("quotes it"),
+    );
+    world.run_for(5 * SEC);
+    no_violation(&world);
+    assert_eq!(world.unerased(&[ARCHIVE, LIGHT, OTHER], 0), None);
+}
+
+/// `LGT-3`.
+#[test]
+fn reactions_do_not_push_a_screen_out_of_the_cache() {
+    let specs = vec![NodeSpec::archive(), NodeSpec::light(1_000)];
+    let mut world = with_values(specs, None);
+    let mut writer = author(&world, 0);
+    let mut entries: Vec<_> = (0..1_100).map(|_| writer.next(&[b'x'; 100])).collect();
+    let last = entries[1_099].clone();
+    entries.extend((0..300).map(|n| writer.set_on(&last, &n.to_string(), Some("yes"))));
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    assert_eq!(world.stored_count(LIGHT, 0), 350);
+}
+
+/// `VAL-5`: the cache has the edit, and lacks the message.
+#[test]
+fn retracting_a_message_erases_its_values_where_it_is_not_stored() {
+    let mut world = three_nodes();
+    let mut writer = author(&world, 0);
+    let message = writer.next(b"old");
+    let mut others = author(&world, 1);
+    let mut entries = vec![message.clone()];
+    entries.extend((0..300).map(|_| others.next(b"later")));
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.set_value(
+        (OTHER, 0),
+        Some(Mark::of(&message)),
+        "reply",
+        Some("quotes it"),
+    );
+    world.run_for(2 * SEC);
+    let (_, reply) = *world
+        .read_log(LIGHT, 0, osier_session::Lsn::START)
+        .last()
+        .unwrap();
+    assert!(world.has_text(LIGHT, world.topic(0), &reply));
+    assert!(!world.has_text(LIGHT, world.topic(0), &message.hash()));
+
+    world.deliver(ARCHIVE, [writer.retract(message.hash())]);
+    world.run_for(2 * SEC);
+    for node in [ARCHIVE, LIGHT, OTHER] {
+        assert!(!world.has_text(node, world.topic(0), &reply), "n{node}");
+    }
+}
+
+/// `VAL-3`.
+#[test]
+fn a_revocation_makes_the_older_value_current() {
+    let light = NodeSpec::light(100);
+    let specs = vec![NodeSpec::archive(), light.clone(), light];
+    let mut world = tuned(specs, |knobs| knobs.granted = 1);
+    start_all(&mut world);
+    let node = world.node_id(OTHER);
+    let grant = Control::Grant {
+        node,
+        rank: Control::WRITER_RANK,
+        role: Role::Peer,
+    };
+    world.publish_control(ARCHIVE, 0, &grant);
+    let view = world.open_values(LIGHT, 0, 100);
+    world.run_for(10 * SEC);
+    world.set_value((OTHER, 0), None, "name", Some("polite"));
+    world.run_for(2 * SEC);
+    let (_, polite) = *world
+        .read_log(ARCHIVE, 0, osier_session::Lsn::START)
+        .last()
+        .unwrap();
+    world.set_value((OTHER, 0), None, "name", Some("rude"));
+    world.run_for(2 * SEC);
+    assert_eq!(texts(&world.screen(view).values), ["rude"]);
+
+    let last = Some((osier_core::Seq::FIRST, polite));
+    world.publish_control(ARCHIVE, 0, &Control::Revoke { node, last });
+    world.run_for(3 * SEC);
+    no_violation(&world);
+    let screen = world.screen(view);
+    assert_eq!(
+        (texts(&screen.values), &screen.unproven),
+        (vec!["polite"], &None)
+    );
+}
+
+#[test]
+fn an_offline_write_shows_at_once_and_stays_when_it_is_archived() {
+    let mut world = three_nodes();
+    start_all(&mut world);
+    let view = world.open_values(LIGHT, 0, 100);
+    world.set_value((LIGHT, 0), None, "milk", Some("open"));
+    world.run_for(5 * SEC);
+    world.partition(&[LIGHT], &[ARCHIVE, OTHER]);
+    world.set_value((LIGHT, 0), None, "milk", Some("done"));
+    world.run_for(40 * SEC);
+    let screen = world.screen(view);
+    assert!(screen.unproven.is_some() && screen.values.list[0].is_pending);
+
+    world.reconnect(&[LIGHT], &[ARCHIVE, OTHER]);
+    for _ in 0..1_000 {
+        assert_eq!(texts(&world.screen(view).values), ["done"]);
+        world.run_for(20 * MS);
+    }
+    let screen = world.screen(view);
+    assert!(screen.unproven.is_none() && !screen.values.list[0].is_pending);
+    no_violation(&world);
+}
+
+#[test]
+fn an_old_value_costs_the_same_with_any_history() {
+    let cost = |messages| {
+        let mut world = three_nodes();
+        let mut writer = author(&world, 0);
+        let mut entries = vec![writer.set("list", "name", Some("found"))];
+        entries.extend((0..messages).map(|_| writer.next(b"later")));
+        world.preload(ARCHIVE, entries);
+        start_all(&mut world);
+        world.run_for(10 * SEC);
+        let before = traffic(&world);
+        let view = world.open_values(LIGHT, 0, 100);
+        assert!(world.run_while(SEC, |world| world.screen(view).unproven.is_some()));
+        assert_eq!(texts(&world.screen(view).values), ["found"]);
+        traffic(&world) - before
+    };
+    let (small, large) = (cost(300), cost(3_000));
+    assert!(
+        large <= small + 20 && large < 3_000,
+        "{large} against {small}"
+    );
+}
+
+/// `VAL-12`.
+#[test]
+fn unread_messages_are_counted_by_arrival() {
+    let mut world = three_nodes();
+    start_all(&mut world);
+    world.publish(ARCHIVE, 0, 200);
+    let timeline = world.open_timeline(LIGHT, 0, None, 10);
+    world.run_for(5 * SEC);
+    let read = world.screen(timeline).read_mark;
+    world.deliver(ARCHIVE, [author(&world, 0).next(b"written offline")]);
+    world.publish(OTHER, 0, 2);
+    world.publish(LIGHT, 0, 5);
+    world.set_value((OTHER, 0), None, "name", Some("no message"));
+    world.run_for(2 * SEC);
+    for (since, expected) in [(read, 3), (ReadMark::START, 203)] {
+        let count = world.open_unread(LIGHT, 0, since);
+        world.run_for(200 * MS);
+        let screen = world.screen(count);
+        assert_eq!(
+            (screen.unread.count, screen.unread.is_by_date),
+            (expected, false)
+        );
+        assert_eq!(screen.unproven, None);
+    }
+    no_violation(&world);
+}
+
+#[test]
+fn a_proven_screen_with_an_overwritten_or_retracted_value_is_found() {
+    for (flaw, expected) in [
+        (Flaw::DropsValues, "ShowsOverwritten"),
+        (Flaw::DropsRetractions, "ShowsRetracted"),
+    ] {
+        let specs = vec![NodeSpec::archive(), NodeSpec::light(100)];
+        let mut world = with_values(specs, Some(flaw));
+        let mut writer = author(&world, 0);
+        let first = writer.set("list", "day", Some("Monday"));
+        let mut entries = vec![first.clone()];
+        entries.extend((0..200).map(|_| writer.next(b"later")));
+        world.preload(ARCHIVE, entries);
+        start_all(&mut world);
+        world.open_values(LIGHT, 0, 100);
+        world.run_for(5 * SEC);
+        no_violation(&world);
+        let change = match flaw {
+            Flaw::DropsValues => writer.set("list", "day", Some("Friday")),
+            _ => writer.retract(first.hash()),
+        };
+        world.deliver(ARCHIVE, [change]);
+        world.run_for(10 * SEC);
+        let what = &world.violation().expect("the check fails").what;
+        assert!(what.contains(expected), "{what}");
+    }
+}

@@ -1,0 +1,59 @@
+//! The values that an application sees. The crate `osier` exports these.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use osier_core::NodeId;
+use osier_session::Mark;
+
+/// What one node has set for a subject and a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Value {
+    /// The node that has set it.
+    pub author: NodeId,
+    /// The application's key.
+    pub key: String,
+    /// What it was set to.
+    pub bytes: Bytes,
+    /// The place of the entry that has set it. It has the time on the author's clock.
+    pub mark: Mark,
+    /// Whether this node wrote it, and no trusted archive is known to have stored it.
+    pub is_pending: bool,
+}
+
+/// The current values of one subject.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Values {
+    /// Oldest first, in the same order on every node. An author has at most one for each key.
+    pub list: Arc<[Value]>,
+    /// How many the subject has, including those that are not listed.
+    pub count: u64,
+    /// How many of those have come without their content, or in a form that this release cannot read.
+    pub withheld: u64,
+    /// Where the next older page begins, if there is one.
+    pub older: Option<Mark>,
+}
+
+#[deny(missing_docs)]
+impl Value {
+    /// Its bytes, if they are UTF-8.
+    pub fn text(&self) -> Option<&str> {
+        str::from_utf8(&self.bytes).ok()
+    }
+}
+
+#[deny(missing_docs)]
+impl Values {
+    /// An author's value for a key, if it is listed.
+    pub fn get(&self, author: NodeId, key: &str) -> Option<&Value> {
+        let mut values = self.list.iter();
+        values.find(|value| value.author == author && value.key == key)
+    }
+
+    /// Whether some are left out for lack of room, or are on another page.
+    pub fn has_more(&self) -> bool {
+        self.count > self.list.len() as u64 + self.withheld
+    }
+}

@@ -1,0 +1,175 @@
+//! Puts a subject's stored and fetched values together (`VAL-9`).
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId};
+use osier_policy::Archived;
+use osier_session::{Labelled, Lookup, Lsn, Mark, Subjects, ValueSet, View, ViewError};
+
+use super::{
+    stored::{NEW_ENTRIES_MAX, read_log},
+    value::{Value, Values},
+};
+
+/// Where the values of one composition come from.
+pub(super) struct Sources<'a> {
+    pub(super) view: &'a dyn View,
+    pub(super) fetched: &'a [Arc<Subjects>],
+    pub(super) own: OwnEntries<'a>,
+    /// Whether the archives decide which values count, so that the store supplies only pending ones.
+    pub(super) is_subscribed: bool,
+}
+
+/// What is known of this node's own entries.
+#[derive(Clone, Copy)]
+pub(super) struct OwnEntries<'a> {
+    pub(super) me: NodeId,
+    pub(super) archived: &'a Archived,
+    /// The first that the subscription has yet to bring. Its receipt may come sooner.
+    pub(super) awaited: Seq,
+}
+
+/// What the store has of the subjects that are shown, so that an update reads only those that have changed.
+#[derive(Debug, Default)]
+pub(super) struct StoredValues {
+    sets: BTreeMap<SubjectId, (Lookup, ValueSet)>,
+    /// The end of the log that this reflects, and the entries that had left it.
+    upto: (Lsn, u64),
+}
+
+impl OwnEntries<'_> {
+    pub(super) fn is_pending(&self, entry: &Entry) -> bool {
+        let header = entry.header();
+        header.author() == self.me && !self.archived.contains(header.seq())
+    }
+
+    /// Whether only the store can supply it.
+    pub(super) fn is_awaited(&self, entry: &Entry) -> bool {
+        let header = entry.header();
+        self.is_pending(entry) || (header.author() == self.me && header.seq() >= self.awaited)
+    }
+}
+
+impl StoredValues {
+    /// The values of each lookup, in order.
+    pub(super) fn compose(
+        &mut self,
+        lookups: &[Lookup],
+        sources: &Sources<'_>,
+    ) -> Result<Vec<Values>, ViewError> {
+        self.forget_changed(sources.view)?;
+        let mut earlier = std::mem::take(&mut self.sets);
+        let mut composed = Vec::new();
+        for lookup in lookups {
+            let mut local = lookup.clone();
+            if sources.is_subscribed {
+                local = local.only_of(sources.own.me);
+            }
+            let stored = match earlier.remove(&lookup.subject) {
+                Some((known, stored)) if known == local => stored,
+                _ => local.read(sources.view)?,
+            };
+            let set = combine(lookup, &stored, sources)?;
+            composed.push(show(&set, sources.own));
+            self.sets.insert(lookup.subject, (local, stored));
+        }
+        Ok(composed)
+    }
+
+    fn forget_changed(&mut self, view: &dyn View) -> Result<(), ViewError> {
+        let point = view.point();
+        let (after, pruned) = std::mem::replace(&mut self.upto, (point.last, point.pruned));
+        let new = point.last.get().saturating_sub(after.get());
+        if pruned != point.pruned || new > NEW_ENTRIES_MAX || self.sets.is_empty() {
+            self.sets.clear();
+            return Ok(());
+        }
+        read_log(view, after, point.last, |entry| {
+            if let Some(label) = Label::of(&entry) {
+                self.sets.remove(&label.subject);
+            } else if Retraction::of(&entry).is_some() {
+                self.sets.clear();
+            }
+            Ok(())
+        })
+    }
+}
+
+/// Takes each slot's latest entry among all sources, and chooses among them as a provider does.
+fn combine(
+    lookup: &Lookup,
+    stored: &ValueSet,
+    sources: &Sources<'_>,
+) -> Result<ValueSet, ViewError> {
+    let fetched = sources.fetched.iter();
+    let mut answers: Vec<&ValueSet> = fetched
+        .filter_map(|subjects| subjects.sets.get(&lookup.subject).map(AsRef::as_ref))
+        .collect();
+    if !sources.is_subscribed {
+        answers.push(stored);
+    }
+    let mut all = lookup.nothing();
+    for value in answers.iter().flat_map(|set| set.slots.values()) {
+        all.merge(value.clone());
+    }
+    // What one answer leaves out, another may list. So their counts cannot be added.
+    let partial = answers.iter().filter(|set| set.omitted > 0);
+    let count_max = partial.map(|set| set.count()).max().unwrap_or(0);
+    let omitted = count_max.saturating_sub(all.count());
+    let older = answers.iter().filter_map(|set| set.older).max();
+    for value in stored.slots.values() {
+        // If an archive has it and has left it out, it is counted already.
+        let mark = Mark::of(value.entry());
+        let is_on_page = older < Some(mark) && lookup.upto.is_none_or(|upto| mark <= upto);
+        if sources.own.is_pending(value.entry())
+            || (sources.own.is_awaited(value.entry()) && is_on_page)
+        {
+            all.merge(value.clone());
+        }
+    }
+    let mut by_mark: BTreeMap<Mark, Labelled> = BTreeMap::new();
+    for mut value in all.slots.into_values() {
+        // The record may be this node's own, and still pending.
+        if value.is_standing() && sources.view.is_retracted(value.entry())? {
+            value.retract();
+        }
+        by_mark.insert(Mark::of(value.entry()), value);
+    }
+    let rows = by_mark.values().map(Labelled::row).collect();
+    let mut chosen = lookup.choose(rows, &mut |row| Ok(by_mark[&row.mark].clone()))?;
+    chosen.omitted = chosen.omitted.saturating_add(omitted);
+    chosen.older = chosen.older.max(older);
+    Ok(chosen)
+}
+
+fn show(set: &ValueSet, own: OwnEntries<'_>) -> Values {
+    let mut standing: Vec<&Labelled> = set.slots.values().collect();
+    standing.retain(|value| value.is_standing());
+    // An honest author has one slot for a key. Of any other's, the latest entry counts.
+    standing.sort_unstable_by_key(|value| value.version());
+    let mut by_key = BTreeMap::new();
+    let mut withheld = 0;
+    for value in standing {
+        let Some(content) = value.content() else {
+            withheld += 1;
+            continue;
+        };
+        let entry = value.entry();
+        let shown = Value {
+            author: entry.signer(),
+            key: content.key.clone(),
+            bytes: content.bytes,
+            mark: Mark::of(entry),
+            is_pending: own.is_pending(entry),
+        };
+        by_key.insert((entry.signer(), content.key), shown);
+    }
+    let mut list: Vec<Value> = by_key.into_values().collect();
+    list.sort_unstable_by_key(|value| value.mark);
+    Values {
+        count: set.omitted.saturating_add(list.len() as u64 + withheld),
+        list: list.into(),
+        withheld,
+        older: set.older.filter(|_| set.omitted > 0),
+    }
+}

@@ -1,0 +1,106 @@
+//! Unread counts (`VAL-12`).
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use futures_util::future::join_all;
+use osier_core::TopicId;
+use osier_session::{ReadMark, UnreadQuery, limit::UNREAD_COUNTED_MAX};
+use osier_sync::{Scope, Unproven};
+
+use crate::{
+    error::{Error, Result},
+    space::Space,
+    topic::Topic,
+};
+
+/// Topics that are counted at once. An archive serves a few more requests than this to one node.
+const TOPICS_AT_ONCE: usize = 32;
+
+/// The messages of others that have arrived since a [`ReadMark`], without the retracted ones.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Unread {
+    /// How many, whatever their dates.
+    pub count: u32,
+    /// Whether there may be more, because the count has stopped at its limit or after 50,000 entries.
+    pub has_more: bool,
+    /// Whether it has only the messages that are dated after the mark, and so lacks back-dated ones. That is
+    /// so if the mark is from a window that was not proven, or from another archive than the one that counts.
+    pub is_by_date: bool,
+    /// Why more may have arrived. `None` if the count is proven.
+    pub unproven: Option<Unproven>,
+}
+
+impl Topic {
+    /// Counts up to `limit` unread messages, without downloading them. It answers once the count is proven, or
+    /// the node has found that it cannot prove it now.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
+    /// # let owners = node.create_topic("chat").await?;
+    /// # let topic = member.join_light(&owners.ticket()?).await?;
+    /// let timeline = topic.timeline(osier::Window::newest(50)).await?;
+    /// let read = timeline.loaded().await?.read_mark;
+    /// drop(timeline);
+    ///
+    /// owners.publish("while you were away").await?;
+    /// assert_eq!(topic.unread(&read, 100).await?.count, 1);
+    /// # node.shutdown().await;
+    /// # member.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If `limit` exceeds 10,000, and as for [`Topic::timeline`].
+    pub async fn unread(&self, since: &ReadMark, limit: u32) -> Result<Unread> {
+        if limit > UNREAD_COUNTED_MAX {
+            return Err(Error::invalid(format!(
+                "at most {UNREAD_COUNTED_MAX} unread messages are counted, not {limit}"
+            )));
+        }
+        let since = since.clone();
+        let scope = Scope::Unread(Arc::new(UnreadQuery { since, limit }));
+        let update = self
+            .timeline_without_messages(scope)
+            .await?
+            .loaded()
+            .await?;
+        Ok(Unread {
+            count: update.unread.count,
+            has_more: update.unread.has_more,
+            is_by_date: update.unread.is_by_date,
+            unproven: update.status.unproven,
+        })
+    }
+}
+
+impl Space {
+    /// Like [`Topic::unread`], for all listed topics that this node has joined. One without a mark is counted
+    /// from its start.
+    ///
+    /// # Errors
+    /// As [`Topic::unread`].
+    pub async fn unread(
+        &self,
+        marks: &BTreeMap<TopicId, ReadMark>,
+        limit: u32,
+    ) -> Result<Vec<(Topic, Unread)>> {
+        let start = ReadMark::START;
+        let mut counted = Vec::new();
+        for topics in self.joined_topics()?.chunks(TOPICS_AT_ONCE) {
+            let mut counting = Vec::new();
+            for topic in topics {
+                counting.push(topic.unread(marks.get(&topic.id()).unwrap_or(&start), limit));
+            }
+            for (topic, unread) in topics.iter().zip(join_all(counting).await) {
+                counted.push((topic.clone(), unread?));
+            }
+        }
+        Ok(counted)
+    }
+}

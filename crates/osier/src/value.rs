@@ -1,0 +1,108 @@
+//! Values: what each member has set for a subject and a key (`specs/21-values.md`).
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | this one | writing them |
+//! | `subject` | what a value is about |
+//! | `view` | reading them, live and with a proof |
+
+mod subject;
+mod view;
+
+use bytes::Bytes;
+use osier_core::{EntryHash, Kind, NodeId, ValueDraft};
+pub use osier_sync::{Value, Values};
+
+pub use self::{
+    subject::Subject,
+    view::{Selection, ValueUpdate, ValueView},
+};
+use crate::{
+    error::{Error, Result},
+    topic::Topic,
+};
+
+impl Topic {
+    /// Sets this node's own value for a subject and a key, and returns the hash of the entry that does it.
+    ///
+    /// A value replaces the one that this node has set before, and never another node's. The application
+    /// decides whose values it believes: an edit from the message's author, a reaction from anybody.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// use osier::Window;
+    ///
+    /// let topic = node.create_topic("chat").await?;
+    /// let sent = topic.publish("see you on Monday").await?;
+    /// topic.set(sent, "edit", "see you on Friday").await?;
+    ///
+    /// let timeline = topic.timeline(Window::newest(50).with_values()).await?;
+    /// let update = timeline.loaded().await?;
+    /// let message = &update.messages[0];
+    /// let edit = message.values.get(message.author(), "edit");
+    /// assert_eq!(edit.and_then(|edit| edit.text()), Some("see you on Friday"));
+    /// # node.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If the key is empty or exceeds 256 bytes, the value exceeds 64 KiB, or the [`Subject`] is invalid or is
+    /// the hash of no message. Otherwise as for [`Topic::publish`].
+    pub async fn set(
+        &self,
+        subject: impl Into<Subject>,
+        key: &str,
+        bytes: impl Into<Bytes>,
+    ) -> Result<EntryHash> {
+        self.write_value(subject.into(), key, Some(bytes.into()))
+            .await
+    }
+
+    /// Clears this node's own value for a subject and a key. Its earlier values stay in the history, unless
+    /// they are [retracted](Topic::retract).
+    ///
+    /// # Errors
+    /// As [`Topic::set`].
+    pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
+        self.write_value(subject.into(), key, None).await
+    }
+
+    async fn write_value(
+        &self,
+        subject: Subject,
+        key: &str,
+        bytes: Option<Bytes>,
+    ) -> Result<EntryHash> {
+        let draft = ValueDraft {
+            topic: self.id(),
+            subject: subject.id()?,
+            message_author: self.message_author(&subject).await?,
+            key: key.to_owned(),
+            bytes,
+        };
+        let items = draft.into_items(self.inner.secret());
+        let items = items.map_err(|refusal| Error::invalid(refusal.to_string()))?;
+        let hashes = self.publish_entries(Kind::VALUE, vec![items]).await?;
+        hashes.first().copied().ok_or(Error::Stopped)
+    }
+
+    /// A label names it, so that every node can judge a retraction of the message (`VAL-5`).
+    async fn message_author(&self, subject: &Subject) -> Result<Option<NodeId>> {
+        let hash = match subject.0 {
+            subject::Form::Name(_) => return Ok(None),
+            subject::Form::Mark(mark) => return Ok(Some(mark.author())),
+            subject::Form::Hash(hash) => hash,
+        };
+        match self.entry(hash).await? {
+            Some(entry) if entry.header().kind().is_message() => Ok(Some(entry.signer())),
+            Some(_) => Err(Error::invalid(format!(
+                "the entry {hash} is no message, so it can have no values"
+            ))),
+            None => Err(Error::UnknownSubject(hash)),
+        }
+    }
+}
