@@ -19,4 +19,5 @@ pub(crate) mod shared_history;
 pub(crate) mod situation;
 pub(crate) mod space;
 pub(crate) mod ticket;
+mod value;
 pub(crate) mod walk;

@@ -30,6 +30,8 @@ mod status;
 mod timeline;
 mod topic;
 mod trust;
+mod unread;
+mod value;
 mod wording;
 
 use std::fmt::Display;
@@ -61,6 +63,8 @@ pub use self::{
     timeline::*,
     topic::*,
     trust::*,
+    unread::*,
+    value::*,
     wording::{completion::DUPLICATE_KEY, entries, error::paragraph, time},
 };
 

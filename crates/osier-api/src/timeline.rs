@@ -4,7 +4,7 @@ use osier::internal::RelayUse;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::{Away, Entry, Hex, Item, Topic, wording::timeline as wording};
+use crate::{Away, Entry, Hex, Item, Topic, Value, ValueTotals, wording::timeline as wording};
 
 /// An entry of kind 0 or 1.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -29,6 +29,14 @@ pub struct TimelineMessage {
     #[serde(default)]
     #[schema(required)]
     pub pending: bool,
+    /// If values were asked for: the newest 200 of its author, as many of this node, and 50 of all others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub values: Option<Vec<Value>>,
+    /// Present with `values`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub value_totals: Option<ValueTotals>,
 }
 
 impl TimelineMessage {
@@ -53,7 +61,14 @@ impl TimelineMessage {
             mark: message.mark.to_string(),
             future: message.is_future,
             pending: message.is_pending,
+            values: None,
+            value_totals: None,
         }
+    }
+
+    pub fn add_values(&mut self, values: &osier::Values) {
+        self.values = Some(values.list.iter().map(Value::new).collect());
+        self.value_totals = Some(ValueTotals::new(values));
     }
 }
 
@@ -78,6 +93,10 @@ pub struct TimelineStatus {
     pub incomplete_reason: Option<String>,
     /// The archives that are out of reach. A proof leaves out what they took after their `since`.
     pub away: Vec<Away>,
+    /// If values were asked for: those of the topic that have come without their label, and so may be about any
+    /// message.
+    #[serde(default)]
+    pub withheld_values: u64,
     /// One line to show. Its wording may change.
     pub text: String,
 }
@@ -85,15 +104,17 @@ pub struct TimelineStatus {
 impl TimelineStatus {
     /// `topic` explains why the topic is not complete.
     pub fn new(status: &osier::TimelineStatus, topic: Option<&Topic>, relays: &RelayUse) -> Self {
+        let reason = |unproven| wording::reason(unproven, wording::MESSAGES);
         Self {
             proven: status.is_proven(),
             loading: status.is_loading(),
-            reason: status.unproven.as_ref().map(wording::reason),
+            reason: status.unproven.as_ref().map(reason),
             has_older: status.has_older,
             has_newer: status.has_newer,
             complete: status.is_topic_complete,
             incomplete_reason: (!status.is_topic_complete).then(|| wording::incomplete(topic)),
             away: status.away.iter().map(Away::new).collect(),
+            withheld_values: status.withheld_values,
             text: wording::text(status, relays),
         }
     }
@@ -102,6 +123,10 @@ impl TimelineStatus {
 /// A message of a timeline's stream.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "it is serialized at once, never stored"
+)]
 pub enum TimelineEvent {
     /// The changes since the last one. The first has the whole window.
     Timeline {
@@ -116,6 +141,10 @@ pub enum TimelineEvent {
         /// New messages to notify of, even if they are dated before the window.
         live: Vec<TimelineMessage>,
         status: TimelineStatus,
+        /// Save it once the person has seen this window, to count unread messages later.
+        #[serde(default)]
+        #[schema(required)]
+        read_mark: String,
     },
     /// The stream cannot go on. Always last.
     Broken { error: String },
@@ -126,6 +155,10 @@ pub struct MessagePage {
     /// Oldest first.
     pub messages: Vec<TimelineMessage>,
     pub status: TimelineStatus,
+    /// Save it once the person has seen this page, to count unread messages later.
+    #[serde(default)]
+    #[schema(required)]
+    pub read_mark: String,
 }
 
 /// How many messages to add to a timeline.
@@ -151,6 +184,8 @@ pub struct TimelineQuery {
     pub around: Option<String>,
     /// With `around`: the number of messages on each side of it, 1 to 9,999. Default: 50.
     pub size: Option<u32>,
+    /// Bring each message's values too, under the same proof.
+    pub values: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -165,4 +200,6 @@ pub struct MessagesQuery {
     pub after: Option<String>,
     /// Answer at once with what this node has, even if that is not proven.
     pub local: Option<bool>,
+    /// Bring each message's values too, under the same proof.
+    pub values: Option<bool>,
 }

@@ -7,6 +7,7 @@ mod moderate;
 mod nostr;
 mod space;
 mod topic;
+mod value;
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -21,6 +22,7 @@ pub(crate) use self::{
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
+    value::{ValueCommand, ValueListArgs, ValuePlace},
 };
 
 /// A peer-to-peer node that keeps a topic's signed history and says truthfully when it has all.
@@ -144,13 +146,16 @@ pub(crate) enum Command {
     Retract {
         /// Topic: name, id or id prefix
         topic: String,
-        /// The message's hash, which `osier log --tail` prints
+        /// The hash of a message or a value, which `osier log --tail` or `osier value list` prints
         #[arg(required_unless_present = "author")]
         hash: Option<String>,
-        /// Instead of a hash: retract all messages of this node
+        /// Instead of a hash: retract all messages and values of this node
         #[arg(long, value_name = "NODE", conflicts_with = "hash")]
         author: Option<String>,
     },
+    /// Set and read values, such as edits, reactions and profiles
+    #[command(subcommand)]
+    Value(ValueCommand),
     /// Show topics, providers and how complete history is
     Status {
         /// Topic: name, id or id prefix; all when left out

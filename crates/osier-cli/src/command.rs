@@ -25,6 +25,7 @@ pub(crate) mod status;
 pub(crate) mod store;
 pub(crate) mod topic;
 pub(crate) mod trust;
+pub(crate) mod value;
 pub(crate) mod watch;
 
 use osier::Home;

@@ -117,6 +117,7 @@ fn dispatch(context: &Context, layers: Layers, command: Command) -> Result {
         Command::Retract { topic, hash, .. } => {
             command::message::retract(context, &topic, &hash.unwrap_or_default())
         }
+        Command::Value(value) => command::value::run(context, value),
         Command::Status { topic } => command::status::run(context, topic.as_deref()),
         Command::Trust(trust) => command::trust::run(context, trust),
         Command::Grant(args) => command::trust::grant(context, &args),

@@ -2,7 +2,10 @@
 
 use std::fmt::Display;
 
-use osier::{Kind, internal::core::Retraction};
+use osier::{
+    Kind,
+    internal::core::{Label, Retraction, ValueContent},
+};
 use osier_api::{Entry, Event, Item, Message};
 
 use crate::output::{Output, Tone};
@@ -31,6 +34,7 @@ pub(crate) fn entry(out: Output, entry: &Entry) -> String {
     let shown = match &entry.items[..] {
         _ if is_control(entry) => "(control record: grant, revocation or space list)".to_owned(),
         items if is_retraction(entry) => retraction(items),
+        [label, content] if is_value(entry) => value(label, content),
         items => content(items),
     };
     format!("{time} {}/{}  {shown}", entry.author.short(), entry.seq)
@@ -50,6 +54,39 @@ pub(crate) fn is_control(entry: &Entry) -> bool {
 
 pub(crate) fn is_retraction(entry: &Entry) -> bool {
     entry.kind == u64::from(Kind::RETRACTION.get())
+}
+
+/// An application may have used the same kind for entries of its own, before there were values.
+pub(crate) fn is_value(entry: &Entry) -> bool {
+    let [label, _] = &entry.items[..] else {
+        return false;
+    };
+    entry.kind == u64::from(Kind::VALUE.get())
+        && label
+            .bytes()
+            .is_none_or(|bytes| Label::parse(&bytes).is_ok())
+}
+
+/// A label has only the hash of a name, so the subject is shown only if it is a message.
+fn value(label: &Item, content: &Item) -> String {
+    let label = label.bytes().and_then(|bytes| Label::parse(&bytes).ok());
+    let parsed = content.bytes().map(|bytes| ValueContent::parse(&bytes));
+    let (Some(label), Some(Ok(parsed))) = (label, parsed) else {
+        return format!("(value) {}", preview(content));
+    };
+    let about = match label.message() {
+        Some((hash, _)) => format!("value about {}", hash.short()),
+        None => "value".to_owned(),
+    };
+    let key = one_line(&parsed.key);
+    if label.is_set {
+        format!(
+            "({about}) {key} = {}",
+            preview(&Item::of_bytes(&parsed.bytes))
+        )
+    } else {
+        format!("({about}) {key} cleared")
+    }
 }
 
 /// The record only asks: the target's own line shows whether its text is gone.

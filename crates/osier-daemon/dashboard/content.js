@@ -2,7 +2,7 @@
 
 import { plural, short } from "./format.js";
 
-export const KIND = { plain: 0, nostr: 1, control: 2, retraction: 3, moderation: 86 };
+export const KIND = { plain: 0, nostr: 1, control: 2, retraction: 3, value: 4, moderation: 86 };
 export const RETRACTED = { label: "Retracted", body: "" };
 const PREVIEW_BYTES = 16;
 
@@ -34,6 +34,7 @@ const NOSTR_ENCRYPTED = [4, 13, 1059];
 export function describe(entry, item) {
   if (entry.kind === KIND.control) return { label: "Change of settings", body: "" };
   if (entry.kind === KIND.moderation) return { label: "Moderation record", body: "" };
+  if (entry.kind === KIND.value) return { label: "Value, such as an edit", body: "" };
   if (entry.kind === KIND.retraction) return { label: "Retraction of a message", body: "" };
   // A retracted item is stored as `deleted`, and nothing else deletes a plain message.
   if (entry.kind === KIND.plain && item.gone?.why === "deleted") return RETRACTED;

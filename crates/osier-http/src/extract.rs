@@ -7,7 +7,7 @@ use axum::{
     extract::{FromRequest, FromRequestParts, Path, Query, Request},
     http::{StatusCode, request::Parts},
 };
-use osier::{EntryHash, NodeId, Osier, Space, Topic};
+use osier::{EntryHash, Mark, NodeId, Osier, Space, Topic};
 use serde::de::DeserializeOwned;
 
 use crate::{
@@ -70,6 +70,24 @@ impl<S: Sync> FromRequestParts<S> for HashParam {
         );
         let hash = segment(parts, "hash").await?;
         hash.trim().parse().map(Self).map_err(invalid(hint))
+    }
+}
+
+/// An entry's hash or mark in `{hash}`.
+pub(crate) enum TargetParam {
+    Hash(EntryHash),
+    Mark(Mark),
+}
+
+impl<S: Sync> FromRequestParts<S> for TargetParam {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> ApiResult<Self> {
+        if let Ok(mark) = segment(parts, "hash").await?.trim().parse() {
+            return Ok(Self::Mark(mark));
+        }
+        let HashParam(hash) = HashParam::from_request_parts(parts, state).await?;
+        Ok(Self::Hash(hash))
     }
 }
 

@@ -11,6 +11,9 @@ pub(crate) const PAGE_ENTRIES_DEFAULT: usize = 100;
 /// Messages in a timeline or a page: about a screen.
 pub(crate) const MESSAGES_DEFAULT: u32 = 50;
 
+/// Unread messages that are counted in a topic: more than any badge shows.
+pub(crate) const UNREAD_DEFAULT: u32 = 1000;
+
 /// How often a timeline of a topic that is not synced looks whether the topic's status has changed.
 pub(crate) const TIMELINE_STATUS_EVERY_MS: u64 = 1000;
 

@@ -11,6 +11,8 @@ mod space;
 mod timeline;
 mod topic;
 mod trust;
+mod unread;
+mod value;
 
 pub(crate) use self::timeline::Pagers;
 use crate::shared::Shared;
@@ -60,6 +62,10 @@ pub fn routes() -> Routes {
         [timeline::stream]
         [timeline::older]
         [timeline::newer]
+        [value::page, value::set]
+        [value::stream]
+        [unread::in_topic]
+        [unread::in_space]
         [trust::list]
         [trust::add, trust::show, trust::remove]
         [grant::grant, grant::revoke]

@@ -3,7 +3,7 @@
 //! The log can be behind a removal: a deleted Nostr event stays there until the next purge, and an
 //! entry may have been read before its retraction arrived.
 
-use osier::{DropReason, Kind, Position};
+use osier::{DropReason, Kind, Position, internal::core::Retraction};
 use osier_api::{Entry, Item};
 
 use crate::shared::Shared;
@@ -52,9 +52,9 @@ pub(crate) fn show_without(
 
 fn hidden_items(shared: &Shared, entry: &osier::Entry, hide: Hide) -> osier::Result<HiddenItems> {
     if shared.osier.store()?.is_retracted(entry)? {
-        let all = 0..entry.items().len();
-        return Ok(all
-            .map(|index| (index, Some(DropReason::Deleted)))
+        let removed = Retraction::removed_items(entry);
+        return Ok(removed
+            .map(|index| (index.into(), Some(DropReason::Deleted)))
             .collect());
     }
     let Some(nostr) = &shared.nostr else {

@@ -132,7 +132,7 @@ impl Display for Coverage {
 impl Display for Away {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self.since {
-            0 => write!(f, "{:.8} (never heard from)", self.node),
+            0 => write!(f, "{:.8} (no checkpoint of it is known)", self.node),
             since => write!(f, "{:.8} since {}", self.node, time(since)),
         }
     }

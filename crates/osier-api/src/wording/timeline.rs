@@ -1,14 +1,67 @@
-//! Describes a timeline's status.
+//! Describes the status of a timeline, or of a view on values.
 
-use osier::{NodeId, TimelineStatus, Unproven, internal::RelayUse};
+use osier::{Away, NodeId, TimelineStatus, Unproven, ValueUpdate, internal::RelayUse};
 
 use super::{completion, join, network, sentence, short_list, status_text, time};
 use crate::Topic;
 
+/// The words for what a view shows.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shown {
+    noun: &'static str,
+    /// What it means that they are not proven.
+    doubt: &'static str,
+}
+
+pub(crate) const MESSAGES: Shown = Shown {
+    noun: "messages",
+    doubt: "Messages may be missing",
+};
+
+pub(crate) const VALUES: Shown = Shown {
+    noun: "values",
+    doubt: "Values may be missing or outdated",
+};
+
 pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
+    let proven = if status.is_topic_complete {
+        "The whole history is here."
+    } else {
+        "No message is missing among these."
+    };
+    describe(
+        (status.unproven.as_ref(), proven),
+        MESSAGES,
+        (&status.away, status.withheld_values),
+        relays,
+    )
+}
+
+pub(crate) fn values_text(update: &ValueUpdate, relays: &RelayUse) -> String {
+    let proven = if update.values.count == 0 {
+        "No value is set."
+    } else {
+        "These values are up to date."
+    };
+    let withheld = update.withheld_values + update.values.withheld;
+    describe(
+        (update.unproven.as_ref(), proven),
+        VALUES,
+        (&update.away, withheld),
+        relays,
+    )
+}
+
+/// `proven` is the sentence for a view that is.
+fn describe(
+    (unproven, proven): (Option<&Unproven>, &str),
+    shown: Shown,
+    (away, withheld_values): (&[Away], u64),
+    relays: &RelayUse,
+) -> String {
     let mut causes = Vec::new();
     let mut step = None;
-    let state = match &status.unproven {
+    let state = match unproven {
         Some(Unproven::Failed(reasons)) => {
             causes.extend(network::without_relay(relays));
             causes.push(match reasons.first() {
@@ -19,40 +72,46 @@ pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
                 None => "No trusted archive is known.".to_owned(),
             });
             step = Some("This node keeps trying.".to_owned());
-            "Messages may be missing.".to_owned()
+            format!("{}.", shown.doubt)
         }
-        Some(unproven) => reason(unproven),
-        None if status.is_topic_complete => "The whole history is here.".to_owned(),
-        None => "No message is missing among these.".to_owned(),
+        Some(unproven) => reason(unproven, shown),
+        None => proven.to_owned(),
     };
-    causes.extend(completion::absence(&status.away));
+    causes.extend(completion::absence(away));
+    match withheld_values {
+        0 => {}
+        1 => causes.push("One value has come without its content.".to_owned()),
+        count => causes.push(format!("{count} values have come without their content.")),
+    }
     status_text(state, causes, step)
 }
 
 /// Unlike [`text`], this has the failure of every provider.
-pub(crate) fn reason(unproven: &Unproven) -> String {
+pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> String {
     match unproven {
         Unproven::Waiting(nodes) if nodes.is_empty() => {
-            "Waiting for an archive that can confirm these messages.".to_owned()
+            format!("Waiting for an archive that can confirm these {noun}.")
         }
         Unproven::Waiting(nodes) => {
             let nodes = short_list(nodes.iter().map(NodeId::short));
-            format!("Waiting for {nodes} to confirm these messages.")
+            format!("Waiting for {nodes} to confirm these {noun}.")
         }
         Unproven::Failed(reasons) if reasons.is_empty() => {
-            "Messages may be missing: no trusted archive is known.".to_owned()
+            format!("{doubt}: no trusted archive is known.")
         }
         Unproven::Failed(reasons) => {
             let explain = |(node, why): &(NodeId, _)| format!("{}: {why}", node.short());
             let reasons = join(reasons.iter().map(explain), "; ");
-            format!("Messages may be missing, because no archive has confirmed them. {reasons}.")
+            format!("{doubt}, because no archive has confirmed them. {reasons}.")
         }
-        Unproven::Diverged => {
-            "Messages may be missing: the trusted providers hold different histories.".to_owned()
-        }
+        Unproven::Diverged => format!("{doubt}: the trusted providers hold different histories."),
         Unproven::NoSuchMessage => "The topic has no message with this hash.".to_owned(),
-        Unproven::Offline => "Messages may be missing: the node is not running.".to_owned(),
-        _ => "Messages may be missing.".to_owned(),
+        Unproven::Offline => format!("{doubt}: the node is not running."),
+        Unproven::Indexing => format!(
+            "{}: this node is searching its bucket for them, once after an upgrade.",
+            VALUES.doubt
+        ),
+        _ => format!("{doubt}."),
     }
 }
 

@@ -12,7 +12,7 @@ use super::*;
 const WORDS_MAX: usize = 32;
 
 const NOON: Timestamp = Timestamp::from_millis(1_700_049_600_000);
-const ANNOUNCED: &str = "it announced 602 entries, and this node lacks some of them";
+const ANNOUNCED: &str = "it announced 602 entries, and some of them are missing";
 
 fn assert_short(text: &str) {
     let prose = text

@@ -11,6 +11,7 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let bar = progress::count(out, "export", node.topic(topic)?.entries);
     let mut multiline = 0_u64;
     let mut hidden = 0_u64;
+    let mut values = 0_u64;
     for page in node.visible_pages(topic) {
         // Falling back to the whole log would export deleted events.
         let page = page.map_err(|failure| match failure.exit {
@@ -21,6 +22,8 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
             bar.inc(1);
             if out.json {
                 out.json_line(&entry)?;
+            } else if text::is_value(&entry) {
+                values += 1;
             } else if !text::is_control(&entry)
                 && !text::is_moderation(&entry)
                 && !text::is_retraction(&entry)
@@ -47,6 +50,11 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
     if hidden > 0 {
         out.note(format!(
             "items left out as deleted, replaced, expired or invalid: {hidden}"
+        ));
+    }
+    if values > 0 {
+        out.note(format!(
+            "values left out, such as edits and reactions: {values}; --json has their entries"
         ));
     }
     out.flush()

@@ -32,6 +32,7 @@ const TOKEN: &str = "token";
         (name = "topics", description = "Topics and their state"),
         (name = "entries", description = "Read, write and follow history"),
         (name = "messages", description = "Timelines, and pages of messages"),
+        (name = "values", description = "Edits, reactions, profiles and other state"),
         (name = "trust", description = "Trust lists and grants"),
         (name = "spaces", description = "Several topics as one"),
         (name = "providers", description = "Providers and their sessions"),

@@ -22,7 +22,7 @@ use crate::{
     visible::{self, Hide},
 };
 
-fn decode(draft: Draft) -> ApiResult<Bytes> {
+pub(super) fn decode(draft: Draft) -> ApiResult<Bytes> {
     match draft {
         Draft::Plain(text) | Draft::Text { text } => Ok(text.into()),
         Draft::Base64 { base64 } => data_encoding::BASE64

@@ -6,7 +6,7 @@ use osier_api::{Entry, MessagePage, MessagesQuery, TimelineMessage, TimelineStat
 
 use crate::{
     error::{ApiError, ApiResult, invalid},
-    extract::{HashParam, NodeParam, Params, TopicParam},
+    extract::{HashParam, NodeParam, Params, TargetParam, TopicParam},
     limit,
     shared::Shared,
     visible,
@@ -34,7 +34,8 @@ pub(crate) async fn page(
             return Err(ApiError::bad(error, "use one of them"));
         }
     };
-    let mut timeline = topic.timeline(window).await?;
+    let with_values = query.values == Some(true);
+    let mut timeline = topic.timeline(values_if(with_values, window)).await?;
     let update = if query.local == Some(true) {
         timeline.next().await.ok_or(osier::Error::Stopped)??
     } else {
@@ -63,9 +64,14 @@ pub(crate) async fn page(
     }
     let mut messages = Vec::new();
     for message in &found {
-        messages.push(show(&shared, message)?);
+        messages.push(show(&shared, message, with_values)?);
     }
-    Ok(Json(MessagePage { messages, status }))
+    let read_mark = update.read_mark.to_string();
+    Ok(Json(MessagePage {
+        messages,
+        status,
+        read_mark,
+    }))
 }
 
 /// One entry. A node that lacks part of the history asks the archives for it, if it is a message.
@@ -82,22 +88,27 @@ pub(crate) async fn entry(
     Ok(Json(visible::show(&shared, &found, None)?))
 }
 
-/// Removes a message's content on every node. Only its author and the topic's owner can.
+/// Removes the content of a message and its values, or of one value, on every node. Only its author and the topic's
+/// owner can.
 #[utoipa::path(post, path = "/v1/topics/{t}/entries/{hash}/retract", tag = "entries",
-    params(("hash" = String, Path, description = "The message's hash")),
+    params(("hash" = String, Path, description = "The entry's hash. A value that the node does not store needs its mark.")),
     responses((status = 201, body = Written)))]
 pub(crate) async fn retract(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
-    HashParam(hash): HashParam,
+    target: TargetParam,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
     // The record counts towards `own_seq`, so it must not slip between a check and its write.
     let _guard = shared.writes.read().await;
-    let hashes = vec![hex(topic.retract(hash).await?)];
+    let record = match target {
+        TargetParam::Hash(hash) => topic.retract(hash).await?,
+        TargetParam::Mark(mark) => topic.retract_at(mark).await?,
+    };
+    let hashes = vec![hex(record)];
     Ok((StatusCode::CREATED, Json(Written::Hashes { hashes })))
 }
 
-/// Retracts all messages that one author has written so far. Only that author and the topic's owner can.
+/// Retracts all messages and values that one author has written so far. Only that author and the topic's owner can.
 #[utoipa::path(post, path = "/v1/topics/{t}/authors/{node}/retract", tag = "entries",
     responses((status = 201, body = Written)))]
 pub(crate) async fn retract_all(
@@ -114,9 +125,25 @@ pub(super) fn place(text: &str) -> ApiResult<Place> {
     text.parse().map_err(invalid("a message's hash works too"))
 }
 
-pub(super) fn show(shared: &Shared, message: &Message) -> osier::Result<TimelineMessage> {
-    let shown = visible::show(shared, &message.entry, None)?;
-    Ok(TimelineMessage::new(message, shown))
+pub(super) const fn values_if(is_asked: bool, window: Window) -> Window {
+    if is_asked {
+        window.with_values()
+    } else {
+        window
+    }
+}
+
+pub(super) fn show(
+    shared: &Shared,
+    message: &Message,
+    with_values: bool,
+) -> osier::Result<TimelineMessage> {
+    let entry = visible::show(shared, &message.entry, None)?;
+    let mut shown = TimelineMessage::new(message, entry);
+    if with_values {
+        shown.add_values(&message.values);
+    }
+    Ok(shown)
 }
 
 pub(super) async fn status(

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::{
     event,
-    message::{place, show, status},
+    message::{place, show, status, values_if},
 };
 use crate::{
     error::{ApiError, ApiResult},
@@ -38,7 +38,10 @@ pub(crate) async fn stream(
     TopicParam(topic): TopicParam,
     Params(query): Params<TimelineQuery>,
 ) -> ApiResult<Response> {
-    let timeline = topic.timeline(window(&query)?).await?;
+    let with_values = query.values == Some(true);
+    let timeline = topic
+        .timeline(values_if(with_values, window(&query)?))
+        .await?;
     let id = Osier::random_text()?;
     shared.pagers.lock().insert(id.clone(), timeline.pager());
     let follower = Follower {
@@ -46,6 +49,7 @@ pub(crate) async fn stream(
         topic,
         timeline,
         id,
+        with_values,
         sent: BTreeMap::new(),
         last: None,
     };
@@ -121,6 +125,7 @@ struct Follower {
     topic: Topic,
     timeline: osier::Timeline,
     id: String,
+    with_values: bool,
     /// The client's window, with the number of items that it was shown of each message.
     sent: BTreeMap<EntryHash, (Message, usize)>,
     /// The last update, and the reason that was given for the topic.
@@ -155,7 +160,7 @@ impl Follower {
             let (put, drop) = self.changes(&update)?;
             let mut live = Vec::new();
             for message in std::mem::take(&mut update.live) {
-                live.push(show(&self.shared, &message)?);
+                live.push(show(&self.shared, &message, self.with_values)?);
             }
             let event = TimelineEvent::Timeline {
                 id: self.id.clone(),
@@ -164,6 +169,7 @@ impl Follower {
                 drop,
                 live,
                 status,
+                read_mark: update.read_mark.to_string(),
             };
             self.last = Some((update, reason));
             return Ok(Some(event));
@@ -182,7 +188,7 @@ impl Follower {
             let mut items = unchanged.map(|(_, items)| items);
             // A Nostr deletion hides events without changing their entry.
             if items.is_none() || message.entry.header().kind() == Kind::NOSTR {
-                let shown = show(&self.shared, message)?;
+                let shown = show(&self.shared, message, self.with_values)?;
                 let has_content = |item: &&Item| matches!(item, Item::Text(_) | Item::Base64(_));
                 let left = shown.items.iter().filter(has_content).count();
                 if items.is_none_or(|items| left < items) {

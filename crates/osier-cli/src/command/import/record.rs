@@ -5,6 +5,7 @@ use osier_api::Entry;
 use serde_json::{Deserializer, Value};
 
 use super::repair::{Damage, repair};
+use crate::text;
 
 /// The most that an entry holds. A longer line or event is reported and skipped.
 pub(super) const ITEM_BYTES_MAX: usize = 1024 * 1024;
@@ -106,11 +107,13 @@ fn malformed(error: &serde_json::Error, available: usize) -> Content {
     Content::Invalid(format!("the JSON is damaged or cut off ({cause})"))
 }
 
-/// Control records belong to their topic's owner and mean nothing in another topic.
+/// Control records, retractions and values belong to their author and mean nothing in another topic.
 fn items(entry: &Entry) -> Vec<Content> {
     let items = entry.items.iter().filter_map(osier_api::Item::bytes);
     match entry.kind {
-        kind if kind == u64::from(Kind::CONTROL.get()) => Vec::new(),
+        _ if text::is_control(entry) || text::is_retraction(entry) || text::is_value(entry) => {
+            Vec::new()
+        }
         kind if kind == u64::from(Kind::NOSTR.get()) => {
             items.map(|item| Content::event(&item)).collect()
         }

@@ -108,6 +108,30 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
         "/v1/spaces/team/topics/lobby",
         Some("{}"),
     ),
+    (
+        "post",
+        "/v1/topics/{t}/values",
+        "/v1/topics/lobby/values",
+        Some(r#"{"subject": "profile", "key": "name", "value": "the owner"}"#),
+    ),
+    (
+        "get",
+        "/v1/topics/{t}/values",
+        "/v1/topics/lobby/values?subject=profile",
+        None,
+    ),
+    (
+        "get",
+        "/v1/topics/{t}/unread",
+        "/v1/topics/lobby/unread",
+        None,
+    ),
+    (
+        "post",
+        "/v1/spaces/{s}/unread",
+        "/v1/spaces/team/unread",
+        Some("{}"),
+    ),
     ("get", "/v1/spaces", "/v1/spaces", None),
     ("get", "/v1/spaces/{s}", "/v1/spaces/team", None),
     (
@@ -181,6 +205,7 @@ const APART: &[(&str, &str)] = &[
     ("put", "/v1/relay/decider"),
     ("delete", "/v1/relay/groups/{id}"),
     ("get", "/v1/topics/{t}/timeline"),
+    ("get", "/v1/topics/{t}/values/live"),
     ("post", "/v1/timelines/{id}/older"),
     ("post", "/v1/timelines/{id}/newer"),
     ("get", "/v1/topics/{t}/messages"),
@@ -415,6 +440,23 @@ async fn timelines_and_messages_answer_as_they_are_described() {
         assert_eq!(status, expected, "{method} {path}: {text}");
         description.check(method, path, status, &media, &text);
     }
+    rig.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_of_values_is_described() {
+    let rig = with_lobby().await;
+    let body = br#"{"subject": "profile", "key": "name", "value": "the owner"}"#;
+    rig.post("/v1/topics/lobby/values", "application/json", body);
+    let stream = "/v1/topics/lobby/values/live?subject=profile";
+    let [(_, first)] = &rig.messages(stream, None, 1)[..] else {
+        panic!("one message was asked for");
+    };
+    assert_eq!(first["put"][0]["item"]["text"], "the owner");
+    let description = Description::of(&rig);
+    let responses = &description.operation("get", "/v1/topics/{t}/values/live")["responses"];
+    let schema = &responses["200"]["content"]["text/event-stream"]["schema"];
+    description.validate("a stream of values", schema, first);
     rig.stop().await;
 }
 

@@ -1,0 +1,213 @@
+//! Values on every kind of node, through the command line (`specs/21-values.md`).
+
+use serde_json::Value;
+
+use crate::support::{
+    fails, files_have,
+    node::{Folder, Node, arg, is_complete, lines},
+    ok,
+    program::Program,
+    wait_until,
+};
+
+const TOPIC: &str = "chat";
+
+fn get(node: &Node, route: &str) -> Value {
+    serde_json::from_str(&node.get(&format!("/v1/topics/{TOPIC}/{route}"))).expect("it is JSON")
+}
+
+fn publish(node: &Node, text: &str) -> String {
+    let printed = node.ok(&["publish", TOPIC, "--text", text]);
+    printed
+        .split_whitespace()
+        .next_back()
+        .expect("it prints the hash")
+        .to_owned()
+}
+
+fn set(node: &Node, subject: &str, key: &str, text: &str) {
+    node.ok(&["value", "set", TOPIC, subject, key, text]);
+}
+
+fn texts(values: &Value) -> Vec<&str> {
+    let values = values.as_array().expect("they are a list").iter();
+    values
+        .map(|value| value["item"]["text"].as_str().expect("it is text"))
+        .collect()
+}
+
+fn until_proven(node: &Node, subject: &str, expected: &[&str]) {
+    wait_until(&format!("{subject} has {expected:?}"), || {
+        let page = get(node, &format!("values?subject={subject}"));
+        page["status"]["proven"] == true && texts(&page["values"]) == expected
+    });
+}
+
+/// `VAL-9`: the profile and the edit are far below what the light and the replay node keep.
+#[test]
+fn every_kind_of_node_proves_the_same_values() {
+    let archive = Node::start();
+    let ticket = archive.new_topic(TOPIC);
+    set(&archive, "profile", "name", "the owner");
+    let message = publish(&archive, "Monday");
+    set(&archive, &message, "edit", "Friday");
+    archive.publish_lines(TOPIC, &lines("later", 1_500));
+    let small = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+    let members = ["peer", "replay", "light"].map(|role| {
+        let member = Node::start_with(Folder::new(), &small);
+        member.join_as(&ticket, role);
+        member
+    });
+    for node in members.iter().chain([&archive]) {
+        until_proven(node, "profile", &["the owner"]);
+        until_proven(node, "nothing", &[]);
+        let second = &get(node, &format!("messages?after={message}&limit=1"))["messages"][0];
+        let second = second["hash"].as_str().unwrap();
+        let page = get(node, &format!("messages?before={second}&values=true"));
+        assert_eq!(page["status"]["proven"], true);
+        assert_eq!(page["messages"].as_array().unwrap().len(), 1);
+        assert_eq!(texts(&page["messages"][0]["values"]), ["Friday"]);
+    }
+
+    // The light node asks who wrote the message, and the owner's retraction reaches every disk.
+    set(&members[2], &message, "reply", "a quoted secret");
+    until_proven(&members[0], &message, &["Friday", "a quoted secret"]);
+    archive.ok(&["retract", TOPIC, &message]);
+    for node in members.into_iter().chain([archive]) {
+        until_proven(&node, &message, &[]);
+        wait_until("the log has lost it", || {
+            !node.ok(&["log", TOPIC]).contains("secret")
+        });
+        let folder = node.stop();
+        assert!(!files_have(&folder.path(), "a quoted secret"));
+        ok(&folder.path(), &["check"]);
+    }
+}
+
+#[test]
+fn values_are_no_messages_and_survive_a_backup() {
+    let node = Node::start();
+    node.new_topic(TOPIC);
+    let message = publish(&node, "the only message");
+    for emoji in ["one", "two", "three"] {
+        set(&node, &message, emoji, "yes");
+    }
+    node.ok(&["value", "clear", TOPIC, &message, "two"]);
+    assert_eq!(node.ok(&["export", TOPIC]), "the only message\n");
+    assert_eq!(
+        node.ok(&["log", TOPIC, "--tail", "1"])
+            .matches("the only message")
+            .count(),
+        1
+    );
+    assert!(node.ok(&["log", TOPIC]).contains("two cleared"));
+
+    let files = tempfile::tempdir().unwrap();
+    let export = files.path().join("export.json");
+    std::fs::write(&export, node.ok(&["--json", "export", TOPIC])).unwrap();
+    node.new_topic("copy");
+    node.ok(&["import", "copy", &arg(&export), "--keep-text"]);
+    assert_eq!(node.status("copy")["entries"], 1);
+
+    let backup = arg(&files.path().join("backup"));
+    node.ok(&["backup", &backup]);
+    let folder = node.stop();
+    ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let listed = ok(&folder.path(), &["value", "list", TOPIC, &message]);
+    let keys: Vec<_> = listed
+        .lines()
+        .filter_map(|line| line.split("  ").nth(1))
+        .collect();
+    assert_eq!(keys, ["one = yes", "three = yes"]);
+    ok(&folder.path(), &["check"]);
+}
+
+#[test]
+fn input_beyond_the_limits_is_refused_with_the_limit() {
+    let node = Node::start();
+    node.new_topic(TOPIC);
+    let unknown = "ab".repeat(32);
+    let long = "x".repeat(70_000);
+    for (subject, key, text, expected) in [
+        ("profile", "", "text", "1 to 256 bytes"),
+        ("profile", &long[..257], "text", "1 to 256 bytes"),
+        ("profile", "name", &long[..65_537], "at most 65536 bytes"),
+        (&long[..129], "name", "text", "1 to 128 bytes"),
+        (&unknown, "edit", "text", "no message of this topic"),
+        (&unknown[1..], "edit", "text", "63 hex digits"),
+    ] {
+        let (_, error) = fails(&node.data(), &["value", "set", TOPIC, subject, key, text]);
+        assert!(error.contains(expected), "{error}");
+    }
+    let (_, error) = fails(
+        &node.data(),
+        &["value", "list", TOPIC, "profile", "--limit", "10001"],
+    );
+    assert!(error.contains("at most 10000"), "{error}");
+    assert_eq!(node.status(TOPIC)["entries"], 0);
+    set(&node, &long[..128], &long[..256], &long[..65_536]);
+}
+
+/// `VAL-5`: the bucket has the edit before the retraction, and a restore brings back only its label.
+#[test]
+fn a_bucket_keeps_values_and_loses_the_retracted_ones() {
+    let directory = tempfile::tempdir().unwrap();
+    let bucket = arg(&directory.path().join("bucket"));
+    let node = Node::start();
+    node.new_topic(TOPIC);
+    set(&node, "profile", "name", "kept");
+    let message = publish(&node, "text");
+    set(&node, &message, "edit", "a secret");
+    node.ok(&["archive", TOPIC, &bucket]);
+    node.ok(&["retract", TOPIC, &message]);
+    node.ok(&["archive", TOPIC, &bucket]);
+    let folder = node.stop();
+    let key = arg(&folder.path().join("key"));
+    let new = Folder::new();
+    ok(&new.path(), &["restore", &bucket, "--key", &key]);
+    let restored = Node::start_in(new);
+    until_proven(&restored, "profile", &["kept"]);
+    until_proven(&restored, &message, &[]);
+    assert!(!restored.ok(&["log", TOPIC]).contains("secret"));
+}
+
+/// `VAL-4`, `VAL-11`.
+#[test]
+#[ignore = "needs the earlier releases"]
+fn a_released_archive_carries_values_and_proves_them_once_it_is_upgraded() {
+    for release in Program::releases() {
+        let archive = Node::start_of(&release, Folder::new());
+        let ticket = archive.new_topic(TOPIC);
+        archive.publish_lines(TOPIC, &lines("earlier", 20));
+        let peer = Node::joined(&Program::present(), &ticket, "peer");
+        peer.until_status(TOPIC, is_complete);
+        let message = publish(&peer, "Monday");
+        set(&peer, &message, "edit", "Friday");
+        archive.until_status(TOPIC, |status| status["entries"] == 22);
+        // A complete node needs nothing of the archive but its entries.
+        until_proven(&peer, &message, &["Friday"]);
+        peer.stop();
+
+        let replay = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "5")]);
+        replay.join_as(&ticket, "replay");
+        replay.until_status(TOPIC, |status| status["phase"] == "synced");
+        for route in ["values?subject=profile", "messages?limit=1&values=true"] {
+            let status = &get(&replay, route)["status"];
+            assert_eq!(status["proven"], false, "{status}");
+            assert!(
+                status["text"].to_string().contains("upgrade it"),
+                "{status}"
+            );
+        }
+        let counted = get(&replay, "unread");
+        assert!(
+            counted["reason"].to_string().contains("upgrade it"),
+            "{counted}"
+        );
+
+        let upgraded = Node::start_in(archive.stop());
+        let light = Node::joined(&Program::present(), &upgraded.ticket(TOPIC), "light");
+        until_proven(&light, &message, &["Friday"]);
+        upgraded.ok(&["check"]);
+    }
+}
