@@ -83,6 +83,8 @@ pub(crate) enum Row {
     FirstScreen,
     /// A light node joins a space of 20 channels, and shows the newest messages of each.
     LightSpace,
+    /// A light node reads an old profile, a screen with its reactions, and the unread counts of a space.
+    Values,
     /// Many light members of a space chat through one server, and see it restart.
     Community,
     /// A timeline adds a page of messages that the node holds.

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryDraft, EntryHash, Kind, NodeSecret, Seq, Ticket, Timestamp, TopicId, TopicSecret,
-    Verified,
+    Entry, EntryDraft, EntryHash, Kind, NodeSecret, Seq, SubjectId, Ticket, Timestamp, TopicId,
+    TopicSecret, ValueDraft, Verified,
 };
 
 const BODY_BYTES: usize = 300;
@@ -49,19 +49,43 @@ impl EntryGenerator {
     }
 
     pub(crate) fn entry(&mut self) -> Verified<Entry> {
-        let count = self.authors.len() as u64;
-        let at = usize::try_from(self.written % count).expect("fewer authors than memory");
-        let (secret, last) = &mut self.authors[at];
         let mut body = vec![0_u8; BODY_BYTES];
         body[..8].copy_from_slice(&self.written.to_le_bytes());
+        let author = self.written % self.authors.len() as u64;
+        self.sign(author, Kind::APPLICATION, vec![Bytes::from(body)])
+    }
+
+    /// A value of a message, or else of the author's profile.
+    pub(crate) fn value(
+        &mut self,
+        author: u64,
+        message: Option<&Entry>,
+        key: &str,
+    ) -> Verified<Entry> {
+        let draft = ValueDraft {
+            topic: self.topic,
+            subject: message.map_or(SubjectId::of_name("profile"), |message| {
+                SubjectId::of_message(message.hash())
+            }),
+            message_author: message.map(|message| message.header().author()),
+            key: key.to_owned(),
+            bytes: Some(Bytes::from("twenty bytes of text")),
+        };
+        let items = draft.into_items(&secret(author));
+        self.sign(author, Kind::VALUE, items.expect("a small value is legal"))
+    }
+
+    fn sign(&mut self, author: u64, kind: Kind, items: Vec<Bytes>) -> Verified<Entry> {
+        let at = usize::try_from(author).expect("fewer authors than memory");
+        let (secret, last) = &mut self.authors[at];
         let draft = EntryDraft {
             topic: self.topic,
             seq: last.map_or(Seq::FIRST, |(seq, _)| seq.next().expect("short chains")),
             prev: last.map(|(_, hash)| hash),
             deps: Vec::new(),
             time: Timestamp::from_millis(time_of(self.written)),
-            kind: Kind::APPLICATION,
-            items: vec![Bytes::from(body)],
+            kind,
+            items,
         };
         let entry = draft.sign(secret).expect("a small draft is legal");
         *last = Some((entry.header().seq(), entry.hash()));

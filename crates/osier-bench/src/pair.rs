@@ -63,6 +63,7 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
         bail!("a client session begins with its Hello");
     };
     let config = ProviderConfig {
+        store: osier_core::StoreId::UNNAMED,
         runs: None,
         records: Vec::new(),
         upload_max: None,

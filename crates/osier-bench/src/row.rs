@@ -14,6 +14,7 @@ mod small_difference;
 mod swarm_traffic;
 mod synced_latency;
 mod timeline;
+mod values;
 
 use std::path::Path;
 
@@ -49,6 +50,7 @@ impl Row {
                 on_all_cores(timeline::first_screen(&[1_000, 1_000_000], args, report))
             }
             Self::LightSpace => on_all_cores(timeline::light_space(&[50_000], args, report)),
+            Self::Values => on_all_cores(values::run(&[10_000, 1_000_000], args, report)),
             Self::Community => on_all_cores(community::run(&[10, 100, 1_000], args, report)),
             Self::PageBack => on_all_cores(timeline::page_back(&[1_000_000], args, report)),
             Self::LinkJoin => on_all_cores(timeline::link_join(&[200_000], args, report)),

@@ -25,13 +25,13 @@ use crate::{
 };
 
 pub(super) const AUTHORS: u64 = 1_000;
-const SCREEN: u32 = 50;
+pub(super) const SCREEN: u32 = 50;
 pub(super) const CHANNELS: usize = 20;
 const MANY_AUTHORS: u64 = 20_000;
 const PAGES: u32 = 20;
 const TIMEOUT: Duration = Duration::from_mins(5);
 
-const NEAR: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+pub(super) const NEAR: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub(super) const FAR: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
 
 pub(super) async fn first_screen(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
@@ -239,18 +239,32 @@ impl Node {
         })
     }
 
-    fn address(&self) -> Result<SocketAddr> {
+    pub(super) fn address(&self) -> Result<SocketAddr> {
         self.osier.listens_on().context("the node is running")
     }
 
     /// Creates a topic, and fills its store directly.
     pub(super) async fn filled_topic(&self, name: &str, size: u64, authors: u64) -> Result<Topic> {
+        let fill = |store: &osier::Store, mut generator: EntryGenerator| {
+            generator
+                .batches(size)
+                .try_for_each(|batch| put(store, batch))
+        };
+        self.topic_with(name, authors, fill).await
+    }
+
+    pub(super) async fn topic_with(
+        &self,
+        name: &str,
+        authors: u64,
+        fill: impl FnOnce(&osier::Store, EntryGenerator) -> Result<()>,
+    ) -> Result<Topic> {
         let secret = osier::TopicSecret::from_bytes([5; 32]);
         let ticket = Ticket::new(self.osier.id(), secret, name)?;
-        let store = self.osier.store()?;
-        for batch in EntryGenerator::in_topic(ticket.topic(), authors).batches(size) {
-            put(&store, batch)?;
-        }
+        fill(
+            &self.osier.store()?,
+            EntryGenerator::in_topic(ticket.topic(), authors),
+        )?;
         let topic = self.osier.join_as(&ticket, Role::Archive).await?;
         topic.declare_complete().await?;
         until_synced(&topic).await?;
@@ -264,8 +278,13 @@ impl Node {
     }
 }
 
-fn only_through(ticket: &Ticket, address: SocketAddr) -> Result<Ticket> {
-    let bare = Ticket::new(ticket.owner(), ticket.secret().clone(), ticket.name())?;
+pub(super) fn only_through(ticket: &Ticket, address: SocketAddr) -> Result<Ticket> {
+    let bare = Ticket::of(
+        ticket.writing(),
+        ticket.owner(),
+        ticket.secret().clone(),
+        ticket.name(),
+    )?;
     Ok(bare.with_address(ticket.owner(), &address.to_string()))
 }
 
@@ -295,6 +314,6 @@ pub(super) async fn until_synced(topic: &Topic) -> Result<()> {
     }
 }
 
-fn milliseconds(span: Duration) -> f64 {
+pub(super) fn milliseconds(span: Duration) -> f64 {
     span.as_secs_f64() * 1e3
 }
