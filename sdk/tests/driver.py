@@ -17,13 +17,22 @@ from dataclasses import asdict, is_dataclass
 from typing import Any
 
 import osier_client
-from osier_client import OsierError, ReplayMessage, ReplayStatus, Snapshot, TopicMessage, aio
+from osier_client import (
+    OsierError,
+    ReplayMessage,
+    ReplayStatus,
+    Snapshot,
+    TopicMessage,
+    Value,
+    ValuesSnapshot,
+    aio,
+)
 from osier_client._core.queue import Job, Write, WriteQueue
 
 # So many blocking calls wait at once.
 THREADS_MAX = 200
 
-WRITES = ("publish", "retract", "retractAll")
+WRITES = ("publish", "retract", "retractAll", "set")
 
 
 class Recorder:
@@ -117,9 +126,11 @@ class Driver:
             return list(value)
         if isinstance(value, TopicMessage):
             return {**vars(value), "text": value.text}
+        if isinstance(value, Value):
+            return {**vars(value), "text": value.text}
         if isinstance(value, ReplayStatus):
             return {"complete": value.complete, "text": value.text}
-        if isinstance(value, Snapshot):
+        if isinstance(value, Snapshot | ValuesSnapshot):
             return vars(value)
         if is_dataclass(value) and not isinstance(value, type):
             return asdict(value)

@@ -9,10 +9,22 @@ from ._blocking.replay import Replay
 from ._blocking.space import SpaceHandle
 from ._blocking.timeline import Timeline
 from ._blocking.topic import TopicHandle
+from ._blocking.values import Values
 from ._core.error import OsierError
 from ._core.events import Disconnected, EphemeralEvent, Space, SpaceEvent
-from ._core.messages import ReplayMessage, Sent, TimelineMessage, TopicMessage, contents, texts
+from ._core.messages import (
+    ReplayMessage,
+    Sent,
+    TimelineMessage,
+    TopicMessage,
+    Unread,
+    Value,
+    ValueTotals,
+    contents,
+    texts,
+)
 from ._core.replay import ReplayStatus
+from ._core.values import ValuesSnapshot, ValueStatus
 from ._core.window import Snapshot, TimelineStatus
 from .schema import Entry, Message, Status, Topic
 
@@ -38,6 +50,12 @@ __all__ = [
     "Topic",
     "TopicHandle",
     "TopicMessage",
+    "Unread",
+    "Value",
+    "ValueStatus",
+    "ValueTotals",
+    "Values",
+    "ValuesSnapshot",
     "contents",
     "texts",
 ]

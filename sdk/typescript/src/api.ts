@@ -32,6 +32,68 @@ export interface RawTimelineMessage {
   future: boolean;
   /** Absent if the node is of an earlier release. */
   pending?: boolean;
+  values?: RawValue[];
+  value_totals?: ValueTotals;
+}
+
+export interface RawValue {
+  author: string;
+  key: string;
+  item: Item;
+  hash: string;
+  time_ms: number;
+  mark: string;
+  pending: boolean;
+}
+
+export interface ValueTotals {
+  /** How many values the subject has, including those that are not listed. */
+  count: number;
+  /** Whether some are left out for lack of room, or are on another page. */
+  has_more: boolean;
+  /** How many have come without their content, and so are not listed. */
+  withheld: number;
+  /** Pass this as `upto` for the next older page. */
+  older: string | null;
+}
+
+export interface ValueStatus {
+  /** Whether the values reflect every write that a trusted archive has, also if there are none. */
+  proven: boolean;
+  /** Whether the node is still asking. If neither this nor `proven`, it has failed and retries. */
+  loading: boolean;
+  /** Why they are not proven. */
+  reason: string | null;
+  /** The archives that are out of reach. */
+  away: Schemas["Away"][];
+  /** The topic's values that have come without their label, and so may be about any subject. */
+  withheld_values: number;
+  /** One line to show. */
+  text: string;
+}
+
+export interface ValueUpdate {
+  type: "values";
+  put: RawValue[];
+  drop: string[];
+  totals: ValueTotals;
+  status: ValueStatus;
+}
+
+/** The messages of others that have arrived in a topic since a read mark. */
+export interface Unread {
+  /** The id of the topic. */
+  topic: string;
+  name: string;
+  /** How many, whatever their dates. Retracted messages do not count. */
+  count: number;
+  /** Whether there may be more, because the count has stopped at its limit. */
+  has_more: boolean;
+  /** Whether it has only the messages that are dated after the mark, and so lacks back-dated ones. */
+  by_date: boolean;
+  proven: boolean;
+  /** Why the count is not proven. */
+  reason: string | null;
 }
 
 export interface TimelineStatus {
@@ -48,6 +110,8 @@ export interface TimelineStatus {
   incomplete_reason: string | null;
   /** The archives that are out of reach. */
   away: Schemas["Away"][];
+  /** As in `ValueStatus`, if values were asked for. */
+  withheld_values?: number;
   /** One line to show. */
   text: string;
 }
@@ -60,6 +124,8 @@ export interface TimelineUpdate {
   drop: string[];
   live: RawTimelineMessage[];
   status: TimelineStatus;
+  /** Absent if the node is of an earlier release. */
+  read_mark?: string;
 }
 
 type Standing = "pending" | "synced" | "degraded";

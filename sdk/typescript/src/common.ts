@@ -14,10 +14,13 @@ export type {
   Status,
   TimelineStatus,
   Topic,
+  Unread,
+  ValueStatus,
+  ValueTotals,
   Writing,
 } from "./api.js";
 export type { JoinOptions, JoinSpaceOptions } from "./client.js";
-export type { Content, Payload, TimelineMessage, TopicMessage } from "./content.js";
+export type { Content, Payload, TimelineMessage, TopicMessage, Value } from "./content.js";
 export { contents, texts } from "./content.js";
 export { OsierError } from "./error.js";
 export type { Disconnected, FollowOptions, StreamOptions } from "./follow.js";
@@ -33,4 +36,6 @@ export type {
   PageOptions,
   PublishOptions,
   TopicHandle,
+  UnreadOptions,
 } from "./topic.js";
+export type { SetOptions, Values, ValuesOptions, ValuesView } from "./values.js";

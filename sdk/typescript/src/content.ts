@@ -1,6 +1,6 @@
 // Converts between the API's items and an app's text and bytes.
 
-import type { Entry, Item, RawTimelineMessage, Removal } from "./api.js";
+import type { Entry, Item, RawTimelineMessage, RawValue, Removal, ValueTotals } from "./api.js";
 import { invalidInput } from "./error.js";
 import { wellFormed } from "./text.js";
 
@@ -36,6 +36,28 @@ export interface TimelineMessage extends TopicMessage {
   future: boolean;
   /** Whether this node wrote it, and no trusted archive is known to hold it yet. */
   pending: boolean;
+  /** If values were asked for: the newest 200 of its author, as many of this node, and 50 others. */
+  values?: Value[];
+  /** Present with `values`. */
+  value_totals?: ValueTotals;
+}
+
+/** What one node has set for a subject and a key. */
+export interface Value {
+  /** The id of the node that has set it. */
+  author: string;
+  key: string;
+  /** Null if the content is not UTF-8. */
+  text: string | null;
+  bytes: Uint8Array;
+  /** The hash of the entry that has set it. */
+  hash: string;
+  /** The author's clock, in milliseconds since 1970. */
+  time_ms: number;
+  /** Its place, which is the same on every node. Marks sort as plain strings. */
+  mark: string;
+  /** Whether this node wrote it, and no trusted archive is known to hold it yet. */
+  pending: boolean;
 }
 
 /** An entry's text items, without binary items. Control and moderation records have none. */
@@ -63,8 +85,14 @@ export function topicMessage({ hash, author, seq, time_ms, kind, items }: Entry)
   return { hash, author, seq, time_ms, kind, items, removed, ...payload };
 }
 
-export function timelineMessage(raw: RawTimelineMessage): TimelineMessage {
-  return { ...raw, pending: raw.pending ?? false, ...decode(raw.items) };
+export function timelineMessage({ values, ...raw }: RawTimelineMessage): TimelineMessage {
+  const message = { ...raw, pending: raw.pending ?? false, ...decode(raw.items) };
+  return values ? { ...message, values: values.map(value) } : message;
+}
+
+export function value({ item, ...raw }: RawValue): Value {
+  const { text, bytes } = decode([item]);
+  return { ...raw, text, bytes: bytes ?? new Uint8Array() };
 }
 
 export function encode(content: Content): Item {

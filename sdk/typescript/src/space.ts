@@ -1,4 +1,4 @@
-import type { Space, SpaceMessage, SpaceStatus, Topic } from "./api.js";
+import type { Space, SpaceMessage, SpaceStatus, Topic, Unread } from "./api.js";
 import { hasStatus, OsierError } from "./error.js";
 import { type Disconnected, type FollowOptions, followSpace } from "./follow.js";
 import { Handle } from "./handle.js";
@@ -13,8 +13,9 @@ import {
 import type { WriteQueue } from "./queue.js";
 import { sleep } from "./sleep.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
-import { type CreateTopicOptions, TopicHandle } from "./topic.js";
+import { type CreateTopicOptions, TopicHandle, type UnreadOptions } from "./topic.js";
 import { spacePath, type Transport, topicPath } from "./transport.js";
+import { type Change, send } from "./write.js";
 
 /** The pause between two looks at a space that is being joined. */
 const POLL_MS = 25;
@@ -100,6 +101,18 @@ export class SpaceHandle extends Handle {
       if (message.type === "state") this.#setList(message);
       yield message;
     }
+  }
+
+  /**
+   * Counts the unread messages of all topics, without downloading them. `marks` has a timeline's
+   * `read_mark` by topic id. A topic without one is counted from its start.
+   */
+  async unread(marks: Record<string, string>, { limit }: UnreadOptions = {}): Promise<Unread[]> {
+    const path = `${this.#path}/unread`;
+    type Counted = { topics: Unread[] };
+    // Unlike other requests of its method it changes nothing, so a lost reply leaves no doubt.
+    const change: Change = { method: "POST", path, body: { marks, limit }, isRepeatable: true };
+    return (await send<Counted>(this.#transport, change)).topics;
   }
 
   /** The ticket with which others join. Whoever has it can read all topics for good. */

@@ -6,6 +6,7 @@ import type {
   Status,
   TimelineStatus,
   Topic,
+  Unread,
   Writing,
 } from "./api.js";
 import {
@@ -42,6 +43,7 @@ import { Replay, type ReplayCallback, type ReplayOptions } from "./replay.js";
 import { wellFormed } from "./text.js";
 import { Timeline, type TimelineOptions } from "./timeline.js";
 import { escapeValue, type Transport, topicPath, withQuery } from "./transport.js";
+import { type SetOptions, setValue, Values, type ValuesOptions } from "./values.js";
 
 export interface CreateTopicOptions {
   /** With `"granted"`, only the owner and the nodes that it grants may write. */
@@ -65,12 +67,21 @@ export interface PageOptions {
   after?: string;
   /** Answers at once with what this node has, proven or not. */
   local?: boolean;
+  /** Brings each message's values too, under the same proof. */
+  values?: boolean;
+}
+
+export interface UnreadOptions {
+  /** Where to stop counting in a topic: 1,000 by default, and at most 10,000. */
+  limit?: number;
 }
 
 export interface Page {
   /** Oldest first. */
   messages: TimelineMessage[];
   status: TimelineStatus;
+  /** Save it once the person has seen this page, for `unread`. */
+  read_mark?: string;
 }
 
 /** `listening` comes first, and again after each reconnect. */
@@ -118,13 +129,42 @@ export class TopicHandle extends Handle {
     return { hash: hash as string };
   }
 
-  /** Removes a message's content on every node. Only its author and the topic's owner may. */
+  /**
+   * Sets this node's own value for a subject and a key, or clears it with null. The subject is a
+   * message's hash or mark, or a name such as "profile". It resolves like `publish`.
+   */
+  async set(
+    subject: string,
+    key: string,
+    content: Content | null,
+    options: SetOptions = {},
+  ): Promise<{ hash: string }> {
+    const change = setValue(this.id, [subject, key], content, options);
+    const { hashes } = await this.#writes.change<{ hashes: string[] }>(this.id, change);
+    return { hash: hashes[0] as string };
+  }
+
+  /** Opens a live view on the values of a subject, which the node proves without the history. */
+  values(subject: string, options: ValuesOptions = {}): Values {
+    return new Values(this.#transport, this.id, subject, options);
+  }
+
+  /** Counts the messages that have arrived since a timeline's `read_mark`, or else from the start. */
+  unread(since?: string | null, { limit }: UnreadOptions = {}): Promise<Unread> {
+    const path = withQuery(`${this.#path}/unread`, { since: since ?? undefined, limit });
+    return this.#transport.request("GET", path);
+  }
+
+  /**
+   * Removes the content of a message and its values on every node, or that of one value by its
+   * mark. Only its author and the topic's owner may.
+   */
   async retract(hash: string): Promise<void> {
     const path = `${this.#entryPath(hash)}/retract`;
     await this.#writes.change(this.id, { method: "POST", path, isRepeatable: true });
   }
 
-  /** Retracts all messages that a node has written so far. Only that node and the owner may. */
+  /** Retracts all messages and values that a node has written. Only that node and the owner may. */
   async retractAll(author: string): Promise<void> {
     const path = `${this.#path}/authors/${escapeValue(author)}/retract`;
     await this.#writes.change(this.id, { method: "POST", path, isRepeatable: true });
@@ -144,11 +184,11 @@ export class TopicHandle extends Handle {
   }
 
   /** Reads one page, once the node has proven it or has failed to. `status` says which. */
-  async messages({ limit, before, after, local }: PageOptions = {}): Promise<Page> {
-    type RawPage = { messages: RawTimelineMessage[]; status: TimelineStatus };
-    const path = withQuery(`${this.#path}/messages`, { limit, before, after, local });
-    const { messages, status } = await this.#transport.request<RawPage>("GET", path);
-    return { messages: messages.map(timelineMessage), status };
+  async messages({ limit, before, after, local, values }: PageOptions = {}): Promise<Page> {
+    type RawPage = Omit<Page, "messages"> & { messages: RawTimelineMessage[] };
+    const path = withQuery(`${this.#path}/messages`, { limit, before, after, local, values });
+    const page = await this.#transport.request<RawPage>("GET", path);
+    return { ...page, messages: page.messages.map(timelineMessage) };
   }
 
   /** Sends to the members that are online, and stores nothing. Returns whether it was sent. */

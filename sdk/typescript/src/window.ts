@@ -39,12 +39,7 @@ export function applyUpdate(
 }
 
 /** Without the node nothing is proven, because messages may arrive or be retracted unseen. */
-export function disconnected(
-  last: TimelineStatus,
-  why: string,
-  willRetry: boolean,
-): TimelineStatus {
-  const text = willRetry ? `Reconnecting to the node: ${why}` : `Not updated any more: ${why}`;
+export function disconnected(last: TimelineStatus, text: string): TimelineStatus {
   return {
     ...last,
     proven: false,

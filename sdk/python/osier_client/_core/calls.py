@@ -4,9 +4,17 @@ from typing import Any, Literal, NamedTuple, TypeAlias
 
 from ..schema import Status, Topic
 from .error import OsierError
-from .messages import TopicMessage, encode_item, parse_entry, parse_timeline_message
+from .messages import (
+    TopicMessage,
+    Unread,
+    encode_item,
+    parse_entry,
+    parse_fields,
+    parse_timeline_message,
+)
 from .queue import NODE_LANE, Write
 from .steps import Request, Steps, path
+from .text import well_formed, without_line_end
 from .window import Snapshot, parse_status
 from .write import Change, Publication
 
@@ -89,6 +97,25 @@ def publish(topic: str, entries: tuple[str | bytes, ...], force: bool, key: str 
     return Write(topic, Publication([encode_item(entry) for entry in entries], force, key))
 
 
+def set_value(
+    topic: str, subject: str, key: str, content: str | bytes | None, force: bool
+) -> Write:
+    """A repeat sets the same value again, before any later write of this client."""
+    body = {
+        # The same as in the URL that reads it.
+        "subject": well_formed(without_line_end(subject)),
+        "key": key,
+        "value": None if content is None else encode_item(content),
+    }
+    request = Request("POST", path("topics", topic, "values", force=force), body)
+    return Write(topic, Change(request, is_repeatable=True))
+
+
+def unread(topic: str, since: str | None, limit: int | None) -> Steps[Unread]:
+    counted = yield Request("GET", path("topics", topic, "unread", since=since, limit=limit))
+    return parse_fields(Unread, counted)
+
+
 def retract(topic: str, hash: str) -> Write:
     request = Request("POST", path("topics", topic, "entries", hash, "retract"))
     return Write(topic, Change(request, is_repeatable=True))
@@ -113,12 +140,21 @@ def message(topic: str, hash: str) -> Steps[TopicMessage | None]:
 
 
 def messages(
-    topic: str, limit: int, before: str | None, after: str | None, local: bool
+    topic: str, limit: int, before: str | None, after: str | None, local: bool, values: bool
 ) -> Steps[Snapshot]:
-    route = path("topics", topic, "messages", limit=limit, before=before, after=after, local=local)
+    route = path(
+        "topics",
+        topic,
+        "messages",
+        limit=limit,
+        before=before,
+        after=after,
+        local=local,
+        values=values,
+    )
     page = yield Request("GET", route)
     found = tuple(parse_timeline_message(message) for message in page["messages"])
-    return Snapshot(found, parse_status(page["status"]))
+    return Snapshot(found, parse_status(page["status"]), read_mark=page.get("read_mark"))
 
 
 def send_ephemeral(topic: str, content: str | bytes) -> Steps[bool]:

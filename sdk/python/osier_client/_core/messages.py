@@ -3,13 +3,15 @@
 import base64
 import builtins
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Literal, TypeAlias
+from dataclasses import dataclass, fields
+from typing import Any, Literal, TypeAlias, TypeVar
 
 from ..schema import Entry, Item
 from .error import OsierError
 
 Removal: TypeAlias = Literal["retracted", "deleted", "vanished", "replaced", "expired", "withheld"]
+
+T = TypeVar("T")
 
 APPLICATION_KIND = 0
 NOSTR_KIND = 1
@@ -44,6 +46,55 @@ class TopicMessage:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Value:
+    """What one node has set for a subject and a key. `mark` and `pending` are as for a message."""
+
+    author: str
+    key: str
+    bytes: builtins.bytes
+    hash: str
+    time_ms: int
+    mark: str
+    pending: bool
+
+    @property
+    def text(self) -> str | None:
+        """None if the bytes are not UTF-8."""
+        try:
+            return self.bytes.decode()
+        except UnicodeDecodeError:
+            return None
+
+
+@dataclass(frozen=True, kw_only=True)
+class ValueTotals:
+    count: int
+    """How many values the subject has, including those that are not listed."""
+    has_more: bool
+    """Some are left out for lack of room, or are on another page."""
+    withheld: int
+    """How many have come without their content, and so are not listed."""
+    older: str | None
+    """Pass this as `upto` for the next older page."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Unread:
+    """The messages of others that have arrived in a topic since a read mark."""
+
+    topic: str
+    name: str
+    count: int
+    """How many, whatever their dates. Retracted messages do not count."""
+    has_more: bool
+    """There may be more, because the count has stopped at its limit."""
+    by_date: bool
+    """It has only the messages that are dated after the mark, and so lacks back-dated ones."""
+    proven: bool
+    reason: str | None
+
+
+@dataclass(frozen=True, kw_only=True)
 class TimelineMessage(TopicMessage):
     """Marks sort in timeline order. A `future` message is dated ahead of this node's clock.
 
@@ -53,6 +104,9 @@ class TimelineMessage(TopicMessage):
     mark: str
     future: bool
     pending: bool = False
+    values: tuple[Value, ...] = ()
+    """If asked for: the newest 200 of its author, as many of this node, and 50 of all others."""
+    value_totals: ValueTotals | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -88,7 +142,20 @@ def contents(entry: Entry) -> list[bytes]:
     return [content.encode() if isinstance(content, str) else content for content in held]
 
 
+def parse_fields(record: type[T], data: Mapping[str, Any]) -> T:
+    """Makes a dataclass. An earlier node may lack a field with a default, and a later has more."""
+    names = [field.name for field in fields(record)]  # type: ignore[arg-type]
+    return record(**{name: data[name] for name in names if name in data})
+
+
+def parse_value(data: Mapping[str, Any]) -> Value:
+    content = decode_item(data["item"]) or b""
+    as_bytes = content.encode() if isinstance(content, str) else content
+    return parse_fields(Value, {**data, "bytes": as_bytes})
+
+
 def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
+    totals = data.get("value_totals")
     return TimelineMessage(
         **_entry_fields(data),
         removed=data["removed"],
@@ -96,6 +163,8 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
         future=data["future"],
         # Earlier releases of the node do not send it.
         pending=data.get("pending", False),
+        values=tuple(parse_value(value) for value in data.get("values", ())),
+        value_totals=None if totals is None else parse_fields(ValueTotals, totals),
     )
 
 

@@ -1,16 +1,17 @@
 """The calls on spaces. Some wait, because a space's list of topics comes from other nodes."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ..schema import Writing
 from . import calls
 from .calls import Label, label, without_none
 from .error import OsierError
 from .events import Space
+from .messages import Unread, parse_fields
 from .queue import Write
 from .steps import Pause, Request, Steps, path
 from .text import well_formed, without_line_end
-from .write import Change
+from .write import Change, send
 
 # The node gives up on unreachable providers sooner. This only ends a transfer that crawls.
 LIST_TIMEOUT_S = 60.0
@@ -31,6 +32,14 @@ def spaces() -> Steps[list[Space]]:
 def status(space: str) -> Steps[Space]:
     described: Space = yield Request("GET", path("spaces", space))
     return described
+
+
+def unread(space: str, marks: Mapping[str, str], limit: int | None) -> Steps[list[Unread]]:
+    body = without_none(marks=dict(marks), limit=limit)
+    request = Request("POST", path("spaces", space, "unread"), body)
+    # Unlike other requests of its method it changes nothing, so a lost reply leaves no doubt.
+    counted = yield from send(Change(request, is_repeatable=True))
+    return [parse_fields(Unread, topic) for topic in counted["topics"]]
 
 
 def join(

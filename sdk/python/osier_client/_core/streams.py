@@ -4,9 +4,9 @@ from typing import Any
 
 from .error import UPGRADE_HINT, OsierError, is_temporary
 from .events import Disconnected
+from .live import LiveState
 from .messages import decode_item
 from .steps import path
-from .window import Window
 
 RETRY_S = 1
 
@@ -113,15 +113,15 @@ class EphemeralStream(Stream):
         return [{"type": "ephemeral", "text": None, "bytes": content or b""}]
 
 
-class TimelineStream(Stream):
-    """Reopens on the messages that the window shows by then."""
+class LiveStream(Stream):
+    """Reopens on what its timeline or view shows by then."""
 
-    def __init__(self, window: Window) -> None:
-        super().__init__(window.route())
-        self._window = window
+    def __init__(self, state: LiveState[Any]) -> None:
+        super().__init__(state.route())
+        self._state = state
 
     def route(self) -> str:
-        return self._window.route()
+        return self._state.route()
 
     def _broken(self, error: str) -> OsierError:
         # Without a status the error is temporary: a new timeline reads the store afresh.

@@ -2,13 +2,14 @@
 
 from collections import deque
 from collections.abc import Mapping
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, replace
 from typing import Any, Literal, NamedTuple
 from weakref import WeakSet
 
 from ..schema import Away
 from .error import OsierError
-from .messages import TimelineMessage, parse_timeline_message
+from .live import LiveState, Reader
+from .messages import TimelineMessage, parse_fields, parse_timeline_message
 from .steps import Request, Steps, path
 
 _SIZE_DEFAULT = 50
@@ -39,6 +40,8 @@ class TimelineStatus:
     incomplete_reason: str | None
     away: list[Away]
     text: str
+    withheld_values: int = 0
+    """As in `ValueStatus`, if values were asked for."""
 
 
 @dataclass(frozen=True)
@@ -48,6 +51,8 @@ class Snapshot:
     messages: tuple[TimelineMessage, ...]
     status: TimelineStatus
     live: tuple[TimelineMessage, ...] = ()
+    read_mark: str | None = None
+    """Save it once the person has seen this window, for `unread`."""
 
 
 class Page(NamedTuple):
@@ -58,18 +63,17 @@ class Page(NamedTuple):
 
 
 def parse_status(data: Mapping[str, Any]) -> TimelineStatus:
-    return TimelineStatus(**{field.name: data[field.name] for field in fields(TimelineStatus)})
+    return parse_fields(TimelineStatus, data)
 
 
-class Reader:
-    """One consumer's place. A slow one skips to the latest snapshot, but gets every `live`."""
+class _TimelineReader(Reader[Snapshot]):
+    """It may skip snapshots, but gets every `live`."""
 
     def __init__(self, snapshot: Snapshot) -> None:
-        self._unread: Snapshot | None = snapshot
+        super().__init__(snapshot)
         self._live: deque[TimelineMessage] = deque(maxlen=_LIVE_MAX)
 
-    def offer(self, snapshot: Snapshot, live: list[TimelineMessage]) -> None:
-        self._unread = snapshot
+    def add_live(self, live: list[TimelineMessage]) -> None:
         self._live.extend(live)
 
     def replace_removed(self, removed: Mapping[str, TimelineMessage]) -> None:
@@ -77,24 +81,27 @@ class Reader:
         current = [removed.get(message.hash, message) for message in self._live]
         self._live = deque(current, maxlen=_LIVE_MAX)
 
-    def has_unread(self) -> bool:
-        return self._unread is not None
-
     def take(self) -> Snapshot | None:
-        if self._unread is None:
+        snapshot = super().take()
+        if snapshot is None:
             return None
-        snapshot = replace(self._unread, live=tuple(self._live))
-        self._unread = None
+        snapshot = replace(snapshot, live=tuple(self._live))
         self._live.clear()
         return snapshot
 
 
-class Window:
-    """Applies the events of a timeline's stream, over any number of connections."""
+class Window(LiveState[Snapshot]):
+    """The messages of a timeline."""
 
     def __init__(
-        self, topic: str, newest: int | None, around: str | None, size: int | None
+        self,
+        topic: str,
+        newest: int | None,
+        around: str | None,
+        size: int | None,
+        values: bool = False,
     ) -> None:
+        super().__init__("timeline", Snapshot((), _OPENING))
         if around is not None and newest is not None:
             raise ValueError("give either `newest` or `around`, not both")
         if around is None and size is not None:
@@ -102,16 +109,13 @@ class Window:
         count = newest if around is None else size
         self._topic = topic
         self._around = around
+        self._values = values
         self._size = _SIZE_DEFAULT if count is None else count
         self._by_hash: dict[str, TimelineMessage] = {}
-        self._readers: WeakSet[Reader] = WeakSet()
+        self._readers: WeakSet[_TimelineReader] = WeakSet()
         # The node's id for this timeline, while the stream is connected.
         self._id: str | None = None
         self._revision = 0
-        self.snapshot = Snapshot((), _OPENING)
-        self.has_opened = False
-        self.has_ended = False
-        self.error: Exception | None = None
 
     def route(self) -> str:
         """The path of a stream that covers the window, including the pages added to it."""
@@ -124,35 +128,16 @@ class Window:
         size_max = _SIZE_MAX if around is None else _SIDE_MAX
         size = min(max(self._size, needed), size_max) if shown else self._size
         if around is None:
-            return path("topics", self._topic, "timeline", newest=size)
-        return path("topics", self._topic, "timeline", around=around, size=size)
+            return path("topics", self._topic, "timeline", newest=size, values=self._values)
+        return path(
+            "topics", self._topic, "timeline", around=around, size=size, values=self._values
+        )
 
-    def apply(self, event: Mapping[str, Any]) -> None:
-        if self.has_ended:
-            return
-        if event["type"] == "timeline":
-            self._update(event)
-        elif event["type"] == "disconnected":
-            self._disconnect(event["text"])
-            self._offer([])
+    def is_loading(self) -> bool:
+        return self.snapshot.status.loading
 
-    def fail(self, error: Exception) -> None:
-        """Ends the timeline with a last snapshot that says why."""
-        if self.has_ended:
-            return
-        self.has_ended = True
-        self.error = error
-        self._disconnect(f"the timeline has ended: {error}")
-        self._offer([])
-
-    def close(self) -> None:
-        """Readers get no snapshot for this, because the app has asked for it."""
-        if not self.has_ended:
-            self.has_ended = True
-            self._disconnect("the timeline is closed")
-
-    def reader(self) -> Reader:
-        reader = Reader(self.snapshot)
+    def reader(self) -> Reader[Snapshot]:
+        reader = _TimelineReader(self.snapshot)
         self._readers.add(reader)
         return reader
 
@@ -170,6 +155,8 @@ class Window:
         return self._revision >= page.revision and not self.snapshot.status.loading
 
     def _update(self, event: Mapping[str, Any]) -> None:
+        if event["type"] != "timeline":
+            return
         # A new connection sends its whole window, and knows nothing of the earlier one.
         if self._id is None:
             self._by_hash.clear()
@@ -185,13 +172,15 @@ class Window:
             for reader in self._readers:
                 reader.replace_removed(removed)
         messages = sorted(self._by_hash.values(), key=lambda message: message.mark)
-        self.snapshot = Snapshot(tuple(messages), parse_status(event["status"]))
-        self._offer([parse_timeline_message(data) for data in event["live"]])
+        status = parse_status(event["status"])
+        self.snapshot = Snapshot(tuple(messages), status, read_mark=event.get("read_mark"))
+        live = [parse_timeline_message(data) for data in event["live"]]
+        for reader in self._readers:
+            reader.add_live(live)
+        self._offer()
 
-    def _disconnect(self, reason: str) -> None:
-        """Without the stream, messages may arrive unseen, so nothing is proven."""
+    def _disconnect(self, sentence: str) -> None:
         self._id = None
-        sentence = f"{reason[0].upper()}{reason[1:].rstrip('.')}."
         status = replace(
             self.snapshot.status,
             proven=False,
@@ -201,11 +190,11 @@ class Window:
             incomplete_reason=sentence,
             text=sentence,
         )
-        self.snapshot = Snapshot(self.snapshot.messages, status)
+        self.snapshot = replace(self.snapshot, status=status)
 
-    def _offer(self, live: list[TimelineMessage]) -> None:
+    def _offer(self) -> None:
         for reader in self._readers:
-            reader.offer(self.snapshot, live)
+            reader.offer(self.snapshot)
 
     def _page_error(self) -> OsierError:
         if self._id is not None:

@@ -5,5 +5,6 @@ from ._replay import Replay
 from ._space import SpaceHandle
 from ._timeline import Timeline
 from ._topic import TopicHandle
+from ._values import Values
 
-__all__ = ["Osier", "Replay", "SpaceHandle", "Timeline", "TopicHandle"]
+__all__ = ["Osier", "Replay", "SpaceHandle", "Timeline", "TopicHandle", "Values"]

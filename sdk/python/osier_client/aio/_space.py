@@ -1,10 +1,11 @@
 """The handle of a space."""
 
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Mapping
 
 from .._core import calls, space_calls
 from .._core.calls import GrantRole, Label
 from .._core.events import Space, SpaceEvent
+from .._core.messages import Unread
 from .._core.streams import SpaceStream
 from ..schema import Writing
 from ._topic import TopicHandle
@@ -52,6 +53,10 @@ class SpaceHandle:
         the node restarts.
         """
         return self._transport.follow(SpaceStream(self.id, messages, after))
+
+    async def unread(self, marks: Mapping[str, str], *, limit: int | None = None) -> list[Unread]:
+        """Like `TopicHandle.unread`, for all topics. `marks` has a `read_mark` by topic id."""
+        return await self._transport.run(space_calls.unread(self.id, marks, limit))
 
     async def ticket(self) -> str:
         """Whoever has the ticket can join the space and read all of its topics."""

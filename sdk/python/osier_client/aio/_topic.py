@@ -1,18 +1,20 @@
 """The handle of a topic."""
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterable
 
 from .._core import calls
 from .._core.calls import GrantRole, Label
 from .._core.events import Disconnected, EphemeralEvent
-from .._core.messages import ReplayMessage, Sent, TopicMessage
+from .._core.messages import ReplayMessage, Sent, TopicMessage, Unread
 from .._core.replay import ReplayState, ReplayStatus
 from .._core.streams import EphemeralStream, TopicStream
+from .._core.values import ValuesState
 from .._core.window import Snapshot, Window
 from ..schema import Message, Status, Topic
 from ._replay import Replay
 from ._timeline import Timeline
 from ._transport import Transport
+from ._values import Values
 
 
 class TopicHandle:
@@ -27,14 +29,22 @@ class TopicHandle:
         return f"<TopicHandle {self.name!r} {self.id[:8]}>"
 
     async def timeline(
-        self, *, newest: int | None = None, around: str | None = None, size: int | None = None
+        self,
+        *,
+        newest: int | None = None,
+        around: str | None = None,
+        size: int | None = None,
+        values: bool = False,
     ) -> Timeline:
         """Opens a live window, which the node syncs before the rest of the topic.
 
         It has the `newest` messages, or `size` on each side of the hash or mark `around`. Both
         are 50 by default, and at most 10,000 and 9,999. The window may still be loading on return.
+        With `values`, each message has its edits and reactions too, under the same proof.
         """
-        return await Timeline._open(self._transport, Window(self.id, newest, around, size))
+        return await Timeline(
+            self._transport, Window(self.id, newest, around, size, values)
+        )._open()
 
     def replay(
         self,
@@ -62,12 +72,50 @@ class TopicHandle:
         hashes = await self._transport.writer.write(calls.publish(self.id, (content,), force, key))
         return Sent(hashes[0])
 
+    async def set(
+        self, subject: str, key: str, content: str | bytes | None, *, force: bool = False
+    ) -> Sent:
+        """Sets this node's own value for a subject and a key, or clears it with None.
+
+        The subject is a message's hash or mark, or a name such as "profile". It returns like
+        `publish`.
+        """
+        write = calls.set_value(self.id, subject, key, content, force)
+        written = await self._transport.writer.write(write)
+        return Sent(written["hashes"][0])
+
+    async def values(
+        self,
+        subject: str,
+        *,
+        members: Iterable[str] | None = None,
+        limit: int | None = None,
+        upto: str | None = None,
+    ) -> Values:
+        """Opens a live view on the values of a subject, which the node proves without the history.
+
+        It has the newest `limit`, 10,000 by default and at most, of up to 256 `members` or of all.
+        `upto` takes `totals.older` of the page before. The view may still be loading on return.
+        """
+        state = ValuesState(self.id, subject, members, limit, upto)
+        return await Values(self._transport, state)._open()
+
+    async def unread(self, since: str | None = None, *, limit: int | None = None) -> Unread:
+        """Counts the messages that have arrived since a snapshot's `read_mark`, or else all.
+
+        It stops at `limit`, which is 1,000 by default and at most 10,000.
+        """
+        return await self._transport.run(calls.unread(self.id, since, limit))
+
     async def retract(self, hash: str) -> None:
-        """Removes a message's content. Only its author and the topic's owner may do that."""
+        """Removes the content of a message and its values, or that of one value by its mark.
+
+        Only its author and the topic's owner may do that.
+        """
         await self._transport.writer.write(calls.retract(self.id, hash))
 
     async def retract_all(self, author: str) -> None:
-        """Retracts all messages that a node has written so far. Only it and the owner may."""
+        """Retracts all messages and values that a node has written. Only it and the owner may."""
         await self._transport.writer.write(calls.retract_all(self.id, author))
 
     async def message(self, hash: str) -> TopicMessage | None:
@@ -81,12 +129,15 @@ class TopicHandle:
         before: str | None = None,
         after: str | None = None,
         local: bool = False,
+        values: bool = False,
     ) -> Snapshot:
         """Reads one page: the newest messages, or those next to a hash or mark.
 
         With `local`, it answers at once with what this node has, proven or not.
         """
-        return await self._transport.run(calls.messages(self.id, limit, before, after, local))
+        return await self._transport.run(
+            calls.messages(self.id, limit, before, after, local, values)
+        )
 
     async def status(self) -> Status:
         """Whether the history is `complete` right now. If not, `text` says why."""

@@ -1,0 +1,111 @@
+"""The state of a view on values. It does no I/O and takes no locks."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+from weakref import WeakSet
+
+from ..schema import Away
+from .live import LiveState, Reader
+from .messages import Value, ValueTotals, parse_fields, parse_value
+from .steps import path
+
+
+@dataclass(frozen=True, kw_only=True)
+class ValueStatus:
+    """What is known about some values. `text` says it in one line."""
+
+    proven: bool
+    """They reflect every write that a trusted archive has, also if there are none."""
+    loading: bool
+    """The node is still asking. If neither this nor `proven` holds, it failed and will retry."""
+    reason: str | None
+    away: list[Away]
+    withheld_values: int
+    """The topic's values that have come without their label, and so may be about any subject."""
+    text: str
+
+
+@dataclass(frozen=True)
+class ValuesSnapshot:
+    """The values of a subject, oldest first."""
+
+    values: tuple[Value, ...]
+    totals: ValueTotals
+    status: ValueStatus
+
+
+class ValuesState(LiveState[ValuesSnapshot]):
+    def __init__(
+        self,
+        topic: str,
+        subject: str,
+        members: Iterable[str] | None,
+        limit: int | None,
+        upto: str | None,
+    ) -> None:
+        super().__init__("view", _OPENING)
+        if isinstance(members, str):
+            raise TypeError("`members` takes a list of node ids, not one id")
+        ids = None if members is None else ",".join(members)
+        self._route = path(
+            "topics", topic, "values", "live", subject=subject, members=ids, limit=limit, upto=upto
+        )
+        self._by_hash: dict[str, Value] = {}
+        self._is_connected = False
+        self._readers: WeakSet[Reader[ValuesSnapshot]] = WeakSet()
+
+    def route(self) -> str:
+        return self._route
+
+    def reader(self) -> Reader[ValuesSnapshot]:
+        reader = Reader(self.snapshot)
+        self._readers.add(reader)
+        return reader
+
+    def is_loading(self) -> bool:
+        return self.snapshot.status.loading
+
+    def _update(self, event: Mapping[str, Any]) -> None:
+        if event["type"] != "values":
+            return
+        # A new connection sends all values, and knows nothing of the earlier one.
+        if not self._is_connected:
+            self._by_hash.clear()
+        self._is_connected = True
+        self.has_opened = True
+        for hash in event["drop"]:
+            self._by_hash.pop(hash, None)
+        for data in event["put"]:
+            self._by_hash[data["hash"]] = parse_value(data)
+        self.snapshot = ValuesSnapshot(
+            tuple(sorted(self._by_hash.values(), key=lambda value: value.mark)),
+            parse_fields(ValueTotals, event["totals"]),
+            parse_fields(ValueStatus, event["status"]),
+        )
+        self._offer()
+
+    def _disconnect(self, sentence: str) -> None:
+        self._is_connected = False
+        status = replace(
+            self.snapshot.status, proven=False, loading=False, reason=sentence, text=sentence
+        )
+        self.snapshot = replace(self.snapshot, status=status)
+
+    def _offer(self) -> None:
+        for reader in self._readers:
+            reader.offer(self.snapshot)
+
+
+_OPENING = ValuesSnapshot(
+    (),
+    ValueTotals(count=0, has_more=False, withheld=0, older=None),
+    ValueStatus(
+        proven=False,
+        loading=True,
+        reason="The view is opening.",
+        away=[],
+        withheld_values=0,
+        text="The view is opening.",
+    ),
+)

@@ -1,0 +1,92 @@
+// An app keeps its state in values.
+
+import assert from "node:assert/strict";
+import type { Value } from "osier-client";
+import { numbers, until } from "../wait.js";
+import type { Remote } from "./subject.js";
+import { type Cases, client, newName, outcomes, ownTopic } from "./support.js";
+
+function pairs(values: Value[]): string[] {
+  return values.map(({ key, text }) => `${key}=${text}`);
+}
+
+/** Waits until a view is proven with these values, and returns it. */
+async function untilShown(view: Remote, expected: string[]): Promise<Remote> {
+  let shown: Remote;
+  await until(`the values are ${expected}`, async () => {
+    shown = await view.loaded().catch(() => undefined);
+    return shown?.status.proven && String(pairs(shown.values)) === String(expected);
+  });
+  return shown;
+}
+
+export const VALUES: Cases = {
+  async "values follow the order of the calls, through lost replies"(t, subject) {
+    const { topic } = await ownTopic(t, subject);
+    const view = await topic.values("list");
+    await untilShown(view, []);
+    await subject.plan(["none", "cut", "none", "kill"]);
+    const writes = [
+      topic.set("list", "milk", "open"),
+      topic.set("list", "eggs", "open"),
+      topic.set("list", "empty", ""),
+      topic.set("list", "milk", "done"),
+      topic.set("list", "eggs", null),
+    ];
+    assert.deepEqual(await outcomes(writes), ["ok", "ok", "ok", "ok", "ok"]);
+    await untilShown(view, ["empty=", "milk=done"]);
+    assert.deepEqual((await topic.messages()).messages, []);
+
+    await topic.set("list", "bytes", { $bytes: [0, 255] }, {});
+    const { values } = await untilShown(view, ["empty=", "milk=done", "bytes=null"]);
+    assert.deepEqual(values[2].bytes, [0, 255]);
+    await view.close();
+    const refused = [topic.set("list", "", "text"), topic.set("", "key", "text")];
+    assert.deepEqual(await outcomes(refused), ["invalid_input", "invalid_input"]);
+  },
+
+  async "a light node gets old profiles, edits, threads and unread counts"(t, subject) {
+    const owner = await subject.owner(t);
+    const space = await owner.createSpace(newName());
+    const original = await space.createTopic("general");
+    await original.set("profile", "name", "the owner");
+    const { hash } = await original.publish("Monday");
+    await owner.publish(original.id, ...numbers(1, 1500));
+    await original.set(hash, "edit", "Friday");
+    for (const reply of numbers(1, 3)) await original.set(hash, `reply/${reply}`, reply);
+
+    const node = await client(t, subject);
+    const joined = await node.joinSpace(await space.ticket(), { role: "light" });
+    const topic = await joined.topic("general");
+    const profiles = await topic.values("profile", { members: [owner.id] });
+    await untilShown(profiles, ["name=the owner"]);
+    await original.set("profile", "name", "renamed");
+    await untilShown(profiles, ["name=renamed"]);
+    await profiles.close();
+
+    const timeline = await topic.timeline({ around: hash, size: 1, values: true });
+    const { messages, status } = await timeline.loaded();
+    assert(status.proven);
+    assert.equal(pairs(messages[0].values)[0], "edit=Friday");
+    assert.equal(messages[0].value_totals.count, 4);
+    await timeline.close();
+
+    const newest = await topic.values(hash, { limit: 2 });
+    const { totals } = await untilShown(newest, ["reply/2=2", "reply/3=3"]);
+    assert(totals.has_more);
+    const older = await topic.values(hash, { limit: 2, upto: totals.older });
+    await untilShown(older, ["edit=Friday", "reply/1=1"]);
+    await original.retract(hash);
+    for (const page of [newest, older]) {
+      await untilShown(page, []);
+      await page.close();
+    }
+
+    const { read_mark } = await topic.messages();
+    await owner.publish(original.id, "new", "newer");
+    const [counted] = await joined.unread({ [topic.id]: read_mark }, {});
+    assert.deepEqual([counted.count, counted.proven, counted.by_date], [2, true, false]);
+    const all = await topic.unread(null, { limit: 100 });
+    assert.deepEqual([all.count, all.has_more], [100, true]);
+  },
+};
