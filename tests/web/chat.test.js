@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import axe from "axe-core";
 import { Archive, binary } from "./support/archive.js";
 import { visitor } from "./support/browser.js";
-import { openChat, say, texts, untilLast, untilStatus } from "./support/chat.js";
+import { openChat, pending, say, texts, untilLast, untilStatus } from "./support/chat.js";
 import { emptyDir } from "./support/files.js";
 import { WebServer } from "./support/server.js";
 import { joinedTab, publish } from "./support/site.js";
@@ -100,12 +100,43 @@ test("the chat", LIMIT, async (t) => {
   await t.test("only the author can retract, also with the keyboard", async () => {
     await say(one, "a mistake");
     await untilLast(two, "a mistake");
-    assert.equal(await two.locator("#messages li").last().getByRole("button").count(), 0);
+    const buttons = two.locator("#messages li").last().getByRole("button");
+    assert.equal(await buttons.filter({ hasText: /Retract|Edit/ }).count(), 0);
     await one.keyboard.press("Shift+Tab");
     await one.keyboard.press("Enter");
     await untilLast(one, "This message was retracted.");
     await untilLast(two, "This message was retracted.");
   });
+
+  await t.test(
+    "names, edits and reactions reach the other browser, and survive a reload",
+    async () => {
+      one.once("dialog", (dialog) => dialog.accept("<b>first</b>"));
+      await one.getByRole("button", { name: "Set your name" }).click();
+      await say(one, "on Monday");
+      const last = (page) => page.locator("#messages li").last();
+      const press = async (page, name) => {
+        await last(page).locator("article").hover();
+        await last(page).getByRole("button", { name }).click();
+      };
+      await until("it is archived", async () => (await pending(one)) === 0);
+      one.once("dialog", (dialog) => dialog.accept("on Friday"));
+      await press(one, "Edit");
+      await untilLast(two, "on Friday");
+      await press(two, "👍");
+      await last(one).getByRole("button", { name: "👍 1", pressed: false }).waitFor();
+      await press(one, "👍 1");
+
+      await two.reload();
+      await untilLast(two, "on Friday");
+      await last(two).getByRole("button", { name: "👍 2", pressed: true }).waitFor();
+      await until("the name is shown", async () => {
+        return (await last(two).locator("b").textContent()) === "<b>first</b>";
+      });
+      await press(two, "👍 2");
+      await last(one).getByRole("button", { name: "👍 1", pressed: true }).waitFor();
+    },
+  );
 
   await t.test("both layouts are accessible, and fit their windows", async () => {
     for (const page of [one, two]) {
@@ -119,13 +150,16 @@ test("the chat", LIMIT, async (t) => {
     }
   });
 
-  await t.test("each channel has its own messages, and an unread mark", async () => {
+  await t.test("each channel has its own messages, and an unread count", async () => {
     await one.getByRole("button", { name: "ideas" }).click();
     await untilStatus(one, "proven");
     assert.deepEqual(await texts(one), []);
     await say(one, "an idea");
-    await two.locator("nav .unread", { hasText: "ideas" }).click();
-    await untilLast(two, "an idea");
+    await say(one, "another idea");
+    await two.locator('nav [data-unread="2"]', { hasText: "ideas" }).waitFor();
+    await two.reload();
+    await two.locator('nav [data-unread="2"]', { hasText: "ideas" }).click();
+    await untilLast(two, "another idea");
     assert.equal(await two.locator("nav .unread").count(), 0);
   });
 

@@ -1,9 +1,11 @@
 // Opens the node, joins the space whose ticket is in the link, and switches between its channels.
 
 import { Osier, OsierError } from "osier-client";
-import { find, showAuthor, showProblem, showStatus } from "./dom.js";
+import { find, showProblem, showStatus } from "./dom.js";
 import { showHistory } from "./history.js";
+import { showAuthor, showNames } from "./names.js";
 import { showTyping } from "./typing.js";
+import { UnreadCounts } from "./unread.js";
 
 /** @import { NodeState, SpaceHandle, TopicHandle } from "osier-client" */
 
@@ -15,6 +17,9 @@ const buttons = new Map();
 
 /** @type {{ topic: TopicHandle, leave: AbortController } | undefined} */
 let current;
+
+/** @type {UnreadCounts | undefined} */
+let unread;
 
 let hasAskedToPersist = false;
 
@@ -30,12 +35,11 @@ async function main() {
 
   const space = await join(node, ticket);
   find("#space", HTMLElement).textContent = space.name;
+  unread = new UnreadCounts(space, buttons, node.id);
   listChannels(space, node.id);
   for await (const event of space.follow()) {
     if (event.type === "state") listChannels(space, node.id);
-    if (event.type === "entry" && event.phase === "live" && event.topic !== current?.topic.id) {
-      buttons.get(event.topic)?.classList.add("unread");
-    }
+    if (!("topic" in event) || event.topic !== current?.topic.id) unread.refresh();
   }
 }
 
@@ -77,6 +81,9 @@ function listChannels(space, me) {
   const isSame = topics.length === buttons.size && topics.every(({ id }) => buttons.has(id));
   if (topics.length === 0) showStatus("unproven", "This space has no channels yet.");
   if (isSame) return;
+  // All members must choose the same topic, also after the owner has added one.
+  const general = topics.find(({ id, name }) => name === "general" && !buttons.has(id));
+  if (general) showNames(general, me);
   buttons.clear();
   for (const topic of topics) {
     const button = document.createElement("button");
@@ -95,7 +102,6 @@ function listChannels(space, me) {
  */
 function openChannel(topic, me) {
   for (const [id, button] of buttons) button.ariaCurrent = String(id === topic.id);
-  buttons.get(topic.id)?.classList.remove("unread");
   if (current?.topic.id === topic.id) return;
   current?.leave.abort();
   current = { topic, leave: new AbortController() };
@@ -106,10 +112,11 @@ function openChannel(topic, me) {
   // On a phone, this would open the keyboard over the messages.
   if (matchMedia("(hover: hover)").matches) input.focus();
 
-  const timeline = topic.timeline({ newest: 50 });
+  const timeline = topic.timeline({ newest: 50, values: true });
   const { signal } = current.leave;
   signal.addEventListener("abort", () => timeline.close());
   showHistory(topic, timeline, me, signal);
+  unread?.markRead(topic, timeline);
   showTyping(topic, timeline, me, signal).catch(showProblem);
 }
 

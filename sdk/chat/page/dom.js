@@ -30,17 +30,6 @@ export function showProblem(problem) {
   find("#problem", HTMLElement).textContent = text;
 }
 
-/**
- * A member is known by its node's id, which also gives it a colour.
- * @param {HTMLElement} element
- * @param {string} id
- */
-export function showAuthor(element, id) {
-  element.style.setProperty("--hue", String(Number.parseInt(id.slice(0, 4), 16) % 360));
-  find(".avatar", HTMLElement, element).textContent = id.slice(0, 2);
-  find("b", HTMLElement, element).textContent = shortId(id);
-}
-
 /** @param {string} id */
 export function shortId(id) {
   return id.slice(0, 8);

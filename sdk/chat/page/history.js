@@ -1,13 +1,13 @@
 // Shows a channel's timeline, and extends it when the reader scrolls back.
 
-import { find, showAuthor, showProblem, showStatus } from "./dom.js";
+import { find, showProblem, showStatus } from "./dom.js";
+import { createRow } from "./message.js";
 
 /** @import { Timeline, TimelineMessage, TimelineStatus, TopicHandle } from "osier-client" */
 
 const scroller = find("#history", HTMLElement);
 const list = find("#messages", HTMLOListElement);
 const fold = find("#future", HTMLButtonElement);
-const template = find("#message", HTMLTemplateElement);
 
 /** The next page is fetched when the reader is this close to the window's edge. */
 const PREFETCH_PX = 400;
@@ -17,9 +17,6 @@ const END_PX = 4;
 
 /** An author's messages share one heading while they follow each other within this time. */
 const GROUP_MS = 5 * 60_000;
-
-const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
-const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
 
 // The last message stays in view when a keyboard or a growing text box takes room from the list.
 let height = scroller.clientHeight;
@@ -124,31 +121,6 @@ function showFold(count, hasMore, isOpen) {
   const rest = hasMore ? " (there are more)" : "";
   fold.hidden = count === 0;
   fold.textContent = `${verb} ${count} ${noun} dated in the future${rest}`;
-}
-
-/**
- * @param {TopicHandle} topic
- * @param {TimelineMessage} message
- * @param {string} me
- */
-function createRow(topic, { hash, author, time_ms, text, removed, pending }, me) {
-  const row = find("li", HTMLLIElement, document.importNode(template.content, true));
-  row.id = hash;
-  row.classList.toggle("own", author === me);
-  row.classList.toggle("removed", text === null);
-  showAuthor(row, author);
-  // An author can state any time, also one that no calendar has.
-  const date = new Date(time_ms);
-  const isDate = !Number.isNaN(date.getTime());
-  find(".day", HTMLElement, row).textContent = isDate ? DAY.format(date) : "Unknown date";
-  find("time", HTMLElement, row).textContent = isDate ? TIME.format(date) : "";
-  const absent = removed ? `This message was ${removed}.` : "This message is not text.";
-  find(".text", HTMLElement, row).textContent = text ?? absent;
-  find(".pending", HTMLElement, row).hidden = !pending;
-  const retract = find("button", HTMLButtonElement, row);
-  retract.hidden = author !== me || removed !== null;
-  retract.onclick = () => topic.retract(hash).catch(showProblem);
-  return row;
 }
 
 /**

@@ -1,0 +1,79 @@
+// One message, with its edit and its reactions. Both are values whose subject is the message.
+
+import { find, showProblem } from "./dom.js";
+import { showAuthor } from "./names.js";
+
+/** @import { TimelineMessage, TopicHandle } from "osier-client" */
+
+const template = find("#message", HTMLTemplateElement);
+
+/** A member can set any key, so only these are shown. */
+const REACTIONS = ["👍", "❤️", "😂"];
+
+const DAY = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
+const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
+
+/**
+ * @param {TopicHandle} topic
+ * @param {TimelineMessage} message
+ * @param {string} me
+ */
+export function createRow(topic, message, me) {
+  const { hash, author, time_ms, removed, values = [] } = message;
+  // Anybody can set the key `edit`, and only the author's counts.
+  const edit = values.find((value) => value.key === "edit" && value.author === author);
+  const text = edit?.text ?? message.text;
+  const row = find("li", HTMLLIElement, document.importNode(template.content, true));
+  row.id = hash;
+  row.classList.toggle("own", author === me);
+  row.classList.toggle("removed", text === null);
+  showAuthor(row, author);
+  // An author can state any time, also one that no calendar has.
+  const date = new Date(time_ms);
+  const isDate = !Number.isNaN(date.getTime());
+  find(".day", HTMLElement, row).textContent = isDate ? DAY.format(date) : "Unknown date";
+  find("time", HTMLElement, row).textContent = isDate ? TIME.format(date) : "";
+  const absent = removed ? `This message was ${removed}.` : "This message is not text.";
+  find(".text", HTMLElement, row).textContent = text ?? absent;
+  find(".edited", HTMLElement, row).hidden = !edit;
+  find(".pending", HTMLElement, row).hidden = !message.pending && !edit?.pending;
+  find(".actions", HTMLElement, row).hidden = removed !== null;
+  showReactions(row, topic, message, me);
+
+  const change = find(".edit", HTMLButtonElement, row);
+  const retract = find(".retract", HTMLButtonElement, row);
+  change.hidden = author !== me;
+  retract.hidden = author !== me;
+  change.onclick = () => {
+    const edited = prompt("Edit the message", text ?? "")?.trim();
+    // A mark works offline too, for a message that this browser does not store.
+    if (edited && edited !== text) topic.set(message.mark, "edit", edited).catch(showProblem);
+  };
+  retract.onclick = () => topic.retract(hash).catch(showProblem);
+  return row;
+}
+
+/**
+ * @param {HTMLElement} row
+ * @param {TopicHandle} topic
+ * @param {TimelineMessage} message
+ * @param {string} me
+ */
+function showReactions(row, topic, { mark, values = [], value_totals }, me) {
+  const shown = find(".reactions", HTMLElement, row);
+  const offered = [];
+  for (const emoji of REACTIONS) {
+    const key = `reaction/${emoji}`;
+    const authors = values.filter((value) => value.key === key).map((value) => value.author);
+    const isMine = authors.includes(me);
+    const button = document.createElement("button");
+    button.ariaPressed = String(isMine);
+    button.onclick = () => topic.set(mark, key, isMine ? null : "").catch(showProblem);
+    // A timeline brings only the newest of a crowd's reactions.
+    const count = `${authors.length}${value_totals?.has_more ? "+" : ""}`;
+    button.textContent = authors.length === 0 ? emoji : `${emoji} ${count}`;
+    if (authors.length === 0) offered.push(button);
+    else shown.append(button);
+  }
+  find(".actions", HTMLElement, row).prepend(...offered);
+}
