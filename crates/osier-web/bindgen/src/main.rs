@@ -21,5 +21,8 @@ fn main() -> Result<()> {
         .remove_producers_section(true)
         .generate(dir)?;
     let path = Path::new(dir).join("osier_web_bg.wasm");
-    Ok(fs::write(&path, order::sort_functions(&fs::read(&path)?)?)?)
+    Ok(fs::write(
+        &path,
+        order::merge_and_sort_functions(&fs::read(&path)?)?,
+    )?)
 }
