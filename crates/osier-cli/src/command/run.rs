@@ -4,25 +4,38 @@ mod banner;
 mod report;
 mod signal;
 
-use std::{process, sync::Arc};
+use std::{process, sync::Arc, time::Duration};
 
 use osier_daemon::{Daemon, config::Layers};
 
 use super::Context;
 use crate::{exit::Exit, failure::Result, output::Output};
 
+/// How long the remaining tasks may take to end. Only a check or a backup whose caller is gone takes longer.
+const TASKS_END_WITHIN: Duration = Duration::from_secs(2);
+
 pub(crate) fn run(context: &Context, layers: Layers, until_stdin_closes: bool) -> Result {
     super::doctor::warn_of_low_disk(context);
     let runtime = super::runtime()?;
+    let mut daemon = runtime.block_on(Box::pin(Daemon::start(layers, Arc::new(context.out))))?;
+    // The store erases retracted text when its last handle is dropped (`STO-220`). If a task had that
+    // handle, the process could end first.
+    let store = daemon.osier().store();
     let ended = runtime.block_on(async {
-        let mut daemon = Box::pin(Daemon::start(layers, Arc::new(context.out))).await?;
         let ended = serve(context.out, &mut daemon, until_stdin_closes).await;
         daemon.shutdown().await;
         ended
     });
-    // Do not wait for a long check or backup whose caller is gone.
-    runtime.shutdown_background();
+    runtime.shutdown_timeout(TASKS_END_WITHIN);
+    let signals = super::runtime()?;
+    signals.spawn(exit_when_interrupted());
+    drop(store);
     ended
+}
+
+async fn exit_when_interrupted() {
+    signal::interrupted().await;
+    process::exit(Exit::Failure as i32);
 }
 
 async fn serve(out: Output, daemon: &mut Daemon, until_stdin_closes: bool) -> Result {
@@ -40,9 +53,6 @@ async fn serve(out: Output, daemon: &mut Daemon, until_stdin_closes: bool) -> Re
         error = daemon.failed() => Err(error.into()),
     };
     out.note("stopping; Ctrl-C again ends it at once");
-    tokio::spawn(async {
-        signal::interrupted().await;
-        process::exit(Exit::Failure as i32);
-    });
+    tokio::spawn(exit_when_interrupted());
     ended
 }

@@ -1,8 +1,9 @@
 //! The signals that stop a node or reload its settings.
 
-use std::{future::pending, sync::Arc};
+use std::{future::pending, io, sync::Arc, thread};
 
 use osier_daemon::Running;
+use tokio::sync::oneshot;
 
 /// Handles SIGHUP from now on. Ends if the signal came from a terminal that was closed.
 #[cfg(unix)]
@@ -55,5 +56,11 @@ pub(super) async fn interrupted() {
 /// Waits for the end of standard input. The system closes a pipe however its writer ends, so this
 /// works where a signal from the parent would not: after a kill, and on every platform.
 pub(super) async fn stdin_closed() {
-    let _ = tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await;
+    let (closed, has_closed) = oneshot::channel();
+    // Not on a thread of the runtime, whose shutdown would wait for the read.
+    thread::spawn(move || {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        let _ = closed.send(());
+    });
+    let _ = has_closed.await;
 }
