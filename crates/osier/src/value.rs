@@ -11,6 +11,7 @@ mod view;
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Kind, NodeId, ValueDraft};
+use osier_session::{Mark, stored_entry};
 pub use osier_sync::{Value, Values};
 
 pub use self::{
@@ -50,8 +51,8 @@ impl Topic {
     /// ```
     ///
     /// # Errors
-    /// If the key is empty or exceeds 256 bytes, the value exceeds 64 KiB, or the [`Subject`] is invalid or is
-    /// the hash of no message. Otherwise as for [`Topic::publish`].
+    /// If the key is empty or exceeds 256 bytes, the value exceeds 64 KiB, or the [`Subject`] is invalid or
+    /// names no message. Otherwise as for [`Topic::publish`].
     pub async fn set(
         &self,
         subject: impl Into<Subject>,
@@ -94,7 +95,10 @@ impl Topic {
     async fn message_author(&self, subject: &Subject) -> Result<Option<NodeId>> {
         let hash = match subject.0 {
             subject::Form::Name(_) => return Ok(None),
-            subject::Form::Mark(mark) => return Ok(Some(mark.author())),
+            subject::Form::Mark(mark) => {
+                self.check_mark(mark).await?;
+                return Ok(Some(mark.author()));
+            }
             subject::Form::Hash(hash) => hash,
         };
         match self.entry(hash).await? {
@@ -103,6 +107,20 @@ impl Topic {
                 "the entry {hash} is no message, so it can have no values"
             ))),
             None => Err(Error::UnknownSubject(hash)),
+        }
+    }
+
+    /// A value that names another author would outlive the retraction of its message. Only the store is asked,
+    /// because a mark must work offline.
+    async fn check_mark(&self, mark: Mark) -> Result<()> {
+        let stored = self.read(move |view| stored_entry(view, &mark.hash()).map_err(Error::read));
+        match stored.await? {
+            Some(entry) if Mark::of(&entry) != mark || !entry.header().kind().is_message() => {
+                Err(Error::invalid(format!(
+                    "{mark} is not the mark of a message; take it from a timeline or a page"
+                )))
+            }
+            _ => Ok(()),
         }
     }
 }

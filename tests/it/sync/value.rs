@@ -148,6 +148,49 @@ fn input_beyond_the_limits_is_refused_with_the_limit() {
     set(&node, &long[..128], &long[..256], &long[..65_536]);
 }
 
+/// `VAL-5`: such a value would be shown with the message, and survive its retraction.
+#[test]
+fn a_mark_with_another_author_is_refused() {
+    let node = Node::start();
+    node.new_topic(TOPIC);
+    publish(&node, "text");
+    let message = &get(&node, "messages")["messages"][0];
+    let [mark, author] = ["mark", "author"].map(|field| message[field].as_str().unwrap());
+    let mistyped = mark.replace(author, &"ab".repeat(32));
+    let (_, error) = fails(
+        &node.data(),
+        &["value", "set", TOPIC, &mistyped, "edit", "new"],
+    );
+    assert!(error.contains("not the mark of a message"), "{error}");
+    set(&node, mark, "edit", "new");
+}
+
+/// `STO-220`: a node scrubs at most once a minute, so only its stop erases the second value. Which task lets go
+/// of the store last is a matter of chance, hence the rounds.
+#[test]
+fn a_node_that_stops_beside_a_light_member_has_erased_its_retracted_values() {
+    for _ in 0..4 {
+        let archive = Node::start();
+        let light = Node::joined(&Program::present(), &archive.new_topic(TOPIC), "light");
+        for text in ["the first secret", "the second secret"] {
+            set(&light, "profile", "name", text);
+            until_proven(&archive, "profile", &[text]);
+            let page = get(&archive, "values?subject=profile");
+            archive.ok(&[
+                "retract",
+                TOPIC,
+                page["values"][0]["hash"].as_str().unwrap(),
+            ]);
+            until_proven(&light, "profile", &[]);
+        }
+        for node in [archive, light] {
+            let folder = node.stop();
+            assert!(!folder.path().join("store.redb.wal").exists());
+            assert!(!files_have(&folder.path(), "the first secret"));
+        }
+    }
+}
+
 /// `VAL-5`: the bucket has the edit before the retraction, and a restore brings back only its label.
 #[test]
 fn a_bucket_keeps_values_and_loses_the_retracted_ones() {

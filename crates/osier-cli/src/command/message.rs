@@ -64,9 +64,9 @@ pub(crate) fn retract_all(context: &Context, topic: &str, author: &str) -> Resul
         Written::Lines { entries, .. } => *entries,
     };
     let mut text = match count {
-        0 => "That node has no message here that is not retracted.".to_owned(),
-        1 => format!("Retracted 1 message. {AFTERMATH}"),
-        _ => format!("Retracted {count} messages. {AFTERMATH}"),
+        0 => "That node has no message or value here that is not retracted.".to_owned(),
+        1 => format!("Retracted 1 message or value. {AFTERMATH}"),
+        _ => format!("Retracted {count} messages and values. {AFTERMATH}"),
     };
     if may_lack_some {
         text.push_str(

@@ -66,5 +66,7 @@ fn line(out: Output, value: &Value) -> String {
     let hash = out.paint(Tone::Faint, &value.hash);
     let key = text::one_line(&value.key);
     let content = text::content(slice::from_ref(&value.item));
-    format!("{time} {hash} {}  {key} = {content}", value.author.short())
+    let author = value.author.short();
+    let pending = if value.pending { "  (pending)" } else { "" };
+    format!("{time} {hash} {author}  {key} = {content}{pending}")
 }
