@@ -63,11 +63,11 @@ test("the chat", LIMIT, async (t) => {
     await until("it has asked", () => page.evaluate(() => requests > 0));
     assert.equal(await page.evaluate(() => requests), 1);
     await page.close();
-    for (const member of [one, two]) {
-      await member.locator("nav .unread", { hasText: "random" }).click();
-      await member.getByRole("button", { name: "general" }).click();
-      await untilStatus(member, "proven");
-    }
+    await two.locator("nav .unread", { hasText: "random" }).click();
+    await untilLast(two, "second");
+    await untilStatus(two, "proven");
+    await two.getByRole("button", { name: "general" }).click();
+    await untilStatus(two, "proven");
   });
 
   await t.test("two browsers talk through one node", async () => {

@@ -51,7 +51,8 @@ export class Values extends Handle {
   constructor(transport: Transport, topic: string, subject: string, options: ValuesOptions) {
     super();
     const { members, limit, upto } = options;
-    const query = { subject, members: members?.join(","), limit, upto: upto ?? undefined };
+    const ids = typeof members === "string" ? members : members?.join(",");
+    const query = { subject, members: ids, limit, upto: upto ?? undefined };
     this.#feed = new Feed<ValueUpdate, ValuesView>(transport, {
       name: "the view",
       type: "values",
@@ -105,8 +106,8 @@ export function setValue(
   { force = false }: SetOptions,
 ): Change {
   const body = {
-    // The same as in the URL that reads it.
-    subject: wellFormed(withoutLineEnd(subject)),
+    // The same as in the URL that reads it. Another type is left for the node to refuse.
+    subject: typeof subject === "string" ? wellFormed(withoutLineEnd(subject)) : subject,
     key: wellFormed(key),
     value: content === null ? null : encode(content),
   };

@@ -106,8 +106,14 @@ export class HttpTransport implements Transport {
         });
       });
       outgoing.on("close", () => this.#open.delete(outgoing));
-      outgoing.on("timeout", () => outgoing.destroy(new Silence("timed out")));
-      outgoing.on("response", resolve).on("error", reject).end(JSON.stringify(body));
+      // Once there is a response, its reader would otherwise be told only that it was aborted.
+      let waiting: ClientRequest | IncomingMessage = outgoing;
+      outgoing.on("timeout", () => waiting.destroy(new Silence("timed out")));
+      outgoing.on("response", (response) => {
+        waiting = response;
+        resolve(response);
+      });
+      outgoing.on("error", reject).end(JSON.stringify(body));
     });
     const status = response.statusCode ?? 500;
     if (status < 300) return response;
