@@ -103,6 +103,10 @@ test("the chat", LIMIT, async (t) => {
     const buttons = two.locator("#messages li").last().getByRole("button");
     assert.equal(await buttons.filter({ hasText: /Retract|Edit/ }).count(), 0);
     await one.keyboard.press("Shift+Tab");
+    // A reaction meanwhile leaves the focus where it is.
+    await two.locator("#messages li article").last().hover();
+    await buttons.filter({ hasText: "😂" }).click();
+    await one.getByRole("button", { name: "😂 1" }).waitFor();
     await one.keyboard.press("Enter");
     await untilLast(one, "This message was retracted.");
     await untilLast(two, "This message was retracted.");

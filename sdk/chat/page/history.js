@@ -128,6 +128,8 @@ function showFold(count, hasMore, isOpen) {
  * @param {HTMLElement[]} rows
  */
 function showRows(rows) {
+  const focused = document.activeElement;
+  const focusedRow = focused?.closest("#messages li")?.id;
   /** @type {Set<Element>} */
   const wanted = new Set(rows);
   for (const row of [...list.children]) {
@@ -137,6 +139,11 @@ function showRows(rows) {
   for (const row of rows) {
     if (row === next) next = row.nextElementSibling;
     else list.insertBefore(row, next);
+  }
+  // Each reaction replaces the row, which must not take the focus from a person at the keyboard.
+  if (focusedRow && focused instanceof HTMLButtonElement && !focused.isConnected) {
+    const buttons = document.getElementById(focusedRow)?.querySelectorAll("button") ?? [];
+    [...buttons].find(({ name }) => name === focused.name)?.focus({ preventScroll: true });
   }
 }
 

@@ -67,6 +67,7 @@ function showReactions(row, topic, { mark, values = [], value_totals }, me) {
     const authors = values.filter((value) => value.key === key).map((value) => value.author);
     const isMine = authors.includes(me);
     const button = document.createElement("button");
+    button.name = key;
     button.ariaPressed = String(isMine);
     button.onclick = () => topic.set(mark, key, isMine ? null : "").catch(showProblem);
     // A timeline brings only the newest of a crowd's reactions.
