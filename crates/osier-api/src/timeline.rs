@@ -123,9 +123,12 @@ impl TimelineStatus {
 /// A message of a timeline's stream.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
-#[expect(
-    clippy::large_enum_variant,
-    reason = "it is serialized at once, never stored"
+#[cfg_attr(
+    target_pointer_width = "64",
+    expect(
+        clippy::large_enum_variant,
+        reason = "it is serialized at once, never stored"
+    )
 )]
 pub enum TimelineEvent {
     /// The changes since the last one. The first has the whole window.
