@@ -96,7 +96,7 @@ pub struct TimelineStatus {
     /// If values were asked for: those of the topic that have come without their label, and so may be about any
     /// message.
     #[serde(default)]
-    pub withheld_values: u64,
+    pub withheld_labels: u64,
     /// One line to show. Its wording may change.
     pub text: String,
 }
@@ -114,7 +114,7 @@ impl TimelineStatus {
             complete: status.is_topic_complete,
             incomplete_reason: (!status.is_topic_complete).then(|| wording::incomplete(topic)),
             away: status.away.iter().map(Away::new).collect(),
-            withheld_values: status.withheld_values,
+            withheld_labels: status.withheld_labels,
             text: wording::text(status, relays),
         }
     }

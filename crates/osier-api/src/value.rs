@@ -74,7 +74,7 @@ pub struct ValueStatus {
     /// The archives that are out of reach. A proof leaves out what they took after their `since`.
     pub away: Vec<Away>,
     /// The topic's values that have come without their label, and so may be about any subject.
-    pub withheld_values: u64,
+    pub withheld_labels: u64,
     /// One line to show. Its wording may change.
     pub text: String,
 }
@@ -87,7 +87,7 @@ impl ValueStatus {
             loading: update.is_loading(),
             reason: update.unproven.as_ref().map(reason),
             away: update.away.iter().map(Away::new).collect(),
-            withheld_values: update.withheld_values,
+            withheld_labels: update.withheld_labels,
             text: wording::values_text(update, relays),
         }
     }

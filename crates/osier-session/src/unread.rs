@@ -173,10 +173,10 @@ impl Tally {
 
 impl fmt::Display for ReadMark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PREFIX}{:x}", self.time.as_millis())?;
+        write!(f, "{PREFIX}{:016x}", self.time.as_millis())?;
         for (store, position) in &self.positions {
             let store = u128::from_be_bytes(*store.as_bytes());
-            write!(f, "_{store:032x}.{:x}", position.get())?;
+            write!(f, "_{store:032x}.{:016x}", position.get())?;
         }
         Ok(())
     }
@@ -202,7 +202,9 @@ fn parse(text: &str) -> Option<ReadMark> {
         let store = StoreId::from_bytes(u128::from_str_radix(store, 16).ok()?.to_be_bytes());
         positions.push((store, Lsn::new(u64::from_str_radix(position, 16).ok()?)));
     }
-    (positions.len() <= READ_MARK_POSITIONS_MAX).then_some(ReadMark { time, positions })
+    // A number that was cut short would name another position.
+    let mark = ReadMark::new(time, positions);
+    (mark.to_string() == text).then_some(mark)
 }
 
 #[cfg(test)]
@@ -273,5 +275,14 @@ mod tests {
         for text in ["", "17", "read-", "read-1_07", "read-1_x.1"] {
             assert!(text.parse::<ReadMark>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn a_mark_that_was_cut_short_names_no_other_position() {
+        let text = mark(STORE, 300).to_string();
+        let prefixes = (0..text.len()).map(|end| &text[..end]);
+        let parsed: Vec<ReadMark> = prefixes.filter_map(|cut| cut.parse().ok()).collect();
+        let by_date = ReadMark::new(Timestamp::from_millis(5_000), Vec::new());
+        assert_eq!(parsed, [by_date]);
     }
 }

@@ -67,6 +67,6 @@ pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver,
 pub use sleep::has_slept;
 pub use timeline::{
     Composer, Composition, Message, Messages, News, Removal, Scope, TimelineId, TimelineState,
-    TimelineVerdict, Unproven, Value, Values, Wanted, horizon,
+    TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted, horizon,
 };
 pub use trickle::Trickle;

@@ -44,6 +44,17 @@ pub struct Wanted {
     /// How many more it shows because they arrived live: before the horizon, or after any other
     /// anchor. They are in the store, so they matter only when a provider is asked from the start.
     pub grown: u32,
+    /// The own messages that it shows although no excerpt has them, if it wants values. An archive may have
+    /// values about them all the same (`VAL-10`).
+    pub unfetched: BTreeMap<Mark, ValuesDue>,
+}
+
+/// When the archives must have said which values a message has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ValuesDue {
+    /// It may be older than the proof, and they have not said so yet.
+    BeforeProof,
+    Soon,
 }
 
 /// What a timeline is about.
@@ -74,6 +85,7 @@ impl Wanted {
             older: 0,
             newer: 0,
             grown: 0,
+            unfetched: BTreeMap::new(),
         }
     }
 

@@ -81,7 +81,7 @@ impl Topic {
 
 impl Space {
     /// Like [`Topic::unread`], for all listed topics that this node has joined. One without a mark is counted
-    /// from its start.
+    /// from its start. Marks of other topics, such as one that has left the list, are ignored.
     ///
     /// # Errors
     /// As [`Topic::unread`].

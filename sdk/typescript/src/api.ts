@@ -67,7 +67,7 @@ export interface ValueStatus {
   /** The archives that are out of reach. */
   away: Schemas["Away"][];
   /** The topic's values that have come without their label, and so may be about any subject. */
-  withheld_values: number;
+  withheld_labels: number;
   /** One line to show. */
   text: string;
 }
@@ -111,7 +111,7 @@ export interface TimelineStatus {
   /** The archives that are out of reach. */
   away: Schemas["Away"][];
   /** As in `ValueStatus`, if values were asked for. */
-  withheld_values?: number;
+  withheld_labels?: number;
   /** One line to show. */
   text: string;
 }

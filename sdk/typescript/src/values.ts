@@ -39,7 +39,7 @@ const OPENING: ValuesView = {
     loading: true,
     reason: OPENING_TEXT,
     away: [],
-    withheld_values: 0,
+    withheld_labels: 0,
     text: OPENING_TEXT,
   },
 };

@@ -32,7 +32,7 @@ pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
     describe(
         (status.unproven.as_ref(), proven),
         MESSAGES,
-        (&status.away, status.withheld_values),
+        (&status.away, status.withheld_labels),
         relays,
     )
 }
@@ -43,7 +43,7 @@ pub(crate) fn values_text(update: &ValueUpdate, relays: &RelayUse) -> String {
     } else {
         "These values are up to date."
     };
-    let withheld = update.withheld_values + update.values.withheld;
+    let withheld = update.withheld_labels + update.values.withheld;
     describe(
         (update.unproven.as_ref(), proven),
         VALUES,
@@ -56,7 +56,7 @@ pub(crate) fn values_text(update: &ValueUpdate, relays: &RelayUse) -> String {
 fn describe(
     (unproven, proven): (Option<&Unproven>, &str),
     shown: Shown,
-    (away, withheld_values): (&[Away], u64),
+    (away, withheld): (&[Away], u64),
     relays: &RelayUse,
 ) -> String {
     let mut causes = Vec::new();
@@ -78,7 +78,7 @@ fn describe(
         None => proven.to_owned(),
     };
     causes.extend(completion::absence(away));
-    match withheld_values {
+    match withheld {
         0 => {}
         1 => causes.push("One value has come without its content.".to_owned()),
         count => causes.push(format!("{count} values have come without their content.")),

@@ -14,6 +14,7 @@ use futures_util::{
 };
 use osier::{Position, Topic, Watch};
 use osier_api::{Event, Message, StreamQuery};
+use serde::Serialize;
 
 use crate::{
     error::{ApiError, ApiResult, invalid},
@@ -104,8 +105,32 @@ pub(super) fn respond(
     Ok(until_shutdown(shared, events))
 }
 
-/// Like [`respond`], for a stream that has a limit of its own.
-pub(super) fn until_shutdown(
+/// Turns the updates of a live view into events.
+pub(super) trait Follow: Send + 'static {
+    type Event: Serialize + Send;
+
+    /// `None` when the view has ended.
+    fn next(&mut self) -> impl Future<Output = osier::Result<Option<Self::Event>>> + Send;
+
+    /// The last event of a stream that has failed.
+    fn broken(error: String) -> Self::Event;
+}
+
+/// Serves a live view. The node limits their number.
+pub(super) fn follow<F: Follow>(shared: &Shared, follower: F) -> Response {
+    let events = unfold(Some(follower), |follower| async move {
+        let mut follower = follower?;
+        let (event, rest) = match follower.next().await {
+            Ok(event) => (event?, Some(follower)),
+            Err(osier::Error::Stopped) => return None,
+            Err(error) => (F::broken(error.to_string()), None),
+        };
+        Some((sse::Event::default().json_data(event), rest))
+    });
+    until_shutdown(shared, events)
+}
+
+fn until_shutdown(
     shared: &Shared,
     events: impl Stream<Item = Result<sse::Event, axum::Error>> + Send + 'static,
 ) -> Response {

@@ -5,16 +5,15 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use axum::{
     Json,
     extract::{Path, State},
-    response::{Response, sse},
+    response::Response,
 };
-use futures_util::stream::unfold;
 use osier::{EntryHash, Kind, Message, Osier, Pager, TimelineUpdate, Topic, TopicPhase, Window};
 use osier_api::{Item, TimelineEvent, TimelineMessage, TimelineQuery, Widen, Widened, hex};
 use osier_task::sleep;
 use parking_lot::Mutex;
 
 use super::{
-    event,
+    event::{self, Follow},
     message::{place, show, status, values_if},
 };
 use crate::{
@@ -53,19 +52,7 @@ pub(crate) async fn stream(
         sent: BTreeMap::new(),
         last: None,
     };
-    let events = unfold(Some(follower), |follower| async move {
-        let mut follower = follower?;
-        let (event, rest) = match follower.next().await {
-            Ok(event) => (event?, Some(follower)),
-            Err(osier::Error::Stopped) => return None,
-            Err(error) => {
-                let error = error.to_string();
-                (TimelineEvent::Broken { error }, None)
-            }
-        };
-        Some((sse::Event::default().json_data(event), rest))
-    });
-    Ok(event::until_shutdown(&shared, events))
+    Ok(event::follow(&shared, follower))
 }
 
 fn window(query: &TimelineQuery) -> ApiResult<Window> {
@@ -132,7 +119,9 @@ struct Follower {
     last: Option<(TimelineUpdate, Option<String>)>,
 }
 
-impl Follower {
+impl Follow for Follower {
+    type Event = TimelineEvent;
+
     async fn next(&mut self) -> osier::Result<Option<TimelineEvent>> {
         loop {
             // The reason counts entries and names providers, which change while the window does not.
@@ -176,6 +165,12 @@ impl Follower {
         }
     }
 
+    fn broken(error: String) -> TimelineEvent {
+        TimelineEvent::Broken { error }
+    }
+}
+
+impl Follower {
     fn changes(
         &mut self,
         update: &TimelineUpdate,

@@ -2,20 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use axum::{
-    Json,
-    extract::State,
-    http::StatusCode,
-    response::{Response, sse},
-};
-use futures_util::stream::unfold;
+use axum::{Json, extract::State, http::StatusCode, response::Response};
 use osier::{Mark, NodeId, Selection, Topic, ValueUpdate, ValueView};
 use osier_api::{
     SetValue, SetValueQuery, Value, ValueEvent, ValuePage, ValueStatus, ValueTotals, ValuesQuery,
     Written, hex,
 };
 
-use super::{entry, event};
+use super::{
+    entry,
+    event::{self, Follow},
+};
 use crate::{
     error::{ApiResult, invalid},
     extract::{Body, Params, TopicParam},
@@ -84,19 +81,7 @@ pub(crate) async fn stream(
         topic,
         sent: BTreeMap::new(),
     };
-    let events = unfold(Some(follower), |follower| async move {
-        let mut follower = follower?;
-        let (event, rest) = match follower.view.next().await? {
-            Ok(update) => (follower.changes(&update), Some(follower)),
-            Err(osier::Error::Stopped) => return None,
-            Err(error) => {
-                let error = error.to_string();
-                (ValueEvent::Broken { error }, None)
-            }
-        };
-        Some((sse::Event::default().json_data(event), rest))
-    });
-    Ok(event::until_shutdown(&shared, events))
+    Ok(event::follow(&shared, follower))
 }
 
 fn selection(query: &ValuesQuery) -> ApiResult<Selection> {
@@ -125,6 +110,19 @@ struct Follower {
     view: ValueView,
     /// The client's values, and whether each was pending.
     sent: BTreeMap<Mark, bool>,
+}
+
+impl Follow for Follower {
+    type Event = ValueEvent;
+
+    async fn next(&mut self) -> osier::Result<Option<ValueEvent>> {
+        let update = self.view.next().await.transpose()?;
+        Ok(update.map(|update| self.changes(&update)))
+    }
+
+    fn broken(error: String) -> ValueEvent {
+        ValueEvent::Broken { error }
+    }
 }
 
 impl Follower {

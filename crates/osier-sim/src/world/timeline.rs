@@ -3,7 +3,7 @@
 //! It is the property of "complete", confined to the messages of a range. They may be in the
 //! node's store, or among the excerpts that the application has been given.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Away, EntryHash, TopicId};
 use osier_session::{Anchor, Mark, MarkRange};
@@ -46,6 +46,7 @@ impl World {
             older: size,
             newer: size,
             grown: 0,
+            unfetched: BTreeMap::new(),
         };
         self.open_reader(node, topic, wanted)
     }

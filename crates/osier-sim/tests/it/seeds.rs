@@ -129,3 +129,8 @@ fn a_provider_is_not_blamed_for_holes_that_a_revocation_and_a_grant_have_opened(
 fn a_witness_of_a_wiped_disk_need_not_have_lost_its_link() {
     repeat(999_200_002_178, "");
 }
+
+#[test]
+fn a_message_that_a_revocation_has_left_pending_shows_its_values() {
+    simulate("--from 988700000490 --seeds 1");
+}

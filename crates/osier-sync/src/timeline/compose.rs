@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, Timestamp};
+use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, SubjectId, Timestamp};
 use osier_policy::Archived;
 use osier_session::{
     Anchor, Lookup, Lsn, Mark, MarkRange, ReadMark, Subjects, UnreadCount, UnreadQuery, View,
@@ -13,7 +13,7 @@ use osier_session::{
 };
 
 use super::{
-    Messages, Scope, TimelineState, TimelineVerdict, Wanted, horizon,
+    Messages, Scope, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon,
     message::{Message, Removal, Unproven},
     stored::{NEW_ENTRIES_MAX, Stored, read_log, stored_message},
     value::Values,
@@ -130,7 +130,11 @@ impl Composer {
                     horizon,
                 );
                 let shown_before = self.shown_marks.clone();
+                let range_before = self.shown;
                 self.add_messages(view, news, (bounds, horizon), &mut composition)?;
+                if self.wanted.scope.has_values() {
+                    self.list_unfetched(range_before, &mut composition);
+                }
                 let is_news = has_new_excerpts
                     || shown_before != self.shown_marks
                     || !composition.live.is_empty();
@@ -219,6 +223,34 @@ impl Composer {
         message.is_pending = self.own().is_pending(&message.entry);
     }
 
+    /// The engine never reads the store, so it must be told which own messages are shown (`VAL-10`).
+    fn list_unfetched(&mut self, range_before: Option<MarkRange>, composition: &mut Composition) {
+        let mut unfetched = BTreeMap::new();
+        for message in &composition.messages {
+            let mark = message.mark;
+            if !self.own().is_awaited(&message.entry) || self.fetched.contains_key(&mark) {
+                continue;
+            }
+            let subject = SubjectId::of_message(mark.hash());
+            let mut answers = self.subjects.iter();
+            let is_answered = answers.any(|answer| answer.sets.contains_key(&subject));
+            // A proof that waited for each new message might never catch up with a busy writer.
+            let is_new = range_before.is_some_and(|range| range.contains(&mark));
+            let due = match self.wanted.unfetched.get(&mark) {
+                _ if is_answered => ValuesDue::Soon,
+                Some(due) => *due,
+                None if is_new => ValuesDue::Soon,
+                None => ValuesDue::BeforeProof,
+            };
+            // The engine has yet to hear of it.
+            if due == ValuesDue::BeforeProof && self.is_subscribed {
+                composition.unproven = Some(Unproven::Waiting(Vec::new()));
+            }
+            unfetched.insert(mark, due);
+        }
+        self.wanted.unfetched = unfetched;
+    }
+
     fn add_values(
         &mut self,
         view: &dyn View,
@@ -246,17 +278,15 @@ impl Composer {
             Scope::Values(query) => vec![Lookup::of_query(query)],
             _ => shown.iter().map(of_message).collect(),
         };
+        let mut stored = std::mem::take(&mut self.stored_values);
         let sources = Sources {
             view,
             fetched: &self.subjects,
-            own: OwnEntries {
-                me: self.me,
-                archived: &self.archived,
-                awaited: self.own_awaited,
-            },
+            own: self.own(),
             is_subscribed: self.is_subscribed,
         };
-        let mut composed = self.stored_values.compose(&lookups, &sources)?.into_iter();
+        let mut composed = stored.compose(&lookups, &sources)?.into_iter();
+        self.stored_values = stored;
         for (message, values) in shown.into_iter().zip(&mut composed) {
             message.values = values;
         }

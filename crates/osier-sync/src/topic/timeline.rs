@@ -22,20 +22,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
 use osier_policy::no_provider_at;
-use osier_session::{LogPrefix, Lsn, MarkRange};
+use osier_session::{LogPrefix, Lsn, Mark, MarkRange};
 
 use self::{
     evidence::{Evidence, Upkeep},
     inquiry::Inquiry,
     subscribe::Subscription,
-    values::ValueEvidence,
+    values::{Urgency, ValueEvidence},
 };
 use super::Topic;
 use crate::{
     context::Context,
+    limit::LAGGING_ARCHIVE_WAIT,
     output::Output,
     schedule::TopicTimer,
-    timeline::{Scope, TimelineId, TimelineState, TimelineVerdict, Wanted, horizon},
+    timeline::{Scope, TimelineId, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon},
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -67,6 +68,8 @@ struct Timeline {
     reported: Option<TimelineState>,
     /// When it was opened, or stopped being proven.
     unproven_since: Instant,
+    /// When each of the [`Wanted::unfetched`] messages was first shown.
+    unfetched_since: BTreeMap<Mark, Instant>,
 }
 
 impl Topic {
@@ -90,7 +93,13 @@ impl Topic {
             inquiries: BTreeMap::new(),
             reported: None,
             unproven_since: cx.now,
+            unfetched_since: BTreeMap::new(),
         });
+        let earlier = std::mem::take(&mut timeline.unfetched_since);
+        for mark in wanted.unfetched.keys() {
+            let since = earlier.get(mark).copied().unwrap_or(cx.now);
+            timeline.unfetched_since.insert(*mark, since);
+        }
         timeline.wanted = wanted;
         self.hasten_redials(cx);
     }
@@ -155,7 +164,7 @@ impl Topic {
         } else {
             let horizon = horizon(cx.wall, clock_lag);
             self.expire_excerpts(timeline, horizon, cx);
-            timeline.share_subjects(cx.now);
+            timeline.expect_values(cx.now);
             let verdict = self.timeline_verdict(timeline, horizon, cx);
             self.ask_for_excerpts(timeline, &verdict, horizon, cx);
             verdict
@@ -240,43 +249,63 @@ impl Timeline {
         logs.iter().map(end).collect()
     }
 
-    /// Has each provider account for the values of the messages that only others have (`VAL-10`).
-    fn share_subjects(&mut self, now: Instant) {
+    /// Has each provider account for the values of the shown messages that it lacks (`VAL-10`).
+    fn expect_values(&mut self, now: Instant) {
         if self.wanted.scope != Scope::MessagesWithValues {
             return;
         }
-        let was_proven = self.reported.as_ref().is_some_and(is_proven);
-        let mut lacking = Vec::new();
+        let mut expected = BTreeMap::new();
         for (node, inquiry) in &self.inquiries {
-            let Some(own) = &inquiry.evidence else {
+            if let Some(evidence) = &inquiry.evidence {
+                expected.insert(*node, self.lacking_at(evidence, now));
+            }
+        }
+        for (node, inquiry) in &mut self.inquiries {
+            let evidence = inquiry.evidence.as_mut();
+            let Some(values) = evidence.and_then(|evidence| evidence.values.as_mut()) else {
                 continue;
             };
-            for other in self.evidence() {
-                let Some(values) = &other.values else {
-                    continue;
-                };
-                if std::ptr::eq(other, own) {
-                    continue;
-                }
-                for mark in other.messages.keys() {
-                    let is_in_range = own.range.is_some_and(|range| range.contains(mark));
-                    if is_in_range && !own.messages.contains_key(mark) {
-                        // A proof that waited for live messages too might never catch up with them.
-                        let blocks_proof = !was_proven && !values.was_appended(*mark);
-                        lacking.push((*node, *mark, blocks_proof));
-                    }
-                }
+            for (mark, urgency) in expected.remove(node).unwrap_or_default() {
+                values.expect(mark, urgency);
             }
         }
-        for (node, mark, blocks_proof) in lacking {
-            let evidence = self
-                .inquiries
-                .get_mut(&node)
-                .and_then(|inquiry| inquiry.evidence.as_mut());
-            if let Some(values) = evidence.and_then(|evidence| evidence.values.as_mut()) {
-                values.expect(mark, blocks_proof, now);
+    }
+
+    /// The messages in a provider's range that only this node or another provider has. Mostly the provider
+    /// only lags, so it gets time to bring a message unless a proof waits for it. None waits for a message
+    /// that has come after the request, because it might never catch up with them.
+    fn lacking_at(&self, provider: &Evidence, now: Instant) -> Vec<(Mark, Urgency)> {
+        let was_proven = self.reported.as_ref().is_some_and(is_proven);
+        let urgency = |is_new: bool, since: Instant| {
+            if was_proven || is_new {
+                Urgency::AskAt(since.after(LAGGING_ARCHIVE_WAIT).max(now))
+            } else {
+                Urgency::BlocksProof
+            }
+        };
+        let mut lacking = Vec::new();
+        for (mark, since) in &self.unfetched_since {
+            if !provider.lacks(*mark) {
+                continue;
+            }
+            if self.wanted.unfetched.get(mark) == Some(&ValuesDue::BeforeProof) {
+                lacking.push((*mark, Urgency::BlocksProof));
+            } else {
+                lacking.push((*mark, urgency(*since > provider.began, *since)));
             }
         }
+        for other in self.evidence() {
+            let Some(values) = &other.values else {
+                continue;
+            };
+            if std::ptr::eq(other, provider) {
+                continue;
+            }
+            for mark in other.messages.keys().filter(|mark| provider.lacks(**mark)) {
+                lacking.push((*mark, urgency(values.was_appended(*mark), now)));
+            }
+        }
+        lacking
     }
 
     fn cancel_requests(&mut self, cx: &mut Context<'_>) {

@@ -178,6 +178,11 @@ impl Task {
             composed.map_err(Error::read)
         };
         let composition = blocking(compose).await?;
+        let has_other_unfetched = self.composer.lock().wanted.unfetched != self.wanted.unfetched;
+        if has_other_unfetched {
+            let node = self.node.upgrade().ok_or(Error::Stopped)?;
+            self.tell_engine(&node).await?;
+        }
         Ok(TimelineUpdate {
             messages: composition.messages.into(),
             live: composition.live,
@@ -188,7 +193,7 @@ impl Task {
                 is_topic_complete: self.is_complete,
                 topic_phase: self.phase,
                 away: composition.away,
-                withheld_values: composition.withheld_labels,
+                withheld_labels: composition.withheld_labels,
             },
             place: composition.place,
             revision: self.request.revision,
@@ -201,18 +206,20 @@ impl Task {
     /// Tells the engine of new pages and live messages. Its next state then speaks of them.
     async fn resize(&mut self, node: &Inner) -> Result<()> {
         let request = *self.requests.borrow_and_update();
-        let wanted = {
+        if request.revision > self.request.revision {
             let wanted = &mut self.composer.lock().wanted;
-            if request.revision > self.request.revision {
-                // A page continues from what is shown, which includes what has arrived live.
-                let (older, newer) = wanted.sides();
-                wanted.older = older + (request.window.older - self.request.window.older);
-                wanted.newer = newer + (request.window.newer - self.request.window.newer);
-                wanted.grown = 0;
-            }
-            wanted.clone()
-        };
+            // A page continues from what is shown, which includes what has arrived live.
+            let (older, newer) = wanted.sides();
+            wanted.older = older + (request.window.older - self.request.window.older);
+            wanted.newer = newer + (request.window.newer - self.request.window.newer);
+            wanted.grown = 0;
+        }
         self.request = request;
+        self.tell_engine(node).await
+    }
+
+    async fn tell_engine(&mut self, node: &Inner) -> Result<()> {
+        let wanted = self.composer.lock().wanted.clone();
         if let (Some((feed, _)), Some(running)) = (&self.engine, node.running())
             && std::mem::replace(&mut self.wanted, wanted.clone()) != wanted
         {

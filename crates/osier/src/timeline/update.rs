@@ -49,7 +49,7 @@ pub struct TimelineStatus {
     pub away: Vec<Away>,
     /// The topic's values that a member has passed on without their label, so that nobody knows what they are
     /// about. Counted only if values were asked for.
-    pub withheld_values: u64,
+    pub withheld_labels: u64,
 }
 
 impl TimelineStatus {

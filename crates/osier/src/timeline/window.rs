@@ -1,5 +1,7 @@
 //! Which messages an application asks for.
 
+use std::collections::BTreeMap;
+
 use std::str::FromStr;
 
 use osier_core::EntryHash;
@@ -72,6 +74,7 @@ impl Window {
             older: self.older,
             newer: self.newer,
             grown: 0,
+            unfetched: BTreeMap::new(),
         }
     }
 }

@@ -39,8 +39,8 @@ pub struct ValueUpdate {
     pub unproven: Option<Unproven>,
     /// The archives that are out of reach. A proof leaves out what they took after their `since`.
     pub away: Vec<Away>,
-    /// As [`TimelineStatus::withheld_values`](crate::TimelineStatus::withheld_values).
-    pub withheld_values: u64,
+    /// As [`TimelineStatus::withheld_labels`](crate::TimelineStatus::withheld_labels).
+    pub withheld_labels: u64,
 }
 
 impl Selection {
@@ -163,7 +163,7 @@ impl ValueUpdate {
             values: update.values,
             unproven: update.status.unproven,
             away: update.status.away,
-            withheld_values: update.status.withheld_values,
+            withheld_labels: update.status.withheld_labels,
         }
     }
 

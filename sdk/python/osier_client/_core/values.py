@@ -21,7 +21,7 @@ class ValueStatus:
     """The node is still asking. If neither this nor `proven` holds, it failed and will retry."""
     reason: str | None
     away: list[Away]
-    withheld_values: int
+    withheld_labels: int
     """The topic's values that have come without their label, and so may be about any subject."""
     text: str
 
@@ -105,7 +105,7 @@ _OPENING = ValuesSnapshot(
         loading=True,
         reason="The view is opening.",
         away=[],
-        withheld_values=0,
+        withheld_labels=0,
         text="The view is opening.",
     ),
 )

@@ -40,7 +40,7 @@ class TimelineStatus:
     incomplete_reason: str | None
     away: list[Away]
     text: str
-    withheld_values: int = 0
+    withheld_labels: int = 0
     """As in `ValueStatus`, if values were asked for."""
 
 

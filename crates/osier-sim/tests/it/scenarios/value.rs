@@ -179,6 +179,53 @@ fn an_archive_that_lacks_many_messages_is_asked_about_each_once() {
     );
 }
 
+/// `VAL-10`: a revocation keeps the message from the archive, but not the reaction to it.
+#[test]
+fn no_proven_screen_shows_a_pending_message_without_its_values() {
+    let specs = vec![NodeSpec::archive(), NodeSpec::light(100)];
+    let mut world = tuned(specs, |knobs| {
+        knobs.values = 1;
+        knobs.granted = 1;
+    });
+    start_all(&mut world);
+    let node = world.node_id(LIGHT);
+    let grant = Control::Grant {
+        node,
+        rank: Control::WRITER_RANK,
+        role: Role::Peer,
+    };
+    world.publish_control(ARCHIVE, 0, &grant);
+    world.run_for(10 * SEC);
+    world.partition(&[ARCHIVE], &[LIGHT]);
+    world.publish(LIGHT, 0, 1);
+    world.publish_control(ARCHIVE, 0, &Control::Revoke { node, last: None });
+    world.run_for(SEC);
+    let first = world.open_timeline(LIGHT, 0, None, 50);
+    let pending = world.screen(first).messages.pop().unwrap();
+    world.set_value((ARCHIVE, 0), Some(pending.mark), "reaction", Some("seen"));
+    world.reconnect(&[ARCHIVE], &[LIGHT]);
+    world.run_for(30 * SEC);
+
+    // The engine proves this one before it hears what the screen shows.
+    let second = world.open_timeline(LIGHT, 0, None, 50);
+    world.run_for(500 * MS);
+    for timeline in [first, second] {
+        let mut proven = 0;
+        for _ in 0..50 {
+            let screen = world.screen(timeline);
+            if screen.unproven.is_none() {
+                let shown = screen.messages.last().unwrap();
+                assert!(shown.is_pending);
+                assert_eq!(texts(&shown.values), ["seen"]);
+                proven += 1;
+            }
+            world.run_for(20 * MS);
+        }
+        assert!(proven > 0);
+    }
+    no_violation(&world);
+}
+
 #[test]
 fn an_own_value_beyond_the_page_is_counted_once() {
     let mut world = three_nodes();

@@ -118,8 +118,7 @@ impl Evidence {
     pub(super) fn append(&mut self, entries: &[Verified<Entry>], follower: Follower<'_>) {
         for entry in entries.iter().filter(|entry| is_message(entry)) {
             let mark = Mark::of(entry);
-            let is_in_range = self.range.is_some_and(|range| range.contains(&mark));
-            if is_in_range && !self.messages.contains_key(&mark) {
+            if self.lacks(mark) {
                 self.bytes += entry.size();
                 Arc::make_mut(&mut self.messages).insert(mark, entry.clone());
                 if let Some(values) = &mut self.values {
@@ -142,6 +141,11 @@ impl Evidence {
                 Arc::make_mut(&mut self.messages).insert(Mark::of(&entry), entry);
             }
         }
+    }
+
+    /// Whether a message would be in its range, and is not.
+    pub(super) fn lacks(&self, mark: Mark) -> bool {
+        self.range.is_some_and(|range| range.contains(&mark)) && !self.messages.contains_key(&mark)
     }
 
     /// Whether the subscription has added so much that a new excerpt would be far smaller.

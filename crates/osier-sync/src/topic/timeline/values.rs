@@ -12,7 +12,7 @@ use osier_core::{Entry, EntryHash, Instant, Label, NodeId, Retraction, SubjectId
 use osier_session::{Labelled, Lookup, Mark, Subjects, ValueSet, limit::QUERY_MESSAGES_MAX};
 
 use crate::{
-    limit::{LAGGING_ARCHIVE_WAIT, STALE_PROOF_MAX, VALUES_SURPLUS_MAX},
+    limit::{STALE_PROOF_MAX, VALUES_SURPLUS_MAX},
     timeline::Scope,
 };
 
@@ -35,7 +35,7 @@ struct Doubt {
 
 /// The most urgent sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Urgency {
+pub(super) enum Urgency {
     /// Nothing is proven before the answer.
     BlocksProof,
     /// A proof lasts for a little while beyond this.
@@ -88,18 +88,12 @@ impl ValueEvidence {
         }
     }
 
-    /// Another provider has a message that this one lacks. This one may have values about it all the same.
-    /// Mostly it only lags, so it gets time to bring the message unless a proof waits for it.
-    pub(super) fn expect(&mut self, mark: Mark, blocks_proof: bool, now: Instant) {
+    /// A message is shown that this provider lacks. It may have values about it all the same.
+    pub(super) fn expect(&mut self, mark: Mark, urgency: Urgency) {
         let subject = SubjectId::of_message(mark.hash());
         if self.subjects.sets.contains_key(&subject) {
             return;
         }
-        let urgency = if blocks_proof {
-            Urgency::BlocksProof
-        } else {
-            Urgency::AskAt(now.after(LAGGING_ARCHIVE_WAIT))
-        };
         let author = Some(mark.author());
         self.doubts
             .entry(subject)
