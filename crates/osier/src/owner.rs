@@ -1,15 +1,18 @@
 //! Control entries, which only a topic's owner writes: grants, revocations and space manifests.
 
+mod cut;
+
 use std::slice;
 
 use bytes::Bytes;
-use osier_core::{Control, EntryHash, KeyCache, Kind, NodeId, Role, Seq, SignedEntry, Writing};
+use osier_core::{Control, EntryHash, Kind, NodeId, Role, Seq, Writing};
 use osier_policy::{Access, AccessList, Rank, Standing};
 use osier_store::ControlRow;
 
+use self::cut::{Chains, signed_from};
 use crate::{
     error::{Error, Result},
-    page::{self, blocking},
+    page::blocking,
     topic::Topic,
 };
 
@@ -80,7 +83,8 @@ impl Topic {
     }
 
     /// Revokes a grant. In a granted topic, the node's entries so far stay valid. So the call first waits
-    /// until this node has all that the archives have.
+    /// until this node has all that the archives have. If one of the entries is missing even then, those after it
+    /// are removed, because the node could otherwise go on writing into the gap.
     ///
     /// The node can still read the topic, and in an open topic it can still write.
     ///
@@ -112,7 +116,7 @@ impl Topic {
         self.await_entries_of(node).await?;
         let last = match self.ticket.writing() {
             Writing::Open => None,
-            Writing::Granted => self.last_of(node, None).await?,
+            Writing::Granted => self.cut_before_gap(node).await?,
         };
         Ok(Control::Revoke { node, last })
     }
@@ -126,7 +130,7 @@ impl Topic {
     /// the space's granted topics.
     ///
     /// # Errors
-    /// As [`Topic::revoke`], or if the entry is not held here or is not the node's.
+    /// As [`Topic::revoke`], or if the entry is not held here, is not the node's, or follows a gap in its chain.
     pub async fn revoke_after(&self, node: NodeId, last: Option<EntryHash>) -> Result<EntryHash> {
         self.require_owner()?;
         // Its later entries may retract earlier ones.
@@ -135,10 +139,7 @@ impl Topic {
         }
         let last = match last {
             None => None,
-            Some(entry) => match self.last_of(node, Some(entry)).await? {
-                Some((seq, found)) if found == entry => Some((seq, entry)),
-                _ => return Err(Error::NotItsEntry { node, entry }),
-            },
+            Some(entry) => Some(self.cut_at(node, entry).await?),
         };
         if let Some((seq, _)) = last
             && self.ticket.writing() == Writing::Granted
@@ -175,33 +176,48 @@ impl Topic {
         blocking(move || topic.is_granted(me)).await
     }
 
-    /// Walks a node's chain back from `named`, or its head, to the first entry with a valid
-    /// signature of its own. Revoked successors can no longer authenticate it (`ENT-10`).
-    async fn last_of(
-        &self,
-        node: NodeId,
-        named: Option<EntryHash>,
-    ) -> Result<Option<(Seq, EntryHash)>> {
-        self.read(move |view| {
-            let mut at = match named {
-                Some(hash) => Some(hash),
-                None => page::last_of(view, node)?.map(|(_, hash)| hash),
-            };
-            let mut keys = KeyCache::new();
-            while let Some(hash) = at {
-                let Some(wire) = view.entry(&hash).map_err(Error::read)? else {
-                    return Ok(None);
-                };
-                let signed = SignedEntry::parse(wire)?;
-                if signed.claimed_author() != node {
-                    return Ok(None);
-                }
-                at = signed.claimed_prev();
-                if let Ok(entry) = signed.verify(&mut keys) {
-                    return Ok(Some((entry.header().seq(), hash)));
-                }
+    /// The end of the node's chain, or its last entry before a gap (`ENT-241`).
+    async fn cut_before_gap(&self, node: NodeId) -> Result<Option<(Seq, EntryHash)>> {
+        let read = self.read(move |view| {
+            let chains = Chains::read(view, node)?;
+            Ok((chains.cut(view)?, chains.count_beyond_gap()))
+        });
+        let (last, beyond_gap) = read.await?;
+        if beyond_gap > 0 {
+            tracing::warn!(
+                topic = self.name(),
+                %node,
+                entries = beyond_gap,
+                "the revocation removes the entries that follow a gap in the node's chain"
+            );
+            if let Some((seq, _)) = last {
+                self.keep_retractions(node, seq).await?;
             }
-            Ok(None)
+        }
+        Ok(last)
+    }
+
+    async fn cut_at(&self, node: NodeId, entry: EntryHash) -> Result<(Seq, EntryHash)> {
+        let is_granted = self.ticket.writing() == Writing::Granted;
+        self.read(move |view| {
+            let found = signed_from(view, node, Some(entry))?;
+            let named = found.filter(|(_, found)| *found == entry);
+            let named = named.ok_or(Error::NotItsEntry { node, entry })?;
+            if !is_granted {
+                return Ok(named);
+            }
+            let chains = Chains::read(view, node)?;
+            if !chains.is_beyond_gap(entry) {
+                return Ok(named);
+            }
+            let advice = match chains.cut(view)? {
+                Some((_, last)) => format!("the last entry that can stay is {last}"),
+                None => "none of its entries can stay".to_owned(),
+            };
+            Err(Error::invalid(format!(
+                "the entry {entry} follows a gap in its author's chain, into which the author could go on \
+                 writing; {advice}"
+            )))
         })
         .await
     }
