@@ -73,6 +73,22 @@ pub enum Domain {
     QueryDigest,
     /// The signed marker of a query.
     Query,
+    /// A signed record of a roster.
+    RosterRecord,
+    /// A signed request to change a roster.
+    RosterRequest,
+    /// A signed term.
+    RosterTerm,
+    /// A link's signature for a device that joins.
+    RosterVoucher,
+    /// The hash of a roster's record.
+    RecordHash,
+    /// The hash of a request to change a roster.
+    RequestHash,
+    /// The digest of a record's cuts.
+    Cuts,
+    /// Id of a topic of a closed space.
+    ClosedTopic,
 }
 
 impl Domain {
@@ -113,6 +129,14 @@ impl Domain {
             Self::Slot => "osier 2026 slot v1",
             Self::QueryDigest => "osier 2026 query digest v1",
             Self::Query => "osier query v1",
+            Self::RosterRecord => "osier roster record v1",
+            Self::RosterRequest => "osier roster request v1",
+            Self::RosterTerm => "osier roster term v1",
+            Self::RosterVoucher => "osier roster voucher v1",
+            Self::RecordHash => "osier 2026 roster record v1",
+            Self::RequestHash => "osier 2026 roster request v1",
+            Self::Cuts => "osier 2026 cuts v1",
+            Self::ClosedTopic => "osier 2026 closed topic v1",
         }
     }
 

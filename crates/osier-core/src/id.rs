@@ -144,6 +144,21 @@ id!(
     Slot,
     16
 );
+id!(
+    /// Identifies a record of a roster. That of the first record identifies the space (`ROS-2`).
+    RecordHash,
+    32
+);
+id!(
+    /// Identifies a person in a closed space. It has the bytes of the member's first device (`ROS-8`).
+    MemberId,
+    32
+);
+id!(
+    /// The public key of an invite, a device link or a recovery link (`ROS-7`).
+    LinkKey,
+    32
+);
 
 impl TopicId {
     /// The smallest id; only used as the lower end of a scan.

@@ -66,8 +66,8 @@ pub use envelope::{
 pub use fork::{ForkProof, Forks};
 pub use frontier::{AuthorTips, Head, frontier_branch, frontier_leaf, frontier_root, state_hash};
 pub use id::{
-    BodyHash, EntryHash, IdTextInvalid, ItemHash, NodeId, RequestId, SessionId, Slot, StateHash,
-    SubjectId, TopicId,
+    BodyHash, EntryHash, IdTextInvalid, ItemHash, LinkKey, MemberId, NodeId, RecordHash, RequestId,
+    SessionId, Slot, StateHash, SubjectId, TopicId,
 };
 pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, TopicNotes, WriteKey};
 pub use rate::{Rate, TokenBucket};

@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 35] = [
+const DOMAINS: [Domain; 43] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -65,6 +65,14 @@ const DOMAINS: [Domain; 35] = [
     Domain::Slot,
     Domain::QueryDigest,
     Domain::Query,
+    Domain::RosterRecord,
+    Domain::RosterRequest,
+    Domain::RosterTerm,
+    Domain::RosterVoucher,
+    Domain::RecordHash,
+    Domain::RequestHash,
+    Domain::Cuts,
+    Domain::ClosedTopic,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

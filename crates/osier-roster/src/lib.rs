@@ -1,0 +1,33 @@
+//! Who may do what in a closed space (`specs/22-roster.md`). Start at [`Log`].
+//!
+//! A device signs a [`Request`]. The [`Sequencer`] checks it, and makes it a [`Record`] that names the one before.
+//! Every node repeats the check, so all nodes with the same records have the same [`Roster`]. Nothing is merged.
+//!
+//! | modules | contents |
+//! | --- | --- |
+//! | `change`, `request`, `term`, `record` | what is signed, and its encoding |
+//! | `roster` | the state after a chain of records, and which record may follow |
+//! | `log` | which chain a node follows, what it has lost, and whom it may serve |
+//! | `sequencer` | which record to write |
+//! | `removal`, `refusal`, `limit` | small shared types and bounds |
+
+mod change;
+pub mod limit;
+mod log;
+mod record;
+mod refusal;
+mod removal;
+mod request;
+mod roster;
+mod sequencer;
+mod term;
+
+pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
+pub use log::{Halt, Log, Recipient, Rejection};
+pub use record::{Body, Cut, Record};
+pub use refusal::{LinkEnd, Refusal};
+pub use removal::Removal;
+pub use request::Request;
+pub use roster::{Link, LinkKind, Member, MemberRole, Roster, Topic};
+pub use sequencer::{Sequenced, Sequencer};
+pub use term::{Term, TermDraft};

@@ -1,0 +1,46 @@
+//! The bounds of a roster (`ROS-13`). Every node checks them, so they are part of the format.
+
+use osier_core::limit::{
+    ENVELOPE_PAYLOAD_BYTES_MAX, SPACE_TOPICS_MAX, TICKET_ADDRESS_BYTES_MAX, TICKET_ADDRESSES_MAX,
+};
+
+/// Live devices and open links. It fits 1,000 members with two devices and a recovery link each.
+pub const KEYS_MAX: usize = 4_096;
+
+/// One member's live devices and open device links, so that no member can use up [`KEYS_MAX`].
+pub const MEMBER_DEVICES_MAX: usize = 32;
+
+/// A newcomer downloads and checks every record. Beyond this, only terms and records that take something
+/// away are accepted, so that a full roster can still remove a member.
+pub const RECORDS_MAX: usize = 65_536;
+
+/// How often one member can add a device or a link, so that no member can use up [`RECORDS_MAX`]. A browser that
+/// is evicted every week lasts for 19 years.
+pub const MEMBER_ADDITIONS_MAX: u32 = 1_024;
+
+/// A proof waits for each archive.
+pub const ARCHIVES_MAX: usize = 16;
+
+/// The readers that a new topic lists, which must fit in an envelope. More are added one by one.
+pub const NEW_TOPIC_READERS_MAX: usize = 256;
+
+/// A device link is shown on one screen and scanned from another.
+pub const DEVICE_LINK_LIFETIME_MS: u64 = 10 * 60 * 1_000;
+
+/// An encoded record. The largest removes a member who has written from every device in every topic.
+pub const RECORD_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Topic, device, `seq` and hash.
+const CUT_BYTES_MAX: usize = 32 + 32 + 10 + 32;
+
+/// All of a record but its lists: signers, signatures, hashes and a name.
+const FIXED_BYTES_MAX: usize = 1_024;
+
+const _: () = assert!(
+    MEMBER_DEVICES_MAX * SPACE_TOPICS_MAX * CUT_BYTES_MAX + ENVELOPE_PAYLOAD_BYTES_MAX
+        < RECORD_BYTES_MAX
+);
+const _: () = assert!(NEW_TOPIC_READERS_MAX * 32 + FIXED_BYTES_MAX < ENVELOPE_PAYLOAD_BYTES_MAX);
+const _: () = assert!(
+    TICKET_ADDRESSES_MAX * TICKET_ADDRESS_BYTES_MAX + FIXED_BYTES_MAX < ENVELOPE_PAYLOAD_BYTES_MAX
+);

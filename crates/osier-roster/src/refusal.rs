@@ -1,0 +1,98 @@
+//! Why a record cannot follow a roster, in words for the person who has asked for it.
+
+use osier_core::{MemberId, NodeId, TopicId};
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    #[error("the roster has changed since this was signed; sign it again")]
+    Stale,
+    #[error("this device is not a member; join with a link")]
+    NotMember,
+    #[error("only an admin can do this")]
+    NotAdmin,
+    #[error("only the owner can do this")]
+    NotOwner,
+    #[error("only an admin who reads this topic can do this")]
+    NotReader,
+    #[error("only the member's current recovery link can do this")]
+    NotRecoveryLink,
+    #[error("the owner cannot leave or lose its role; hand the space over first")]
+    OwnerStays,
+    #[error("the owner's recovery link signs the terms; replace it with a new term")]
+    OwnerKeyNeedsTerm,
+    #[error(
+        "node {0} is an archive, and would still receive every topic; have the owner remove the archive first"
+    )]
+    IsArchive(NodeId),
+    #[error("this archive sequences the roster; move the space first")]
+    IsSequencer,
+    #[error("{0} is not a member; check the member list")]
+    UnknownMember(MemberId),
+    #[error("node {0} is not one of this member's devices; check the list of devices")]
+    UnknownDevice(NodeId),
+    #[error("the space has no topic {0}; it may have been removed")]
+    UnknownTopic(TopicId),
+    #[error("the roster has no such link; check that it is whole, and for this space")]
+    UnknownLink,
+    #[error("the link {0}; ask for a new one")]
+    LinkClosed(LinkEnd),
+    #[error("this kind of link cannot do that")]
+    WrongLink,
+    #[error("this key has been used before; make a new one")]
+    KeyUsed,
+    #[error("this device is a member already")]
+    AlreadyMember,
+    #[error(
+        "this device belongs to member {0}; join with one of that member's links, or with a new key"
+    )]
+    DeviceBound(MemberId),
+    #[error("this device was removed; ask an admin for a new invite with one use")]
+    DeviceRemoved,
+    #[error("the space has a topic of this name; choose another")]
+    NameUsed,
+    #[error("all members read this topic, so it has no list of readers")]
+    NotPrivate,
+    #[error("this would change nothing")]
+    NoEffect,
+    #[error("the limit of {limit} {what} is reached")]
+    Limit { what: &'static str, limit: usize },
+    #[error("only the owner key can sign a term; use the owner's current recovery link")]
+    NotOwnerKey,
+    #[error("a term's number must be greater than {0}")]
+    TermNumber(u64),
+    #[error(
+        "the space goes to the recovery link that its new owner has now; read the member list again"
+    )]
+    WrongHeirKey,
+    #[error("node {0} is not the sequencer")]
+    NotSequencer(NodeId),
+    #[error("its cuts are not those of the write access that it ends")]
+    WrongCuts,
+    #[error(
+        "the sequencer has signed two records for one position; the owner must sign a new term"
+    )]
+    Forked,
+}
+
+/// Why a link is closed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum LinkEnd {
+    #[error("has expired")]
+    Expired,
+    #[error("is used up")]
+    UsedUp,
+    #[error("was withdrawn")]
+    Withdrawn,
+}
+
+/// Refuses one more of something that has reached its limit.
+pub(crate) const fn require_room(
+    count: usize,
+    limit: usize,
+    what: &'static str,
+) -> Result<(), Refusal> {
+    if count >= limit {
+        return Err(Refusal::Limit { what, limit });
+    }
+    Ok(())
+}

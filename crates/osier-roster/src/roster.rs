@@ -1,0 +1,324 @@
+//! The state after a chain of records. It reads no clock and checks no signature (`ROS-1`).
+//!
+//! | module | what it decides |
+//! | --- | --- |
+//! | `signer` | who asks, and which record its request must name |
+//! | `admission`, `own`, `manage` | whether a newcomer, a member or an admin may have a change |
+//! | `succession` | whether a term may follow |
+//! | `enact` | what a permitted change does |
+//! | `access` | who reads and who writes |
+
+mod access;
+mod admission;
+mod enact;
+mod manage;
+mod own;
+mod signer;
+mod succession;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, LinkKey, MemberId, NodeId, RecordHash, Seq, Timestamp, TopicId};
+
+use self::signer::Signer;
+use crate::{
+    change::{Readers, Writers},
+    limit::{KEYS_MAX, RECORDS_MAX},
+    record::{Body, Cut, Record},
+    refusal::{LinkEnd, Refusal, require_room},
+    removal::Removal,
+    request::Request,
+};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Roster {
+    space: RecordHash,
+    head: Place,
+    term: Place,
+    /// That of the last term, unless it was a transfer. A new owner key begins its own numbers.
+    term_number: Option<u64>,
+    owner: MemberId,
+    sequencer: NodeId,
+    /// The last term, or change by which the owner has managed the space.
+    last_by_owner: Place,
+    /// Likewise, with the changes of all admins.
+    last_by_admin: Place,
+    members: BTreeMap<MemberId, Member>,
+    /// With those that were removed, because their messages stay their member's.
+    devices: BTreeMap<NodeId, Device>,
+    links: BTreeMap<LinkKey, Link>,
+    /// Why each was closed, and at which position.
+    closed_links: BTreeMap<LinkKey, (LinkEnd, usize)>,
+    /// With their addresses.
+    archives: BTreeMap<NodeId, Vec<String>>,
+    /// The position at which each was last removed.
+    former_archives: BTreeMap<NodeId, usize>,
+    topics: BTreeMap<TopicId, Topic>,
+    removed_topics: BTreeSet<TopicId>,
+    /// Live devices, which [`Self::devices`] does not count.
+    device_count: usize,
+}
+
+/// A record, and its position from 0.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    position: usize,
+    hash: RecordHash,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Member {
+    pub role: MemberRole,
+    pub devices: BTreeSet<NodeId>,
+    pub recovery: LinkKey,
+    /// Its admission, or its last change to its own devices and links.
+    last_own: Place,
+    /// Likewise, but only by its recovery link.
+    last_by_recovery: Place,
+    additions: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MemberRole {
+    Member,
+    Admin,
+    Owner,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Device {
+    /// It never changes.
+    member: MemberId,
+    /// The link that has last admitted it.
+    link: LinkKey,
+    state: DeviceState,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum DeviceState {
+    Live,
+    /// It has gone with its member.
+    Removed(Place),
+    /// Its member has removed it, so it may be in other hands.
+    Disowned(Place),
+}
+
+/// A link that is open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Link {
+    pub kind: LinkKind,
+    pub maker: MemberId,
+    pub expires: Option<Timestamp>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkKind {
+    Invite {
+        uses: u32,
+        used: u32,
+        /// The device that has made it, and so knows its secret.
+        device: NodeId,
+        /// That of its record.
+        position: usize,
+    },
+    Device,
+    Recovery,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Topic {
+    pub name: String,
+    pub readers: Readers,
+    pub writers: Writers,
+    /// The messages that admins have retracted.
+    pub retracted: BTreeSet<EntryHash>,
+    /// Where the write access of each device has last ended.
+    cuts: BTreeMap<NodeId, (Seq, EntryHash)>,
+}
+
+/// What a permitted request takes away.
+#[derive(Debug)]
+pub(crate) struct Permit {
+    signer: Signer,
+    removals: BTreeSet<Removal>,
+    /// Each device that loses write access, in each topic. Ascending.
+    pub(crate) writers: Vec<(TopicId, NodeId)>,
+}
+
+impl Roster {
+    /// Takes in the next record, and returns what it has taken away. A refused record changes nothing.
+    pub(crate) fn apply(&mut self, record: &Record) -> Result<BTreeSet<Removal>, Refusal> {
+        if record.prev() != Some(self.head.hash) {
+            return Err(Refusal::Stale);
+        }
+        let sequencer = match record.term() {
+            Some(term) => term.draft().sequencer.node,
+            None => self.sequencer,
+        };
+        if record.signer() != sequencer {
+            return Err(Refusal::NotSequencer(record.signer()));
+        }
+        let place = Place {
+            position: self.head.position + 1,
+            hash: record.hash(),
+        };
+        let removals = match record.body() {
+            Body::Term(term) => {
+                let removals = self.permit_term(term)?;
+                self.begin_term(term, &removals, place);
+                removals
+            }
+            Body::Change { request, cuts } => {
+                let permit = self.permit(request, record.time())?;
+                require_cuts_of(&permit.writers, cuts)?;
+                self.enact(request, &permit, cuts, (place, record.time()));
+                permit.removals
+            }
+            Body::Expiry => {
+                self.expire(record.time(), place)?;
+                BTreeSet::new()
+            }
+        };
+        self.head = place;
+        Ok(removals)
+    }
+
+    /// Decides whether a request may be the next record, which the sequencer dates at `time`.
+    pub(crate) fn permit(&self, request: &Request, time: Timestamp) -> Result<Permit, Refusal> {
+        let signer = self.signer(request.signer(), request.change())?;
+        if request.base() != self.base_of(signer) {
+            return Err(Refusal::Stale);
+        }
+        let removals = match signer {
+            Signer::Newcomer(device) => {
+                self.permit_admission(device, request, time)?;
+                BTreeSet::new()
+            }
+            Signer::Device(member) | Signer::RecoveryLink(member) => {
+                self.permit_own(member, request.change())?
+            }
+            Signer::Manager(member) => self.permit_management(member, request.change())?,
+        };
+        if removals.is_empty() {
+            require_room(self.head.position + 1, RECORDS_MAX, "records")?;
+        }
+        self.require_no_archive(&removals)?;
+        let writers = self.writers_removed_by(&removals);
+        Ok(Permit {
+            signer,
+            removals,
+            writers,
+        })
+    }
+
+    fn expire(&mut self, time: Timestamp, place: Place) -> Result<(), Refusal> {
+        let due = self.links.iter().filter(|(_, link)| link.has_expired(time));
+        let due: Vec<LinkKey> = due.map(|(key, _)| *key).collect();
+        if due.is_empty() {
+            return Err(Refusal::NoEffect);
+        }
+        for key in due {
+            self.close_link(key, LinkEnd::Expired, place);
+        }
+        Ok(())
+    }
+
+    /// No key is used twice, so a closed link stays closed.
+    fn require_unused(&self, key: LinkKey) -> Result<(), Refusal> {
+        if self.links.contains_key(&key) || self.closed_links.contains_key(&key) {
+            return Err(Refusal::KeyUsed);
+        }
+        Ok(())
+    }
+
+    fn require_room_for_keys(&self, added: usize) -> Result<(), Refusal> {
+        let count = self.device_count + self.links.len();
+        require_room(count + added - 1, KEYS_MAX, "devices and open links")
+    }
+
+    fn known_member(&self, member: MemberId) -> Result<&Member, Refusal> {
+        self.member(member).ok_or(Refusal::UnknownMember(member))
+    }
+
+    fn links_where(&self, selects: impl Fn(&Link) -> bool) -> impl Iterator<Item = Removal> {
+        let selected = self.links.iter().filter(move |(_, link)| selects(link));
+        selected.map(|(key, _)| Removal::Link(*key))
+    }
+}
+
+/// What applications see.
+impl Roster {
+    /// The hash of the first record.
+    pub const fn space(&self) -> RecordHash {
+        self.space
+    }
+
+    pub const fn head(&self) -> RecordHash {
+        self.head.hash
+    }
+
+    pub const fn owner(&self) -> MemberId {
+        self.owner
+    }
+
+    pub const fn sequencer(&self) -> NodeId {
+        self.sequencer
+    }
+
+    pub const fn members(&self) -> &BTreeMap<MemberId, Member> {
+        &self.members
+    }
+
+    pub fn member(&self, member: MemberId) -> Option<&Member> {
+        self.members.get(&member)
+    }
+
+    /// The member that has written a device's messages, also after either was removed.
+    pub fn member_of(&self, device: NodeId) -> Option<MemberId> {
+        Some(self.devices.get(&device)?.member)
+    }
+
+    pub const fn links(&self) -> &BTreeMap<LinkKey, Link> {
+        &self.links
+    }
+
+    /// With their addresses. The sequencer is one of them.
+    pub const fn archives(&self) -> &BTreeMap<NodeId, Vec<String>> {
+        &self.archives
+    }
+
+    pub const fn topics(&self) -> &BTreeMap<TopicId, Topic> {
+        &self.topics
+    }
+}
+
+impl DeviceState {
+    const fn end(self) -> Option<Place> {
+        match self {
+            Self::Live => None,
+            Self::Removed(place) | Self::Disowned(place) => Some(place),
+        }
+    }
+}
+
+impl Link {
+    fn has_expired(&self, time: Timestamp) -> bool {
+        self.expires.is_some_and(|expires| expires <= time)
+    }
+
+    const fn is_invite(&self) -> bool {
+        matches!(self.kind, LinkKind::Invite { .. })
+    }
+}
+
+/// Nobody can check where a cut is, but a sequencer cannot move one that its record does not concern (`ROS-12`).
+fn require_cuts_of(writers: &[(TopicId, NodeId)], cuts: &[Cut]) -> Result<(), Refusal> {
+    let writer = |cut: &Cut| (cut.topic, cut.device);
+    let is_ascending = cuts.is_sorted_by(|one, next| writer(one) < writer(next));
+    let is_listed = |cut: &Cut| writers.binary_search(&writer(cut)).is_ok();
+    if is_ascending && cuts.iter().all(is_listed) {
+        Ok(())
+    } else {
+        Err(Refusal::WrongCuts)
+    }
+}

@@ -1,0 +1,73 @@
+//! Whether a link may admit a device (`ROS-7`, `ROS-8`).
+
+use osier_core::{LinkKey, NodeId, Timestamp};
+
+use super::{DeviceState, Link, LinkKind, Roster};
+use crate::{
+    change::Change,
+    refusal::{LinkEnd, Refusal},
+    request::Request,
+};
+
+impl Roster {
+    pub(super) fn permit_admission(
+        &self,
+        device: NodeId,
+        request: &Request,
+        time: Timestamp,
+    ) -> Result<(), Refusal> {
+        if self.live_member_of(device).is_some() {
+            return Err(Refusal::AlreadyMember);
+        }
+        let link = self.open_link(request.link().ok_or(Refusal::UnknownLink)?)?;
+        if link.has_expired(time) {
+            return Err(Refusal::LinkClosed(LinkEnd::Expired));
+        }
+        match (request.change(), link.kind) {
+            (Change::Join { recovery, .. }, LinkKind::Invite { uses, position, .. }) => {
+                self.permit_return(device, (uses, position))?;
+                self.require_unused(*recovery)?;
+                self.require_room_for_keys(2)
+            }
+            // The device takes the place of the link, which was counted when it was opened.
+            (Change::AddDevice { .. }, LinkKind::Device) => self.require_unbound(device, link),
+            (Change::AddDevice { .. }, LinkKind::Recovery) => {
+                self.require_unbound(device, link)?;
+                self.require_room_for_device(link.maker)
+            }
+            _ => Err(Refusal::WrongLink),
+        }
+    }
+
+    pub(super) fn open_link(&self, key: LinkKey) -> Result<&Link, Refusal> {
+        if let Some((end, _)) = self.closed_links.get(&key) {
+            return Err(Refusal::LinkClosed(*end));
+        }
+        self.links.get(&key).ok_or(Refusal::UnknownLink)
+    }
+
+    /// A device that comes back brings back its member, with a recovery link of its choice. So it needs an invite
+    /// that an admin has made for one person, knowing of the removal. A thief could use any other.
+    fn permit_return(&self, device: NodeId, (uses, made_at): (u32, usize)) -> Result<(), Refusal> {
+        let Some(known) = self.devices.get(&device) else {
+            return Ok(());
+        };
+        match known.state {
+            DeviceState::Removed(removed) if !self.members.contains_key(&known.member) => {
+                if uses == 1 && made_at > removed.position {
+                    Ok(())
+                } else {
+                    Err(Refusal::DeviceRemoved)
+                }
+            }
+            _ => Err(Refusal::DeviceBound(known.member)),
+        }
+    }
+
+    fn require_unbound(&self, device: NodeId, link: &Link) -> Result<(), Refusal> {
+        match self.member_of(device) {
+            Some(member) if member != link.maker => Err(Refusal::DeviceBound(member)),
+            Some(_) | None => Ok(()),
+        }
+    }
+}

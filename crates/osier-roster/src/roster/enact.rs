@@ -1,0 +1,221 @@
+//! What a change does. It has been permitted, so all that it names exists.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId};
+
+use super::{
+    Device, DeviceState, Link, LinkKind, Member, MemberRole, Permit, Place, Roster, Topic,
+    signer::Signer,
+};
+use crate::{
+    change::{Change, Readers},
+    limit::DEVICE_LINK_LIFETIME_MS,
+    record::Cut,
+    refusal::LinkEnd,
+    removal::Removal,
+    request::Request,
+};
+
+impl Roster {
+    pub(super) fn enact(
+        &mut self,
+        request: &Request,
+        permit: &Permit,
+        cuts: &[Cut],
+        (place, time): (Place, Timestamp),
+    ) {
+        self.move_bases(permit.signer, place);
+        for (topic, device) in &permit.writers {
+            self.topic_mut(*topic).cuts.remove(device);
+        }
+        for cut in cuts {
+            self.topic_mut(cut.topic).cuts.insert(cut.device, cut.last);
+        }
+        self.remove_all(&permit.removals, place);
+        match permit.signer {
+            Signer::Newcomer(device) => self.admit(device, request, place),
+            Signer::Device(member) | Signer::RecoveryLink(member) | Signer::Manager(member) => {
+                self.add(member, request, (place, time));
+            }
+        }
+    }
+
+    fn admit(&mut self, device: NodeId, request: &Request, place: Place) {
+        let key = request.link().expect("a newcomer has a voucher");
+        let link = self.links.get_mut(&key).expect("its link is open");
+        let mut member = link.maker;
+        let is_used_up = match &mut link.kind {
+            LinkKind::Invite { uses, used, .. } => {
+                *used += 1;
+                used == uses
+            }
+            LinkKind::Device => true,
+            LinkKind::Recovery => {
+                self.member_mut(member).additions += 1;
+                false
+            }
+        };
+        if is_used_up {
+            self.close_link(key, LinkEnd::UsedUp, place);
+        }
+        if let Change::Join { recovery, .. } = request.change() {
+            let new = MemberId::from_bytes(*device.as_bytes());
+            member = self.member_of(device).unwrap_or(new);
+            self.add_member(member, *recovery, place);
+        }
+        self.add_device(device, member, key);
+    }
+
+    fn add(&mut self, maker: MemberId, request: &Request, (place, time): (Place, Timestamp)) {
+        let after = |ms| Timestamp::from_millis(time.as_millis().saturating_add(ms));
+        match request.change() {
+            Change::OpenDeviceLink(key) => {
+                let expires = Some(after(DEVICE_LINK_LIFETIME_MS));
+                self.add_link(*key, LinkKind::Device, maker, expires);
+                self.member_mut(maker).additions += 1;
+            }
+            Change::ReplaceRecovery(key) => {
+                self.set_recovery(maker, *key);
+                self.member_mut(maker).additions += 1;
+            }
+            Change::Invite {
+                key,
+                uses,
+                lifetime_ms,
+            } => {
+                let kind = LinkKind::Invite {
+                    uses: uses.get(),
+                    used: 0,
+                    device: request.signer(),
+                    position: place.position,
+                };
+                self.add_link(*key, kind, maker, lifetime_ms.map(after));
+            }
+            Change::CreateTopic(new) => {
+                let topic = Topic {
+                    name: new.name.clone(),
+                    readers: new.readers.clone(),
+                    writers: new.writers,
+                    retracted: BTreeSet::new(),
+                    cuts: BTreeMap::new(),
+                };
+                self.topics.insert(new.id(self.space, maker), topic);
+            }
+            Change::RenameTopic { topic, name } => self.topic_mut(*topic).name.clone_from(name),
+            Change::AddReader { topic, member } => _ = self.readers_mut(*topic).insert(*member),
+            Change::Retract { topic, message } => {
+                self.topic_mut(*topic).retracted.insert(*message);
+            }
+            Change::AddAdmin(member) => self.member_mut(*member).role = MemberRole::Admin,
+            Change::SetArchive(server) => {
+                self.archives.insert(server.node, server.addresses.clone());
+            }
+            Change::Join { .. }
+            | Change::AddDevice { .. }
+            | Change::KeepDevices(_)
+            | Change::Leave
+            | Change::CloseInvite(_)
+            | Change::RemoveMember { .. }
+            | Change::RemoveTopic(_)
+            | Change::RemoveReader { .. }
+            | Change::RemoveAdmin(_)
+            | Change::RemoveArchive(_) => {}
+        }
+    }
+
+    pub(super) fn remove_all(&mut self, removals: &BTreeSet<Removal>, place: Place) {
+        for removal in removals {
+            match *removal {
+                Removal::Device(node) => {
+                    let device = self.devices.get_mut(&node).expect("it is live");
+                    let member = device.member;
+                    device.state = if removals.contains(&Removal::Member(member)) {
+                        DeviceState::Removed(place)
+                    } else {
+                        DeviceState::Disowned(place)
+                    };
+                    self.member_mut(member).devices.remove(&node);
+                    self.device_count -= 1;
+                }
+                Removal::Link(key) => self.close_link(key, LinkEnd::Withdrawn, place),
+                Removal::Reader(topic, member) => _ = self.readers_mut(topic).remove(&member),
+                Removal::Admin(member) => self.member_mut(member).role = MemberRole::Member,
+                Removal::Member(member) => _ = self.members.remove(&member),
+                Removal::Archive(node) => {
+                    self.archives.remove(&node);
+                    self.former_archives.insert(node, place.position);
+                }
+                Removal::Topic(topic) => {
+                    self.topics.remove(&topic);
+                    self.removed_topics.insert(topic);
+                }
+            }
+        }
+    }
+
+    pub(super) fn add_member(&mut self, id: MemberId, recovery: LinkKey, place: Place) {
+        let member = Member {
+            role: MemberRole::Member,
+            devices: BTreeSet::new(),
+            recovery,
+            last_own: place,
+            last_by_recovery: place,
+            additions: 0,
+        };
+        self.members.insert(id, member);
+        self.set_recovery(id, recovery);
+    }
+
+    pub(super) fn add_device(&mut self, node: NodeId, member: MemberId, link: LinkKey) {
+        let state = DeviceState::Live;
+        let device = Device {
+            member,
+            link,
+            state,
+        };
+        self.devices.insert(node, device);
+        self.member_mut(member).devices.insert(node);
+        self.device_count += 1;
+    }
+
+    pub(super) fn set_recovery(&mut self, member: MemberId, key: LinkKey) {
+        self.member_mut(member).recovery = key;
+        self.add_link(key, LinkKind::Recovery, member, None);
+    }
+
+    fn add_link(
+        &mut self,
+        key: LinkKey,
+        kind: LinkKind,
+        maker: MemberId,
+        expires: Option<Timestamp>,
+    ) {
+        let link = Link {
+            kind,
+            maker,
+            expires,
+        };
+        self.links.insert(key, link);
+    }
+
+    pub(super) fn close_link(&mut self, key: LinkKey, end: LinkEnd, place: Place) {
+        self.links.remove(&key);
+        self.closed_links.insert(key, (end, place.position));
+    }
+
+    pub(super) fn member_mut(&mut self, member: MemberId) -> &mut Member {
+        self.members.get_mut(&member).expect("it is a member")
+    }
+
+    fn topic_mut(&mut self, topic: TopicId) -> &mut Topic {
+        self.topics.get_mut(&topic).expect("the topic exists")
+    }
+
+    fn readers_mut(&mut self, topic: TopicId) -> &mut BTreeSet<MemberId> {
+        match &mut self.topic_mut(topic).readers {
+            Readers::Listed(members) => members,
+            Readers::All => unreachable!("the topic is private"),
+        }
+    }
+}

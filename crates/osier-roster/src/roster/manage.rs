@@ -1,0 +1,186 @@
+//! What admins and the owner may change (`ROS-6`, `ROS-10`).
+
+use std::collections::BTreeSet;
+
+use osier_core::{MemberId, NodeId, TopicId, limit::SPACE_TOPICS_MAX};
+
+use super::{Link, MemberRole, Roster, Topic};
+use crate::{
+    change::{Change, NewTopic, Readers, Server},
+    limit::ARCHIVES_MAX,
+    refusal::{Refusal, require_room},
+    removal::Removal,
+};
+
+impl Roster {
+    pub(super) fn permit_management(
+        &self,
+        admin: MemberId,
+        change: &Change,
+    ) -> Result<BTreeSet<Removal>, Refusal> {
+        let mut removals = BTreeSet::new();
+        match change {
+            Change::Invite { key, .. } => {
+                self.require_unused(*key)?;
+                self.require_room_for_keys(1)?;
+            }
+            Change::CloseInvite(key) => {
+                if !self.open_link(*key)?.is_invite() {
+                    return Err(Refusal::WrongLink);
+                }
+                removals.insert(Removal::Link(*key));
+            }
+            Change::RemoveMember {
+                member,
+                keeps_invites,
+            } => {
+                removals = self.all_of(*member)?;
+                if self.members[member].role == MemberRole::Admin {
+                    self.require_owner(admin)?;
+                }
+                if !keeps_invites {
+                    removals.extend(self.links_where(Link::is_invite));
+                }
+            }
+            Change::CreateTopic(topic) => self.permit_topic(admin, topic)?,
+            Change::RenameTopic { topic, name } => {
+                self.topic_read_by(admin, *topic)?;
+                self.require_unused_name(name)?;
+            }
+            Change::RemoveTopic(topic) => {
+                self.topic_managed_by(admin, *topic)?;
+                removals.insert(Removal::Topic(*topic));
+            }
+            Change::AddReader { topic, member } => {
+                self.known_member(*member)?;
+                let listed = self.topic_read_by(admin, *topic)?.listed_readers()?;
+                require_effect(!listed.contains(member))?;
+            }
+            Change::RemoveReader { topic, member } => {
+                let listed = self.topic_managed_by(admin, *topic)?.listed_readers()?;
+                require_effect(listed.contains(member))?;
+                removals.insert(Removal::Reader(*topic, *member));
+            }
+            Change::Retract { topic, message } => {
+                let retracted = &self.topic_read_by(admin, *topic)?.retracted;
+                require_effect(!retracted.contains(message))?;
+            }
+            _ => {
+                self.require_owner(admin)?;
+                removals = self.permit_appointment(change)?;
+            }
+        }
+        Ok(removals)
+    }
+
+    fn permit_appointment(&self, change: &Change) -> Result<BTreeSet<Removal>, Refusal> {
+        let mut removals = BTreeSet::new();
+        match change {
+            Change::AddAdmin(member) => {
+                require_effect(self.known_member(*member)?.role == MemberRole::Member)?;
+            }
+            Change::RemoveAdmin(member) if *member == self.owner => {
+                return Err(Refusal::OwnerStays);
+            }
+            Change::RemoveAdmin(member) => {
+                require_effect(self.known_member(*member)?.role == MemberRole::Admin)?;
+                removals.insert(Removal::Admin(*member));
+                removals.extend(self.links_where(|link| link.is_invite() && link.maker == *member));
+            }
+            Change::SetArchive(Server { node, addresses }) => match self.archives.get(node) {
+                Some(known) => require_effect(known != addresses)?,
+                None => require_room(self.archives.len(), ARCHIVES_MAX, "archives")?,
+            },
+            Change::RemoveArchive(node) if *node == self.sequencer => {
+                return Err(Refusal::IsSequencer);
+            }
+            Change::RemoveArchive(node) => {
+                require_effect(self.archives.contains_key(node))?;
+                removals.insert(Removal::Archive(*node));
+            }
+            _ => unreachable!("`signer` has sorted the changes"),
+        }
+        Ok(removals)
+    }
+
+    fn permit_topic(&self, maker: MemberId, topic: &NewTopic) -> Result<(), Refusal> {
+        let id = topic.id(self.space, maker);
+        if self.topics.contains_key(&id) || self.removed_topics.contains(&id) {
+            return Err(Refusal::KeyUsed);
+        }
+        if !topic.readers.includes(maker) {
+            return Err(Refusal::NotReader);
+        }
+        if let Readers::Listed(members) = &topic.readers {
+            for member in members {
+                self.known_member(*member)?;
+            }
+        }
+        self.require_unused_name(&topic.name)?;
+        require_room(self.topics.len(), SPACE_TOPICS_MAX, "topics")
+    }
+
+    fn require_unused_name(&self, name: &str) -> Result<(), Refusal> {
+        if self.topics.values().any(|topic| topic.name == name) {
+            return Err(Refusal::NameUsed);
+        }
+        Ok(())
+    }
+
+    fn require_owner(&self, member: MemberId) -> Result<(), Refusal> {
+        if member != self.owner {
+            return Err(Refusal::NotOwner);
+        }
+        Ok(())
+    }
+
+    fn topic_read_by(&self, admin: MemberId, id: TopicId) -> Result<&Topic, Refusal> {
+        let topic = self.topics.get(&id).ok_or(Refusal::UnknownTopic(id))?;
+        if !topic.readers.includes(admin) {
+            return Err(Refusal::NotReader);
+        }
+        Ok(topic)
+    }
+
+    /// The owner can take away from any topic, so that one without an admin among its readers can be removed.
+    fn topic_managed_by(&self, admin: MemberId, id: TopicId) -> Result<&Topic, Refusal> {
+        if admin == self.owner {
+            return self.topics.get(&id).ok_or(Refusal::UnknownTopic(id));
+        }
+        self.topic_read_by(admin, id)
+    }
+
+    /// An archive receives every topic. A removal that left it one would end nothing, and look as if it had.
+    pub(super) fn require_no_archive(&self, removals: &BTreeSet<Removal>) -> Result<(), Refusal> {
+        let mut devices: Vec<NodeId> = Vec::new();
+        for removal in removals {
+            match removal {
+                Removal::Device(device) => devices.push(*device),
+                Removal::Reader(_, member) => devices.extend(&self.members[member].devices),
+                _ => {}
+            }
+        }
+        match devices.iter().find(|node| self.archives.contains_key(node)) {
+            Some(archive) => Err(Refusal::IsArchive(*archive)),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Topic {
+    const fn listed_readers(&self) -> Result<&BTreeSet<MemberId>, Refusal> {
+        match &self.readers {
+            Readers::Listed(members) => Ok(members),
+            Readers::All => Err(Refusal::NotPrivate),
+        }
+    }
+}
+
+/// A record that changed nothing could be repeated without end, also in a full roster.
+const fn require_effect(has_effect: bool) -> Result<(), Refusal> {
+    if has_effect {
+        Ok(())
+    } else {
+        Err(Refusal::NoEffect)
+    }
+}

@@ -1,0 +1,96 @@
+//! What a member may change about itself (`ROS-9`).
+
+use std::collections::BTreeSet;
+
+use osier_core::{MemberId, NodeId};
+
+use super::{Link, LinkKind, MemberRole, Roster};
+use crate::{
+    change::{Change, Readers},
+    limit::{MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX},
+    refusal::{Refusal, require_room},
+    removal::Removal,
+};
+
+impl Roster {
+    pub(super) fn permit_own(
+        &self,
+        member: MemberId,
+        change: &Change,
+    ) -> Result<BTreeSet<Removal>, Refusal> {
+        match change {
+            Change::OpenDeviceLink(key) => {
+                self.require_unused(*key)?;
+                self.require_room_for_device(member)?;
+                Ok(BTreeSet::new())
+            }
+            Change::KeepDevices(kept) => self.keep_devices(member, kept),
+            Change::ReplaceRecovery(_) if member == self.owner => Err(Refusal::OwnerKeyNeedsTerm),
+            Change::ReplaceRecovery(key) => {
+                self.require_unused(*key)?;
+                self.require_room_for_addition(member)?;
+                Ok([Removal::Link(self.members[&member].recovery)].into())
+            }
+            Change::Leave => self.all_of(member),
+            _ => unreachable!("`signer` has sorted the changes"),
+        }
+    }
+
+    /// Also closes the links that a removed device may know.
+    fn keep_devices(
+        &self,
+        member: MemberId,
+        kept: &BTreeSet<NodeId>,
+    ) -> Result<BTreeSet<Removal>, Refusal> {
+        let devices = &self.members[&member].devices;
+        if let Some(stranger) = kept.difference(devices).next() {
+            return Err(Refusal::UnknownDevice(*stranger));
+        }
+        let removed = devices.difference(kept);
+        let mut removals: BTreeSet<_> = removed.copied().map(Removal::Device).collect();
+        removals.extend(self.links_where(|link| match link.kind {
+            LinkKind::Invite { device, .. } => link.maker == member && !kept.contains(&device),
+            LinkKind::Device => link.maker == member,
+            LinkKind::Recovery => false,
+        }));
+        if removals.is_empty() {
+            return Err(Refusal::NoEffect);
+        }
+        Ok(removals)
+    }
+
+    /// Everything that ends with a membership. A member who returns gets none of it back.
+    pub(super) fn all_of(&self, id: MemberId) -> Result<BTreeSet<Removal>, Refusal> {
+        let member = self.known_member(id)?;
+        let mut removals = BTreeSet::from([Removal::Member(id)]);
+        match member.role {
+            MemberRole::Owner => return Err(Refusal::OwnerStays),
+            MemberRole::Admin => _ = removals.insert(Removal::Admin(id)),
+            MemberRole::Member => {}
+        }
+        removals.extend(member.devices.iter().copied().map(Removal::Device));
+        removals.extend(self.links_where(|link| link.maker == id));
+        for (topic, state) in &self.topics {
+            if matches!(&state.readers, Readers::Listed(members) if members.contains(&id)) {
+                removals.insert(Removal::Reader(*topic, id));
+            }
+        }
+        Ok(removals)
+    }
+
+    pub(super) fn require_room_for_device(&self, member: MemberId) -> Result<(), Refusal> {
+        let is_own = |link: &Link| link.kind == LinkKind::Device && link.maker == member;
+        let count = self.members[&member].devices.len() + self.links_where(is_own).count();
+        require_room(count, MEMBER_DEVICES_MAX, "devices for one member")?;
+        self.require_room_for_addition(member)?;
+        self.require_room_for_keys(1)
+    }
+
+    fn require_room_for_addition(&self, member: MemberId) -> Result<(), Refusal> {
+        require_room(
+            self.members[&member].additions as usize,
+            MEMBER_ADDITIONS_MAX as usize,
+            "new devices and links for one member",
+        )
+    }
+}

@@ -1,0 +1,94 @@
+//! Which record the sequencer writes next (`ROS-20`). It must be durable before anybody sees it.
+
+use osier_core::{EntryHash, NodeId, NodeSecret, Seq, Timestamp, TopicId};
+
+use crate::{
+    log::Log,
+    record::{Cut, Record},
+    refusal::Refusal,
+    request::Request,
+    term::Term,
+};
+
+/// One decision of the node with this secret.
+#[derive(Debug, Clone, Copy)]
+pub struct Sequencer<'a> {
+    pub log: &'a Log,
+    pub secret: &'a NodeSecret,
+    /// The only clock that judges expiry.
+    pub now: Timestamp,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Sequenced {
+    New(Record),
+    /// The request is a retry, and the log has this record already.
+    Known(Record),
+}
+
+impl Sequencer<'_> {
+    /// `last_entry` gives the end of the gapless chain that this node holds of a device in a topic.
+    pub fn sequence(
+        &self,
+        request: &Request,
+        last_entry: &dyn Fn(TopicId, NodeId) -> Option<(Seq, EntryHash)>,
+    ) -> Result<Sequenced, Refusal> {
+        self.require_office()?;
+        if let Some(record) = self.log.record_of(request) {
+            return Ok(Sequenced::Known(record.clone()));
+        }
+        let roster = self.log.roster();
+        let mut cuts = Vec::new();
+        for (topic, device) in roster.permit(request, self.now)?.writers {
+            if let Some(last) = last_entry(topic, device) {
+                cuts.push(Cut {
+                    topic,
+                    device,
+                    last,
+                });
+            }
+        }
+        let place = (roster.head(), self.now);
+        let record = Record::of_change(self.secret, place, request.clone(), cuts);
+        Ok(Sequenced::New(record))
+    }
+
+    /// Accepts a term that names this node, and drops none of its records. It need not be the sequencer yet.
+    pub fn begin_term(&self, term: &Term) -> Result<Sequenced, Refusal> {
+        let me = self.secret.node_id();
+        if term.draft().sequencer.node != me {
+            return Err(Refusal::NotSequencer(me));
+        }
+        // A second record for one term would be a fork.
+        let mut records = self.log.records().iter();
+        if let Some(record) = records.rfind(|record| record.term() == Some(term)) {
+            return Ok(Sequenced::Known(record.clone()));
+        }
+        self.log.roster().permit_term(term)?;
+        let record = Record::of_term(self.secret, self.now, term.clone());
+        Ok(Sequenced::New(record))
+    }
+
+    /// The record that closes the links that have expired, if there are any.
+    pub fn expire(&self) -> Option<Record> {
+        let is_due = self.next_expiry()? <= self.now;
+        is_due.then(|| Record::of_expiry(self.secret, self.log.roster().head(), self.now))
+    }
+
+    pub fn next_expiry(&self) -> Option<Timestamp> {
+        self.require_office().ok()?;
+        let links = self.log.roster().links().values();
+        links.filter_map(|link| link.expires).min()
+    }
+
+    fn require_office(&self) -> Result<(), Refusal> {
+        let me = self.secret.node_id();
+        if self.log.roster().sequencer() != me {
+            return Err(Refusal::NotSequencer(me));
+        }
+        if self.log.fork().is_some() {
+            return Err(Refusal::Forked);
+        }
+        Ok(())
+    }
+}
