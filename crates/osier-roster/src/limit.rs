@@ -14,8 +14,8 @@ pub const MEMBER_DEVICES_MAX: usize = 32;
 /// away are accepted, so that a full roster can still remove a member.
 pub const RECORDS_MAX: usize = 65_536;
 
-/// How often one member can add a device or a link, so that no member can use up [`RECORDS_MAX`]. A browser that
-/// is evicted every week lasts for 19 years.
+/// How often one member can open a device link, and how often it can use or replace its recovery link, so that no
+/// member can use up [`RECORDS_MAX`]. A browser that is evicted every week lasts for 19 years.
 pub const MEMBER_ADDITIONS_MAX: u32 = 1_024;
 
 /// A proof waits for each archive.

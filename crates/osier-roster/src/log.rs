@@ -22,6 +22,8 @@ use crate::{
     roster::Roster,
 };
 
+/// It depends on all that was offered, and not only on [`Log::records`]. So a store must also keep the dropped
+/// records and the proof of a fork, and offer them again in their order.
 #[derive(Debug, Clone)]
 pub struct Log {
     chain: Chain,
@@ -66,6 +68,10 @@ pub enum Rejection {
     Superseded,
     #[error("these records hand the space over in another way than this node has seen")]
     RivalTransfer,
+    #[error(
+        "the sequencer has signed another record for this position; the owner must sign a new term"
+    )]
+    Forked,
     #[error("record {hash} is not valid: {refusal}")]
     Invalid { hash: RecordHash, refusal: Refusal },
 }
@@ -105,17 +111,21 @@ impl Log {
             Choice::Offered => self.switch(shared, new),
             Choice::Held => Err(Rejection::Superseded),
             Choice::RivalTransfer => Err(Rejection::RivalTransfer),
-            Choice::SameTerm => self.note_fork(first),
+            Choice::SameTerm => Err(self.note_fork(first)),
         }
     }
 
     fn extend(&mut self, records: &[Record]) -> Result<(), Rejection> {
-        let start = self.chain.records.len();
-        let outcome = records
-            .iter()
-            .try_for_each(|record| self.chain.push(record));
-        self.settle(start);
-        outcome
+        for record in records {
+            self.chain.push(record)?;
+            if record.term().is_some() {
+                self.fork = None;
+            }
+            for loss in &mut self.losses {
+                loss.follow(&self.chain, self.chain.records.len() - 1);
+            }
+        }
+        Ok(())
     }
 
     fn switch(&mut self, shared: usize, branch: &[Record]) -> Result<(), Rejection> {
@@ -126,30 +136,22 @@ impl Log {
             chain.push(record)?;
         }
         let dropped = std::mem::replace(&mut self.chain, chain);
-        self.losses.push(Loss::new(dropped, shared));
-        self.settle(shared);
+        for earlier in std::mem::take(&mut self.losses) {
+            self.losses.extend(earlier.against(&self.chain));
+        }
+        self.losses.extend(Loss::new(dropped, &self.chain));
+        self.fork = None;
         self.extend(tail)
     }
 
-    /// Accounts for the records from `start` on, which are new to the chain.
-    fn settle(&mut self, start: usize) {
-        let mut added = self.chain.records[start..].iter();
-        if added.any(|record| record.term().is_some()) {
-            self.fork = None;
-        }
-        for loss in &mut self.losses {
-            loss.update(&self.chain, start);
-        }
-        self.losses.retain(|loss| !loss.is_empty());
-    }
-
-    /// The sequencer's signature is proof enough, whatever the record says.
-    fn note_fork(&mut self, record: &Record) -> Result<(), Rejection> {
+    /// The sequencer's signature is proof enough, whatever the record says. It takes no effect, so whoever has
+    /// asked for it must not be told that it has.
+    fn note_fork(&mut self, record: &Record) -> Rejection {
         if record.signer() != self.roster().sequencer() {
-            return Err(invalid(record, Refusal::NotSequencer(record.signer())));
+            return invalid(record, Refusal::NotSequencer(record.signer()));
         }
         self.fork.get_or_insert_with(|| record.clone());
-        Ok(())
+        Rejection::Forked
     }
 
     pub const fn roster(&self) -> &Roster {
@@ -180,18 +182,26 @@ impl Log {
         if self.fork.is_some() {
             return Some(Halt::Forked);
         }
-        self.open_losses().next().map(|_| Halt::LostRemoval)
+        let has_lost_removal = self.contradicted_removals().next().is_some();
+        has_lost_removal.then_some(Halt::LostRemoval)
     }
 
     /// The records that this node has had, and that a term has dropped (`ROS-17`).
-    pub fn lost_records(&self) -> impl Iterator<Item = &Record> {
-        self.losses.iter().flat_map(Loss::records)
+    pub fn lost_records(&self) -> Vec<&Record> {
+        // Two dropped branches may begin alike.
+        let mut seen = BTreeSet::new();
+        let all = self.losses.iter().flat_map(Loss::records);
+        all.filter(|record| seen.insert(record.hash())).collect()
     }
 
-    /// What the dropped records have taken away, and the roster now grants.
+    /// What the roster grants, although dropped records have taken it away, or it rests on what they have.
     pub fn lost_removals(&self) -> BTreeSet<Removal> {
-        let open = self.losses.iter().flat_map(Loss::open_removals);
-        open.copied().collect()
+        self.contradicted_removals().collect()
+    }
+
+    fn contradicted_removals(&self) -> impl Iterator<Item = Removal> {
+        let all = self.losses.iter().flat_map(Loss::removals).copied();
+        all.filter(|removal| self.roster().still_grants(*removal))
     }
 
     /// The user has decided to go on without what was lost.
@@ -201,12 +211,8 @@ impl Log {
 
     /// Whether anything of a topic may go to a node, by any path (`ROS-19`).
     pub fn may_receive(&self, topic: TopicId, node: NodeId) -> bool {
-        // Whoever the lost removal was about may have let others in since.
-        self.fork.is_none()
-            && self.roster().admits(topic, node)
-            && self
-                .open_losses()
-                .all(|loss| loss.roster().admits(topic, node))
+        let is_kept = |removal| !self.losses.iter().any(|loss| loss.has(removal));
+        self.fork.is_none() && self.roster().admits(topic, node, &is_kept)
     }
 
     /// Whether this device may write now. After a lost removal, archives would pass its entry on to the wrong node.
@@ -217,14 +223,24 @@ impl Log {
     /// The records that may go to a recipient (`ROS-19`).
     pub fn records_for(&self, recipient: Recipient) -> &[Record] {
         let mut count = self.roster().records_for(recipient);
-        for loss in self.open_losses() {
-            count = count.min(loss.records_for(recipient));
+        let is_party = self.roster().is_party(recipient, &|_| true);
+        for loss in &self.losses {
+            let is_kept = |removal| !loss.has(removal);
+            if is_party && !self.roster().is_party(recipient, &is_kept) {
+                count = count.min(loss.shared());
+            }
         }
         &self.chain.records[..count]
     }
 
-    fn open_losses(&self) -> impl Iterator<Item = &Loss> {
-        self.losses.iter().filter(|loss| loss.is_open())
+    /// The term that follows a record. It may go to anybody who names that record, so that a node whose admission
+    /// it has dropped can learn of that (`ROS-19`).
+    pub fn term_after(&self, record: RecordHash) -> Option<&Record> {
+        let next = self
+            .chain
+            .records
+            .get(self.chain.positions.get(&record)? + 1)?;
+        next.term().map(|_| next)
     }
 }
 

@@ -69,8 +69,7 @@ enum Step {
 }
 
 impl Record {
-    /// The sequencer's consent to a term. It founds a space, or continues any record, so it can drop later ones.
-    /// [`Sequencer::begin_term`](crate::Sequencer::begin_term) makes sure that it drops none.
+    /// The sequencer's consent to a term. A [`Sequencer`](crate::Sequencer) writes all but the first.
     pub fn of_term(sequencer: &NodeSecret, time: Timestamp, term: Term) -> Self {
         let step = Step::Term {
             time,

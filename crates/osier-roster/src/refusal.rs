@@ -46,7 +46,7 @@ pub enum Refusal {
         "this device belongs to member {0}; join with one of that member's links, or with a new key"
     )]
     DeviceBound(MemberId),
-    #[error("this device was removed; ask an admin for a new invite with one use")]
+    #[error("this device has left or was removed; ask an admin for a new invite with one use")]
     DeviceRemoved,
     #[error("the space has a topic of this name; choose another")]
     NameUsed,
@@ -61,7 +61,7 @@ pub enum Refusal {
     #[error("a term's number must be greater than {0}")]
     TermNumber(u64),
     #[error(
-        "the space goes to the recovery link that its new owner has now; read the member list again"
+        "the roster lists another recovery link for the new owner; a transfer that is repeated must keep its key, so have that member bring the link back first"
     )]
     WrongHeirKey,
     #[error("node {0} is not the sequencer")]

@@ -16,7 +16,10 @@ mod own;
 mod signer;
 mod succession;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use osier_core::{EntryHash, LinkKey, MemberId, NodeId, RecordHash, Seq, Timestamp, TopicId};
 
@@ -75,7 +78,9 @@ pub struct Member {
     last_own: Place,
     /// Likewise, but only by its recovery link.
     last_by_recovery: Place,
-    additions: u32,
+    /// These two are counted apart, so that a stolen device cannot use up the recovery link.
+    device_links: u32,
+    recoveries: u32,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,8 +94,6 @@ pub enum MemberRole {
 struct Device {
     /// It never changes.
     member: MemberId,
-    /// The link that has last admitted it.
-    link: LinkKey,
     state: DeviceState,
 }
 
@@ -108,7 +111,9 @@ enum DeviceState {
 pub struct Link {
     pub kind: LinkKind,
     pub maker: MemberId,
-    pub expires: Option<Timestamp>,
+    /// When it is open, by the sequencer's clock. The span reaches as far into the past as into the future, so
+    /// that a link does not last longer because that clock was ahead.
+    pub lifetime: Option<Range<Timestamp>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -199,7 +204,7 @@ impl Roster {
             }
             Signer::Manager(member) => self.permit_management(member, request.change())?,
         };
-        if removals.is_empty() {
+        if removals.is_empty() && !self.is_owners_recovery(request) {
             require_room(self.head.position + 1, RECORDS_MAX, "records")?;
         }
         self.require_no_archive(&removals)?;
@@ -302,8 +307,9 @@ impl DeviceState {
 }
 
 impl Link {
-    fn has_expired(&self, time: Timestamp) -> bool {
-        self.expires.is_some_and(|expires| expires <= time)
+    pub(crate) fn has_expired(&self, time: Timestamp) -> bool {
+        let lifetime = self.lifetime.as_ref();
+        lifetime.is_some_and(|lifetime| !lifetime.contains(&time))
     }
 
     const fn is_invite(&self) -> bool {

@@ -33,10 +33,12 @@ impl Sequencer<'_> {
         request: &Request,
         last_entry: &dyn Fn(TopicId, NodeId) -> Option<(Seq, EntryHash)>,
     ) -> Result<Sequenced, Refusal> {
-        self.require_office()?;
-        if let Some(record) = self.log.record_of(request) {
+        if let Some(record) = self.log.record_of(request)
+            && self.log.fork().is_none()
+        {
             return Ok(Sequenced::Known(record.clone()));
         }
+        self.require_office()?;
         let roster = self.log.roster();
         let mut cuts = Vec::new();
         for (topic, device) in roster.permit(request, self.now)?.writers {
@@ -55,6 +57,16 @@ impl Sequencer<'_> {
 
     /// Accepts a term that names this node, and drops none of its records. It need not be the sequencer yet.
     pub fn begin_term(&self, term: &Term) -> Result<Sequenced, Refusal> {
+        let sequenced = self.begin_term_with_loss(term)?;
+        if matches!(sequenced, Sequenced::New(_)) {
+            self.log.roster().permit_term(term)?;
+        }
+        Ok(sequenced)
+    }
+
+    /// Accepts a term that names this node, whichever record it continues, because a person has declared the others
+    /// lost. Offer the record to the log together with the branch that it continues, which checks both.
+    pub fn begin_term_with_loss(&self, term: &Term) -> Result<Sequenced, Refusal> {
         let me = self.secret.node_id();
         if term.draft().sequencer.node != me {
             return Err(Refusal::NotSequencer(me));
@@ -64,21 +76,19 @@ impl Sequencer<'_> {
         if let Some(record) = records.rfind(|record| record.term() == Some(term)) {
             return Ok(Sequenced::Known(record.clone()));
         }
-        self.log.roster().permit_term(term)?;
         let record = Record::of_term(self.secret, self.now, term.clone());
         Ok(Sequenced::New(record))
     }
 
     /// The record that closes the links that have expired, if there are any.
     pub fn expire(&self) -> Option<Record> {
-        let is_due = self.next_expiry()? <= self.now;
-        is_due.then(|| Record::of_expiry(self.secret, self.log.roster().head(), self.now))
-    }
-
-    pub fn next_expiry(&self) -> Option<Timestamp> {
         self.require_office().ok()?;
-        let links = self.log.roster().links().values();
-        links.filter_map(|link| link.expires).min()
+        let roster = self.log.roster();
+        let is_due = roster
+            .links()
+            .values()
+            .any(|link| link.has_expired(self.now));
+        is_due.then(|| Record::of_expiry(self.secret, roster.head(), self.now))
     }
 
     fn require_office(&self) -> Result<(), Refusal> {

@@ -8,14 +8,26 @@ use osier_core::{LinkKey, MemberId, NodeId, TopicId, WriteAccess};
 use super::{DeviceState, MemberRole, Roster, Topic};
 use crate::{change::Writers, log::Recipient, removal::Removal};
 
+type IsKept<'a> = &'a dyn Fn(Removal) -> bool;
+
 impl Roster {
-    pub(crate) fn admits(&self, topic: TopicId, node: NodeId) -> bool {
-        let Some(topic) = self.topics.get(&topic) else {
+    /// `is_kept` says whether to rely on something that the roster grants.
+    pub(crate) fn admits(&self, id: TopicId, node: NodeId, is_kept: IsKept<'_>) -> bool {
+        let topic = self.topics.get(&id);
+        let Some(topic) = topic.filter(|_| is_kept(Removal::Topic(id))) else {
             return false;
         };
-        let member = self.live_member_of(node);
-        self.archives.contains_key(&node)
-            || member.is_some_and(|member| topic.readers.includes(member))
+        let reads = |member| topic.readers.includes(member) && is_kept(Removal::Reader(id, member));
+        self.is_archive(node, is_kept) || self.kept_member_of(node, is_kept).is_some_and(reads)
+    }
+
+    fn is_archive(&self, node: NodeId, is_kept: IsKept<'_>) -> bool {
+        self.archives.contains_key(&node) && is_kept(Removal::Archive(node))
+    }
+
+    fn kept_member_of(&self, node: NodeId, is_kept: IsKept<'_>) -> Option<MemberId> {
+        let member = self.live_member_of(node)?;
+        (is_kept(Removal::Device(node)) && is_kept(Removal::Member(member))).then_some(member)
     }
 
     /// Which of a device's entries count in a topic (`ROS-12`).
@@ -31,7 +43,7 @@ impl Roster {
 
     /// How many of the first records a recipient may have. One that was removed may learn that it was.
     pub(crate) fn records_for(&self, recipient: Recipient) -> usize {
-        if self.is_party(recipient) {
+        if self.is_party(recipient, &|_| true) {
             return self.head.position + 1;
         }
         let Recipient::Node(node) = recipient else {
@@ -47,11 +59,11 @@ impl Roster {
     }
 
     /// Whether it is a live device, an archive or an open link.
-    pub(crate) fn is_party(&self, recipient: Recipient) -> bool {
+    pub(crate) fn is_party(&self, recipient: Recipient, is_kept: IsKept<'_>) -> bool {
         match recipient {
-            Recipient::Link(key) => self.links.contains_key(&key),
+            Recipient::Link(key) => self.links.contains_key(&key) && is_kept(Removal::Link(key)),
             Recipient::Node(node) => {
-                self.archives.contains_key(&node) || self.live_member_of(node).is_some()
+                self.is_archive(node, is_kept) || self.kept_member_of(node, is_kept).is_some()
             }
         }
     }
@@ -73,13 +85,6 @@ impl Roster {
             Removal::Archive(node) => self.archives.contains_key(&node),
             Removal::Topic(topic) => self.topics.contains_key(&topic),
         }
-    }
-
-    /// The live devices, each with the link that has admitted it.
-    pub(crate) fn admissions(&self) -> impl Iterator<Item = (NodeId, LinkKey)> {
-        let devices = self.devices.iter();
-        let live = devices.filter(|(_, device)| device.state == DeviceState::Live);
-        live.map(|(node, device)| (*node, device.link))
     }
 
     /// The links that the records from `position` on have closed, for any reason.

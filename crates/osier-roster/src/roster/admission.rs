@@ -33,10 +33,20 @@ impl Roster {
             (Change::AddDevice { .. }, LinkKind::Device) => self.require_unbound(device, link),
             (Change::AddDevice { .. }, LinkKind::Recovery) => {
                 self.require_unbound(device, link)?;
-                self.require_room_for_device(link.maker)
+                self.require_room_for_device(link.maker)?;
+                if self.is_owners_recovery(request) {
+                    return Ok(());
+                }
+                self.require_room_for_recovery(link.maker)?;
+                self.require_room_for_keys(1)
             }
             _ => Err(Refusal::WrongLink),
         }
+    }
+
+    /// It is beyond the limits of the space. Otherwise a stolen device could fill that, and keep the owner out.
+    pub(super) fn is_owners_recovery(&self, request: &Request) -> bool {
+        request.link() == Some(self.members[&self.owner].recovery)
     }
 
     pub(super) fn open_link(&self, key: LinkKey) -> Result<&Link, Refusal> {

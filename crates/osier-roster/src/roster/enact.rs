@@ -1,6 +1,9 @@
 //! What a change does. It has been permitted, so all that it names exists.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId};
 
@@ -52,7 +55,8 @@ impl Roster {
             }
             LinkKind::Device => true,
             LinkKind::Recovery => {
-                self.member_mut(member).additions += 1;
+                let count = &mut self.member_mut(member).recoveries;
+                *count = count.saturating_add(1);
                 false
             }
         };
@@ -64,20 +68,23 @@ impl Roster {
             member = self.member_of(device).unwrap_or(new);
             self.add_member(member, *recovery, place);
         }
-        self.add_device(device, member, key);
+        self.add_device(device, member);
     }
 
     fn add(&mut self, maker: MemberId, request: &Request, (place, time): (Place, Timestamp)) {
-        let after = |ms| Timestamp::from_millis(time.as_millis().saturating_add(ms));
+        let around = |ms| {
+            let start = Timestamp::from_millis(time.as_millis().saturating_sub(ms));
+            start..Timestamp::from_millis(time.as_millis().saturating_add(ms))
+        };
         match request.change() {
             Change::OpenDeviceLink(key) => {
-                let expires = Some(after(DEVICE_LINK_LIFETIME_MS));
-                self.add_link(*key, LinkKind::Device, maker, expires);
-                self.member_mut(maker).additions += 1;
+                let lifetime = Some(around(DEVICE_LINK_LIFETIME_MS));
+                self.add_link(*key, LinkKind::Device, maker, lifetime);
+                self.member_mut(maker).device_links += 1;
             }
             Change::ReplaceRecovery(key) => {
                 self.set_recovery(maker, *key);
-                self.member_mut(maker).additions += 1;
+                self.member_mut(maker).recoveries += 1;
             }
             Change::Invite {
                 key,
@@ -90,7 +97,7 @@ impl Roster {
                     device: request.signer(),
                     position: place.position,
                 };
-                self.add_link(*key, kind, maker, lifetime_ms.map(after));
+                self.add_link(*key, kind, maker, lifetime_ms.map(around));
             }
             Change::CreateTopic(new) => {
                 let topic = Topic {
@@ -161,20 +168,16 @@ impl Roster {
             recovery,
             last_own: place,
             last_by_recovery: place,
-            additions: 0,
+            device_links: 0,
+            recoveries: 0,
         };
         self.members.insert(id, member);
         self.set_recovery(id, recovery);
     }
 
-    pub(super) fn add_device(&mut self, node: NodeId, member: MemberId, link: LinkKey) {
+    pub(super) fn add_device(&mut self, node: NodeId, member: MemberId) {
         let state = DeviceState::Live;
-        let device = Device {
-            member,
-            link,
-            state,
-        };
-        self.devices.insert(node, device);
+        self.devices.insert(node, Device { member, state });
         self.member_mut(member).devices.insert(node);
         self.device_count += 1;
     }
@@ -189,12 +192,12 @@ impl Roster {
         key: LinkKey,
         kind: LinkKind,
         maker: MemberId,
-        expires: Option<Timestamp>,
+        lifetime: Option<Range<Timestamp>>,
     ) {
         let link = Link {
             kind,
             maker,
-            expires,
+            lifetime,
         };
         self.links.insert(key, link);
     }

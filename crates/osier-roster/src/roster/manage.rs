@@ -160,6 +160,7 @@ impl Roster {
                 _ => {}
             }
         }
+        devices.retain(|node| !removals.contains(&Removal::Archive(*node)));
         match devices.iter().find(|node| self.archives.contains_key(node)) {
             Some(archive) => Err(Refusal::IsArchive(*archive)),
             None => Ok(()),

@@ -22,13 +22,16 @@ impl Roster {
             Change::OpenDeviceLink(key) => {
                 self.require_unused(*key)?;
                 self.require_room_for_device(member)?;
+                self.require_room_for_keys(1)?;
+                let opened = self.members[&member].device_links;
+                require_room_for_addition(opened, "device links for one member")?;
                 Ok(BTreeSet::new())
             }
             Change::KeepDevices(kept) => self.keep_devices(member, kept),
             Change::ReplaceRecovery(_) if member == self.owner => Err(Refusal::OwnerKeyNeedsTerm),
             Change::ReplaceRecovery(key) => {
                 self.require_unused(*key)?;
-                self.require_room_for_addition(member)?;
+                self.require_room_for_recovery(member)?;
                 Ok([Removal::Link(self.members[&member].recovery)].into())
             }
             Change::Leave => self.all_of(member),
@@ -46,8 +49,17 @@ impl Roster {
         if let Some(stranger) = kept.difference(devices).next() {
             return Err(Refusal::UnknownDevice(*stranger));
         }
-        let removed = devices.difference(kept);
-        let mut removals: BTreeSet<_> = removed.copied().map(Removal::Device).collect();
+        let mut removals = BTreeSet::new();
+        for device in devices.difference(kept) {
+            if *device == self.sequencer {
+                return Err(Refusal::IsSequencer);
+            }
+            removals.insert(Removal::Device(*device));
+            // A refusal would let a stolen device of the owner stay by making itself an archive.
+            if self.archives.contains_key(device) {
+                removals.insert(Removal::Archive(*device));
+            }
+        }
         removals.extend(self.links_where(|link| match link.kind {
             LinkKind::Invite { device, .. } => link.maker == member && !kept.contains(&device),
             LinkKind::Device => link.maker == member,
@@ -81,16 +93,15 @@ impl Roster {
     pub(super) fn require_room_for_device(&self, member: MemberId) -> Result<(), Refusal> {
         let is_own = |link: &Link| link.kind == LinkKind::Device && link.maker == member;
         let count = self.members[&member].devices.len() + self.links_where(is_own).count();
-        require_room(count, MEMBER_DEVICES_MAX, "devices for one member")?;
-        self.require_room_for_addition(member)?;
-        self.require_room_for_keys(1)
+        require_room(count, MEMBER_DEVICES_MAX, "devices for one member")
     }
 
-    fn require_room_for_addition(&self, member: MemberId) -> Result<(), Refusal> {
-        require_room(
-            self.members[&member].additions as usize,
-            MEMBER_ADDITIONS_MAX as usize,
-            "new devices and links for one member",
-        )
+    pub(super) fn require_room_for_recovery(&self, member: MemberId) -> Result<(), Refusal> {
+        let count = self.members[&member].recoveries;
+        require_room_for_addition(count, "uses of one member's recovery links")
     }
+}
+
+const fn require_room_for_addition(count: u32, what: &'static str) -> Result<(), Refusal> {
+    require_room(count as usize, MEMBER_ADDITIONS_MAX as usize, what)
 }

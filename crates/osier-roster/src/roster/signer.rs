@@ -62,11 +62,12 @@ impl Roster {
         }
     }
 
-    /// A signer that may not ask gets any base. The sequencer tells it why.
+    /// A signer that may not ask gets a base that no recorded request has, so that the sequencer does not take its
+    /// request for a retry, and tells it why.
     pub(crate) fn base(&self, key: NodeId, change: &Change) -> RecordHash {
         match self.signer(key, change) {
             Ok(signer) => self.base_of(signer),
-            Err(_) => self.term.hash,
+            Err(_) => self.head.hash,
         }
     }
 

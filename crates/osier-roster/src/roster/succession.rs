@@ -50,7 +50,7 @@ impl Roster {
         };
         let device = NodeId::from_bytes(*draft.owner.as_bytes());
         roster.add_member(draft.owner, draft.owner_key, place);
-        roster.add_device(device, draft.owner, draft.owner_key);
+        roster.add_device(device, draft.owner);
         roster.begin_term(term, &BTreeSet::new(), place);
         Ok(roster)
     }

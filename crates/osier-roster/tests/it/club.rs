@@ -4,8 +4,8 @@ use std::{collections::BTreeSet, num::NonZeroU32};
 
 use osier_core::{EntryHash, LinkKey, MemberId, NodeId, Seq, Timestamp, TopicId, testing::secret};
 use osier_roster::{
-    Change, Log, NewTopic, Readers, Record, Refusal, Request, Roster, Sequenced, Sequencer, Server,
-    Term, TermDraft, Writers,
+    Change, Log, NewTopic, Readers, Record, Refusal, Rejection, Request, Roster, Sequenced,
+    Sequencer, Server, Term, TermDraft, Writers,
 };
 
 pub(crate) const OWNER: u64 = 1;
@@ -84,6 +84,10 @@ pub(crate) fn new_topic(name: &str, readers: Readers, writers: Writers) -> NewTo
 pub(crate) fn last_entry(log: &Log) -> (Seq, EntryHash) {
     let seq = Seq::new(log.records().len() as u64).expect("a log has a record");
     (seq, EntryHash::from_bytes([7; 32]))
+}
+
+pub(crate) fn learns(node: &mut Club, from: &Club) -> Result<(), Rejection> {
+    node.log.offer(from.log.records())
 }
 
 /// A node's log, and whichever honest sequencer is in office on it.

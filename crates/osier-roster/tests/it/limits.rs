@@ -30,7 +30,12 @@ fn a_full_space_admits_again_after_a_removal() {
     // The owner has two keys, and the invite is one.
     let joined = until_full(KEYS_MAX, |device| club.join(device, INVITE));
     assert_eq!(joined, (KEYS_MAX - 3) / 2);
+    for device in [PHONE, BOB] {
+        assert_eq!(club.add_device(device, recovery_of(OWNER)), Ok(()));
+    }
+    assert!(club.add_device(EVE, recovery_of(1_000)).is_err());
     club.does(OWNER, remove(1_000, true));
+    club.does(OWNER, remove(1_001, true));
     assert_eq!(club.join(STRANGER, INVITE), Ok(()));
 }
 
@@ -69,7 +74,12 @@ fn one_member_cannot_fill_the_roster() {
         club.ask(EVE, keep(&[EVE]))
     });
     assert_eq!(opened, MEMBER_ADDITIONS_MAX as usize);
-    assert!(club.add_device(PHONE, recovery_of(EVE)).is_err());
+    // That may have been a thief, who has not used up the recovery link.
+    let recovered = until_full(MEMBER_ADDITIONS_MAX as usize, |device| {
+        club.add_device(device, recovery_of(EVE))?;
+        club.ask(device, keep(&[device]))
+    });
+    assert_eq!(recovered, MEMBER_ADDITIONS_MAX as usize);
     assert_eq!(club.add_device(PHONE, recovery_of(BOB)), Ok(()));
 }
 
@@ -84,6 +94,7 @@ fn a_full_roster_still_removes_and_moves() {
     });
     assert_eq!(club.log.records().len(), RECORDS_MAX);
     club.does(ADMIN, remove(EVE, false));
+    assert_eq!(club.add_device(PHONE, recovery_of(OWNER)), Ok(()));
     club.moves(9);
 }
 

@@ -89,6 +89,10 @@ fn a_device_link_adds_one_device_within_ten_minutes() {
     wait(&mut late, 600_000);
     assert!(late.add_device(PHONE, NEW_LINK).is_err());
 
+    let mut was_ahead = club.clone();
+    was_ahead.now = Timestamp::from_millis(club.now.as_millis() - 86_400_000);
+    assert!(was_ahead.add_device(PHONE, NEW_LINK).is_err() && expiry(&was_ahead).is_some());
+
     assert_eq!(club.add_device(PHONE, NEW_LINK), Ok(()));
     assert!(club.add_device(STRANGER, NEW_LINK).is_err());
     assert_eq!(club.roster().member_of(node(PHONE)), Some(member(BOB)));
@@ -130,6 +134,7 @@ fn a_recovery_link_gets_ahead_of_a_busy_thief() {
     let rescue = club.request(recovery_of(OWNER), keep(&[]));
     club.does(PHONE, Change::OpenDeviceLink(link(NEW_LINK)));
     club.does(PHONE, Change::AddAdmin(member(EVE)));
+    club.does(PHONE, Change::SetArchive(server(PHONE)));
     club.submit(&rescue).unwrap();
     assert!(!club.reads(PHONE, "general"));
 

@@ -4,6 +4,7 @@ mod club;
 mod format;
 mod limits;
 mod links;
+mod loss;
 mod model;
 mod removal;
 #[path = "../../../osier-core/tests/it/vectors/support.rs"]

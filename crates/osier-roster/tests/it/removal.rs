@@ -164,3 +164,15 @@ fn a_member_whose_device_is_an_archive_is_not_reported_as_removed() {
     club.does(ADMIN, remove(BOB, true));
     assert!(!club.reads(BOB, "staff"));
 }
+
+/// `ROS-20`.
+#[test]
+fn a_former_admins_request_is_not_taken_for_a_retry() {
+    let mut club = Club::new();
+    club.moves(9);
+    club.does(ADMIN, remove(EVE, true));
+    club.does(OWNER, invite(NEW_LINK, 1));
+    club.join(EVE, NEW_LINK).unwrap();
+    club.does(OWNER, Change::RemoveAdmin(member(ADMIN)));
+    assert_eq!(club.ask(ADMIN, remove(EVE, true)), Err(Refusal::NotAdmin));
+}

@@ -1,15 +1,9 @@
-//! Moving a space, handing it over, and what a node does when records are dropped.
+//! Moving a space, handing it over, and forks.
 
 use osier_core::testing::secret;
-use osier_roster::{
-    Change, Halt, MemberRole, Recipient, Record, Refusal, Rejection, Removal, Sequencer,
-};
+use osier_roster::{Change, Halt, MemberRole, Record, Refusal, Rejection, Sequenced, Sequencer};
 
 use crate::club::*;
-
-fn learns(node: &mut Club, from: &Club) -> Result<(), Rejection> {
-    node.log.offer(from.log.records())
-}
 
 /// `ROS-14`.
 #[test]
@@ -26,7 +20,7 @@ fn a_move_loses_nothing_and_ends_the_old_servers_access() {
 
     learns(&mut reader, &club).unwrap();
     assert_eq!(
-        (reader.log.halt(), reader.log.lost_records().count()),
+        (reader.log.halt(), reader.log.lost_records().len()),
         (None, 0)
     );
     assert!(reader.reads(OTHER_SERVER, "staff") && !reader.reads(SERVER, "general"));
@@ -112,26 +106,36 @@ fn two_records_for_one_position_stop_the_space_until_the_next_term() {
     admin.does(ADMIN, remove(EVE, true));
     restored.join(STRANGER, INVITE).unwrap();
 
-    learns(&mut admin, &restored).unwrap();
+    assert_eq!(learns(&mut admin, &restored), Err(Rejection::Forked));
     assert_eq!(admin.log.halt(), Some(Halt::Forked));
     assert!(!admin.reads(BOB, "general"));
     assert!(!admin.log.may_publish(admin.topic("general"), node(ADMIN)));
-    learns(&mut restored, &admin).unwrap();
+    assert_eq!(learns(&mut restored, &admin), Err(Rejection::Forked));
     assert_eq!(restored.ask(ADMIN, remove(EVE, true)), Err(Refusal::Forked));
 
     // A node that had neither record learns of both from one peer.
     let mut third = Club::new();
     learns(&mut third, &admin).unwrap();
-    third
-        .log
-        .offer(&[admin.log.fork().unwrap().clone()])
-        .unwrap();
+    let proof = admin.log.fork().unwrap().clone();
+    assert_eq!(third.log.offer(&[proof]), Err(Rejection::Forked));
     assert_eq!(third.log.halt(), Some(Halt::Forked));
 
-    admin.begin(&admin.term(OWNER, 9, |_| {})).unwrap();
-    learns(&mut restored, &admin).unwrap();
+    // The owner is on the admin's side.
+    let term = admin.term(OWNER, 9, |_| {});
+    assert_eq!(restored.begin(&term), Err(Refusal::Stale));
+    let sequencer = Sequencer {
+        log: &restored.log,
+        secret: &secret(SERVER),
+        now: restored.now,
+    };
+    let Ok(Sequenced::New(record)) = sequencer.begin_term_with_loss(&term) else {
+        panic!("the term names it");
+    };
+    let branch = [admin.log.records(), &[record]].concat();
+    restored.log.offer(&branch).unwrap();
+    learns(&mut admin, &restored).unwrap();
     assert_eq!((admin.log.halt(), restored.log.halt()), (None, None));
-    assert_eq!(restored.log.lost_records().count(), 1);
+    assert_eq!(restored.log.lost_records().len(), 1);
 }
 
 /// `ROS-16`: by a tie between hashes, it could drop all records of its term, again and again.
@@ -145,7 +149,7 @@ fn a_sequencer_that_begins_one_term_twice_has_forked() {
     for ms in 0..20 {
         let time = osier_core::Timestamp::from_millis(ms);
         let again = Record::of_term(&secret(SERVER), time, term.clone());
-        club.log.offer(&[again]).unwrap();
+        assert_eq!(club.log.offer(&[again]), Err(Rejection::Forked));
         assert_eq!(
             (club.roster().head(), club.log.halt()),
             (head, Some(Halt::Forked))
@@ -176,90 +180,6 @@ fn a_former_sequencer_changes_nothing_and_stops_nothing() {
     club.does(ADMIN, invite(NEW_LINK, 1));
     assert!(club.log.offer(&[forged]).is_err());
     assert!(club.log.halt().is_none() && club.reads(BOB, "staff"));
-}
-
-/// `ROS-17`, `ROS-18`.
-#[test]
-fn a_lost_removal_holds_until_it_is_repeated() {
-    let mut moved = Club::new();
-    let mut witness = moved.clone();
-    witness.does(ADMIN, remove(EVE, true));
-    let removal = witness.log.records().last().cloned();
-    moved.moves(9);
-    moved.add_device(PHONE, recovery_of(EVE)).unwrap();
-
-    learns(&mut witness, &moved).unwrap();
-    assert_eq!(witness.log.lost_records().next(), removal.as_ref());
-    assert_eq!(witness.log.halt(), Some(Halt::LostRemoval));
-    assert!(
-        witness
-            .log
-            .lost_removals()
-            .contains(&Removal::Member(member(EVE)))
-    );
-    assert!(!witness.reads(EVE, "general") && !witness.reads(PHONE, "general"));
-    assert!(witness.reads(BOB, "general"));
-    assert!(!witness.log.may_publish(witness.topic("general"), node(BOB)));
-    let for_eve = witness.log.records_for(Recipient::Node(node(EVE)));
-    assert_eq!(for_eve, Club::new().log.records());
-
-    let mut forgiving = witness.clone();
-    forgiving.log.accept_losses();
-    assert!(forgiving.reads(EVE, "general"));
-
-    moved.does(ADMIN, remove(EVE, true));
-    learns(&mut witness, &moved).unwrap();
-    assert!(witness.log.may_publish(witness.topic("general"), node(BOB)));
-    assert_eq!(witness.log.lost_records().count(), 1, "it is still named");
-}
-
-/// `ROS-18`: both member lists lack the stranger, and the removal had no invite left to close.
-#[test]
-fn an_invite_that_a_term_has_opened_again_admits_nobody_unnoticed() {
-    let mut moved = Club::new();
-    moved.does(OWNER, Change::CloseInvite(link(INVITE)));
-    moved.does(OWNER, invite(NEW_LINK, 1));
-    let mut witness = moved.clone();
-    witness.join(STRANGER, NEW_LINK).unwrap();
-    witness.does(ADMIN, remove(STRANGER, false));
-    moved.moves(9);
-    learns(&mut witness, &moved).unwrap();
-    assert_eq!(
-        witness.log.lost_removals(),
-        [Removal::Link(link(NEW_LINK))].into()
-    );
-
-    // The stranger has a new key.
-    moved.join(PHONE, NEW_LINK).unwrap();
-    learns(&mut witness, &moved).unwrap();
-    assert_eq!(
-        witness.log.lost_removals(),
-        [Removal::Device(node(PHONE))].into()
-    );
-    assert!(!witness.reads(PHONE, "general"));
-    moved.does(ADMIN, remove(PHONE, false));
-    learns(&mut witness, &moved).unwrap();
-    assert_eq!(witness.log.halt(), None);
-}
-
-/// `ROS-17`.
-#[test]
-fn nothing_stays_lost_if_a_later_term_continues_the_dropped_branch() {
-    let mut moved = Club::new();
-    let mut witness = moved.clone();
-    witness.does(ADMIN, remove(EVE, false));
-    let mut mended = witness.clone();
-    moved.moves(9);
-    learns(&mut witness, &moved).unwrap();
-    mended.moves(10);
-    learns(&mut witness, &mended).unwrap();
-    assert_eq!(witness.log.halt(), None);
-    assert!(
-        witness
-            .log
-            .lost_records()
-            .all(|record| record.term().is_some())
-    );
 }
 
 /// `ROS-1`.

@@ -370,9 +370,17 @@ impl Step<'_> {
         }
         let has_owner = self.after.roles.get(&member(OWNER)) == Some(&MemberRole::Owner);
         self.require(has_owner, "the owner has changed without a term");
-        let has_same_archives = self.before.archives == self.after.archives;
+        // A member's own device stops being an archive when the member removes it.
+        let mut changed = self
+            .before
+            .archives
+            .symmetric_difference(&self.after.archives);
+        let is_about_own_devices = changed.all(|node| {
+            let owner = self.before.devices.get(node).copied();
+            owner.is_some() && owner == self.caller() && !self.after.devices.contains_key(node)
+        });
         self.require(
-            has_same_archives || self.is(MemberRole::Owner),
+            is_about_own_devices || self.is(MemberRole::Owner),
             "an archive has changed",
         );
     }

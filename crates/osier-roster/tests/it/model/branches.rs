@@ -25,9 +25,13 @@ enum Step {
     StrangerJoins,
     /// One that is made for the purpose.
     EveReturns,
+    /// By a device link that Eve's first device opens.
+    EveAddsPhone,
+    /// Eve's phone removes her first device.
+    PhoneKeepsItself,
 }
 
-const STEPS: [Step; 11] = [
+const STEPS: [Step; 13] = [
     Step::Move {
         to: SERVER,
         clock: 10,
@@ -57,6 +61,8 @@ const STEPS: [Step; 11] = [
     Step::Remove(STRANGER),
     Step::StrangerJoins,
     Step::EveReturns,
+    Step::EveAddsPhone,
+    Step::PhoneKeepsItself,
 ];
 
 fn root() -> Club {
@@ -89,19 +95,31 @@ fn grown(branch: &Club, step: Step, salt: usize) -> Option<Club> {
     let mut club = branch.clone();
     club.now = Timestamp::from_millis(salt as u64);
     let owner = owner(&club);
+    let is_device = |person| club.reads(person, "general");
+    let owners_device = if is_device(owner) || !is_device(PHONE) {
+        owner
+    } else {
+        PHONE
+    };
     let outcome = match step {
         Step::Move { to, clock } => {
             club.begin(&club.term(owner, clock, |draft| draft.sequencer = server(to)))
         }
         Step::Transfer { to, .. } if to == owner => return None,
         Step::Transfer { to, clock } => club.begin(&club.transfer((owner, to), clock)),
-        Step::Remove(device) => club.ask(owner, remove(device, true)),
+        Step::Remove(device) => club.ask(owners_device, remove(device, true)),
         Step::StrangerJoins => club.join(STRANGER, INVITE),
         Step::EveReturns => {
             let key = 1_000 + club.log.records().len() as u64;
-            club.does(owner, invite(key, 1));
+            club.ask(owners_device, invite(key, 1)).ok()?;
             club.join(EVE, key)
         }
+        Step::EveAddsPhone => {
+            let key = 1_000 + club.log.records().len() as u64;
+            club.ask(EVE, Change::OpenDeviceLink(link(key))).ok()?;
+            club.add_device(PHONE, key)
+        }
+        Step::PhoneKeepsItself => club.ask(PHONE, keep(&[PHONE])),
     };
     outcome.ok().map(|()| club)
 }
@@ -134,7 +152,7 @@ impl Witness {
                 .extend(removed_by(record).map(|device| (record.hash(), device)));
         }
 
-        let named: BTreeSet<_> = log.lost_records().map(Record::hash).collect();
+        let named: BTreeSet<_> = log.lost_records().into_iter().map(Record::hash).collect();
         let mut lost = self.shown.clone();
         lost.retain(|hash| !log.contains(*hash));
         assert_eq!(
@@ -163,6 +181,11 @@ impl Witness {
                 !self.club.reads(*device, "general"),
                 "a node serves device {device}, whose removal it has shown"
             );
+            let is_phone_served = *device == EVE && self.club.reads(PHONE, "general");
+            assert!(
+                !is_phone_served,
+                "a node serves a new device of a removed member"
+            );
         }
     }
 
@@ -173,6 +196,7 @@ impl Witness {
         let mut parents = BTreeMap::new();
         parents.extend(
             log.lost_records()
+                .into_iter()
                 .map(|record| (record.hash(), record.prev())),
         );
         let mut shared = removal;
