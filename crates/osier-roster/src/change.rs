@@ -9,7 +9,7 @@ use osier_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::limit::{MEMBER_DEVICES_MAX, NEW_TOPIC_READERS_MAX};
+use crate::limit::{LISTED_MAX, MEMBER_DEVICES_MAX};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
@@ -64,6 +64,9 @@ pub enum Change {
     /// Appoints an archive, or replaces its addresses.
     SetArchive(Server),
     RemoveArchive(NodeId),
+    /// Tells the nodes that have lost these records to go on without them. Only the owner key signs it, because a
+    /// lost record may have removed any device.
+    AcceptLoss(BTreeSet<RecordHash>),
 }
 
 /// A link's consent that one device joins. It names the request's base, because it stays in the roster, where a
@@ -121,13 +124,16 @@ impl Change {
             Self::CreateTopic(NewTopic {
                 readers: Readers::Listed(members),
                 ..
-            }) if members.len() > NEW_TOPIC_READERS_MAX => {
+            }) if members.len() > LISTED_MAX => {
                 Err(broken("ROS-13: a new topic lists at most 256 readers"))
             }
             Self::CreateTopic(NewTopic { name, .. }) | Self::RenameTopic { name, .. }
                 if name.is_empty() || name.len() > TOPIC_NAME_BYTES_MAX =>
             {
                 Err(broken("ROS-13: a topic's name has 1 to 128 bytes"))
+            }
+            Self::AcceptLoss(records) if records.len() > LISTED_MAX => {
+                Err(broken("ROS-13: a request lists at most 256 lost records"))
             }
             Self::SetArchive(server) => server.check(),
             _ => Ok(()),

@@ -9,14 +9,14 @@
 //! | `roster` | the state after a chain of records, and which record may follow |
 //! | `log` | which chain a node follows, what it has lost, and whom it may serve |
 //! | `sequencer` | which record to write |
-//! | `removal`, `refusal`, `limit` | small shared types and bounds |
+//! | `grant`, `refusal`, `limit` | small shared types and bounds |
 
 mod change;
+mod grant;
 pub mod limit;
 mod log;
 mod record;
 mod refusal;
-mod removal;
 mod request;
 mod roster;
 mod sequencer;
@@ -26,7 +26,6 @@ pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
 pub use log::{Halt, Log, Recipient, Rejection};
 pub use record::{Body, Cut, Record};
 pub use refusal::{LinkEnd, Refusal};
-pub use removal::Removal;
 pub use request::Request;
 pub use roster::{Link, LinkKind, Member, MemberRole, Roster, Topic};
 pub use sequencer::{Sequenced, Sequencer};

@@ -21,8 +21,8 @@ pub const MEMBER_ADDITIONS_MAX: u32 = 1_024;
 /// A proof waits for each archive.
 pub const ARCHIVES_MAX: usize = 16;
 
-/// The readers that a new topic lists, which must fit in an envelope. More are added one by one.
-pub const NEW_TOPIC_READERS_MAX: usize = 256;
+/// The readers or lost records that one request lists, which must fit in an envelope. More take further requests.
+pub const LISTED_MAX: usize = 256;
 
 /// A device link is shown on one screen and scanned from another.
 pub const DEVICE_LINK_LIFETIME_MS: u64 = 10 * 60 * 1_000;
@@ -40,7 +40,7 @@ const _: () = assert!(
     MEMBER_DEVICES_MAX * SPACE_TOPICS_MAX * CUT_BYTES_MAX + ENVELOPE_PAYLOAD_BYTES_MAX
         < RECORD_BYTES_MAX
 );
-const _: () = assert!(NEW_TOPIC_READERS_MAX * 32 + FIXED_BYTES_MAX < ENVELOPE_PAYLOAD_BYTES_MAX);
+const _: () = assert!(LISTED_MAX * 32 + FIXED_BYTES_MAX < ENVELOPE_PAYLOAD_BYTES_MAX);
 const _: () = assert!(
     TICKET_ADDRESSES_MAX * TICKET_ADDRESS_BYTES_MAX + FIXED_BYTES_MAX < ENVELOPE_PAYLOAD_BYTES_MAX
 );

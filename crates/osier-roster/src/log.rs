@@ -15,9 +15,9 @@ use self::{
     precedence::{Choice, Precedence},
 };
 use crate::{
+    grant::Grant,
     record::{Body, Record},
     refusal::Refusal,
-    removal::Removal,
     request::{Request, RequestHash},
     roster::Roster,
 };
@@ -31,13 +31,15 @@ pub struct Log {
     fork: Option<Record>,
     /// Each takes a term, so the owner limits their number.
     losses: Vec<Loss>,
+    /// The terms of a branch that beats the chain, and whose other records this node lacks.
+    later_terms: Option<Vec<Record>>,
 }
 
 #[derive(Debug, Clone)]
 struct Chain {
     records: Vec<Record>,
     /// What each record has taken away.
-    removals: Vec<BTreeSet<Removal>>,
+    removed: Vec<BTreeSet<Grant>>,
     positions: BTreeMap<RecordHash, usize>,
     requests: BTreeMap<RequestHash, usize>,
     roster: Roster,
@@ -55,8 +57,10 @@ pub enum Recipient {
 pub enum Halt {
     /// Nothing is served or changed until the owner signs a term (`ROS-16`).
     Forked,
-    /// A term has dropped a removal. An admin must repeat it, or the user must accept the loss (`ROS-18`).
+    /// A term has dropped a removal. It must be repeated, or the owner or the user must accept the loss (`ROS-18`).
     LostRemoval,
+    /// There is a later term, whose records this node lacks. If nobody sends them, it has dropped the node's join.
+    Superseded,
 }
 
 /// Why offered records were not taken. Those before the one at fault may have been.
@@ -83,13 +87,14 @@ impl Log {
             chain: Chain::found(first)?,
             fork: None,
             losses: Vec::new(),
+            later_terms: None,
         })
     }
 
     /// Takes in consecutive records from anybody. They may begin with some that this node has. A branch must come
     /// in one call up to the term that makes it win.
     pub fn offer(&mut self, records: &[Record]) -> Result<(), Rejection> {
-        let is_known = |record: &&Record| self.chain.positions.contains_key(&record.hash());
+        let is_known = |record: &&Record| self.chain.has(record.hash());
         let new = &records[records.iter().take_while(is_known).count()..];
         let Some(first) = new.first() else {
             return Ok(());
@@ -119,7 +124,7 @@ impl Log {
         for record in records {
             self.chain.push(record)?;
             if record.term().is_some() {
-                self.fork = None;
+                self.on_term();
             }
             for loss in &mut self.losses {
                 loss.follow(&self.chain, self.chain.records.len() - 1);
@@ -132,16 +137,40 @@ impl Log {
         let last_term = branch.iter().rposition(|record| record.term().is_some());
         let (head, tail) = branch.split_at(last_term.map_or(0, |at| at + 1));
         let mut chain = Chain::found(self.chain.records[0].clone())?;
-        for record in self.chain.records[1..shared].iter().chain(head) {
+        for record in &self.chain.records[1..shared] {
             chain.push(record)?;
         }
-        let dropped = std::mem::replace(&mut self.chain, chain);
-        for earlier in std::mem::take(&mut self.losses) {
-            self.losses.extend(earlier.against(&self.chain));
+        let trunk = chain.clone();
+        for record in head {
+            chain.push(record)?;
         }
-        self.losses.extend(Loss::new(dropped, &self.chain));
-        self.fork = None;
+        for earlier in &mut self.losses {
+            earlier.rewind(&trunk, &chain);
+        }
+        self.losses.push(Loss::new(&self.chain, &trunk));
+        self.chain = chain;
+        // Only from here on. The branch's earlier states may be older than what was dropped.
+        for loss in &mut self.losses {
+            loss.follow(&self.chain, shared);
+        }
+        self.losses.retain(|loss| !loss.records().is_empty());
+        self.on_term();
         self.extend(tail)
+    }
+
+    fn on_term(&mut self) {
+        self.fork = None;
+        let later_terms = self.later_terms.take();
+        self.later_terms = later_terms.filter(|terms| beats(terms, &self.chain.records));
+    }
+
+    /// Takes in the [`Log::terms`] of a node that sends no other records.
+    pub fn hear_of(&mut self, terms: &[Record]) {
+        let best = self.later_terms.as_ref().unwrap_or(&self.chain.records);
+        let is_this_space = terms.first().map(Record::hash) == Some(self.roster().space());
+        if is_this_space && beats(terms, best) {
+            self.later_terms = Some(terms.to_vec());
+        }
     }
 
     /// The sequencer's signature is proof enough, whatever the record says. It takes no effect, so whoever has
@@ -164,7 +193,7 @@ impl Log {
 
     /// Whether the chain has a record, such as the one that a link or a marker names.
     pub fn contains(&self, record: RecordHash) -> bool {
-        self.chain.positions.contains_key(&record)
+        self.chain.has(record)
     }
 
     /// The record that has carried out a request.
@@ -182,26 +211,26 @@ impl Log {
         if self.fork.is_some() {
             return Some(Halt::Forked);
         }
-        let has_lost_removal = self.contradicted_removals().next().is_some();
-        has_lost_removal.then_some(Halt::LostRemoval)
+        if self.later_terms.is_some() {
+            return Some(Halt::Superseded);
+        }
+        let is_settled = self.losses.iter().all(Loss::is_settled);
+        (!is_settled).then_some(Halt::LostRemoval)
     }
 
     /// The records that this node has had, and that a term has dropped (`ROS-17`).
     pub fn lost_records(&self) -> Vec<&Record> {
-        // Two dropped branches may begin alike.
+        // A branch can be dropped twice.
         let mut seen = BTreeSet::new();
         let all = self.losses.iter().flat_map(Loss::records);
         all.filter(|record| seen.insert(record.hash())).collect()
     }
 
-    /// What the roster grants, although dropped records have taken it away, or it rests on what they have.
-    pub fn lost_removals(&self) -> BTreeSet<Removal> {
-        self.contradicted_removals().collect()
-    }
-
-    fn contradicted_removals(&self) -> impl Iterator<Item = Removal> {
-        let all = self.losses.iter().flat_map(Loss::removals).copied();
-        all.filter(|removal| self.roster().still_grants(*removal))
+    /// Those of them that are the reason for [`Halt::LostRemoval`].
+    pub fn lost_removals(&self) -> Vec<&Record> {
+        let mut records = self.lost_records();
+        records.retain(|record| self.losses.iter().any(|loss| loss.is_unsettled(record)));
+        records
     }
 
     /// The user has decided to go on without what was lost.
@@ -211,8 +240,8 @@ impl Log {
 
     /// Whether anything of a topic may go to a node, by any path (`ROS-19`).
     pub fn may_receive(&self, topic: TopicId, node: NodeId) -> bool {
-        let is_kept = |removal| !self.losses.iter().any(|loss| loss.has(removal));
-        self.fork.is_none() && self.roster().admits(topic, node, &is_kept)
+        let relies_on = |grant| self.losses.iter().all(|loss| loss.relies_on(grant));
+        self.fork.is_none() && self.roster().admits(topic, node, &relies_on)
     }
 
     /// Whether this device may write now. After a lost removal, archives would pass its entry on to the wrong node.
@@ -223,24 +252,25 @@ impl Log {
     /// The records that may go to a recipient (`ROS-19`).
     pub fn records_for(&self, recipient: Recipient) -> &[Record] {
         let mut count = self.roster().records_for(recipient);
-        let is_party = self.roster().is_party(recipient, &|_| true);
-        for loss in &self.losses {
-            let is_kept = |removal| !loss.has(removal);
-            if is_party && !self.roster().is_party(recipient, &is_kept) {
+        for loss in self.losses.iter().filter(|loss| !loss.is_settled()) {
+            if !self
+                .roster()
+                .is_party(recipient, &|grant| loss.relies_on(grant))
+            {
                 count = count.min(loss.shared());
             }
         }
         &self.chain.records[..count]
     }
 
-    /// The term that follows a record. It may go to anybody who names that record, so that a node whose admission
-    /// it has dropped can learn of that (`ROS-19`).
-    pub fn term_after(&self, record: RecordHash) -> Option<&Record> {
-        let next = self
-            .chain
-            .records
-            .get(self.chain.positions.get(&record)? + 1)?;
-        next.term().map(|_| next)
+    /// These may go to anybody who has the space's ticket, so that a device learns that a term has dropped its join
+    /// (`ROS-19`).
+    pub fn terms(&self) -> Vec<Record> {
+        let terms = self
+            .records()
+            .iter()
+            .filter(|record| record.term().is_some());
+        terms.cloned().collect()
     }
 }
 
@@ -250,7 +280,7 @@ impl Chain {
         Ok(Self {
             positions: [(first.hash(), 0)].into(),
             records: vec![first],
-            removals: vec![BTreeSet::new()],
+            removed: vec![BTreeSet::new()],
             requests: BTreeMap::new(),
             roster,
         })
@@ -258,15 +288,26 @@ impl Chain {
 
     fn push(&mut self, record: &Record) -> Result<(), Rejection> {
         let applied = self.roster.apply(record);
-        let removals = applied.map_err(|refusal| invalid(record, refusal))?;
+        let removed = applied.map_err(|refusal| invalid(record, refusal))?;
         let position = self.records.len();
         if let Body::Change { request, .. } = record.body() {
             self.requests.insert(request.hash(), position);
         }
         self.positions.insert(record.hash(), position);
         self.records.push(record.clone());
-        self.removals.push(removals);
+        self.removed.push(removed);
         Ok(())
+    }
+
+    fn has(&self, record: RecordHash) -> bool {
+        self.positions.contains_key(&record)
+    }
+}
+
+fn beats(offered: &[Record], held: &[Record]) -> bool {
+    match (Precedence::of(held), Precedence::of(offered)) {
+        (Ok(held), Ok(offered)) => held.choose(&offered) == Choice::Offered,
+        _ => false,
     }
 }
 

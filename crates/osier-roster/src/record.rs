@@ -23,7 +23,6 @@ struct Parts {
     hash: RecordHash,
     signed: Signed<Step>,
     prev: Option<RecordHash>,
-    time: Timestamp,
     body: Body,
 }
 
@@ -31,12 +30,16 @@ struct Parts {
 pub enum Body {
     Term(Term),
     Change {
+        /// By the sequencer's clock, which may go back.
+        time: Timestamp,
         request: Request,
         /// Ascending. A device that loses write access without a cut has no entries that count.
         cuts: Vec<Cut>,
     },
-    /// Closes the links that have expired by the record's time.
-    Expiry,
+    /// Closes the links that have expired by this time.
+    Expiry {
+        time: Timestamp,
+    },
 }
 
 /// The last entry of a device that still counts in a topic (`ROS-12`). The field order is the wire format.
@@ -50,11 +53,8 @@ pub struct Cut {
 /// What the sequencer signs. The order of variants and fields is the wire format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum Step {
-    /// The term names the record before it.
-    Term {
-        time: Timestamp,
-        term: Signed<TermDraft>,
-    },
+    /// The term names the record before it. A sequencer adds nothing, so one term has only one record.
+    Term(Signed<TermDraft>),
     Change {
         prev: RecordHash,
         time: Timestamp,
@@ -69,14 +69,11 @@ enum Step {
 }
 
 impl Record {
-    /// The sequencer's consent to a term. A [`Sequencer`](crate::Sequencer) writes all but the first.
-    pub fn of_term(sequencer: &NodeSecret, time: Timestamp, term: Term) -> Self {
-        let step = Step::Term {
-            time,
-            term: term.signed().clone(),
-        };
-        let prev = term.draft().continues;
-        Self::new(Signed::sign(sequencer, &step), prev, time, Body::Term(term))
+    /// The sequencer's consent to a term. It is for the first one, and for one that drops records which a person has
+    /// declared lost. [`Sequencer::begin_term`](crate::Sequencer::begin_term) makes sure that a term drops none.
+    pub fn of_term(sequencer: &NodeSecret, term: Term) -> Self {
+        let step = Step::Term(term.signed().clone());
+        Self::sign(sequencer, &step, Body::Term(term))
     }
 
     /// Checks nothing. A [`Sequencer`](crate::Sequencer) writes only records that every node accepts.
@@ -92,22 +89,40 @@ impl Record {
             request: request.signed().clone(),
             cuts_digest: digest(&cuts),
         };
-        let body = Body::Change { request, cuts };
-        Self::new(Signed::sign(sequencer, &step), Some(prev), time, body)
+        Self::sign(
+            sequencer,
+            &step,
+            Body::Change {
+                time,
+                request,
+                cuts,
+            },
+        )
     }
 
     pub(crate) fn of_expiry(sequencer: &NodeSecret, prev: RecordHash, time: Timestamp) -> Self {
-        let signed = Signed::sign(sequencer, &Step::Expiry { prev, time });
-        Self::new(signed, Some(prev), time, Body::Expiry)
+        Self::sign(
+            sequencer,
+            &Step::Expiry { prev, time },
+            Body::Expiry { time },
+        )
     }
 
-    fn new(signed: Signed<Step>, prev: Option<RecordHash>, time: Timestamp, body: Body) -> Self {
-        let hash = RecordHash::from_bytes(Domain::RecordHash.hash(&[&encode_canonical(&signed)]));
+    fn sign(sequencer: &NodeSecret, step: &Step, body: Body) -> Self {
+        Self::new(Signed::sign(sequencer, step), step, body)
+    }
+
+    /// The hash leaves out the sequencer's signature, of which it could make many.
+    fn new(signed: Signed<Step>, step: &Step, body: Body) -> Self {
+        let hash = RecordHash::from_bytes(Domain::RecordHash.hash(&[&encode_canonical(step)]));
+        let prev = match (step, &body) {
+            (Step::Change { prev, .. } | Step::Expiry { prev, .. }, _) => Some(*prev),
+            (Step::Term(_), body) => body.term().and_then(|term| term.draft().continues),
+        };
         Self(Arc::new(Parts {
             hash,
             signed,
             prev,
-            time,
             body,
         }))
     }
@@ -121,28 +136,25 @@ impl Record {
             let rule = "ROS-2: its cuts match their digest";
             return Err(Malformed::rule(Step::WHAT, rule).into());
         }
-        Ok(match step {
-            Step::Term { time, term } => {
-                let term = Term::verify(term, keys)?;
-                Self::new(signed, term.draft().continues, time, Body::Term(term))
-            }
-            Step::Change {
-                prev,
-                time,
-                request,
-                ..
-            } => {
+        let body = match step.clone() {
+            Step::Term(term) => Body::Term(Term::verify(term, keys)?),
+            Step::Change { time, request, .. } => {
                 let request = Request::verify(request, keys)?;
-                Self::new(signed, Some(prev), time, Body::Change { request, cuts })
+                Body::Change {
+                    time,
+                    request,
+                    cuts,
+                }
             }
-            Step::Expiry { prev, time } => Self::new(signed, Some(prev), time, Body::Expiry),
-        })
+            Step::Expiry { time, .. } => Body::Expiry { time },
+        };
+        Ok(Self::new(signed, &step, body))
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {
         let cuts = match self.body() {
             Body::Change { cuts, .. } => cuts.as_slice(),
-            Body::Term(_) | Body::Expiry => &[],
+            Body::Term(_) | Body::Expiry { .. } => &[],
         };
         encode_canonical(&(&self.0.signed, cuts))
     }
@@ -160,19 +172,20 @@ impl Record {
         self.0.signed.claimed_signer()
     }
 
-    /// By the sequencer's clock, which may go back.
-    pub fn time(&self) -> Timestamp {
-        self.0.time
-    }
-
     pub fn body(&self) -> &Body {
         &self.0.body
     }
 
     pub fn term(&self) -> Option<&Term> {
-        match self.body() {
-            Body::Term(term) => Some(term),
-            Body::Change { .. } | Body::Expiry => None,
+        self.body().term()
+    }
+}
+
+impl Body {
+    const fn term(&self) -> Option<&Term> {
+        match self {
+            Self::Term(term) => Some(term),
+            Self::Change { .. } | Self::Expiry { .. } => None,
         }
     }
 }
@@ -181,7 +194,7 @@ impl Step {
     const fn cuts_digest(&self) -> Option<[u8; 32]> {
         match self {
             Self::Change { cuts_digest, .. } => *cuts_digest,
-            Self::Term { .. } | Self::Expiry { .. } => None,
+            Self::Term(_) | Self::Expiry { .. } => None,
         }
     }
 }

@@ -56,7 +56,7 @@ pub enum Refusal {
     NoEffect,
     #[error("the limit of {limit} {what} is reached")]
     Limit { what: &'static str, limit: usize },
-    #[error("only the owner key can sign a term; use the owner's current recovery link")]
+    #[error("only the owner key can do this; use the owner's current recovery link")]
     NotOwnerKey,
     #[error("a term's number must be greater than {0}")]
     TermNumber(u64),

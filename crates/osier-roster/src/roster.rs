@@ -26,10 +26,10 @@ use osier_core::{EntryHash, LinkKey, MemberId, NodeId, RecordHash, Seq, Timestam
 use self::signer::Signer;
 use crate::{
     change::{Readers, Writers},
+    grant::Grant,
     limit::{KEYS_MAX, RECORDS_MAX},
     record::{Body, Cut, Record},
     refusal::{LinkEnd, Refusal, require_room},
-    removal::Removal,
     request::Request,
 };
 
@@ -50,14 +50,15 @@ pub struct Roster {
     /// With those that were removed, because their messages stay their member's.
     devices: BTreeMap<NodeId, Device>,
     links: BTreeMap<LinkKey, Link>,
-    /// Why each was closed, and at which position.
-    closed_links: BTreeMap<LinkKey, (LinkEnd, usize)>,
+    closed_links: BTreeMap<LinkKey, LinkEnd>,
     /// With their addresses.
     archives: BTreeMap<NodeId, Vec<String>>,
     /// The position at which each was last removed.
     former_archives: BTreeMap<NodeId, usize>,
     topics: BTreeMap<TopicId, Topic>,
     removed_topics: BTreeSet<TopicId>,
+    /// Dropped records that the owner has given up.
+    accepted_losses: BTreeSet<RecordHash>,
     /// Live devices, which [`Self::devices`] does not count.
     device_count: usize,
 }
@@ -145,14 +146,14 @@ pub struct Topic {
 #[derive(Debug)]
 pub(crate) struct Permit {
     signer: Signer,
-    removals: BTreeSet<Removal>,
+    removals: BTreeSet<Grant>,
     /// Each device that loses write access, in each topic. Ascending.
     pub(crate) writers: Vec<(TopicId, NodeId)>,
 }
 
 impl Roster {
     /// Takes in the next record, and returns what it has taken away. A refused record changes nothing.
-    pub(crate) fn apply(&mut self, record: &Record) -> Result<BTreeSet<Removal>, Refusal> {
+    pub(crate) fn apply(&mut self, record: &Record) -> Result<BTreeSet<Grant>, Refusal> {
         if record.prev() != Some(self.head.hash) {
             return Err(Refusal::Stale);
         }
@@ -173,14 +174,18 @@ impl Roster {
                 self.begin_term(term, &removals, place);
                 removals
             }
-            Body::Change { request, cuts } => {
-                let permit = self.permit(request, record.time())?;
+            Body::Change {
+                time,
+                request,
+                cuts,
+            } => {
+                let permit = self.permit(request, *time)?;
                 require_cuts_of(&permit.writers, cuts)?;
-                self.enact(request, &permit, cuts, (place, record.time()));
+                self.enact(request, &permit, cuts, (place, *time));
                 permit.removals
             }
-            Body::Expiry => {
-                self.expire(record.time(), place)?;
+            Body::Expiry { time } => {
+                self.expire(*time)?;
                 BTreeSet::new()
             }
         };
@@ -216,16 +221,20 @@ impl Roster {
         })
     }
 
-    fn expire(&mut self, time: Timestamp, place: Place) -> Result<(), Refusal> {
+    fn expire(&mut self, time: Timestamp) -> Result<(), Refusal> {
         let due = self.links.iter().filter(|(_, link)| link.has_expired(time));
         let due: Vec<LinkKey> = due.map(|(key, _)| *key).collect();
         if due.is_empty() {
             return Err(Refusal::NoEffect);
         }
         for key in due {
-            self.close_link(key, LinkEnd::Expired, place);
+            self.close_link(key, LinkEnd::Expired);
         }
         Ok(())
+    }
+
+    pub(crate) fn has_accepted_loss_of(&self, record: RecordHash) -> bool {
+        self.accepted_losses.contains(&record)
     }
 
     /// No key is used twice, so a closed link stays closed.
@@ -245,9 +254,9 @@ impl Roster {
         self.member(member).ok_or(Refusal::UnknownMember(member))
     }
 
-    fn links_where(&self, selects: impl Fn(&Link) -> bool) -> impl Iterator<Item = Removal> {
+    fn links_where(&self, selects: impl Fn(&Link) -> bool) -> impl Iterator<Item = Grant> {
         let selected = self.links.iter().filter(move |(_, link)| selects(link));
-        selected.map(|(key, _)| Removal::Link(*key))
+        selected.map(|(key, _)| Grant::Link(*key))
     }
 }
 
@@ -312,7 +321,7 @@ impl Link {
         lifetime.is_some_and(|lifetime| !lifetime.contains(&time))
     }
 
-    const fn is_invite(&self) -> bool {
+    pub(crate) const fn is_invite(&self) -> bool {
         matches!(self.kind, LinkKind::Invite { .. })
     }
 }

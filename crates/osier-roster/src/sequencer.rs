@@ -57,26 +57,15 @@ impl Sequencer<'_> {
 
     /// Accepts a term that names this node, and drops none of its records. It need not be the sequencer yet.
     pub fn begin_term(&self, term: &Term) -> Result<Sequenced, Refusal> {
-        let sequenced = self.begin_term_with_loss(term)?;
-        if matches!(sequenced, Sequenced::New(_)) {
-            self.log.roster().permit_term(term)?;
-        }
-        Ok(sequenced)
-    }
-
-    /// Accepts a term that names this node, whichever record it continues, because a person has declared the others
-    /// lost. Offer the record to the log together with the branch that it continues, which checks both.
-    pub fn begin_term_with_loss(&self, term: &Term) -> Result<Sequenced, Refusal> {
         let me = self.secret.node_id();
         if term.draft().sequencer.node != me {
             return Err(Refusal::NotSequencer(me));
         }
-        // A second record for one term would be a fork.
-        let mut records = self.log.records().iter();
-        if let Some(record) = records.rfind(|record| record.term() == Some(term)) {
-            return Ok(Sequenced::Known(record.clone()));
+        let record = Record::of_term(self.secret, term.clone());
+        if self.log.contains(record.hash()) {
+            return Ok(Sequenced::Known(record));
         }
-        let record = Record::of_term(self.secret, self.now, term.clone());
+        self.log.roster().permit_term(term)?;
         Ok(Sequenced::New(record))
     }
 

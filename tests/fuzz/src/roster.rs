@@ -89,7 +89,7 @@ fn with_two_members() -> Log {
         owner_key: link(1),
     };
     let term = first.sign(&secret(1)).expect("it is small");
-    let record = Record::of_term(&secret(0), Timestamp::default(), term);
+    let record = Record::of_term(&secret(0), term);
     let mut log = Log::found(record).expect("it is valid");
     let invite = Change::Invite {
         key: link(2),

@@ -1,142 +1,106 @@
 //! What a node has lost with a branch that a term has dropped (`ROS-17`, `ROS-18`).
 //!
-//! It depends only on that branch and the chain, and not on the terms that have come between them.
-//!
-//! Lost removals are found in the records, and not by comparing member lists. If a term drops a join too, the
-//! member is absent from both lists, but its invite is open again.
+//! A removed device is free on the new branch. It can add devices, invite guests, use dropped keys again and even
+//! remove itself, so no record there shows that its removal was repeated. The node therefore relies on nothing that
+//! was granted after the branches parted, until nothing of that is left or the owner has accepted the loss.
 
 use std::collections::BTreeSet;
 
+use osier_core::RecordHash;
+
 use super::Chain;
-use crate::{
-    change::{Change, link_key},
-    record::{Body, Record},
-    removal::Removal,
-    request::Request,
-    roster::Roster,
-};
+use crate::{grant::Grant, record::Record};
 
 #[derive(Debug, Clone)]
 pub(super) struct Loss {
-    dropped: Chain,
-    /// How many records the chain has in common with it.
+    /// Those that the chain lacks.
+    records: Vec<Record>,
+    /// Those of them that have removed something, and are not settled.
+    removals: BTreeSet<RecordHash>,
+    /// What was granted where the branches parted, and has been removed on neither.
+    undisputed: BTreeSet<Grant>,
+    /// How many of the first records the chain has had in common with the branch ever since.
     shared: usize,
-    /// Those that nobody has repeated, and what the removed have granted since. Some take nothing from the
-    /// roster for now, but a removed device may yet join.
-    removals: BTreeSet<Removal>,
 }
 
 impl Loss {
-    /// `None` if the chain has all records of the branch.
-    pub(super) fn new(dropped: Chain, chain: &Chain) -> Option<Self> {
-        let mut hashes = dropped.records.iter().map(Record::hash);
-        let shared = hashes.position(|hash| !chain.positions.contains_key(&hash))?;
-        let all = dropped.removals[shared..].iter().flatten();
-        let mut removals: BTreeSet<Removal> = all.copied().collect();
-        removals.retain(|removal| !dropped.roster.still_grants(*removal));
-        // No removal has had to close a link that was used up or had expired, and now it is open again.
-        let is_about_members = |removal: &Removal| !matches!(removal, Removal::Archive(_));
-        if removals.iter().any(is_about_members) {
-            let closed = dropped.roster.links_closed_from(shared);
-            removals.extend(closed.map(Removal::Link));
-        }
+    /// `trunk` has the records that both branches have.
+    pub(super) fn new(dropped: &Chain, trunk: &Chain) -> Self {
+        let shared = trunk.records.len();
         let mut loss = Self {
-            dropped,
+            records: dropped.records[shared..].to_vec(),
+            removals: BTreeSet::new(),
+            undisputed: trunk.roster.grants().collect(),
             shared,
-            removals,
         };
-        loss.follow(chain, shared);
-        Some(loss)
+        let mut has_removed_a_newcomer = false;
+        for (record, removed) in loss.records.iter().zip(&dropped.removed[shared..]) {
+            if !removed.is_empty() {
+                loss.removals.insert(record.hash());
+            }
+            for grant in removed {
+                loss.undisputed.remove(grant);
+                if let Grant::Device(node) = grant {
+                    has_removed_a_newcomer |= trunk.roster.member_of(*node).is_none();
+                }
+            }
+        }
+        for (key, link) in trunk.roster.links() {
+            // No removal has had to close a link that was used up. And every invite admits a device that the
+            // new branch has never seen.
+            let was_closed = !dropped.roster.links().contains_key(key);
+            if was_closed || (has_removed_a_newcomer && link.is_invite()) {
+                loss.undisputed.remove(&Grant::Link(*key));
+            }
+        }
+        loss
     }
 
-    /// The loss against a chain that has replaced the former one.
-    pub(super) fn against(self, chain: &Chain) -> Option<Self> {
-        Self::new(self.dropped, chain)
+    /// Another term has replaced the records after `trunk`. Its branch may be the dropped one, or may give their
+    /// keys another meaning.
+    pub(super) fn rewind(&mut self, trunk: &Chain, chain: &Chain) {
+        self.records.retain(|record| !chain.has(record.hash()));
+        self.removals.retain(|record| !chain.has(*record));
+        let granted: BTreeSet<Grant> = trunk.roster.grants().collect();
+        self.undisputed.retain(|grant| granted.contains(grant));
+        self.shared = self.shared.min(trunk.records.len());
     }
 
     /// Takes in the chain's records from `start` on.
     pub(super) fn follow(&mut self, chain: &Chain, start: usize) {
-        for (record, removals) in chain.records[start..].iter().zip(&chain.removals[start..]) {
-            match record.body() {
-                Body::Change { request, .. } if self.is_suspect(request, &chain.roster) => {
-                    let mut granted = grants(request);
-                    granted.retain(|grant| !self.dropped.roster.still_grants(*grant));
-                    self.removals.extend(granted);
-                    continue;
-                }
-                Body::Term(term) => {
-                    let chosen = term.draft().sequencer.node;
-                    self.removals.remove(&Removal::Archive(chosen));
-                }
-                Body::Change { .. } | Body::Expiry => {}
-            }
-            for repeated in removals {
-                self.removals.remove(repeated);
-            }
+        let roster = &chain.roster;
+        self.removals
+            .retain(|record| !roster.has_accepted_loss_of(*record));
+        if self.is_settled() {
+            return self.undisputed.clear();
+        }
+        for grant in chain.removed[start..].iter().flatten() {
+            self.undisputed.remove(grant);
+        }
+        // The owner key has chosen it.
+        self.undisputed.insert(Grant::Archive(roster.sequencer()));
+        if roster.grants().all(|grant| self.relies_on(grant)) {
+            self.removals.clear();
         }
     }
 
-    /// Whether a request rests on something that the dropped branch has removed.
-    fn is_suspect(&self, request: &Request, roster: &Roster) -> bool {
-        let signer = request.signer();
-        let is_removed = self.has(Removal::Device(signer));
-        if let Some(link) = request.link() {
-            // Whoever has joined on both branches is no stranger.
-            let is_known = self.dropped.roster.still_grants(Removal::Device(signer));
-            return !is_known && (self.has(Removal::Link(link)) || is_removed);
-        }
-        let has_lost_the_right = match (request.change(), roster.member_of(signer)) {
-            (Change::KeepDevices(_) | Change::ReplaceRecovery(_), _) => {
-                self.has(Removal::Link(link_key(signer)))
-            }
-            (Change::OpenDeviceLink(_) | Change::Leave, _) | (_, None) => false,
-            (Change::AddReader { topic, .. }, Some(admin)) => {
-                self.has(Removal::Admin(admin)) || self.has(Removal::Reader(*topic, admin))
-            }
-            (_, Some(admin)) => self.has(Removal::Admin(admin)),
-        };
-        has_lost_the_right || is_removed
+    pub(super) fn relies_on(&self, grant: Grant) -> bool {
+        self.is_settled() || self.undisputed.contains(&grant)
     }
 
-    pub(super) fn has(&self, removal: Removal) -> bool {
-        self.removals.contains(&removal)
+    pub(super) fn is_settled(&self) -> bool {
+        self.removals.is_empty()
     }
 
-    pub(super) const fn removals(&self) -> &BTreeSet<Removal> {
-        &self.removals
+    pub(super) fn is_unsettled(&self, record: &Record) -> bool {
+        self.removals.contains(&record.hash())
     }
 
     pub(super) fn records(&self) -> &[Record] {
-        &self.dropped.records[self.shared..]
+        &self.records
     }
 
     pub(super) const fn shared(&self) -> usize {
         self.shared
-    }
-}
-
-/// The removals that would undo the access that a request gives.
-fn grants(request: &Request) -> Vec<Removal> {
-    let device = Removal::Device(request.signer());
-    match request.change() {
-        Change::Join { recovery, .. } => vec![device, Removal::Link(*recovery)],
-        Change::AddDevice { .. } => vec![device],
-        Change::OpenDeviceLink(key) | Change::ReplaceRecovery(key) | Change::Invite { key, .. } => {
-            vec![Removal::Link(*key)]
-        }
-        Change::AddReader { topic, member } => vec![Removal::Reader(*topic, *member)],
-        Change::AddAdmin(member) => vec![Removal::Admin(*member)],
-        Change::SetArchive(server) => vec![Removal::Archive(server.node)],
-        Change::KeepDevices(_)
-        | Change::Leave
-        | Change::CloseInvite(_)
-        | Change::RemoveMember { .. }
-        | Change::CreateTopic(_)
-        | Change::RenameTopic { .. }
-        | Change::RemoveTopic(_)
-        | Change::RemoveReader { .. }
-        | Change::Retract { .. }
-        | Change::RemoveAdmin(_)
-        | Change::RemoveArchive(_) => Vec::new(),
     }
 }

@@ -64,7 +64,6 @@ impl<'a> Precedence<'a> {
             (true, true) => Choice::RivalTransfer,
             (true, false) => Choice::Offered,
             (false, true) => Choice::Held,
-            // Only the owner signs these bytes. The record's hash would let a sequencer choose.
             (false, false) => {
                 let rank = |term: &Term| (term.draft().number, term.to_bytes());
                 match rank(self.last).cmp(&rank(offered.last)) {

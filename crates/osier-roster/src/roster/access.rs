@@ -3,31 +3,41 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{LinkKey, MemberId, NodeId, TopicId, WriteAccess};
+use osier_core::{MemberId, NodeId, TopicId, WriteAccess};
 
 use super::{DeviceState, MemberRole, Roster, Topic};
-use crate::{change::Writers, log::Recipient, removal::Removal};
+use crate::{
+    change::{Readers, Writers},
+    grant::Grant,
+    log::Recipient,
+};
 
-type IsKept<'a> = &'a dyn Fn(Removal) -> bool;
+type ReliesOn<'a> = &'a dyn Fn(Grant) -> bool;
 
 impl Roster {
-    /// `is_kept` says whether to rely on something that the roster grants.
-    pub(crate) fn admits(&self, id: TopicId, node: NodeId, is_kept: IsKept<'_>) -> bool {
+    /// `relies_on` says whether a grant of the roster counts.
+    pub(crate) fn admits(&self, id: TopicId, node: NodeId, relies_on: ReliesOn<'_>) -> bool {
         let topic = self.topics.get(&id);
-        let Some(topic) = topic.filter(|_| is_kept(Removal::Topic(id))) else {
+        let Some(topic) = topic.filter(|_| relies_on(Grant::Topic(id))) else {
             return false;
         };
-        let reads = |member| topic.readers.includes(member) && is_kept(Removal::Reader(id, member));
-        self.is_archive(node, is_kept) || self.kept_member_of(node, is_kept).is_some_and(reads)
+        let reads = |member| match &topic.readers {
+            Readers::All => true,
+            Readers::Listed(members) => {
+                members.contains(&member) && relies_on(Grant::Reader(id, member))
+            }
+        };
+        self.is_archive(node, relies_on)
+            || self.reliable_member_of(node, relies_on).is_some_and(reads)
     }
 
-    fn is_archive(&self, node: NodeId, is_kept: IsKept<'_>) -> bool {
-        self.archives.contains_key(&node) && is_kept(Removal::Archive(node))
+    fn is_archive(&self, node: NodeId, relies_on: ReliesOn<'_>) -> bool {
+        self.archives.contains_key(&node) && relies_on(Grant::Archive(node))
     }
 
-    fn kept_member_of(&self, node: NodeId, is_kept: IsKept<'_>) -> Option<MemberId> {
+    fn reliable_member_of(&self, node: NodeId, relies_on: ReliesOn<'_>) -> Option<MemberId> {
         let member = self.live_member_of(node)?;
-        (is_kept(Removal::Device(node)) && is_kept(Removal::Member(member))).then_some(member)
+        (relies_on(Grant::Device(node)) && relies_on(Grant::Member(member))).then_some(member)
     }
 
     /// Which of a device's entries count in a topic (`ROS-12`).
@@ -59,39 +69,34 @@ impl Roster {
     }
 
     /// Whether it is a live device, an archive or an open link.
-    pub(crate) fn is_party(&self, recipient: Recipient, is_kept: IsKept<'_>) -> bool {
+    pub(crate) fn is_party(&self, recipient: Recipient, relies_on: ReliesOn<'_>) -> bool {
         match recipient {
-            Recipient::Link(key) => self.links.contains_key(&key) && is_kept(Removal::Link(key)),
+            Recipient::Link(key) => self.links.contains_key(&key) && relies_on(Grant::Link(key)),
             Recipient::Node(node) => {
-                self.is_archive(node, is_kept) || self.kept_member_of(node, is_kept).is_some()
+                self.is_archive(node, relies_on)
+                    || self.reliable_member_of(node, relies_on).is_some()
             }
         }
     }
 
-    /// Whether a removal would take something away here.
-    pub(crate) fn still_grants(&self, removal: Removal) -> bool {
-        match removal {
-            Removal::Device(node) => self.live_member_of(node).is_some(),
-            Removal::Link(key) => self.links.contains_key(&key),
-            Removal::Reader(topic, member) => {
-                let topic = self.topics.get(&topic);
-                self.members.contains_key(&member)
-                    && topic.is_some_and(|topic| topic.readers.includes(member))
+    pub(crate) fn grants(&self) -> impl Iterator<Item = Grant> {
+        let mut grants = Vec::new();
+        for (id, member) in &self.members {
+            grants.push(Grant::Member(*id));
+            grants.extend(member.devices.iter().copied().map(Grant::Device));
+            if member.role >= MemberRole::Admin {
+                grants.push(Grant::Admin(*id));
             }
-            Removal::Admin(member) => self
-                .member(member)
-                .is_some_and(|member| member.role >= MemberRole::Admin),
-            Removal::Member(member) => self.members.contains_key(&member),
-            Removal::Archive(node) => self.archives.contains_key(&node),
-            Removal::Topic(topic) => self.topics.contains_key(&topic),
         }
-    }
-
-    /// The links that the records from `position` on have closed, for any reason.
-    pub(crate) fn links_closed_from(&self, position: usize) -> impl Iterator<Item = LinkKey> {
-        let closed = self.closed_links.iter();
-        let later = closed.filter(move |(_, (_, closed_at))| *closed_at >= position);
-        later.map(|(key, _)| *key)
+        for (id, topic) in &self.topics {
+            grants.push(Grant::Topic(*id));
+            if let Readers::Listed(members) = &topic.readers {
+                grants.extend(members.iter().map(|member| Grant::Reader(*id, *member)));
+            }
+        }
+        grants.extend(self.links.keys().copied().map(Grant::Link));
+        grants.extend(self.archives.keys().copied().map(Grant::Archive));
+        grants.into_iter()
     }
 
     pub(super) fn live_member_of(&self, node: NodeId) -> Option<MemberId> {
@@ -108,31 +113,27 @@ impl Roster {
     }
 
     /// Each device that writes in a topic now, and will not after these removals. Ascending.
-    pub(super) fn writers_removed_by(
-        &self,
-        removals: &BTreeSet<Removal>,
-    ) -> Vec<(TopicId, NodeId)> {
+    pub(super) fn writers_removed_by(&self, removals: &BTreeSet<Grant>) -> Vec<(TopicId, NodeId)> {
         let mut affected = BTreeSet::new();
         for removal in removals {
             match removal {
-                Removal::Device(node) => affected.extend(self.member_of(*node)),
-                Removal::Reader(_, member) | Removal::Admin(member) => _ = affected.insert(*member),
+                Grant::Device(node) => affected.extend(self.member_of(*node)),
+                Grant::Reader(_, member) | Grant::Admin(member) => _ = affected.insert(*member),
                 // A member's devices are listed too, and a removed topic has no entries.
-                Removal::Member(_) | Removal::Link(_) | Removal::Archive(_) | Removal::Topic(_) => {
-                }
+                Grant::Member(_) | Grant::Link(_) | Grant::Archive(_) | Grant::Topic(_) => {}
             }
         }
         let mut writers = Vec::new();
         for member in affected {
-            let is_demoted = removals.contains(&Removal::Admin(member));
+            let is_demoted = removals.contains(&Grant::Admin(member));
             for (id, topic) in &self.topics {
                 if !self.writes(topic, member) {
                     continue;
                 }
-                let loses_topic = removals.contains(&Removal::Reader(*id, member))
+                let loses_topic = removals.contains(&Grant::Reader(*id, member))
                     || (is_demoted && topic.writers == Writers::Admins);
                 for device in &self.members[&member].devices {
-                    if loses_topic || removals.contains(&Removal::Device(*device)) {
+                    if loses_topic || removals.contains(&Grant::Device(*device)) {
                         writers.push((*id, *device));
                     }
                 }

@@ -44,13 +44,14 @@ impl Roster {
         }
     }
 
-    /// It is beyond the limits of the space. Otherwise a stolen device could fill that, and keep the owner out.
+    /// Whether the owner's recovery link asks for this, which is beyond the limits of the space. Otherwise a stolen device could fill that, and keep the owner out.
     pub(super) fn is_owners_recovery(&self, request: &Request) -> bool {
         request.link() == Some(self.members[&self.owner].recovery)
+            || matches!(request.change(), Change::AcceptLoss(_))
     }
 
     pub(super) fn open_link(&self, key: LinkKey) -> Result<&Link, Refusal> {
-        if let Some((end, _)) = self.closed_links.get(&key) {
+        if let Some(end) = self.closed_links.get(&key) {
             return Err(Refusal::LinkClosed(*end));
         }
         self.links.get(&key).ok_or(Refusal::UnknownLink)

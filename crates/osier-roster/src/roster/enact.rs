@@ -13,10 +13,10 @@ use super::{
 };
 use crate::{
     change::{Change, Readers},
+    grant::Grant,
     limit::DEVICE_LINK_LIFETIME_MS,
     record::Cut,
     refusal::LinkEnd,
-    removal::Removal,
     request::Request,
 };
 
@@ -61,7 +61,7 @@ impl Roster {
             }
         };
         if is_used_up {
-            self.close_link(key, LinkEnd::UsedUp, place);
+            self.close_link(key, LinkEnd::UsedUp);
         }
         if let Change::Join { recovery, .. } = request.change() {
             let new = MemberId::from_bytes(*device.as_bytes());
@@ -118,6 +118,7 @@ impl Roster {
             Change::SetArchive(server) => {
                 self.archives.insert(server.node, server.addresses.clone());
             }
+            Change::AcceptLoss(records) => self.accepted_losses.extend(records),
             Change::Join { .. }
             | Change::AddDevice { .. }
             | Change::KeepDevices(_)
@@ -131,13 +132,13 @@ impl Roster {
         }
     }
 
-    pub(super) fn remove_all(&mut self, removals: &BTreeSet<Removal>, place: Place) {
+    pub(super) fn remove_all(&mut self, removals: &BTreeSet<Grant>, place: Place) {
         for removal in removals {
             match *removal {
-                Removal::Device(node) => {
+                Grant::Device(node) => {
                     let device = self.devices.get_mut(&node).expect("it is live");
                     let member = device.member;
-                    device.state = if removals.contains(&Removal::Member(member)) {
+                    device.state = if removals.contains(&Grant::Member(member)) {
                         DeviceState::Removed(place)
                     } else {
                         DeviceState::Disowned(place)
@@ -145,15 +146,15 @@ impl Roster {
                     self.member_mut(member).devices.remove(&node);
                     self.device_count -= 1;
                 }
-                Removal::Link(key) => self.close_link(key, LinkEnd::Withdrawn, place),
-                Removal::Reader(topic, member) => _ = self.readers_mut(topic).remove(&member),
-                Removal::Admin(member) => self.member_mut(member).role = MemberRole::Member,
-                Removal::Member(member) => _ = self.members.remove(&member),
-                Removal::Archive(node) => {
+                Grant::Link(key) => self.close_link(key, LinkEnd::Withdrawn),
+                Grant::Reader(topic, member) => _ = self.readers_mut(topic).remove(&member),
+                Grant::Admin(member) => self.member_mut(member).role = MemberRole::Member,
+                Grant::Member(member) => _ = self.members.remove(&member),
+                Grant::Archive(node) => {
                     self.archives.remove(&node);
                     self.former_archives.insert(node, place.position);
                 }
-                Removal::Topic(topic) => {
+                Grant::Topic(topic) => {
                     self.topics.remove(&topic);
                     self.removed_topics.insert(topic);
                 }
@@ -202,9 +203,9 @@ impl Roster {
         self.links.insert(key, link);
     }
 
-    pub(super) fn close_link(&mut self, key: LinkKey, end: LinkEnd, place: Place) {
+    pub(super) fn close_link(&mut self, key: LinkKey, end: LinkEnd) {
         self.links.remove(&key);
-        self.closed_links.insert(key, (end, place.position));
+        self.closed_links.insert(key, end);
     }
 
     pub(super) fn member_mut(&mut self, member: MemberId) -> &mut Member {

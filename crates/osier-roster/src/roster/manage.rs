@@ -7,9 +7,9 @@ use osier_core::{MemberId, NodeId, TopicId, limit::SPACE_TOPICS_MAX};
 use super::{Link, MemberRole, Roster, Topic};
 use crate::{
     change::{Change, NewTopic, Readers, Server},
+    grant::Grant,
     limit::ARCHIVES_MAX,
     refusal::{Refusal, require_room},
-    removal::Removal,
 };
 
 impl Roster {
@@ -17,7 +17,7 @@ impl Roster {
         &self,
         admin: MemberId,
         change: &Change,
-    ) -> Result<BTreeSet<Removal>, Refusal> {
+    ) -> Result<BTreeSet<Grant>, Refusal> {
         let mut removals = BTreeSet::new();
         match change {
             Change::Invite { key, .. } => {
@@ -28,7 +28,7 @@ impl Roster {
                 if !self.open_link(*key)?.is_invite() {
                     return Err(Refusal::WrongLink);
                 }
-                removals.insert(Removal::Link(*key));
+                removals.insert(Grant::Link(*key));
             }
             Change::RemoveMember {
                 member,
@@ -49,7 +49,7 @@ impl Roster {
             }
             Change::RemoveTopic(topic) => {
                 self.topic_managed_by(admin, *topic)?;
-                removals.insert(Removal::Topic(*topic));
+                removals.insert(Grant::Topic(*topic));
             }
             Change::AddReader { topic, member } => {
                 self.known_member(*member)?;
@@ -59,7 +59,7 @@ impl Roster {
             Change::RemoveReader { topic, member } => {
                 let listed = self.topic_managed_by(admin, *topic)?.listed_readers()?;
                 require_effect(listed.contains(member))?;
-                removals.insert(Removal::Reader(*topic, *member));
+                removals.insert(Grant::Reader(*topic, *member));
             }
             Change::Retract { topic, message } => {
                 let retracted = &self.topic_read_by(admin, *topic)?.retracted;
@@ -73,7 +73,7 @@ impl Roster {
         Ok(removals)
     }
 
-    fn permit_appointment(&self, change: &Change) -> Result<BTreeSet<Removal>, Refusal> {
+    fn permit_appointment(&self, change: &Change) -> Result<BTreeSet<Grant>, Refusal> {
         let mut removals = BTreeSet::new();
         match change {
             Change::AddAdmin(member) => {
@@ -84,7 +84,7 @@ impl Roster {
             }
             Change::RemoveAdmin(member) => {
                 require_effect(self.known_member(*member)?.role == MemberRole::Admin)?;
-                removals.insert(Removal::Admin(*member));
+                removals.insert(Grant::Admin(*member));
                 removals.extend(self.links_where(|link| link.is_invite() && link.maker == *member));
             }
             Change::SetArchive(Server { node, addresses }) => match self.archives.get(node) {
@@ -96,7 +96,7 @@ impl Roster {
             }
             Change::RemoveArchive(node) => {
                 require_effect(self.archives.contains_key(node))?;
-                removals.insert(Removal::Archive(*node));
+                removals.insert(Grant::Archive(*node));
             }
             _ => unreachable!("`signer` has sorted the changes"),
         }
@@ -151,16 +151,16 @@ impl Roster {
     }
 
     /// An archive receives every topic. A removal that left it one would end nothing, and look as if it had.
-    pub(super) fn require_no_archive(&self, removals: &BTreeSet<Removal>) -> Result<(), Refusal> {
+    pub(super) fn require_no_archive(&self, removals: &BTreeSet<Grant>) -> Result<(), Refusal> {
         let mut devices: Vec<NodeId> = Vec::new();
         for removal in removals {
             match removal {
-                Removal::Device(device) => devices.push(*device),
-                Removal::Reader(_, member) => devices.extend(&self.members[member].devices),
+                Grant::Device(device) => devices.push(*device),
+                Grant::Reader(_, member) => devices.extend(&self.members[member].devices),
                 _ => {}
             }
         }
-        devices.retain(|node| !removals.contains(&Removal::Archive(*node)));
+        devices.retain(|node| !removals.contains(&Grant::Archive(*node)));
         match devices.iter().find(|node| self.archives.contains_key(node)) {
             Some(archive) => Err(Refusal::IsArchive(*archive)),
             None => Ok(()),

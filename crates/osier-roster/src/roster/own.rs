@@ -1,4 +1,4 @@
-//! What a member may change about itself (`ROS-9`).
+//! What a member may change about itself, and what its recovery link may (`ROS-9`).
 
 use std::collections::BTreeSet;
 
@@ -7,9 +7,9 @@ use osier_core::{MemberId, NodeId};
 use super::{Link, LinkKind, MemberRole, Roster};
 use crate::{
     change::{Change, Readers},
+    grant::Grant,
     limit::{MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX},
     refusal::{Refusal, require_room},
-    removal::Removal,
 };
 
 impl Roster {
@@ -17,7 +17,7 @@ impl Roster {
         &self,
         member: MemberId,
         change: &Change,
-    ) -> Result<BTreeSet<Removal>, Refusal> {
+    ) -> Result<BTreeSet<Grant>, Refusal> {
         match change {
             Change::OpenDeviceLink(key) => {
                 self.require_unused(*key)?;
@@ -32,8 +32,13 @@ impl Roster {
             Change::ReplaceRecovery(key) => {
                 self.require_unused(*key)?;
                 self.require_room_for_recovery(member)?;
-                Ok([Removal::Link(self.members[&member].recovery)].into())
+                Ok([Grant::Link(self.members[&member].recovery)].into())
             }
+            Change::AcceptLoss(_) if member != self.owner => Err(Refusal::NotOwnerKey),
+            Change::AcceptLoss(records) if records.is_subset(&self.accepted_losses) => {
+                Err(Refusal::NoEffect)
+            }
+            Change::AcceptLoss(_) => Ok(BTreeSet::new()),
             Change::Leave => self.all_of(member),
             _ => unreachable!("`signer` has sorted the changes"),
         }
@@ -44,7 +49,7 @@ impl Roster {
         &self,
         member: MemberId,
         kept: &BTreeSet<NodeId>,
-    ) -> Result<BTreeSet<Removal>, Refusal> {
+    ) -> Result<BTreeSet<Grant>, Refusal> {
         let devices = &self.members[&member].devices;
         if let Some(stranger) = kept.difference(devices).next() {
             return Err(Refusal::UnknownDevice(*stranger));
@@ -54,10 +59,10 @@ impl Roster {
             if *device == self.sequencer {
                 return Err(Refusal::IsSequencer);
             }
-            removals.insert(Removal::Device(*device));
+            removals.insert(Grant::Device(*device));
             // A refusal would let a stolen device of the owner stay by making itself an archive.
             if self.archives.contains_key(device) {
-                removals.insert(Removal::Archive(*device));
+                removals.insert(Grant::Archive(*device));
             }
         }
         removals.extend(self.links_where(|link| match link.kind {
@@ -72,19 +77,19 @@ impl Roster {
     }
 
     /// Everything that ends with a membership. A member who returns gets none of it back.
-    pub(super) fn all_of(&self, id: MemberId) -> Result<BTreeSet<Removal>, Refusal> {
+    pub(super) fn all_of(&self, id: MemberId) -> Result<BTreeSet<Grant>, Refusal> {
         let member = self.known_member(id)?;
-        let mut removals = BTreeSet::from([Removal::Member(id)]);
+        let mut removals = BTreeSet::from([Grant::Member(id)]);
         match member.role {
             MemberRole::Owner => return Err(Refusal::OwnerStays),
-            MemberRole::Admin => _ = removals.insert(Removal::Admin(id)),
+            MemberRole::Admin => _ = removals.insert(Grant::Admin(id)),
             MemberRole::Member => {}
         }
-        removals.extend(member.devices.iter().copied().map(Removal::Device));
+        removals.extend(member.devices.iter().copied().map(Grant::Device));
         removals.extend(self.links_where(|link| link.maker == id));
         for (topic, state) in &self.topics {
             if matches!(&state.readers, Readers::Listed(members) if members.contains(&id)) {
-                removals.insert(Removal::Reader(*topic, id));
+                removals.insert(Grant::Reader(*topic, id));
             }
         }
         Ok(removals)

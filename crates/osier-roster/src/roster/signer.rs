@@ -40,6 +40,7 @@ impl Roster {
                 Err(refusal) => as_recovery_link().ok_or(refusal),
             },
             Change::ReplaceRecovery(_) => as_recovery_link().ok_or(Refusal::NotRecoveryLink),
+            Change::AcceptLoss(_) => as_recovery_link().ok_or(Refusal::NotOwnerKey),
             Change::Invite { .. }
             | Change::CloseInvite(_)
             | Change::RemoveMember { .. }

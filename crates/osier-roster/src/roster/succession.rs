@@ -7,9 +7,9 @@ use osier_core::NodeId;
 use super::{MemberRole, Place, Roster};
 use crate::{
     change::Server,
+    grant::Grant,
     record::Record,
     refusal::Refusal,
-    removal::Removal,
     term::{Term, TermDraft},
 };
 
@@ -46,6 +46,7 @@ impl Roster {
             former_archives: BTreeMap::new(),
             topics: BTreeMap::new(),
             removed_topics: BTreeSet::new(),
+            accepted_losses: BTreeSet::new(),
             device_count: 0,
         };
         let device = NodeId::from_bytes(*draft.owner.as_bytes());
@@ -70,7 +71,7 @@ impl Roster {
         }
     }
 
-    pub(crate) fn permit_term(&self, term: &Term) -> Result<BTreeSet<Removal>, Refusal> {
+    pub(crate) fn permit_term(&self, term: &Term) -> Result<BTreeSet<Grant>, Refusal> {
         let draft = term.draft();
         if term.signer() != self.members[&self.owner].recovery {
             return Err(Refusal::NotOwnerKey);
@@ -86,18 +87,18 @@ impl Roster {
             }
         } else if term.is_transfer() {
             self.require_unused(draft.owner_key)?;
-            removals.insert(Removal::Link(term.signer()));
+            removals.insert(Grant::Link(term.signer()));
         } else if let Some(last) = self.term_number.filter(|last| draft.number <= *last) {
             return Err(Refusal::TermNumber(last));
         }
         // It may be dead or hostile. The owner can appoint it again.
         if draft.sequencer.node != self.sequencer {
-            removals.insert(Removal::Archive(self.sequencer));
+            removals.insert(Grant::Archive(self.sequencer));
         }
         Ok(removals)
     }
 
-    pub(super) fn begin_term(&mut self, term: &Term, removals: &BTreeSet<Removal>, place: Place) {
+    pub(super) fn begin_term(&mut self, term: &Term, removals: &BTreeSet<Grant>, place: Place) {
         let draft = term.draft();
         self.remove_all(removals, place);
         self.member_mut(self.owner).role = MemberRole::Admin;

@@ -111,7 +111,7 @@ impl Club {
         let term = first
             .sign(&secret(recovery_of(OWNER)))
             .expect("it is small");
-        let log = Log::found(Record::of_term(&secret(SERVER), now, term)).expect("it is valid");
+        let log = Log::found(Record::of_term(&secret(SERVER), term)).expect("it is valid");
         Self { log, now }
     }
 

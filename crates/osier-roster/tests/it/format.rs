@@ -110,7 +110,6 @@ fn founding() -> Fields {
         .field("owner key", link(recovery_of(OWNER)).as_bytes());
     let step = Fields::default()
         .field("a term", [0])
-        .field("time", varint(1_700_000_000_000))
         .then(&envelope::<TERM>(recovery_of(OWNER), &term));
     without_cuts(&step)
 }
@@ -190,6 +189,10 @@ fn changes() -> Vec<(&'static str, Fields)> {
         ("removing an admin", member),
         ("an archive", server_fields()),
         ("removing an archive", none().field("archive", [0xa7; 32])),
+        (
+            "accepting a loss",
+            none().field("one record", [1]).field("record", [0x10; 32]),
+        ),
     ];
     let numbered = variants.into_iter().zip(0..);
     numbered
@@ -217,12 +220,12 @@ fn records() -> Vec<(&'static str, Fields)> {
         ),
         (
             "another time than signed",
-            founding().with("time", varint(1_700_000_000_001)),
+            with_cut().with("time", varint(1_001)),
         ),
         ("the voucher of another device", change(1, &voucher(EVE))),
         ("a device twice", change(3, &twice)),
         ("an invite without uses", change(6, &no_uses)),
-        ("a change of a later release", change(19, &none())),
+        ("a change of a later release", change(20, &none())),
         ("a record of a later release", without_cuts(&step(3))),
         ("a byte too many", founding().field("one more", [0])),
     ]);
@@ -238,8 +241,8 @@ fn judge(vector: &mut Value) {
     assert_eq!(record.to_bytes(), bytes);
     let says = match record.body() {
         Body::Term(term) => format!("{:?}", term.draft()),
-        Body::Change { request, cuts } => format!("{:?} {cuts:?}", request.change()),
-        Body::Expiry => "Expiry".to_owned(),
+        Body::Change { request, cuts, .. } => format!("{:?} {cuts:?}", request.change()),
+        Body::Expiry { time } => format!("expiry at {time:?}"),
     };
     vector["yay"] = json!({ "hash": hex(record.hash().as_bytes()), "says": says });
 }

@@ -1,11 +1,10 @@
 //! Each limit, and one step beyond it (`ROS-13`).
 
-use osier_core::{EntryHash, KeyCache, limit::SPACE_TOPICS_MAX, testing::secret};
+use osier_core::{EntryHash, KeyCache, RecordHash, limit::SPACE_TOPICS_MAX, testing::secret};
 use osier_roster::{
     Body, Change, Readers, Record, Refusal, Request, Server, Writers,
     limit::{
-        ARCHIVES_MAX, KEYS_MAX, MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX, NEW_TOPIC_READERS_MAX,
-        RECORDS_MAX,
+        ARCHIVES_MAX, KEYS_MAX, LISTED_MAX, MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX, RECORDS_MAX,
     },
 };
 
@@ -112,7 +111,7 @@ fn the_archives_are_limited() {
 #[test]
 fn a_request_that_is_too_large_is_neither_signed_nor_read() {
     let club = Club::new();
-    let crowd: Vec<u64> = (0..=NEW_TOPIC_READERS_MAX as u64).collect();
+    let crowd: Vec<u64> = (0..=LISTED_MAX as u64).collect();
     let rename = |name| Change::RenameTopic {
         topic: club.topic("news"),
         name,
@@ -124,6 +123,12 @@ fn a_request_that_is_too_large_is_neither_signed_nor_read() {
     for change in [
         Change::CreateTopic(new_topic("crowd", listed(&crowd), Writers::Readers)),
         keep(&crowd[..=MEMBER_DEVICES_MAX]),
+        Change::AcceptLoss(
+            crowd
+                .iter()
+                .map(|n| RecordHash::from_bytes(*node(*n).as_bytes()))
+                .collect(),
+        ),
         rename(String::new()),
         rename("n".repeat(129)),
         archive(vec![String::new(); 9]),

@@ -1,8 +1,14 @@
 //! What a node does when a term drops records that it has had. The *witness* is such a node.
 
-use osier_roster::{Change, Halt, Recipient, Record, Removal};
+use osier_roster::{Change, Halt, Recipient, Record, Refusal, Writers};
 
 use crate::club::*;
+
+/// The owner key gives up all that a witness names.
+fn accept_loss(witness: &Club) -> Change {
+    let records = witness.log.lost_removals();
+    Change::AcceptLoss(records.into_iter().map(Record::hash).collect())
+}
 
 /// `ROS-17`, `ROS-18`.
 #[test]
@@ -17,12 +23,7 @@ fn a_lost_removal_holds_until_it_is_repeated() {
     learns(&mut witness, &moved).unwrap();
     assert_eq!(witness.log.lost_records().pop(), removal.as_ref());
     assert_eq!(witness.log.halt(), Some(Halt::LostRemoval));
-    assert!(
-        witness
-            .log
-            .lost_removals()
-            .contains(&Removal::Member(member(EVE)))
-    );
+    assert_eq!(witness.log.lost_removals(), witness.log.lost_records());
     assert!(!witness.reads(EVE, "general") && !witness.reads(PHONE, "general"));
     assert!(witness.reads(BOB, "general"));
     assert!(!witness.log.may_publish(witness.topic("general"), node(BOB)));
@@ -50,20 +51,11 @@ fn an_invite_that_a_term_has_opened_again_admits_nobody_unnoticed() {
     witness.does(ADMIN, remove(STRANGER, false));
     moved.moves(9);
     learns(&mut witness, &moved).unwrap();
-    assert_eq!(
-        witness.log.lost_removals(),
-        [Removal::Link(link(NEW_LINK))].into()
-    );
+    assert_eq!(witness.log.halt(), Some(Halt::LostRemoval));
 
     // The stranger has a new key.
     moved.join(PHONE, NEW_LINK).unwrap();
     learns(&mut witness, &moved).unwrap();
-    assert!(
-        witness
-            .log
-            .lost_removals()
-            .contains(&Removal::Device(node(PHONE)))
-    );
     assert!(!witness.reads(PHONE, "general"));
     moved.does(ADMIN, remove(PHONE, false));
     learns(&mut witness, &moved).unwrap();
@@ -145,25 +137,86 @@ fn a_thief_cannot_end_a_lost_removal_by_changing_devices() {
     assert_eq!(witness.log.halt(), None);
 }
 
-/// `ROS-18`.
+/// `ROS-18`: the thief has an admin's phone, and knows the dropped records.
 #[test]
-fn a_witness_refuses_the_guests_of_a_removed_admin_and_serves_those_of_others() {
+fn a_thief_gains_nothing_from_what_either_branch_has_granted() {
     let mut moved = Club::new();
+    moved.add_device(PHONE, recovery_of(ADMIN)).unwrap();
     let mut witness = moved.clone();
-    witness.does(OWNER, Change::RemoveAdmin(member(ADMIN)));
+    let incident = |reader| {
+        let readers = listed(&[ADMIN, reader]);
+        Change::CreateTopic(new_topic("incident", readers, Writers::Readers))
+    };
+    witness.join(STRANGER, INVITE).unwrap();
+    witness.does(ADMIN, keep(&[ADMIN]));
+    witness.does(ADMIN, incident(OWNER));
     moved.moves(9);
-    moved.does(ADMIN, invite(60, 1));
-    moved.join(STRANGER, 60).unwrap();
-    let topic = moved.topic("staff");
-    let member = member(EVE);
-    moved.does(ADMIN, Change::AddReader { topic, member });
-    moved.does(OWNER, invite(61, 2));
-    moved.join(PHONE, 61).unwrap();
-    learns(&mut witness, &moved).unwrap();
-    assert!(!witness.reads(STRANGER, "general") && !witness.reads(EVE, "staff"));
-    assert!(witness.reads(PHONE, "general") && witness.reads(OTHER_SERVER, "staff"));
-    let for_guests = witness.log.records_for(Recipient::Link(link(61)));
-    assert_eq!(for_guests, moved.log.records());
+    moved.does(OWNER, remove(EVE, true));
+    moved.does(PHONE, invite(60, 1));
+    moved.join(EVE, 60).unwrap();
+    moved.does(PHONE, incident(BOB));
+    moved.does(PHONE, Change::OpenDeviceLink(link(61)));
+    moved.add_device(STRANGER, 61).unwrap();
+    moved.does(STRANGER, keep(&[ADMIN, STRANGER]));
+    // The repeat leaves Eve and the topic.
+    for _ in 0..2 {
+        learns(&mut witness, &moved).unwrap();
+        assert_eq!(witness.log.halt(), Some(Halt::LostRemoval));
+        assert!(!witness.reads(STRANGER, "general") && !witness.reads(EVE, "general"));
+        assert!(!witness.reads(BOB, "incident"));
+        assert!(witness.reads(BOB, "staff") && witness.reads(OTHER_SERVER, "staff"));
+        let for_phone = witness.log.records_for(Recipient::Node(node(PHONE)));
+        assert!(
+            for_phone
+                .iter()
+                .all(|record| record.signer() == node(SERVER))
+        );
+        _ = moved.ask(ADMIN, keep(&[ADMIN]));
+    }
+}
+
+/// `ROS-18`: a thief had the owner's phone.
+#[test]
+fn the_owner_key_can_undo_removals_for_all_nodes() {
+    let mut restored = Club::new();
+    restored.add_device(PHONE, recovery_of(OWNER)).unwrap();
+    let mut witness = restored.clone();
+    witness.does(PHONE, keep(&[PHONE]));
+    witness.does(PHONE, remove(BOB, true));
+    let mut later_witness = witness.clone();
+    later_witness.does(ADMIN, remove(EVE, true));
+    restored.moves(9);
+    restored.does(recovery_of(OWNER), keep(&[OWNER]));
+    learns(&mut witness, &restored).unwrap();
+    assert!(!witness.reads(BOB, "staff"));
+
+    for signer in [OWNER, recovery_of(ADMIN)] {
+        let refused = restored.ask(signer, accept_loss(&witness));
+        assert_eq!(refused, Err(Refusal::NotOwnerKey));
+    }
+    restored.does(recovery_of(OWNER), accept_loss(&witness));
+    learns(&mut witness, &restored).unwrap();
+    assert!(witness.log.halt().is_none() && witness.reads(BOB, "staff"));
+    // The owner has not heard of Eve's removal.
+    learns(&mut later_witness, &restored).unwrap();
+    assert_eq!(later_witness.log.lost_removals().len(), 1);
+    assert!(!later_witness.reads(EVE, "general"));
+}
+
+/// `ROS-18`: the phone is lost and found on one server, and stolen on the other.
+#[test]
+fn a_removal_that_was_undone_on_another_branch_is_no_repeat() {
+    let mut found = Club::new();
+    found.add_device(PHONE, recovery_of(BOB)).unwrap();
+    let mut witness = found.clone();
+    found.moves(9);
+    found.does(BOB, keep(&[BOB]));
+    found.add_device(PHONE, recovery_of(BOB)).unwrap();
+    witness.begin(&witness.term(OWNER, 10, |_| {})).unwrap();
+    witness.does(BOB, keep(&[BOB]));
+    found.moves(11);
+    learns(&mut witness, &found).unwrap();
+    assert!(!witness.reads(PHONE, "staff"));
 }
 
 /// `ROS-18`.
@@ -183,19 +236,29 @@ fn a_member_whose_join_was_dropped_can_learn_of_it() {
     let mut moved = Club::new();
     let mut newcomer = moved.clone();
     newcomer.join(STRANGER, INVITE).unwrap();
+    moved.join(PHONE, INVITE).unwrap();
     moved.moves(9);
-    moved.does(ADMIN, remove(EVE, true));
-    let named = newcomer.log.records().iter().map(Record::hash);
-    let terms: Vec<Record> = named
-        .filter_map(|hash| moved.log.term_after(hash))
-        .cloned()
-        .collect();
-    assert_eq!(terms.len(), 1);
-    newcomer.log.offer(&terms).unwrap();
-    assert_eq!(newcomer.log.lost_records().len(), 1);
+    assert!(
+        moved
+            .log
+            .records_for(Recipient::Node(node(STRANGER)))
+            .is_empty()
+    );
+    newcomer.log.hear_of(&newcomer.log.terms());
+    assert_eq!(newcomer.log.halt(), None);
+    newcomer.log.hear_of(&moved.log.terms());
+    assert_eq!(newcomer.log.halt(), Some(Halt::Superseded));
     assert!(
         !newcomer
             .log
             .may_publish(newcomer.topic("general"), node(STRANGER))
+    );
+
+    // Its invite is still open, and gets it the records.
+    let records = moved.log.records_for(Recipient::Link(link(INVITE)));
+    newcomer.log.offer(records).unwrap();
+    assert_eq!(
+        (newcomer.log.halt(), newcomer.log.lost_records().len()),
+        (None, 1)
     );
 }

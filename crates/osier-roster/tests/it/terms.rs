@@ -1,7 +1,7 @@
 //! Moving a space, handing it over, and forks.
 
 use osier_core::testing::secret;
-use osier_roster::{Change, Halt, MemberRole, Record, Refusal, Rejection, Sequenced, Sequencer};
+use osier_roster::{Change, Halt, MemberRole, Record, Refusal, Rejection, Sequencer};
 
 use crate::club::*;
 
@@ -123,14 +123,7 @@ fn two_records_for_one_position_stop_the_space_until_the_next_term() {
     // The owner is on the admin's side.
     let term = admin.term(OWNER, 9, |_| {});
     assert_eq!(restored.begin(&term), Err(Refusal::Stale));
-    let sequencer = Sequencer {
-        log: &restored.log,
-        secret: &secret(SERVER),
-        now: restored.now,
-    };
-    let Ok(Sequenced::New(record)) = sequencer.begin_term_with_loss(&term) else {
-        panic!("the term names it");
-    };
+    let record = Record::of_term(&secret(SERVER), term);
     let branch = [admin.log.records(), &[record]].concat();
     restored.log.offer(&branch).unwrap();
     learns(&mut admin, &restored).unwrap();
@@ -138,23 +131,18 @@ fn two_records_for_one_position_stop_the_space_until_the_next_term() {
     assert_eq!(restored.log.lost_records().len(), 1);
 }
 
-/// `ROS-16`: by a tie between hashes, it could drop all records of its term, again and again.
+/// `ROS-2`: the answer was lost, and the sequencer restored.
 #[test]
-fn a_sequencer_that_begins_one_term_twice_has_forked() {
-    let mut club = Club::new();
+fn one_term_has_one_record() {
+    let mut restored = Club::new();
+    let mut club = restored.clone();
     let term = club.term(OWNER, 9, |_| {});
     club.begin(&term).unwrap();
     club.does(ADMIN, remove(EVE, true));
-    let head = club.roster().head();
-    for ms in 0..20 {
-        let time = osier_core::Timestamp::from_millis(ms);
-        let again = Record::of_term(&secret(SERVER), time, term.clone());
-        assert_eq!(club.log.offer(&[again]), Err(Rejection::Forked));
-        assert_eq!(
-            (club.roster().head(), club.log.halt()),
-            (head, Some(Halt::Forked))
-        );
-    }
+    restored.now = osier_core::Timestamp::from_millis(1);
+    restored.begin(&term).unwrap();
+    assert_eq!(learns(&mut restored, &club), Ok(()));
+    assert_eq!(restored.roster(), club.roster());
 }
 
 /// `ROS-15`, `ROS-16`.

@@ -21,7 +21,7 @@ enum Step {
         clock: u64,
     },
     Remove(u64),
-    /// Through an invite with one use, which is older than the tree.
+    /// Through an invite that is older than the tree.
     StrangerJoins,
     /// One that is made for the purpose.
     EveReturns,
@@ -67,7 +67,7 @@ const STEPS: [Step; 13] = [
 
 fn root() -> Club {
     let mut club = Club::founded();
-    club.does(OWNER, invite(INVITE, 3));
+    club.does(OWNER, invite(INVITE, 4));
     club.join(ADMIN, INVITE).expect("it is open");
     club.join(EVE, INVITE).expect("it is open");
     club.does(OWNER, Change::AddAdmin(member(ADMIN)));
@@ -242,7 +242,7 @@ fn check_outcomes(tree: &[Club], nodes: Vec<Witness>) {
     if generations.len() == transfers.len() {
         let outcome = |node: &Witness| match node.club.log.halt() {
             Some(Halt::Forked) => None,
-            Some(Halt::LostRemoval) | None => Some(node.club.roster().head()),
+            Some(Halt::LostRemoval | Halt::Superseded) | None => Some(node.club.roster().head()),
         };
         let outcomes: BTreeSet<_> = nodes.iter().map(outcome).collect();
         assert_eq!(

@@ -1,0 +1,17 @@
+//! What a roster gives, and a record can remove (`ROS-11`).
+
+use osier_core::{LinkKey, MemberId, NodeId, TopicId};
+
+/// One record often removes several. A member goes with each of its devices and links.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Grant {
+    Device(NodeId),
+    Link(LinkKey),
+    /// Of a private topic.
+    Reader(TopicId, MemberId),
+    Admin(MemberId),
+    /// It sorts after all that the member has, which is the order in which grants are removed.
+    Member(MemberId),
+    Archive(NodeId),
+    Topic(TopicId),
+}
