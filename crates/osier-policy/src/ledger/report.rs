@@ -119,6 +119,12 @@ impl Ledger {
         stores.any(|store| !store.is_in_reach() && !self.is_lost(store))
     }
 
+    /// Whether a node that has been drained must still be listed as away (`POL-207`): another of its stores is
+    /// absent, or a majority has outvoted what it has announced.
+    pub fn has_more_elsewhere(&self, node: NodeId) -> bool {
+        self.has_absent_store(node) || self.account(node, true) == Account::Ahead
+    }
+
     /// The latest time at which a covered archive was complete.
     pub fn complete_until(&self) -> Option<Timestamp> {
         let times = self.stores.all().filter_map(|store| {

@@ -134,3 +134,28 @@ fn a_witness_of_a_wiped_disk_need_not_have_lost_its_link() {
 fn a_message_that_a_revocation_has_left_pending_shows_its_values() {
     simulate("--from 988700000490 --seeds 1");
 }
+
+#[test]
+fn an_excerpt_that_has_missed_its_subscription_is_as_old_as_its_request() {
+    simulate("--from 987200000217 --seeds 1");
+}
+
+#[test]
+fn an_update_that_leaves_a_value_in_doubt_begins_no_proof() {
+    simulate("--from 987200000146 --seeds 1");
+}
+
+#[test]
+fn an_archive_is_asked_while_trusted_peers_follow_each_other() {
+    simulate("--from 987100000621 --seeds 1 --set mishaps=10");
+}
+
+#[test]
+fn a_cache_is_not_complete_until_the_time_of_an_empty_store() {
+    simulate("--from 987100000837 --seeds 1 --set mishaps=10");
+}
+
+#[test]
+fn an_archive_whose_lost_entries_are_outvoted_is_listed_as_away() {
+    simulate("--from 987100000980 --seeds 1 --set mishaps=10");
+}

@@ -119,7 +119,7 @@ impl Topic {
         let mut open = std::mem::take(&mut self.timelines.open);
         let mut deadlines = vec![no_provider_at(self.completion.waiting_since)];
         for (id, timeline) in &mut open {
-            if timeline.reported.as_ref().is_some_and(is_proven) {
+            if timeline.was_proven() {
                 timeline.unproven_since = cx.now;
             }
             let state = self.evaluate_timeline(timeline, cx);
@@ -232,6 +232,10 @@ impl Timelines {
 }
 
 impl Timeline {
+    fn was_proven(&self) -> bool {
+        self.reported.as_ref().is_some_and(is_proven)
+    }
+
     fn evidence(&self) -> impl Iterator<Item = &Evidence> {
         let inquiries = self.inquiries.values();
         inquiries.filter_map(|inquiry| inquiry.evidence.as_ref())
@@ -275,7 +279,7 @@ impl Timeline {
     /// only lags, so it gets time to bring a message unless a proof waits for it. None waits for a message
     /// that has come after the request, because it might never catch up with them.
     fn lacking_at(&self, provider: &Evidence, now: Instant) -> Vec<(Mark, Urgency)> {
-        let was_proven = self.reported.as_ref().is_some_and(is_proven);
+        let was_proven = self.was_proven();
         let urgency = |is_new: bool, since: Instant| {
             if was_proven || is_new {
                 Urgency::AskAt(since.after(LAGGING_ARCHIVE_WAIT).max(now))

@@ -1,8 +1,6 @@
 //! Which messages an application asks for.
 
-use std::collections::BTreeMap;
-
-use std::str::FromStr;
+use std::{collections::BTreeMap, str::FromStr};
 
 use osier_core::EntryHash;
 use osier_session::{Anchor, Mark, MarkTextInvalid};

@@ -122,6 +122,10 @@ impl Topic {
 
     /// The latest time up to which the history is proven (`CMP-44`).
     pub(crate) fn complete_until(&self) -> Option<Timestamp> {
+        // Even a node that has pruned holds the checkpoint of an empty store.
+        if !self.is_whole() {
+            return None;
+        }
         let own = self
             .has_everything()
             .then_some(self.completeness.complete_until);
@@ -134,7 +138,7 @@ impl Topic {
     pub(crate) fn away(&self, of_voucher: &[Away]) -> Vec<Away> {
         self.list_away(of_voucher, |node, peer| {
             let is_drained = peer.is_reached() && peer.proof().is_some();
-            !is_drained || self.is_whole() && self.ledger.has_absent_store(node)
+            !is_drained || self.is_whole() && self.ledger.has_more_elsewhere(node)
         })
     }
 

@@ -239,11 +239,15 @@ impl Topic {
             return self.retry_at(node, cx.now, cx);
         }
         let standing = self.trust.trusted(node);
+        let is_needed = standing.is_some_and(|standing| self.rule.needs(standing.role));
         // Optional providers wait for a free slot: hundreds of writers may be offline.
-        let lacks_slot =
-            self.is_full() && !standing.is_some_and(|standing| self.rule.needs(standing.role));
+        let lacks_slot = self.is_full() && !is_needed;
+        // Once one has drained, the others only verify. They could follow each other for a long time.
+        let mut drained = self.peers.keys().filter(|other| self.is_drained(**other));
+        let is_urgent = is_needed && drained.any(|other| self.trusts(*other));
         // Another provider may already be sending the same entries (`POL-218`).
         let is_redundant = standing.is_some()
+            && !is_urgent
             && self
                 .peers
                 .keys()

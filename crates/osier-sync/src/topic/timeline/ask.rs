@@ -317,7 +317,7 @@ impl Topic {
             let start = LogPrefix::from(&checkpoint.checkpoint);
             let upkeep = match scope {
                 Scope::Unread(_) => Upkeep::Unneeded,
-                _ => self.subscribe(node, start, excerpt, cx),
+                _ => self.subscribe(node, (start, request.began), excerpt, cx),
             };
             inquiry.replace_evidence(Evidence::new(request, excerpt, checkpoint, upkeep));
         } else {

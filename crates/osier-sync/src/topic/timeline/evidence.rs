@@ -73,7 +73,8 @@ impl Evidence {
             checkpoint,
             upkeep,
             followed_to: None,
-            stale_since: None,
+            // The provider may have changed while the excerpt was on its way.
+            stale_since: (upkeep == Upkeep::Interrupted).then_some(request.began),
             summary: marker.summary,
             proof: RangeProof {
                 session: marker.session,

@@ -42,11 +42,12 @@ impl Subscription {
 }
 
 impl Topic {
-    /// Sees to it that a new excerpt is kept current. `start` is what its checkpoint describes.
+    /// Sees to it that a new excerpt is kept current. `start` is what its checkpoint describes, and `asked` is when
+    /// it was requested.
     pub(super) fn subscribe(
         &mut self,
         node: NodeId,
-        start: LogPrefix,
+        (start, asked): (LogPrefix, Instant),
         excerpt: &Excerpt,
         cx: &mut Context<'_>,
     ) -> Upkeep {
@@ -61,7 +62,7 @@ impl Topic {
         if has_pruned || self.stopping || self.timelines.without_subscriptions.contains(&node) {
             return Upkeep::Polled;
         }
-        self.open_subscription(node, start, cx);
+        self.open_subscription(node, start, asked, cx);
         Upkeep::Subscribed
     }
 
@@ -86,10 +87,17 @@ impl Topic {
                 self.timelines.unsubscribe(node, Upkeep::Interrupted, cx);
             }
         }
-        self.open_subscription(node, start, cx);
+        self.open_subscription(node, start, cx.now, cx);
     }
 
-    fn open_subscription(&mut self, node: NodeId, start: LogPrefix, cx: &mut Context<'_>) {
+    /// The first update has all changes `since` then.
+    fn open_subscription(
+        &mut self,
+        node: NodeId,
+        start: LogPrefix,
+        since: Instant,
+        cx: &mut Context<'_>,
+    ) {
         let key = cx.next_session(node, Side::Subscriber);
         let request = RequestId::from_bytes(cx.random_bytes());
         let interest = self.interest_in(node, cx.me);
@@ -100,7 +108,7 @@ impl Topic {
         let subscription = Subscription {
             key,
             start,
-            awaited_since: Some(cx.now),
+            awaited_since: Some(since),
             feeds_cache: self.light.as_ref().is_some_and(|light| light.is_stored()),
             interest,
             state: None,

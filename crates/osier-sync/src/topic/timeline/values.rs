@@ -181,6 +181,10 @@ impl ValueEvidence {
         });
     }
 
+    pub(super) fn has_doubts(&self) -> bool {
+        !self.doubts.is_empty()
+    }
+
     pub(super) fn blocks_proof(&self) -> bool {
         let mut doubts = self.doubts.values();
         doubts.any(|doubt| doubt.urgency == Urgency::BlocksProof)

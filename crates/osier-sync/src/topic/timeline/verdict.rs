@@ -14,7 +14,7 @@ use osier_policy::{
 use osier_session::{Anchor, LogEnd, Mark, MarkRange, Summary};
 use osier_status::{DegradedReason, TopicPhase};
 
-use super::Timeline;
+use super::{Timeline, values::ValueEvidence};
 use crate::{
     context::Context,
     reason,
@@ -57,6 +57,8 @@ struct Answer<'a> {
     /// Its snapshot, which may be later than its checkpoint.
     summary: Option<Summary>,
     followed_to: Option<LogEnd>,
+    /// Whether it is yet to be asked what some updates have done to the values.
+    has_doubts: bool,
     range: Option<MarkRange>,
     began: Instant,
 }
@@ -96,8 +98,13 @@ impl Topic {
                 outcomes.insert(node, self.outcome_without_answer(node, timeline));
             }
         }
-        let ledger = self.ledger_after(&answers);
-        let facts = self.timeline_facts(outcomes, &ledger, cx);
+        // An update that has left values in doubt can keep a proof going, but is no ground for one (`VAL-9`).
+        let certain = self.ledger_after(&answers, |answer| !answer.has_doubts);
+        let has_doubts = answers.values().any(|answer| answer.has_doubts);
+        let current =
+            (has_doubts && timeline.was_proven()).then(|| self.ledger_after(&answers, |_| true));
+        let ledger = current.as_ref().unwrap_or(&certain);
+        let facts = self.timeline_facts(outcomes, ledger, cx);
         let reasons = match verdict(self.rule, &facts) {
             Verdict::Synced {
                 by: Voucher::Provider { proof, .. },
@@ -107,7 +114,7 @@ impl Topic {
                 let ranges = answers.values().filter_map(|answer| answer.range);
                 return TimelineVerdict::Proven {
                     range: ranges.reduce(MarkRange::intersection),
-                    away: self.away_from(&answers, &ledger, &proof, cx.me),
+                    away: self.away_from(&answers, (ledger, &certain), &proof, cx.me),
                     began: answers.values().map(|answer| answer.began).min(),
                 };
             }
@@ -139,7 +146,7 @@ impl Topic {
             let answer = answers.get(&node);
             (
                 node,
-                self.excerpt_failure(node, timeline, answer, &ledger, &reason),
+                self.excerpt_failure(node, timeline, answer, ledger, &reason),
             )
         };
         let reasons = reasons.into_iter().map(explain).collect();
@@ -165,6 +172,7 @@ impl Topic {
             checkpoint: &evidence.checkpoint,
             summary: Some(evidence.summary),
             followed_to: evidence.followed_to,
+            has_doubts: inquiry.values().is_some_and(ValueEvidence::has_doubts),
             range: evidence.range,
             began: evidence.began,
         })
@@ -245,21 +253,28 @@ impl Topic {
             checkpoint: &presented.heard,
             summary: None,
             followed_to: None,
+            has_doubts: false,
             began: drained.began,
             range: Some(MarkRange { from, until: None }),
         })
     }
 
-    /// The ledger as it would be if the archives that have answered had been drained.
-    fn ledger_after(&self, answers: &BTreeMap<NodeId, Answer<'_>>) -> Ledger {
+    /// The ledger as it would be if the archives that have answered had been drained, with the updates of those
+    /// that `is_followed` selects.
+    fn ledger_after(
+        &self,
+        answers: &BTreeMap<NodeId, Answer<'_>>,
+        is_followed: impl Fn(&Answer<'_>) -> bool,
+    ) -> Ledger {
         let mut ledger = self.ledger.clone();
         for (node, answer) in answers.iter().filter(|(node, _)| self.is_archive(**node)) {
             ledger.meet(answer.checkpoint);
             ledger.cover(answer.checkpoint);
-            if let Some(end) = &answer.followed_to {
+            let followed_to = answer.followed_to.filter(|_| is_followed(answer));
+            if let Some(end) = &followed_to {
                 ledger.cover_point(end.point);
             }
-            let latest = answer.followed_to.map(|end| end.summary);
+            let latest = followed_to.map(|end| end.summary);
             for summary in answer.summary.into_iter().chain(latest) {
                 ledger.cover_state(summary.set, summary.state);
                 ledger.cover_hint(*node, summary.set.count());
@@ -307,7 +322,7 @@ impl Topic {
     fn away_from(
         &self,
         answers: &BTreeMap<NodeId, Answer<'_>>,
-        ledger: &Ledger,
+        (ledger, certain): (&Ledger, &Ledger),
         voucher: &RangeProof,
         me: NodeId,
     ) -> Vec<Away> {
@@ -315,10 +330,10 @@ impl Topic {
         let mut away: BTreeMap<_, _> = listed.map(|away| (away.node, away.since)).collect();
         away.remove(&me);
         for node in self.peers_where(|node, _| self.is_archive(node)) {
-            if answers.contains_key(&node) && !ledger.has_absent_store(node) {
+            if answers.contains_key(&node) && !ledger.has_more_elsewhere(node) {
                 away.remove(&node);
             } else {
-                let since = ledger.since(node).or(away.get(&node).copied());
+                let since = certain.since(node).or(away.get(&node).copied());
                 away.insert(node, since.unwrap_or_default());
             }
         }
