@@ -6,13 +6,16 @@
 mod loss;
 mod precedence;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use osier_core::{LinkKey, NodeId, RecordHash, TopicId, WriteAccess};
 
 use self::{
     loss::Loss,
-    precedence::{Choice, Precedence},
+    precedence::{Choice, Precedence, beats},
 };
 use crate::{
     grant::Grant,
@@ -127,33 +130,34 @@ impl Log {
                 self.on_term();
             }
             for loss in &mut self.losses {
-                loss.follow(&self.chain, self.chain.records.len() - 1);
+                loss.follow(&self.chain);
             }
         }
         Ok(())
     }
 
+    /// Replays the new branch from the first record, and begins each loss where its branch parts from it.
     fn switch(&mut self, shared: usize, branch: &[Record]) -> Result<(), Rejection> {
         let last_term = branch.iter().rposition(|record| record.term().is_some());
         let (head, tail) = branch.split_at(last_term.map_or(0, |at| at + 1));
+        let mut alike: Vec<Arc<Chain>> = self.losses.iter().map(Loss::dropped).cloned().collect();
+        alike.push(Arc::new(self.chain.clone()));
+        let mut losses: Vec<Loss> = Vec::new();
         let mut chain = Chain::found(self.chain.records[0].clone())?;
-        for record in &self.chain.records[1..shared] {
+        for record in self.chain.records[1..shared].iter().chain(head) {
+            for dropped in alike.extract_if(.., |dropped| !dropped.has(record.hash())) {
+                // Otherwise the new branch continues it.
+                if dropped.records.len() > chain.records.len() {
+                    losses.push(Loss::new(dropped, &chain));
+                }
+            }
             chain.push(record)?;
+            for loss in &mut losses {
+                loss.follow(&chain);
+            }
         }
-        let trunk = chain.clone();
-        for record in head {
-            chain.push(record)?;
-        }
-        for earlier in &mut self.losses {
-            earlier.rewind(&trunk, &chain);
-        }
-        self.losses.push(Loss::new(&self.chain, &trunk));
         self.chain = chain;
-        // Only from here on. The branch's earlier states may be older than what was dropped.
-        for loss in &mut self.losses {
-            loss.follow(&self.chain, shared);
-        }
-        self.losses.retain(|loss| !loss.records().is_empty());
+        self.losses = losses;
         self.on_term();
         self.extend(tail)
     }
@@ -168,7 +172,12 @@ impl Log {
     pub fn hear_of(&mut self, terms: &[Record]) {
         let best = self.later_terms.as_ref().unwrap_or(&self.chain.records);
         let is_this_space = terms.first().map(Record::hash) == Some(self.roster().space());
-        if is_this_space && beats(terms, best) {
+        let mut seen = BTreeSet::new();
+        let is_new_term = |record: &Record| {
+            let sequencer = record.term().map(|term| term.draft().sequencer.node);
+            sequencer == Some(record.signer()) && seen.insert(record.hash())
+        };
+        if is_this_space && terms.iter().all(is_new_term) && beats(terms, best) {
             self.later_terms = Some(terms.to_vec());
         }
     }
@@ -240,8 +249,13 @@ impl Log {
 
     /// Whether anything of a topic may go to a node, by any path (`ROS-19`).
     pub fn may_receive(&self, topic: TopicId, node: NodeId) -> bool {
-        let relies_on = |grant| self.losses.iter().all(|loss| loss.relies_on(grant));
+        let relies_on = |grant| self.relies_on(grant);
         self.fork.is_none() && self.roster().admits(topic, node, &relies_on)
+    }
+
+    fn relies_on(&self, grant: Grant) -> bool {
+        let mut losses = self.losses.iter();
+        losses.all(|loss| loss.relies_on(grant, self.roster()))
     }
 
     /// Whether this device may write now. After a lost removal, archives would pass its entry on to the wrong node.
@@ -251,14 +265,11 @@ impl Log {
 
     /// The records that may go to a recipient (`ROS-19`).
     pub fn records_for(&self, recipient: Recipient) -> &[Record] {
-        let mut count = self.roster().records_for(recipient);
-        for loss in self.losses.iter().filter(|loss| !loss.is_settled()) {
-            if !self
-                .roster()
-                .is_party(recipient, &|grant| loss.relies_on(grant))
-            {
-                count = count.min(loss.shared());
-            }
+        let count = self.roster().records_for(recipient);
+        let is_disputed = |loss: &Loss| !loss.is_settled() && loss.shared() < count;
+        let relies_on = |grant| self.relies_on(grant);
+        if self.losses.iter().any(is_disputed) && !self.roster().is_party(recipient, &relies_on) {
+            return &[];
         }
         &self.chain.records[..count]
     }
@@ -301,13 +312,6 @@ impl Chain {
 
     fn has(&self, record: RecordHash) -> bool {
         self.positions.contains_key(&record)
-    }
-}
-
-fn beats(offered: &[Record], held: &[Record]) -> bool {
-    match (Precedence::of(held), Precedence::of(offered)) {
-        (Ok(held), Ok(offered)) => held.choose(&offered) == Choice::Offered,
-        _ => false,
     }
 }
 

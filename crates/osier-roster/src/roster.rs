@@ -46,6 +46,8 @@ pub struct Roster {
     last_by_owner: Place,
     /// Likewise, with the changes of all admins.
     last_by_admin: Place,
+    /// The last record that has removed something.
+    last_removal: Place,
     members: BTreeMap<MemberId, Member>,
     /// With those that were removed, because their messages stay their member's.
     devices: BTreeMap<NodeId, Device>,
@@ -189,6 +191,9 @@ impl Roster {
                 BTreeSet::new()
             }
         };
+        if !removals.is_empty() {
+            self.last_removal = place;
+        }
         self.head = place;
         Ok(removals)
     }
@@ -207,6 +212,7 @@ impl Roster {
             Signer::Device(member) | Signer::RecoveryLink(member) => {
                 self.permit_own(member, request.change())?
             }
+            Signer::OwnerKey => self.permit_acceptance(request.change())?,
             Signer::Manager(member) => self.permit_management(member, request.change())?,
         };
         if removals.is_empty() && !self.is_owners_recovery(request) {
@@ -273,6 +279,10 @@ impl Roster {
 
     pub const fn owner(&self) -> MemberId {
         self.owner
+    }
+
+    pub fn owner_key(&self) -> LinkKey {
+        self.members[&self.owner].recovery
     }
 
     pub const fn sequencer(&self) -> NodeId {

@@ -3,89 +3,98 @@
 //! A removed device is free on the new branch. It can add devices, invite guests, use dropped keys again and even
 //! remove itself, so no record there shows that its removal was repeated. The node therefore relies on nothing that
 //! was granted after the branches parted, until nothing of that is left or the owner has accepted the loss.
+//!
+//! A loss depends only on the two branches. It is worked out anew whenever the node changes its branch.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::RecordHash;
 
-use super::Chain;
-use crate::{grant::Grant, record::Record};
+use super::{Chain, precedence::beats};
+use crate::{grant::Grant, record::Record, roster::Roster};
 
 #[derive(Debug, Clone)]
 pub(super) struct Loss {
-    /// Those that the chain lacks.
-    records: Vec<Record>,
-    /// Those of them that have removed something, and are not settled.
+    dropped: Arc<Chain>,
+    /// How many records the branches have in common.
+    shared: usize,
+    /// The dropped records that have removed something, and are not settled.
     removals: BTreeSet<RecordHash>,
     /// What was granted where the branches parted, and has been removed on neither.
     undisputed: BTreeSet<Grant>,
-    /// How many of the first records the chain has had in common with the branch ever since.
-    shared: usize,
+    /// Whether the new branch has reached the term that makes it win. Its earlier states may be older than
+    /// what was dropped, and so settle nothing.
+    has_won: bool,
 }
 
 impl Loss {
     /// `trunk` has the records that both branches have.
-    pub(super) fn new(dropped: &Chain, trunk: &Chain) -> Self {
+    pub(super) fn new(dropped: Arc<Chain>, trunk: &Chain) -> Self {
         let shared = trunk.records.len();
-        let mut loss = Self {
-            records: dropped.records[shared..].to_vec(),
-            removals: BTreeSet::new(),
-            undisputed: trunk.roster.grants().collect(),
-            shared,
-        };
+        let granted: BTreeSet<Grant> = trunk.roster.grants().into_iter().collect();
+        let mut undisputed = granted.clone();
+        let mut removals = BTreeSet::new();
         let mut has_removed_a_newcomer = false;
-        for (record, removed) in loss.records.iter().zip(&dropped.removed[shared..]) {
-            if !removed.is_empty() {
-                loss.removals.insert(record.hash());
-            }
+        for (record, removed) in dropped.records.iter().zip(&dropped.removed).skip(shared) {
             for grant in removed {
-                loss.undisputed.remove(grant);
-                if let Grant::Device(node) = grant {
-                    has_removed_a_newcomer |= trunk.roster.member_of(*node).is_none();
-                }
+                removals.insert(record.hash());
+                undisputed.remove(grant);
+                has_removed_a_newcomer |=
+                    matches!(grant, Grant::Device(_)) && !granted.contains(grant);
             }
         }
         for (key, link) in trunk.roster.links() {
-            // No removal has had to close a link that was used up. And every invite admits a device that the
-            // new branch has never seen.
+            // No removal has had to close a link that was used up. And an invite admits a device whose removal
+            // the new branch lacks.
             let was_closed = !dropped.roster.links().contains_key(key);
             if was_closed || (has_removed_a_newcomer && link.is_invite()) {
-                loss.undisputed.remove(&Grant::Link(*key));
+                undisputed.remove(&Grant::Link(*key));
             }
         }
-        loss
+        Self {
+            dropped,
+            shared,
+            removals,
+            undisputed,
+            has_won: false,
+        }
     }
 
-    /// Another term has replaced the records after `trunk`. Its branch may be the dropped one, or may give their
-    /// keys another meaning.
-    pub(super) fn rewind(&mut self, trunk: &Chain, chain: &Chain) {
-        self.records.retain(|record| !chain.has(record.hash()));
-        self.removals.retain(|record| !chain.has(*record));
-        let granted: BTreeSet<Grant> = trunk.roster.grants().collect();
-        self.undisputed.retain(|grant| granted.contains(grant));
-        self.shared = self.shared.min(trunk.records.len());
-    }
-
-    /// Takes in the chain's records from `start` on.
-    pub(super) fn follow(&mut self, chain: &Chain, start: usize) {
+    /// Takes in the chain's last record.
+    pub(super) fn follow(&mut self, chain: &Chain) {
+        if self.is_settled() {
+            return;
+        }
+        let last = chain.records.len() - 1;
+        for grant in &chain.removed[last] {
+            self.undisputed.remove(grant);
+        }
+        if !self.has_won && chain.records[last].term().is_some() {
+            self.has_won = beats(&chain.records, &self.dropped.records);
+        }
         let roster = &chain.roster;
         self.removals
             .retain(|record| !roster.has_accepted_loss_of(*record));
-        if self.is_settled() {
-            return self.undisputed.clear();
-        }
-        for grant in chain.removed[start..].iter().flatten() {
-            self.undisputed.remove(grant);
-        }
-        // The owner key has chosen it.
-        self.undisputed.insert(Grant::Archive(roster.sequencer()));
-        if roster.grants().all(|grant| self.relies_on(grant)) {
+        if self.has_won && self.is_harmless(roster) {
             self.removals.clear();
         }
     }
 
-    pub(super) fn relies_on(&self, grant: Grant) -> bool {
-        self.is_settled() || self.undisputed.contains(&grant)
+    fn is_harmless(&self, roster: &Roster) -> bool {
+        let mut disputed = roster.grants();
+        disputed.retain(|grant| !self.relies_on(*grant, roster));
+        // An archive lets nobody in, so a dropped move casts no doubt on anything else.
+        let mut removed = self.dropped.removed[self.shared..].iter().flatten();
+        disputed.is_empty()
+            || removed.all(|grant| matches!(grant, Grant::Archive(_)) && !disputed.contains(grant))
+    }
+
+    /// The owner key has chosen the sequencer, and both must be able to end the dispute.
+    pub(super) fn relies_on(&self, grant: Grant, roster: &Roster) -> bool {
+        self.is_settled()
+            || self.undisputed.contains(&grant)
+            || grant == Grant::Archive(roster.sequencer())
+            || grant == Grant::Link(roster.owner_key())
     }
 
     pub(super) fn is_settled(&self) -> bool {
@@ -97,7 +106,11 @@ impl Loss {
     }
 
     pub(super) fn records(&self) -> &[Record] {
-        &self.records
+        &self.dropped.records[self.shared..]
+    }
+
+    pub(super) const fn dropped(&self) -> &Arc<Chain> {
+        &self.dropped
     }
 
     pub(super) const fn shared(&self) -> usize {

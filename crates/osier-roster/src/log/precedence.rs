@@ -74,3 +74,11 @@ impl<'a> Precedence<'a> {
         }
     }
 }
+
+/// Whether a node that has one chain would follow the other.
+pub(super) fn beats(offered: &[Record], held: &[Record]) -> bool {
+    match (Precedence::of(held), Precedence::of(offered)) {
+        (Ok(held), Ok(offered)) => held.choose(&offered) == Choice::Offered,
+        _ => false,
+    }
+}

@@ -79,7 +79,7 @@ impl Roster {
         }
     }
 
-    pub(crate) fn grants(&self) -> impl Iterator<Item = Grant> {
+    pub(crate) fn grants(&self) -> Vec<Grant> {
         let mut grants = Vec::new();
         for (id, member) in &self.members {
             grants.push(Grant::Member(*id));
@@ -96,7 +96,7 @@ impl Roster {
         }
         grants.extend(self.links.keys().copied().map(Grant::Link));
         grants.extend(self.archives.keys().copied().map(Grant::Archive));
-        grants.into_iter()
+        grants
     }
 
     pub(super) fn live_member_of(&self, node: NodeId) -> Option<MemberId> {

@@ -38,6 +38,7 @@ impl Roster {
         self.remove_all(&permit.removals, place);
         match permit.signer {
             Signer::Newcomer(device) => self.admit(device, request, place),
+            Signer::OwnerKey => self.add(self.owner, request, (place, time)),
             Signer::Device(member) | Signer::RecoveryLink(member) | Signer::Manager(member) => {
                 self.add(member, request, (place, time));
             }

@@ -103,6 +103,14 @@ impl Roster {
         Ok(removals)
     }
 
+    pub(super) fn permit_acceptance(&self, change: &Change) -> Result<BTreeSet<Grant>, Refusal> {
+        let Change::AcceptLoss(records) = change else {
+            unreachable!("`signer` has sorted the changes");
+        };
+        require_effect(!records.is_subset(&self.accepted_losses))?;
+        Ok(BTreeSet::new())
+    }
+
     fn permit_topic(&self, maker: MemberId, topic: &NewTopic) -> Result<(), Refusal> {
         let id = topic.id(self.space, maker);
         if self.topics.contains_key(&id) || self.removed_topics.contains(&id) {

@@ -1,4 +1,4 @@
-//! What a member may change about itself, and what its recovery link may (`ROS-9`).
+//! What a member may change about itself (`ROS-9`).
 
 use std::collections::BTreeSet;
 
@@ -34,11 +34,6 @@ impl Roster {
                 self.require_room_for_recovery(member)?;
                 Ok([Grant::Link(self.members[&member].recovery)].into())
             }
-            Change::AcceptLoss(_) if member != self.owner => Err(Refusal::NotOwnerKey),
-            Change::AcceptLoss(records) if records.is_subset(&self.accepted_losses) => {
-                Err(Refusal::NoEffect)
-            }
-            Change::AcceptLoss(_) => Ok(BTreeSet::new()),
             Change::Leave => self.all_of(member),
             _ => unreachable!("`signer` has sorted the changes"),
         }

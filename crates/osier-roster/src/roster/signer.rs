@@ -19,6 +19,8 @@ pub(super) enum Signer {
     Device(MemberId),
     /// A member's recovery link, which outranks its devices.
     RecoveryLink(MemberId),
+    /// The owner's recovery link, about lost records.
+    OwnerKey,
     /// The device of an admin or the owner, about the space.
     Manager(MemberId),
 }
@@ -40,7 +42,8 @@ impl Roster {
                 Err(refusal) => as_recovery_link().ok_or(refusal),
             },
             Change::ReplaceRecovery(_) => as_recovery_link().ok_or(Refusal::NotRecoveryLink),
-            Change::AcceptLoss(_) => as_recovery_link().ok_or(Refusal::NotOwnerKey),
+            Change::AcceptLoss(_) if link_key(key) == self.owner_key() => Ok(Signer::OwnerKey),
+            Change::AcceptLoss(_) => Err(Refusal::NotOwnerKey),
             Change::Invite { .. }
             | Change::CloseInvite(_)
             | Change::RemoveMember { .. }
@@ -89,6 +92,9 @@ impl Roster {
             }
             Signer::Device(member) => self.members[&member].last_own,
             Signer::RecoveryLink(member) => self.members[&member].last_by_recovery,
+            // The owner gives up what it has not repeated, so a sequencer must not leave out the repeats. A
+            // request that is recorded has no effect again.
+            Signer::OwnerKey => self.last_removal,
             Signer::Manager(member) if member == self.owner => self.last_by_owner,
             Signer::Manager(_) => self.last_by_admin,
         };
@@ -98,7 +104,7 @@ impl Roster {
     /// Moves the signer's base, and those of lower authorities. A newcomer's moves when it is removed.
     pub(super) fn move_bases(&mut self, signer: Signer, place: Place) {
         match signer {
-            Signer::Newcomer(_) => {}
+            Signer::Newcomer(_) | Signer::OwnerKey => {}
             Signer::Device(member) => self.member_mut(member).last_own = place,
             Signer::RecoveryLink(member) => {
                 let member = self.member_mut(member);

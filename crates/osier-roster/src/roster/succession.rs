@@ -38,6 +38,7 @@ impl Roster {
             sequencer: draft.sequencer.node,
             last_by_owner: place,
             last_by_admin: place,
+            last_removal: place,
             members: BTreeMap::new(),
             devices: BTreeMap::new(),
             links: BTreeMap::new(),
@@ -67,13 +68,13 @@ impl Roster {
                 addresses: self.archives[&self.sequencer].clone(),
             },
             owner: self.owner,
-            owner_key: self.members[&self.owner].recovery,
+            owner_key: self.owner_key(),
         }
     }
 
     pub(crate) fn permit_term(&self, term: &Term) -> Result<BTreeSet<Grant>, Refusal> {
         let draft = term.draft();
-        if term.signer() != self.members[&self.owner].recovery {
+        if term.signer() != self.owner_key() {
             return Err(Refusal::NotOwnerKey);
         }
         if draft.continues != Some(self.head.hash) {

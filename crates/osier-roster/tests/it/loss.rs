@@ -28,7 +28,7 @@ fn a_lost_removal_holds_until_it_is_repeated() {
     assert!(witness.reads(BOB, "general"));
     assert!(!witness.log.may_publish(witness.topic("general"), node(BOB)));
     let for_eve = witness.log.records_for(Recipient::Node(node(EVE)));
-    assert_eq!(for_eve, Club::new().log.records());
+    assert!(for_eve.is_empty());
 
     let mut forgiving = witness.clone();
     forgiving.log.accept_losses();
@@ -166,11 +166,7 @@ fn a_thief_gains_nothing_from_what_either_branch_has_granted() {
         assert!(!witness.reads(BOB, "incident"));
         assert!(witness.reads(BOB, "staff") && witness.reads(OTHER_SERVER, "staff"));
         let for_phone = witness.log.records_for(Recipient::Node(node(PHONE)));
-        assert!(
-            for_phone
-                .iter()
-                .all(|record| record.signer() == node(SERVER))
-        );
+        assert!(for_phone.is_empty());
         _ = moved.ask(ADMIN, keep(&[ADMIN]));
     }
 }
@@ -246,6 +242,10 @@ fn a_member_whose_join_was_dropped_can_learn_of_it() {
     );
     newcomer.log.hear_of(&newcomer.log.terms());
     assert_eq!(newcomer.log.halt(), None);
+    newcomer
+        .log
+        .hear_of(&[moved.log.terms(), moved.log.terms()].concat());
+    assert_eq!(newcomer.log.halt(), None);
     newcomer.log.hear_of(&moved.log.terms());
     assert_eq!(newcomer.log.halt(), Some(Halt::Superseded));
     assert!(
@@ -261,4 +261,62 @@ fn a_member_whose_join_was_dropped_can_learn_of_it() {
         (newcomer.log.halt(), newcomer.log.lost_records().len()),
         (None, 1)
     );
+}
+
+/// `ROS-18`: the first backup is older than the grant, so the removal seems to have nothing to remove.
+#[test]
+fn a_loss_that_was_harmless_on_one_branch_counts_on_the_next() {
+    let mut old_backup = Club::new();
+    let mut later_backup = old_backup.clone();
+    let topic = old_backup.topic("staff");
+    let member = member(EVE);
+    later_backup.does(ADMIN, Change::AddReader { topic, member });
+    let mut witness = later_backup.clone();
+    witness.does(ADMIN, Change::RemoveReader { topic, member });
+    old_backup.moves(9);
+    learns(&mut witness, &old_backup).unwrap();
+    assert_eq!(witness.log.halt(), None);
+    later_backup.moves(10);
+    learns(&mut witness, &later_backup).unwrap();
+    assert!(!witness.reads(EVE, "staff"));
+}
+
+/// `ROS-5`, `ROS-18`.
+#[test]
+fn a_sequencer_cannot_record_an_acceptance_without_the_repeat_before_it() {
+    let mut moved = Club::new();
+    let mut witness = moved.clone();
+    witness.does(ADMIN, remove(EVE, true));
+    moved.moves(9);
+    learns(&mut witness, &moved).unwrap();
+    let mut owner = witness.clone();
+    owner.does(OWNER, remove(EVE, true));
+    let acceptance = owner.request(recovery_of(OWNER), accept_loss(&witness));
+    assert_eq!(moved.submit(&acceptance), Err(Refusal::Stale));
+}
+
+/// `ROS-18`.
+#[test]
+fn a_repeat_counts_for_a_node_that_gets_it_with_later_records() {
+    let mut moved = Club::new();
+    let mut witness = moved.clone();
+    witness.does(ADMIN, remove(EVE, true));
+    moved.moves(9);
+    moved.does(ADMIN, remove(EVE, true));
+    moved.join(STRANGER, INVITE).unwrap();
+    moved.moves(10);
+    learns(&mut witness, &moved).unwrap();
+    assert!(witness.log.halt().is_none() && witness.reads(STRANGER, "general"));
+}
+
+/// `ROS-18`.
+#[test]
+fn a_move_that_is_tried_twice_halts_nobody() {
+    let mut second_try = Club::new();
+    let mut witness = second_try.clone();
+    witness.moves(9);
+    second_try.join(STRANGER, INVITE).unwrap();
+    second_try.moves(10);
+    learns(&mut witness, &second_try).unwrap();
+    assert!(witness.log.halt().is_none() && witness.reads(STRANGER, "general"));
 }

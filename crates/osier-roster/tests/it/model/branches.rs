@@ -128,6 +128,7 @@ fn grown(branch: &Club, step: Step, salt: usize) -> Option<Club> {
 #[derive(Clone)]
 struct Witness {
     club: Club,
+    visited: Vec<Log>,
     shown: BTreeSet<RecordHash>,
     /// Each removal that it has shown and not seen undone, with the device that it removes.
     removals: BTreeMap<RecordHash, u64>,
@@ -137,6 +138,7 @@ impl Witness {
     fn new(root: &Club) -> Self {
         Self {
             club: root.clone(),
+            visited: Vec::new(),
             shown: BTreeSet::new(),
             removals: BTreeMap::new(),
         }
@@ -172,6 +174,17 @@ impl Witness {
                 "only the owner that a node knows can make it drop records"
             );
         }
+
+        // What a node has seen on the way makes it no more trusting than one that has come straight here.
+        for earlier in &self.visited {
+            let mut direct = earlier.clone();
+            _ = direct.offer(log.records());
+            let is_here = direct.roster().head() == log.roster().head();
+            if is_here && direct.halt() == Some(Halt::LostRemoval) {
+                assert!(log.halt().is_some(), "a node has forgotten a lost removal");
+            }
+        }
+        self.visited.push(log.clone());
 
         let mut standing = self.removals.clone();
         standing.retain(|removal, device| !self.was_admitted_again(*device, *removal));
