@@ -233,6 +233,18 @@ impl Topic {
         }
     }
 
+    /// Whether another provider may already be sending the same entries (`POL-218`). Sessions that only compare can
+    /// follow each other without end, so a provider that the rule needs waits for no new one of those.
+    fn yields_to_transfer(&self, node: NodeId, is_needed: bool, now: Instant) -> bool {
+        let put_off_since = self.peers.get(&node).and_then(|peer| peer.put_off_since);
+        self.peers.iter().any(|(other, peer)| {
+            let opened = peer.session.as_ref().map(|session| session.opened);
+            let is_new = put_off_since.is_some() && opened > put_off_since;
+            let has_entries = peer.progress.expected.is_some_and(|expected| expected > 0);
+            self.is_transferring(*other, now) && (!is_needed || !is_new || has_entries)
+        })
+    }
+
     /// Called when a peer's backoff expires.
     pub(crate) fn retry(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.yields_to_screen(node, cx) {
@@ -242,22 +254,14 @@ impl Topic {
         let is_needed = standing.is_some_and(|standing| self.rule.needs(standing.role));
         // Optional providers wait for a free slot: hundreds of writers may be offline.
         let lacks_slot = self.is_full() && !is_needed;
-        // Once one has drained, the others only verify. They could follow each other for a long time.
-        let mut drained = self.peers.keys().filter(|other| self.is_drained(**other));
-        let is_urgent = is_needed && drained.any(|other| self.trusts(*other));
-        // Another provider may already be sending the same entries (`POL-218`).
-        let is_redundant = standing.is_some()
-            && !is_urgent
-            && self
-                .peers
-                .keys()
-                .any(|other| self.is_transferring(*other, cx.now));
+        let is_redundant = standing.is_some() && self.yields_to_transfer(node, is_needed, cx.now);
         let Some(peer) = self.peers.get_mut(&node) else {
             return;
         };
         if peer.session.is_none() && (lacks_slot || is_redundant) {
             // The delay is ours, so it must not count against the peer's deadline.
             peer.unanswered = None;
+            peer.put_off_since.get_or_insert(cx.now);
             let at = if lacks_slot && !peer.is_connected() {
                 cx.after_jittered(limit::NO_SLOT_RETRY)
             } else {
@@ -266,6 +270,7 @@ impl Topic {
             return self.retry_at(node, at, cx);
         }
         peer.retry_at = None;
+        peer.put_off_since = None;
         self.facts_changed = true;
         if peer.session.is_none() && peer.proof().is_none() {
             peer.begin_attempt(Outcome::Unasked);

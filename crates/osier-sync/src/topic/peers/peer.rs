@@ -77,6 +77,8 @@ pub(crate) struct Peer {
     pub(crate) retrying: Option<Outcome<Drained>>,
     /// The first unanswered request (`POL-215`). Superseded sessions do not extend the deadline.
     pub(crate) unanswered: Option<Instant>,
+    /// Since when its retry has waited for other providers.
+    pub(crate) put_off_since: Option<Instant>,
     pub(crate) session: Option<OutboundSession>,
     pub(crate) progress: SessionProgress,
     /// Self-declared, and only used for display.
@@ -110,6 +112,7 @@ impl Peer {
             outcome: Outcome::Unasked,
             retrying: None,
             unanswered: None,
+            put_off_since: None,
             session: None,
             progress: SessionProgress::default(),
             claimed_role: Role::Peer,

@@ -121,6 +121,7 @@ impl Topic {
         peer.comparison.has_replaced = false;
         peer.comparison.may_have_changed = false;
         peer.retry_at = None;
+        peer.put_off_since = None;
         peer.progress = SessionProgress::default();
         let since = *peer.unanswered.get_or_insert(cx.now);
         if !verifies {
