@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{NodeId, TopicId};
+use osier_core::{NodeId, TopicId, Writing};
 use osier_sync::Archived;
 
 use super::World;
@@ -109,6 +109,13 @@ impl World {
                 if self.archived(index, topic)?.pending(allowed) == 0 {
                     continue;
                 }
+            }
+            // Nor what it has written under a grant that is gone with an archive's disk. It must say so.
+            let is_ungranted = self.topics[core.topic].writing() == Writing::Granted
+                && access.grant(self.node_id(index)).is_none();
+            let detail = self.detail(index, core.topic);
+            if is_ungranted && detail.is_some_and(|detail| detail.refused_by.is_some()) {
+                continue;
             }
             // Nothing may be left to prove the entries that a replay node has pruned.
             let archived = self.archived(index, topic)?;

@@ -159,3 +159,8 @@ fn a_cache_is_not_complete_until_the_time_of_an_empty_store() {
 fn an_archive_whose_lost_entries_are_outvoted_is_listed_as_away() {
     simulate("--from 987100000980 --seeds 1 --set mishaps=10");
 }
+
+#[test]
+fn a_light_node_whose_grant_was_declared_lost_names_the_archive_that_refuses_it() {
+    simulate("--from 986100000014 --seeds 1 --set mishaps=10");
+}
