@@ -123,7 +123,8 @@ fn text(
     if let Some(archive) = context.detail.refused_by {
         let archive = name(state, archive);
         let cause = format!(
-            "Your messages stay pending, because {archive} has no room for them or cannot write."
+            "Your messages stay pending, because {archive} does not take them: it is full, cannot write, or \
+             lacks your grant."
         );
         causes.insert(0, cause);
     }

@@ -102,6 +102,14 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let first_pending = self.delivery_order(cx.me).outbox;
+        let is_refused = match event {
+            SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. }) => {
+                *reason == RefuseReason::StoreError
+            }
+            // The archive has lost a grant that this node knows. A revocation has a status of its own.
+            SessionEvent::ClientEnded(ClientEnd::Delivered) => self.write_denial(cx.me).is_none(),
+            _ => false,
+        };
         if let Some(light) = &mut self.light
             && let Some(delivery) = light.outbox.delivery.take_if(|_| event.is_end())
         {
@@ -110,11 +118,7 @@ impl Topic {
             if first_pending > delivery.from {
                 *outbox = Outbox::default();
             } else {
-                if let SessionEvent::ClientEnded(ClientEnd::Refused {
-                    reason: RefuseReason::StoreError,
-                    ..
-                }) = event
-                {
+                if is_refused {
                     outbox.refused_by = Some(node);
                 }
                 outbox.failed_at = Some(node);
@@ -123,7 +127,7 @@ impl Topic {
         }
     }
 
-    /// The archive that has no room for the pending entries.
+    /// The archive that has no room for the pending entries, or does not count them.
     pub(crate) fn refused_by(&self, me: NodeId) -> Option<NodeId> {
         let archive = self.light.as_ref()?.outbox.refused_by?;
         (self.pending_entries(me) > 0).then_some(archive)
