@@ -164,3 +164,8 @@ fn an_archive_whose_lost_entries_are_outvoted_is_listed_as_away() {
 fn a_light_node_whose_grant_was_declared_lost_names_the_archive_that_refuses_it() {
     simulate("--from 986100000014 --seeds 1 --set mishaps=10");
 }
+
+#[test]
+fn a_bucket_may_be_withdrawn_while_it_is_read() {
+    simulate("--from 986000001617 --seeds 1");
+}

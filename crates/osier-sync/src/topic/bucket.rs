@@ -332,8 +332,11 @@ impl Topic {
                 let bucket = self.bucket_mut(route.peer);
                 bucket.evidence = bucket.progress.session.zip(Some(evidence));
                 self.read_succeeded(route.peer, cx);
-                if self.needs_runs_of_bucket(route.peer, cx.me) {
-                    self.bucket_mut(route.peer).due = cx.now;
+                // A bucket that was withdrawn during the read has gone with its end.
+                if self.needs_runs_of_bucket(route.peer, cx.me)
+                    && let Some(bucket) = self.buckets.get_mut(&route.peer)
+                {
+                    bucket.due = cx.now;
                 }
             }
             Err(fault) => self.read_failed(route.peer, fault, cx),
