@@ -10,8 +10,8 @@ pub const KEYS_MAX: usize = 4_096;
 /// One member's live devices and open device links, so that no member can use up [`KEYS_MAX`].
 pub const MEMBER_DEVICES_MAX: usize = 32;
 
-/// A newcomer downloads and checks every record. Beyond this, only terms and records that take something
-/// away are accepted, so that a full roster can still remove a member.
+/// A newcomer downloads and checks every record. Beyond this, only terms, expiries, removals and the requests of
+/// the owner's recovery link are accepted, so that a full roster can still remove a member.
 pub const RECORDS_MAX: usize = 65_536;
 
 /// How often one member can open a device link, and how often it can use or replace its recovery link, so that no

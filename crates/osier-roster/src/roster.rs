@@ -42,7 +42,7 @@ pub struct Roster {
     term_number: Option<u64>,
     owner: MemberId,
     sequencer: NodeId,
-    /// The last term, or change by which the owner has managed the space.
+    /// The last change by which the owner has managed the space.
     last_by_owner: Place,
     /// Likewise, with the changes of all admins.
     last_by_admin: Place,
@@ -61,7 +61,7 @@ pub struct Roster {
     removed_topics: BTreeSet<TopicId>,
     /// Dropped records that the owner has given up.
     accepted_losses: BTreeSet<RecordHash>,
-    /// Live devices, which [`Self::devices`] does not count.
+    /// How many of the devices are live, so that a join need not count them.
     device_count: usize,
 }
 

@@ -44,7 +44,8 @@ impl Roster {
         }
     }
 
-    /// Whether the owner's recovery link asks for this, which is beyond the limits of the space. Otherwise a stolen device could fill that, and keep the owner out.
+    /// Whether the owner's recovery link asks for this, which is beyond the limits of the space.
+    /// Otherwise a stolen device could fill the space, and keep the owner out.
     pub(super) fn is_owners_recovery(&self, request: &Request) -> bool {
         request.link() == Some(self.owner_key())
             || matches!(request.change(), Change::AcceptLoss(_))

@@ -1,7 +1,8 @@
 //! Who asks for a change, and which record the request must name as its *base* (`ROS-5`).
 //!
-//! Each change moves its own base, so no request applies twice. No change moves the base of a higher authority.
-//! If all requests named the last change, a member could put off its own removal by making changes all the time.
+//! A recorded request is stale or has no effect, so none applies twice. No change moves the base of a removal by a
+//! higher authority. If all requests named the last change, a member could put off its own removal by making
+//! changes all the time.
 
 use osier_core::{MemberId, NodeId, RecordHash};
 
