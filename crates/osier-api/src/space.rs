@@ -25,6 +25,9 @@ pub struct Space {
     /// Whether this node has joined as a light node. `role` is then `replay`.
     #[serde(default)]
     pub light: bool,
+    /// Whether only the members in its roster get its topics.
+    #[serde(default)]
+    pub closed: bool,
     /// Whether the space's grants apply to its topics.
     #[serde(default)]
     #[schema(required)]
@@ -35,7 +38,7 @@ pub struct Space {
     pub foreign_topics: Vec<Hex>,
     #[serde(flatten)]
     pub state: SpaceState,
-    /// Grants read access to all its topics. Present only after creating or joining.
+    /// Grants read access to all its topics, unless the space is closed. Present only after creating or joining.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ticket: Option<String>,
@@ -111,6 +114,13 @@ pub enum Shortfall {
 #[serde(deny_unknown_fields)]
 pub struct AddSpace {
     pub name: Option<String>,
+    /// With `name`: only invited members get its topics.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub closed: Option<bool>,
+    /// With `closed`: the token of the node that is to be its server. When left out, this node is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server: Option<String>,
+    /// A ticket, or a link to a closed space.
     pub ticket: Option<String>,
     /// With `ticket`: `archive`, `replay`, `peer` or `light`. When left out, a known space keeps its role, and
     /// a new one gets `peer`.
@@ -130,8 +140,11 @@ pub struct AddSpace {
 pub struct AddSpaceTopic {
     /// No other topic of the space may have it.
     pub name: String,
-    /// `open` (default) or `granted`.
+    /// `open` (default) or `granted`. In a closed space, `granted` lets only admins write.
     pub writing: Option<String>,
+    /// In a closed space: only these members and this one get the topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readers: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -253,9 +266,10 @@ impl Space {
             name: space.name().to_owned(),
             role: space.role()?.into(),
             light: space.control().is_light()?,
+            closed: space.is_closed(),
             shares_grants: space.shares_grants()?,
             foreign_topics,
-            state: SpaceState::new(&state, &completion),
+            state: SpaceState::of(space, &state, &completion),
             ticket: None,
         })
     }
@@ -267,6 +281,20 @@ fn peer() -> Role {
 }
 
 impl SpaceState {
+    /// Like `new`. If a closed space does not admit this node, or waits for a person, its text says so.
+    fn of(space: &osier::Space, state: &osier::SpaceState, completion: &SpaceCompletion) -> Self {
+        let mut described = Self::new(state, completion);
+        if let Some(trouble) = space
+            .roster()
+            .ok()
+            .as_ref()
+            .and_then(wording::roster::trouble)
+        {
+            trouble.clone_into(&mut described.text);
+        }
+        described
+    }
+
     fn new(state: &osier::SpaceState, completion: &SpaceCompletion) -> Self {
         let incomplete = IncompleteTopic::all(completion);
         let (badge, text) = wording::space::describe(state, &incomplete);

@@ -11,6 +11,10 @@ use crate::{Away, Entry, Hex, Item, Topic, Value, ValueTotals, wording::timeline
 pub struct TimelineMessage {
     pub hash: Hex,
     pub author: Hex,
+    /// In a closed space: the member whose device `author` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub member: Option<Hex>,
     /// The sequence number in the author's chain, from 1.
     pub seq: u64,
     /// The author's clock, in milliseconds since 1970.
@@ -54,6 +58,7 @@ impl TimelineMessage {
             removed: removed.map(str::to_owned),
             hash: shown.hash,
             author: shown.author,
+            member: message.member.map(crate::hex),
             seq: shown.seq,
             time_ms: shown.time_ms,
             kind: shown.kind,

@@ -10,6 +10,10 @@ use crate::{Away, Draft, Hex, Item, hex, wording::timeline as wording};
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Value {
     pub author: Hex,
+    /// In a closed space: the member whose device `author` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub member: Option<Hex>,
     pub key: String,
     /// Its bytes, as `text` or `base64`.
     pub item: Item,
@@ -27,6 +31,7 @@ impl Value {
     pub fn new(value: &osier::Value) -> Self {
         Self {
             author: hex(value.author),
+            member: value.member.map(hex),
             key: value.key.clone(),
             item: Item::of_bytes(&value.bytes),
             hash: hex(value.mark.hash()),

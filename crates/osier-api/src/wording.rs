@@ -10,6 +10,7 @@ pub(crate) mod grant;
 mod network;
 mod next_step;
 pub(crate) mod provider;
+pub(crate) mod roster;
 pub(crate) mod space;
 pub(crate) mod timeline;
 pub(crate) mod topic;

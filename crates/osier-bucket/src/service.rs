@@ -170,10 +170,29 @@ impl Buckets {
     /// Where this node keeps a topic.
     fn destination(&self, topic: TopicId, role: Role) -> Result<Option<Destination>> {
         let chosen = self.choices.destination(topic)?;
-        if chosen.is_none() && role == Role::Archive {
+        if chosen.is_none()
+            && role == Role::Archive
+            && self.has_default_destination()
+            && !self.is_closed(topic)?
+        {
             return Ok(self.settings.destination.clone());
         }
         Ok(chosen)
+    }
+
+    /// Whether the operator has named a bucket for all archived topics.
+    pub const fn has_default_destination(&self) -> bool {
+        self.settings.destination.is_some()
+    }
+
+    /// A removed member keeps the ticket, from which a bucket's keys come (`CLO-6`).
+    fn is_closed(&self, topic: TopicId) -> Result<bool> {
+        let Some(record) = self.store()?.topic(topic)? else {
+            return Ok(false);
+        };
+        Ok(osier_runtime::topic_ticket(&record)?
+            .closed_space()
+            .is_some())
     }
 
     /// Opens the copy that a ticket or grant places at `url`, or the operator's replacement.

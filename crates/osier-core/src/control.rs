@@ -10,7 +10,7 @@ use crate::{
     entry::{Entry, Kind, Seq},
     id::{EntryHash, NodeId, TopicId},
     limit,
-    ticket::{Ticket, TicketInvalid, TopicSecret, check_bucket_url},
+    ticket::{ClosedTopic, Ticket, TicketInvalid, TopicSecret, check_bucket_url},
     writing::{WriteAccess, Writing},
 };
 
@@ -62,6 +62,9 @@ pub struct SpaceTopic {
     pub name: String,
     /// Who may write in it.
     pub writing: Writing,
+    /// The list of a closed space comes from its roster, and is in no control record.
+    #[serde(skip)]
+    closed: Option<ClosedTopic>,
 }
 
 impl SpaceTopic {
@@ -71,12 +74,17 @@ impl SpaceTopic {
             secret: ticket.secret().clone(),
             name: ticket.name().to_owned(),
             writing: ticket.writing(),
+            closed: ticket.closed_topic(),
         }
     }
 
     /// Builds a ticket without addresses. Fails like [`Ticket::of`].
     pub fn ticket(&self) -> Result<Ticket, TicketInvalid> {
-        Ticket::of(self.writing, self.owner, self.secret.clone(), &self.name)
+        let secret = self.secret.clone();
+        match self.closed {
+            Some(closed) => Ticket::of_closed(closed, secret, &self.name),
+            None => Ticket::of(self.writing, self.owner, secret, &self.name),
+        }
     }
 }
 

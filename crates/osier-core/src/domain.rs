@@ -89,6 +89,12 @@ pub enum Domain {
     Cuts,
     /// Id of a topic of a closed space.
     ClosedTopic,
+    /// A link's signing key from its seed.
+    LinkSigning,
+    /// A link's signature for one connection.
+    LinkProof,
+    /// A server's signed offer to host closed spaces.
+    Hosting,
 }
 
 impl Domain {
@@ -137,6 +143,9 @@ impl Domain {
             Self::RequestHash => "osier 2026 roster request v1",
             Self::Cuts => "osier 2026 cuts v1",
             Self::ClosedTopic => "osier 2026 closed topic v1",
+            Self::LinkSigning => "osier 2026 link signing key v1",
+            Self::LinkProof => "osier link proof v1",
+            Self::Hosting => "osier hosting v1",
         }
     }
 

@@ -185,6 +185,15 @@ impl<T: Payload> Signed<T> {
         })
     }
 
+    /// Decodes without checking the signature. Only for bytes that this node has verified and stored.
+    pub fn trust_stored(self) -> Result<Verified<T>, EnvelopeError> {
+        let value = decode_canonical(T::WHAT, &self.payload, limit::ENVELOPE_PAYLOAD_BYTES_MAX)?;
+        Ok(Verified {
+            value,
+            signer: self.signer,
+        })
+    }
+
     /// The size of the encoded payload.
     pub fn payload_bytes(&self) -> usize {
         self.payload.len()

@@ -69,14 +69,15 @@ pub use id::{
     BodyHash, EntryHash, IdTextInvalid, ItemHash, LinkKey, MemberId, NodeId, RecordHash, RequestId,
     SessionId, Slot, StateHash, SubjectId, TopicId,
 };
-pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, TopicNotes, WriteKey};
+pub use note::{CompletenessRecord, KeyedWrite, KnownPeer, Note, RosterStep, TopicNotes, WriteKey};
 pub use rate::{Rate, TokenBucket};
 pub use refusal::RefuseReason;
 pub use retraction::Retraction;
 pub use run::{Point, RunId, RunList, RunQuery, RunRow, RunSnapshot};
 pub use set::{OrderKey, SetSum};
 pub use ticket::{
-    TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret, check_bucket_url,
+    Hosting, ServerToken, SpaceLink, TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys,
+    TopicSecret, check_bucket_url,
 };
 pub use time::{Duration, Instant, Timestamp};
 pub use value::{Label, ValueContent, ValueDraft, ValueInvalid};

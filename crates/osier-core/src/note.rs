@@ -1,6 +1,6 @@
 //! A topic's stored metadata: its completeness, ledger and known peers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 use crate::{
     StoreId,
     entry::Seq,
-    id::{EntryHash, NodeId},
+    id::{EntryHash, MemberId, NodeId, TopicId},
     run::RunId,
     time::Timestamp,
     version_vector::{RunChanges, RunRecord},
+    writing::WriteAccess,
 };
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,6 +28,10 @@ pub struct TopicNotes {
     pub has_lost_entries: bool,
     /// The id that the last restore has chosen for the ledgers that begin after it (`STO-212`).
     pub restored_id: Option<StoreId>,
+    /// In a topic of a closed space, the [`Note::Access`] that the log reflects.
+    pub access: BTreeMap<NodeId, WriteAccess>,
+    /// Likewise for [`Note::Retracted`].
+    pub retracted: BTreeSet<EntryHash>,
 }
 
 /// An update that replaces the previous record.
@@ -39,6 +44,30 @@ pub enum Note {
     Runs(RunChanges),
     /// Is kept only if the commit stores its entries.
     Written(KeyedWrite),
+    /// Which of an author's entries count, according to the roster of the topic's closed space (`CLO-7`).
+    Access(NodeId, WriteAccess),
+    /// An admin has retracted this entry in that roster.
+    Retracted(EntryHash),
+    /// For the control topic of a closed space.
+    Roster(RosterStep),
+}
+
+impl Note {
+    /// Whether it can add entries to the log, remove some, or erase their text.
+    pub const fn changes_log(&self) -> bool {
+        matches!(self, Self::Access(..) | Self::Retracted(_))
+    }
+}
+
+/// One change of a stored roster, with what must be durable at the same time (`CLO-12`).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RosterStep {
+    /// Appended to the roster's journal. The store does not read them.
+    pub rows: Vec<Vec<u8>>,
+    /// The new devices whose member has another id than they do.
+    pub devices: Vec<(NodeId, MemberId)>,
+    /// The topics that this node has created as the sequencer, and so holds completely.
+    pub created: Vec<(TopicId, Timestamp)>,
 }
 
 /// What makes a write safe to repeat (`STO-229`).

@@ -20,4 +20,6 @@ pub enum RefuseReason {
     StoreError,
     /// The provider's own session with this client continues instead. Not a failure.
     Superseded,
+    /// The provider's roster lacks a record that the client has, or does not admit the client (`CLO-4`).
+    Roster,
 }

@@ -1,8 +1,11 @@
 //! Tickets: one pasteable string that joins a node to a topic (`ENT-22`, `ENT-40`).
 
 mod bucket;
+mod closed;
 mod kind;
+mod link;
 mod pasted;
+mod server;
 mod wire;
 
 use std::{fmt, str::FromStr};
@@ -11,7 +14,14 @@ use data_encoding::BASE32_NOPAD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
-pub use self::{bucket::check_bucket_url, kind::TicketKind, wire::TICKET_VERSION};
+pub(crate) use self::closed::ClosedTopic;
+pub use self::{
+    bucket::check_bucket_url,
+    kind::TicketKind,
+    link::SpaceLink,
+    server::{Hosting, ServerToken},
+    wire::TICKET_VERSION,
+};
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     domain::{Domain, keyed_hash},
@@ -78,7 +88,10 @@ impl TopicKeys {
             Writing::Granted => Domain::GrantedTopic,
         };
         let id = domain.hash(&[owner.as_bytes(), secret_hash.as_bytes(), name.as_bytes()]);
-        let topic = TopicId::from_bytes(id);
+        Self::with_id(TopicId::from_bytes(id), secret)
+    }
+
+    fn with_id(topic: TopicId, secret: &TopicSecret) -> Self {
         let gossip = Domain::GossipTopic.hash(&[secret.as_bytes(), topic.as_bytes()]);
         let proof = Domain::SessionProof.hash(&[secret.as_bytes(), topic.as_bytes()]);
         Self {
@@ -130,7 +143,8 @@ impl fmt::Debug for TopicKeys {
     }
 }
 
-/// Everything that a node needs to join a topic. Whoever holds it can read.
+/// Everything that a node needs to join a topic. Whoever holds it can read, unless the topic
+/// [belongs to a closed space](Ticket::closed_space).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticket {
     owner: NodeId,
@@ -138,6 +152,7 @@ pub struct Ticket {
     name: String,
     bootstrap: Vec<Bootstrap>,
     writing: Writing,
+    closed: Option<ClosedTopic>,
 }
 
 /// A node to dial first, and where.
@@ -192,6 +207,7 @@ impl Ticket {
             name: name.to_owned(),
             bootstrap: Vec::new(),
             writing,
+            closed: None,
         };
         ticket.check()?;
         Ok(ticket)
@@ -218,7 +234,7 @@ impl Ticket {
         self
     }
 
-    /// Who owns the topic; nobody for a public one.
+    /// Who owns the topic; nobody for a public one, or one of a closed space.
     pub fn owner(&self) -> NodeId {
         self.owner
     }
@@ -249,7 +265,10 @@ impl Ticket {
     /// Derives the topic's keys.
     #[doc(hidden)]
     pub fn keys(&self) -> TopicKeys {
-        TopicKeys::of(self.writing, self.owner, &self.secret, &self.name)
+        match self.closed {
+            Some(closed) => TopicKeys::with_id(closed.topic, &self.secret),
+            None => TopicKeys::of(self.writing, self.owner, &self.secret, &self.name),
+        }
     }
 
     /// The topic's id; whoever holds the ticket can compute it.
@@ -259,7 +278,8 @@ impl Ticket {
 
     fn check(&self) -> Result<(), Malformed> {
         let rule = |rule| Malformed::rule("ticket", rule);
-        if self.writing == Writing::Granted && self.owner == NodeId::NOBODY {
+        let is_granted = self.writing == Writing::Granted && self.closed.is_none();
+        if is_granted && self.owner == NodeId::NOBODY {
             return Err(rule("ENT-40: a granted topic has an owner"));
         }
         if self.name.is_empty() || self.name.len() > limit::TOPIC_NAME_BYTES_MAX {
@@ -279,15 +299,16 @@ impl Ticket {
 
 impl fmt::Display for Ticket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut bytes = encode_canonical(self);
-        let check = blake3::hash(&bytes);
-        bytes.extend_from_slice(&check.as_bytes()[..4]);
-        write!(
-            f,
-            "{PREFIX}{}",
-            BASE32_NOPAD.encode(&bytes).to_ascii_lowercase()
-        )
+        write_text(encode_canonical(self), f)
     }
+}
+
+/// Writes the prefix, then the content and its checksum in base32.
+fn write_text(mut content: Vec<u8>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let check = blake3::hash(&content);
+    content.extend_from_slice(&check.as_bytes()[..4]);
+    let body = BASE32_NOPAD.encode(&content).to_ascii_lowercase();
+    write!(f, "{PREFIX}{body}")
 }
 
 impl FromStr for Ticket {

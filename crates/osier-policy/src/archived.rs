@@ -58,6 +58,15 @@ impl Archived {
         from
     }
 
+    /// Only the positions whose predecessors are all in the set.
+    #[must_use]
+    pub fn before_first_gap(&self) -> Self {
+        let first = self.ranges.first().filter(|(from, _)| *from == 1);
+        Self {
+            ranges: first.into_iter().copied().collect(),
+        }
+    }
+
     /// Returns whether anything was added.
     pub(crate) fn insert(&mut self, range: RangeInclusive<Seq>) -> bool {
         if self.pending_in(range.clone()) == 0 {

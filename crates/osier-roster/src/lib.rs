@@ -9,10 +9,14 @@
 //! | `roster` | the state after a chain of records, and which record may follow |
 //! | `log` | which chain a node follows, what it has lost, and whom it may serve |
 //! | `sequencer` | which record to write |
-//! | `grant`, `refusal`, `limit` | small shared types and bounds |
+//! | `exchange` | what two nodes say to each other about a roster |
+//! | `journal` | how a store keeps a log |
+//! | `grant`, `refusal`, `signatures`, `limit` | small shared types and bounds |
 
 mod change;
+mod exchange;
 mod grant;
+mod journal;
 pub mod limit;
 mod log;
 mod record;
@@ -20,12 +24,15 @@ mod refusal;
 mod request;
 mod roster;
 mod sequencer;
+mod signatures;
 mod term;
 
 pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
-pub use log::{Halt, Log, Recipient, Rejection};
+pub use exchange::{Exchange, Handover, LinkProof, Submission};
+pub use journal::{JournalDamaged, Staged};
+pub use log::{Halt, Log, Position, Recipient, Rejection};
 pub use record::{Body, Cut, Record};
-pub use refusal::{LinkEnd, Refusal};
+pub use refusal::{Limited, LinkEnd, Refusal};
 pub use request::Request;
 pub use roster::{Link, LinkKind, Member, MemberRole, Roster, Topic};
 pub use sequencer::{Sequenced, Sequencer};

@@ -30,6 +30,12 @@ pub const DEVICE_LINK_LIFETIME_MS: u64 = 10 * 60 * 1_000;
 /// An encoded record. The largest removes a member who has written from every device in every topic.
 pub const RECORD_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// One message between two nodes. It has room for the largest record, or for 10,000 terms.
+pub const EXCHANGE_BYTES_MAX: usize = RECORD_BYTES_MAX + 64 * 1024;
+
+/// The hashes in a position. Their distances double, so no roster needs as many.
+pub const SAMPLES_MAX: usize = 64;
+
 /// Topic, device, `seq` and hash.
 const CUT_BYTES_MAX: usize = 32 + 32 + 10 + 32;
 

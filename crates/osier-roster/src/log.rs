@@ -4,6 +4,7 @@
 //! highest precedence that it has seen, and remembers what it has lost with the others.
 
 mod loss;
+mod position;
 mod precedence;
 
 use std::{
@@ -13,11 +14,13 @@ use std::{
 
 use osier_core::{LinkKey, NodeId, RecordHash, TopicId, WriteAccess};
 
+pub use self::position::Position;
 use self::{
     loss::Loss,
     precedence::{Choice, Precedence, beats},
 };
 use crate::{
+    change::Server,
     grant::Grant,
     record::{Body, Record},
     refusal::Refusal,
@@ -44,6 +47,8 @@ struct Chain {
     /// What each record has taken away.
     removed: Vec<BTreeSet<Grant>>,
     positions: BTreeMap<RecordHash, usize>,
+    /// The positions of the terms.
+    terms: Vec<usize>,
     requests: BTreeMap<RequestHash, usize>,
     roster: Roster,
 }
@@ -170,16 +175,32 @@ impl Log {
 
     /// Takes in the [`Log::terms`] of a node that sends no other records.
     pub fn hear_of(&mut self, terms: &[Record]) {
-        let best = self.later_terms.as_ref().unwrap_or(&self.chain.records);
+        if self.is_beaten_by(terms) {
+            self.later_terms = Some(terms.to_vec());
+        }
+    }
+
+    /// Whether [`Log::hear_of`] would take them.
+    pub(crate) fn is_beaten_by(&self, terms: &[Record]) -> bool {
+        let own = self.terms();
+        let best = self.later_terms.as_ref().unwrap_or(&own);
         let is_this_space = terms.first().map(Record::hash) == Some(self.roster().space());
         let mut seen = BTreeSet::new();
         let is_new_term = |record: &Record| {
             let sequencer = record.term().map(|term| term.draft().sequencer.node);
             sequencer == Some(record.signer()) && seen.insert(record.hash())
         };
-        if is_this_space && terms.iter().all(is_new_term) && beats(terms, best) {
-            self.later_terms = Some(terms.to_vec());
-        }
+        is_this_space && terms.iter().all(is_new_term) && beats(terms, best)
+    }
+
+    /// The sequencer of the latest term that this node has heard of.
+    pub fn latest_sequencer(&self) -> &Server {
+        let last = match &self.later_terms {
+            Some(terms) => terms.last(),
+            None => self.chain.terms.last().map(|at| &self.chain.records[*at]),
+        };
+        let term = last.and_then(Record::term).expect("both lists have terms");
+        &term.draft().sequencer
     }
 
     /// The sequencer's signature is proof enough, whatever the record says. It takes no effect, so whoever has
@@ -209,6 +230,13 @@ impl Log {
     pub fn record_of(&self, request: &Request) -> Option<&Record> {
         let position = self.chain.requests.get(&request.hash())?;
         Some(&self.chain.records[*position])
+    }
+
+    /// Both records of a fork. A peer has at most one of them, and learns of the fork from the other.
+    pub fn rivals(&self) -> Option<[&Record; 2]> {
+        let second = self.fork.as_ref()?;
+        let parent = self.chain.positions.get(&second.prev()?)?;
+        Some([self.chain.records.get(parent + 1)?, second])
     }
 
     /// The proof of a fork. Offer it to peers after the chain.
@@ -277,11 +305,8 @@ impl Log {
     /// These may go to anybody who has the space's ticket, so that a device learns that a term has dropped its join
     /// (`ROS-19`).
     pub fn terms(&self) -> Vec<Record> {
-        let terms = self
-            .records()
-            .iter()
-            .filter(|record| record.term().is_some());
-        terms.cloned().collect()
+        let terms = self.chain.terms.iter();
+        terms.map(|at| self.chain.records[*at].clone()).collect()
     }
 }
 
@@ -291,6 +316,7 @@ impl Chain {
         Ok(Self {
             positions: [(first.hash(), 0)].into(),
             records: vec![first],
+            terms: vec![0],
             removed: vec![BTreeSet::new()],
             requests: BTreeMap::new(),
             roster,
@@ -303,6 +329,9 @@ impl Chain {
         let position = self.records.len();
         if let Body::Change { request, .. } = record.body() {
             self.requests.insert(request.hash(), position);
+        }
+        if record.term().is_some() {
+            self.terms.push(position);
         }
         self.positions.insert(record.hash(), position);
         self.records.push(record.clone());

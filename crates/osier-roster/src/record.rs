@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     limit::RECORD_BYTES_MAX,
     request::{Request, RequestPayload},
+    signatures::Signatures,
     term::{Term, TermDraft},
 };
 
@@ -76,6 +77,10 @@ impl Record {
         Self::sign(sequencer, &step, Body::Term(term))
     }
 
+    pub(crate) fn hash_of_term(term: &Term) -> RecordHash {
+        Step::Term(term.signed().clone()).hash()
+    }
+
     /// Checks nothing. A [`Sequencer`](crate::Sequencer) writes only records that every node accepts.
     pub fn of_change(
         sequencer: &NodeSecret,
@@ -114,7 +119,7 @@ impl Record {
 
     /// The hash leaves out the sequencer's signature, of which it could make many.
     fn new(signed: Signed<Step>, step: &Step, body: Body) -> Self {
-        let hash = RecordHash::from_bytes(Domain::RecordHash.hash(&[&encode_canonical(step)]));
+        let hash = step.hash();
         let prev = match (step, &body) {
             (Step::Change { prev, .. } | Step::Expiry { prev, .. }, _) => Some(*prev),
             (Step::Term(_), body) => body.term().and_then(|term| term.draft().continues),
@@ -129,9 +134,13 @@ impl Record {
 
     /// A record of a later release fails as undecodable. It may be a removal, so it must not be skipped.
     pub fn parse(bytes: &[u8], keys: &mut KeyCache) -> Result<Self, EnvelopeError> {
+        Self::decode(bytes, &mut Signatures::Checked(keys))
+    }
+
+    pub(crate) fn decode(bytes: &[u8], keys: &mut Signatures<'_>) -> Result<Self, EnvelopeError> {
         let (signed, cuts): (Signed<Step>, Vec<Cut>) =
             decode_canonical(Step::WHAT, bytes, RECORD_BYTES_MAX)?;
-        let step = signed.clone().verify(keys)?.into_inner();
+        let step = keys.open(signed.clone())?.into_inner();
         if step.cuts_digest() != digest(&cuts) {
             let rule = "ROS-2: its cuts match their digest";
             return Err(Malformed::rule(Step::WHAT, rule).into());
@@ -152,11 +161,19 @@ impl Record {
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {
-        let cuts = match self.body() {
-            Body::Change { cuts, .. } => cuts.as_slice(),
+        encode_canonical(&(&self.0.signed, self.cuts()))
+    }
+
+    /// About the length of [`Self::to_bytes`].
+    pub fn size(&self) -> usize {
+        size_of::<Signed<Step>>() + self.0.signed.payload_bytes() + size_of_val(self.cuts())
+    }
+
+    fn cuts(&self) -> &[Cut] {
+        match self.body() {
+            Body::Change { cuts, .. } => cuts,
             Body::Term(_) | Body::Expiry { .. } => &[],
-        };
-        encode_canonical(&(&self.0.signed, cuts))
+        }
     }
 
     pub fn hash(&self) -> RecordHash {
@@ -179,6 +196,13 @@ impl Record {
     pub fn term(&self) -> Option<&Term> {
         self.body().term()
     }
+
+    pub fn request(&self) -> Option<&Request> {
+        match self.body() {
+            Body::Change { request, .. } => Some(request),
+            Body::Term(_) | Body::Expiry { .. } => None,
+        }
+    }
 }
 
 impl Body {
@@ -191,6 +215,10 @@ impl Body {
 }
 
 impl Step {
+    fn hash(&self) -> RecordHash {
+        RecordHash::from_bytes(Domain::RecordHash.hash(&[&encode_canonical(self)]))
+    }
+
     const fn cuts_digest(&self) -> Option<[u8; 32]> {
         match self {
             Self::Change { cuts_digest, .. } => *cuts_digest,

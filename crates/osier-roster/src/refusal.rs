@@ -1,8 +1,10 @@
 //! Why a record cannot follow a roster, in words for the person who has asked for it.
 
 use osier_core::{MemberId, NodeId, TopicId};
+use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+/// The order of variants and fields is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     #[error("the roster has changed since this was signed; sign it again")]
     Stale,
@@ -55,7 +57,7 @@ pub enum Refusal {
     #[error("this would change nothing")]
     NoEffect,
     #[error("the limit of {limit} {what} is reached")]
-    Limit { what: &'static str, limit: usize },
+    Limit { what: Limited, limit: usize },
     #[error("only the owner key can do this; use the owner's current recovery link")]
     NotOwnerKey,
     #[error("a term's number must be greater than {0}")]
@@ -72,10 +74,41 @@ pub enum Refusal {
         "the sequencer has signed two records for one position; the owner must sign a new term"
     )]
     Forked,
+    #[error("the sequencer is busy with another change; try again")]
+    Busy,
+    #[error("the sequencer cannot use its store; tell its operator")]
+    Storage,
+    #[error(
+        "the sequencer has lost part of the space, and has not got it back; wait for the members that have it, or have the owner declare it lost"
+    )]
+    Incomplete,
+    #[error(
+        "the new server could not take over from the old one; try again, or declare the old one lost"
+    )]
+    NotHandedOver,
+}
+
+/// What a limit counts (`ROS-13`). The order of variants is the wire format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Limited {
+    #[error("records")]
+    Records,
+    #[error("devices and open links")]
+    Keys,
+    #[error("devices for one member")]
+    Devices,
+    #[error("device links for one member")]
+    DeviceLinks,
+    #[error("uses of one member's recovery links")]
+    Recoveries,
+    #[error("topics")]
+    Topics,
+    #[error("archives")]
+    Archives,
 }
 
 /// Why a link is closed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum LinkEnd {
     #[error("has expired")]
     Expired,
@@ -86,11 +119,7 @@ pub enum LinkEnd {
 }
 
 /// Refuses one more of something that has reached its limit.
-pub(crate) const fn require_room(
-    count: usize,
-    limit: usize,
-    what: &'static str,
-) -> Result<(), Refusal> {
+pub(crate) const fn require_room(count: usize, limit: usize, what: Limited) -> Result<(), Refusal> {
     if count >= limit {
         return Err(Refusal::Limit { what, limit });
     }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     change::{Change, Voucher, link_key},
     roster::Roster,
+    signatures::Signatures,
 };
 
 /// Its signatures and its shape are valid. A [`Roster`] decides whether it is permitted.
@@ -71,17 +72,17 @@ impl Request {
 
     pub fn parse(bytes: &[u8], keys: &mut KeyCache) -> Result<Self, EnvelopeError> {
         let signed = decode_canonical(RequestPayload::WHAT, bytes, ENVELOPE_PAYLOAD_BYTES_MAX)?;
-        Self::verify(signed, keys)
+        Self::verify(signed, &mut Signatures::Checked(keys))
     }
 
     pub(crate) fn verify(
         signed: Signed<RequestPayload>,
-        keys: &mut KeyCache,
+        keys: &mut Signatures<'_>,
     ) -> Result<Self, EnvelopeError> {
-        let verified = signed.clone().verify(keys)?;
+        let verified = keys.open(signed.clone())?;
         verified.change.check()?;
         if let Some(voucher) = verified.change.voucher() {
-            let voucher = voucher.clone().verify(keys)?;
+            let voucher = keys.open(voucher.clone())?;
             if voucher.base != verified.base || voucher.device != verified.signer() {
                 let rule = "ROS-7: its voucher names its signer and its base";
                 return Err(Malformed::rule(RequestPayload::WHAT, rule).into());

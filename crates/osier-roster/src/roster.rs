@@ -29,7 +29,7 @@ use crate::{
     grant::Grant,
     limit::{KEYS_MAX, RECORDS_MAX},
     record::{Body, Cut, Record},
-    refusal::{LinkEnd, Refusal, require_room},
+    refusal::{Limited, LinkEnd, Refusal, require_room},
     request::Request,
 };
 
@@ -216,7 +216,7 @@ impl Roster {
             Signer::Manager(member) => self.permit_management(member, request.change())?,
         };
         if removals.is_empty() && !self.is_owners_recovery(request) {
-            require_room(self.head.position + 1, RECORDS_MAX, "records")?;
+            require_room(self.head.position + 1, RECORDS_MAX, Limited::Records)?;
         }
         self.require_no_archive(&removals)?;
         let writers = self.writers_removed_by(&removals);
@@ -253,7 +253,7 @@ impl Roster {
 
     fn require_room_for_keys(&self, added: usize) -> Result<(), Refusal> {
         let count = self.device_count + self.links.len();
-        require_room(count + added - 1, KEYS_MAX, "devices and open links")
+        require_room(count + added - 1, KEYS_MAX, Limited::Keys)
     }
 
     fn known_member(&self, member: MemberId) -> Result<&Member, Refusal> {
@@ -275,6 +275,19 @@ impl Roster {
 
     pub const fn head(&self) -> RecordHash {
         self.head.hash
+    }
+
+    /// The last term, removal or change by an admin. Joins and new links do not move it (`CLO-4`).
+    pub fn last_decision(&self) -> RecordHash {
+        self.term
+            .max(self.last_by_admin)
+            .max(self.last_removal)
+            .hash
+    }
+
+    /// The last record that has removed something, or else the first.
+    pub const fn last_removal(&self) -> RecordHash {
+        self.last_removal.hash
     }
 
     pub const fn owner(&self) -> MemberId {
@@ -300,6 +313,13 @@ impl Roster {
     /// The member that has written a device's messages, also after either was removed.
     pub fn member_of(&self, device: NodeId) -> Option<MemberId> {
         Some(self.devices.get(&device)?.member)
+    }
+
+    /// All devices that a member has had.
+    pub fn devices_of(&self, member: MemberId) -> impl Iterator<Item = NodeId> + '_ {
+        let devices = self.devices.iter();
+        let its = devices.filter(move |(_, device)| device.member == member);
+        its.map(|(node, _)| *node)
     }
 
     pub const fn links(&self) -> &BTreeMap<LinkKey, Link> {

@@ -55,6 +55,15 @@ impl Sequencer<'_> {
         Ok(Sequenced::New(record))
     }
 
+    /// The chains that [`Self::sequence`] would ask for. A request that it refuses has none.
+    pub fn writers_ended_by(&self, request: &Request) -> Vec<(TopicId, NodeId)> {
+        if self.require_office().is_err() {
+            return Vec::new();
+        }
+        let permit = self.log.roster().permit(request, self.now);
+        permit.map(|permit| permit.writers).unwrap_or_default()
+    }
+
     /// Accepts a term that names this node, and drops none of its records. It need not be the sequencer yet.
     pub fn begin_term(&self, term: &Term) -> Result<Sequenced, Refusal> {
         let me = self.secret.node_id();
@@ -67,6 +76,12 @@ impl Sequencer<'_> {
         }
         self.log.roster().permit_term(term)?;
         Ok(Sequenced::New(record))
+    }
+
+    /// Checks a term for which this node is to stop sequencing (`CLO-11`).
+    pub fn check_resignation(&self, term: &Term) -> Result<(), Refusal> {
+        self.require_office()?;
+        self.log.roster().permit_term(term).map(drop)
     }
 
     /// The record that closes the links that have expired, if there are any.

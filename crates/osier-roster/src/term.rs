@@ -6,7 +6,11 @@ use osier_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::change::{Server, link_key};
+use crate::{
+    change::{Server, link_key},
+    record::Record,
+    signatures::Signatures,
+};
 
 /// A term before it is signed. The field order is the wire format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,14 +52,14 @@ impl Payload for TermDraft {
 impl Term {
     pub fn parse(bytes: &[u8], keys: &mut KeyCache) -> Result<Self, EnvelopeError> {
         let signed = decode_canonical(TermDraft::WHAT, bytes, ENVELOPE_PAYLOAD_BYTES_MAX)?;
-        Self::verify(signed, keys)
+        Self::verify(signed, &mut Signatures::Checked(keys))
     }
 
     pub(crate) fn verify(
         signed: Signed<TermDraft>,
-        keys: &mut KeyCache,
+        keys: &mut Signatures<'_>,
     ) -> Result<Self, EnvelopeError> {
-        let draft = signed.clone().verify(keys)?.into_inner();
+        let draft = keys.open(signed.clone())?.into_inner();
         draft.sequencer.check()?;
         Ok(Self { signed, draft })
     }
@@ -66,6 +70,11 @@ impl Term {
 
     pub fn signer(&self) -> LinkKey {
         link_key(self.signed.claimed_signer())
+    }
+
+    /// The hash of its record, which is the same whoever signs that.
+    pub fn record_hash(&self) -> RecordHash {
+        Record::hash_of_term(self)
     }
 
     pub const fn draft(&self) -> &TermDraft {

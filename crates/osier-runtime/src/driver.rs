@@ -16,7 +16,7 @@ use osier_sync::{
     ReadBucket, Reply, SessionEvent, SessionKey, has_slept, limit::AWAKE_CHECK_EVERY,
 };
 use osier_task::{block_in_place, cooperate, sleep_until, spawn_blocking};
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::{
     clock::Clock,
@@ -25,10 +25,11 @@ use crate::{
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
+    handle::Rosters,
     limit::{INLINE_PUBLISH_BYTES_MAX, SESSION_COMMANDS_MAX},
     metric::SharedCounters,
     net::{
-        BucketSource, Connections, Decision, SessionCommand, SessionRequest, is_local,
+        BucketSource, Connections, Decision, SessionCommand, SessionRequest, ask_to_host, is_local,
         open_session, read_bucket, retain_dialable,
     },
     timeline::Timelines,
@@ -62,6 +63,7 @@ pub(crate) struct Driver {
     pub(crate) watchers: Watchers,
     pub(crate) listeners: Listeners,
     pub(crate) timelines: Timelines,
+    pub(crate) rosters: watch::Sender<Rosters>,
     pub(crate) counters: SharedCounters,
     pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
@@ -154,6 +156,7 @@ impl Driver {
                 self.watchers.remove(topic);
                 self.listeners.remove(topic);
                 self.timelines.remove(topic);
+                self.swarms.forget_audience(topic);
                 // Closing makes the engine save its notes, so the commits are counted afterwards.
                 self.closing.push_back((self.disk.pushed(), reply));
                 self.acknowledge_closes();
@@ -189,6 +192,12 @@ impl Driver {
                     self.input(open);
                     feed
                 }));
+            }
+            Command::AskToHost(server, request, reply) => {
+                let connections = Arc::clone(&self.connections);
+                self.connections.net().sessions.spawn(async move {
+                    let _ = reply.send(ask_to_host(&connections, &server, request).await);
+                });
             }
             Command::Stop => unreachable!("`run` returns on `Stop`"),
         }
@@ -268,6 +277,7 @@ impl Driver {
             peer: ask.peer,
             binding: ask.binding,
             hello: ask.hello,
+            roster: ask.roster,
         });
         assert!(
             !self.asks.contains_key(&ask.id),
@@ -330,6 +340,14 @@ impl Driver {
                 self.send_to_session(key, SessionCommand::Advance(to));
             }
             Output::Notify { key, notice } => self.notify(key, notice),
+            Output::Exchange { key, message } => {
+                self.send_to_session(key, SessionCommand::Exchange(message));
+            }
+            Output::Audience(audience) => self.swarms.set_audience(audience),
+            Output::Roster { space, log } => {
+                self.rosters
+                    .send_modify(|rosters| _ = rosters.insert(space, log));
+            }
             Output::JoinGossip {
                 topic,
                 swarm,

@@ -1,6 +1,8 @@
 //! Messages to the driver.
 
 use osier_core::TopicId;
+use osier_roster::Server;
+use osier_session::HostRequest;
 use osier_status::{CompletionDetail, TopicState};
 use osier_sync::{BucketStatement, CommandId, Input, Reply, SessionEvent, SessionKey, Wanted};
 use tokio::sync::oneshot;
@@ -39,6 +41,7 @@ pub(crate) enum Command {
     Watch(TopicId, Responder<EventStream>),
     Listen(TopicId, Responder<EphemeralStream>),
     Timeline(TopicId, Wanted, Responder<TimelineFeed>),
+    AskToHost(Server, HostRequest, Responder<()>),
     /// The command channel closes when shutdown is complete.
     Stop,
 }

@@ -33,7 +33,7 @@ use iroh::{
     endpoint::{Connection, RelayStatus},
 };
 use osier_core::{NodeId, TopicId};
-use osier_sync::Input;
+use osier_sync::{Audience, Input};
 use osier_task::{Instant, TaskTracker, timeout};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
@@ -167,6 +167,23 @@ impl Swarms {
             .update(|state, now| state.overlay.join_peers(topic, peers, now));
     }
 
+    /// Confines a topic's gossip, both ways. What waits to be sent to a node that has lost access is dropped.
+    pub(crate) fn set_audience(&self, audience: Audience) {
+        self.inner.update(|state, now| {
+            let topic = audience.topic();
+            let overlay = &state.overlay;
+            state.links.drop_broadcasts(|peer| {
+                overlay.admits(topic, peer) && !audience.admits(crate::net::node_id(*peer))
+            });
+            state.overlay.set_audience(audience, now);
+        });
+    }
+
+    /// For a topic that has been closed.
+    pub(crate) fn forget_audience(&self, topic: TopicId) {
+        self.inner.state.lock().overlay.forget_audience(topic);
+    }
+
     pub(crate) fn leave(&self, topic: TopicId) {
         self.inner
             .update(|state, now| state.overlay.leave(topic, now));
@@ -232,6 +249,12 @@ impl Inner {
             match output {
                 Output::Send(to, message) => {
                     let frame = Frame::encode(&message);
+                    if frame
+                        .as_ref()
+                        .is_some_and(|frame| !state.overlay.swarm_admits(&frame.swarm, &to))
+                    {
+                        continue;
+                    }
                     let sent = frame.map_or(Sent::Dropped, |frame| state.links.send(to, frame));
                     match sent {
                         Sent::Queued => {}

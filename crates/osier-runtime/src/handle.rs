@@ -1,6 +1,7 @@
 //! The handle to a running node.
 
 use std::{
+    collections::BTreeMap,
     net::SocketAddr,
     sync::{
         Arc,
@@ -10,14 +11,16 @@ use std::{
 
 use bytes::Bytes;
 use osier_core::{
-    Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, RunSnapshot, Signed, TopicId, WriteKey,
+    Checkpoint, DropReason, EntryHash, Kind, NodeId, RecordHash, Role, RunSnapshot, Signed, Ticket,
+    TopicId, WriteKey,
 };
-use osier_session::{BucketMarker, Demand, StorePoint, View};
+use osier_roster::{Log, Server};
+use osier_session::{BucketMarker, Demand, HostRequest, StorePoint, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
 use osier_store::{Store, TopicRecord};
-use osier_sync::{BucketStatement, CommandId, Input, Rank, Reply, Rule, TopicSetup, Wanted};
+use osier_sync::{BucketStatement, CommandId, Input, Rank, Reply, RosterCommand, Rule, Wanted};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{
     config::NodeConfig,
@@ -25,7 +28,7 @@ use crate::{
     ephemeral::EphemeralStream,
     error::NodeError,
     metric::{NodeMetrics, SharedCounters},
-    net::{BucketSource, OwnAddresses, RelayUse},
+    net::{BucketSource, HostAsk, OwnAddresses, RelayUse},
     shutdown::StopReason,
     start,
     timeline::TimelineFeed,
@@ -49,10 +52,16 @@ pub(crate) struct Inner {
     pub(crate) next_command: AtomicU64,
     pub(crate) counters: SharedCounters,
     pub(crate) stop_reason: StopReason,
+    pub(crate) rosters: watch::Sender<Rosters>,
+    /// `None` once the library has taken it.
+    pub(crate) hosting: Mutex<Option<mpsc::Receiver<HostAsk>>>,
     pub(crate) buckets: Option<Arc<dyn BucketSource>>,
     /// None once the node has been shut down.
     pub(crate) resources: Mutex<Option<Resources>>,
 }
+
+/// The roster of each closed space, as applications may see it.
+pub type Rosters = BTreeMap<TopicId, Arc<Log>>;
 
 /// Resources that `shutdown` must release even while clones of the handle exist.
 #[derive(Debug)]
@@ -108,7 +117,7 @@ impl Node {
         // All relays come first, because one topic's relay may be the way to another's members.
         for setup in &setups {
             let is_asked_for = with_relays.contains(&setup.ticket.topic());
-            node.adopt_relays(setup, is_asked_for).await;
+            node.adopt_relays(&setup.ticket, is_asked_for).await;
         }
         for setup in setups {
             node.apply(Input::Open(Box::new(setup))).await?;
@@ -117,9 +126,10 @@ impl Node {
         Ok(node)
     }
 
-    async fn adopt_relays(&self, setup: &TopicSetup, is_asked_for: bool) {
+    /// Contacts the iroh relays that a ticket names, if this node's settings or `is_asked_for` allow that.
+    pub async fn adopt_relays(&self, ticket: &Ticket, is_asked_for: bool) {
         let adopting = self.inner.resources.lock().as_ref().map(|resources| {
-            let ticket = setup.ticket.clone();
+            let ticket = ticket.clone();
             resources.own.adopt_relays(ticket, is_asked_for)
         });
         if let Some(adopting) = adopting {
@@ -174,7 +184,7 @@ impl Node {
         let setup =
             self.with_store(move |store, me| topic::save(store, me, buckets.as_deref(), &record));
         let setup = setup.await?;
-        self.adopt_relays(&setup, uses_relays).await;
+        self.adopt_relays(&setup.ticket, uses_relays).await;
         self.apply(Input::Open(Box::new(setup))).await
     }
 
@@ -211,7 +221,7 @@ impl Node {
         };
         match self.request(publish).await? {
             Reply::Published(hashes) => Ok(hashes),
-            Reply::Done | Reply::PassedOn(_) => Ok(Vec::new()),
+            Reply::Done | Reply::PassedOn(_) | Reply::Recorded(_) => Ok(Vec::new()),
         }
     }
 
@@ -236,7 +246,7 @@ impl Node {
                 }
                 Ok(passed)
             }
-            Reply::Done | Reply::Published(_) => Ok(PassedOn::Alone),
+            Reply::Done | Reply::Published(_) | Reply::Recorded(_) => Ok(PassedOn::Alone),
         }
     }
 
@@ -326,6 +336,49 @@ impl Node {
             demand,
         };
         self.request(raise).await.map(|_| ())
+    }
+
+    /// Changes the roster of a closed space. Returns the record once [`Node::rosters`] has it.
+    pub async fn change_roster(
+        &self,
+        space: TopicId,
+        what: RosterCommand,
+    ) -> Result<RecordHash, NodeError> {
+        let what = Box::new(what);
+        match self
+            .request(|command| Input::Roster {
+                command,
+                space,
+                what,
+            })
+            .await?
+        {
+            Reply::Recorded(record) => Ok(record),
+            Reply::Done | Reply::PassedOn(_) | Reply::Published(_) => Err(NodeError::Failed),
+        }
+    }
+
+    /// The engine guards every topic by these rosters already, or by later ones.
+    pub fn rosters(&self) -> watch::Receiver<Rosters> {
+        self.inner.rosters.subscribe()
+    }
+
+    /// For a space that was left. One that is only closed keeps its roster here.
+    pub fn forget_roster(&self, space: TopicId) {
+        self.inner
+            .rosters
+            .send_if_modified(|rosters| rosters.remove(&space).is_some());
+    }
+
+    /// Asks a server to keep a closed space.
+    pub async fn ask_to_host(&self, server: Server, request: HostRequest) -> Result<(), NodeError> {
+        self.call(|reply| Command::AskToHost(server, request, reply))
+            .await
+    }
+
+    /// The requests of other nodes that this one keep a space. Only the first call gets them.
+    pub fn take_host_asks(&self) -> Option<mpsc::Receiver<HostAsk>> {
+        self.inner.hosting.lock().take()
     }
 
     /// Applies and saves a topic's completion rule.

@@ -43,14 +43,14 @@ pub use config::{CACHE_BYTES_DEFAULT, Discovery, NodeConfig, OwnRelay};
 pub use entropy::{new_secret, random_bytes};
 pub use ephemeral::EphemeralStream;
 pub use error::NodeError;
-pub use handle::{BucketSnapshot, Node};
+pub use handle::{BucketSnapshot, Node, Rosters};
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
-pub use net::{BucketContents, BucketSource, EntryStream, RelayUse};
+pub use net::{BucketContents, BucketSource, EntryStream, HostAsk, RelayUse};
 pub use problem::{Health, Problem, Problems};
 pub use timeline::TimelineFeed;
 pub use topic::{
-    create_topic, is_space, keep_rule, mark_relays, mark_space, space_role, topic_record,
-    topic_rule, topic_ticket, trust_entry, uses_relays,
+    create_topic, is_space, keep_rule, mark_relays, mark_space, space_role, stored_roster,
+    topic_record, topic_rule, topic_ticket, trust_entry, uses_relays,
 };
 pub use watch::EventStream;

@@ -53,6 +53,12 @@ pub(crate) const BACKLOG_POLL: Duration = Duration::from_millis(25);
 pub(crate) const SESSION_COMMANDS_MAX: usize =
     osier_session::limit::INGEST_BATCHES_IN_FLIGHT_MAX * 2;
 
+/// How long a server has to say whether it takes a closed space, including the dial.
+pub(crate) const HOSTING_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Such requests that wait for their answer. Further ones are refused.
+pub(crate) const HOST_ASKS_WAITING_MAX: usize = 16;
+
 /// Events queued per watcher. The excess is replaced by `Lagged` and the current state.
 pub const WATCHER_EVENTS_MAX: usize = 256;
 

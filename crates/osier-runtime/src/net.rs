@@ -11,6 +11,7 @@
 //! | `accept`, `connection`, `heartbeat` | inbound admission, the connection pool, keep-alives |
 //! | `dial`, `session`, `stream` | starting a session, running it, and framing its messages |
 //! | `bucket` | a read of a bucket, which is reported like a session |
+//! | `hosting` | asking a server to keep a closed space, and being asked |
 //! | `pacer` | spreading out what goes to many peers at once |
 //! | `backlog` | slowing downloads while offloading lags |
 //! | `reporter`, `context` | the way back to the driver, and the state that tasks share |
@@ -25,6 +26,7 @@ mod context;
 mod dial;
 mod endpoint;
 mod heartbeat;
+mod hosting;
 #[cfg(feature = "mdns")]
 mod local_network;
 mod outage;
@@ -50,6 +52,8 @@ pub(crate) use context::NetContext;
 pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, bind};
 pub(crate) use heartbeat::{heartbeat, shared_tick};
+pub use hosting::HostAsk;
+pub(crate) use hosting::ask_to_host;
 pub(crate) use outage::watch_outages;
 pub(crate) use own::OwnAddresses;
 pub use relays::RelayUse;

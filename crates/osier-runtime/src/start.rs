@@ -19,7 +19,7 @@ use crate::{
     handle::{Inner, Resources},
     limit::{
         COMMANDS_WAITING_MAX, DISK_RESULTS_WAITING_MAX, GOSSIP_SPARE_AFTER, GOSSIP_WAITING_MAX,
-        NETWORK_EVENTS_WAITING_MAX,
+        HOST_ASKS_WAITING_MAX, NETWORK_EVENTS_WAITING_MAX,
     },
     metric::SharedCounters,
     net::{Acceptor, Bound, BucketSource, Connections, NetContext, bind, watch_outages},
@@ -42,6 +42,8 @@ pub(crate) async fn start(
     let (disk_in, from_disk) = mpsc::channel(DISK_RESULTS_WAITING_MAX);
     let (network_in, network) = mpsc::channel(NETWORK_EVENTS_WAITING_MAX);
     let (gossip_in, gossip) = mpsc::channel(GOSSIP_WAITING_MAX);
+    let (hosting_in, hosting) = mpsc::channel(HOST_ASKS_WAITING_MAX);
+    let rosters = tokio::sync::watch::Sender::default();
     let seed = random_bytes()?;
 
     let Bound {
@@ -57,6 +59,7 @@ pub(crate) async fn start(
         clock,
         Arc::clone(&counters),
         network_in,
+        hosting_in,
     ));
     let connections = Arc::new(Connections::new(endpoint.clone(), book.clone(), net));
     let swarms = Swarms::start(
@@ -116,6 +119,7 @@ pub(crate) async fn start(
         is_isolated: config.is_isolated,
         watchers,
         timelines: Timelines::default(),
+        rosters: rosters.clone(),
         listeners: Listeners::new(Arc::clone(&counters)),
         counters: Arc::clone(&counters),
         sessions: BTreeMap::new(),
@@ -132,6 +136,8 @@ pub(crate) async fn start(
         buckets,
         commands: commands_in,
         next_command: 1.into(),
+        rosters,
+        hosting: Mutex::new(Some(hosting)),
         counters,
         resources: Mutex::new(Some(Resources { own, store })),
     };

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use osier_core::{
     Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
 };
+use osier_roster::Log;
 use osier_session::{BucketMarker, Source, View, ViewError};
 use osier_store::{ControlRow, Retention, Snapshot, Store, StoreError, TopicRecord, TrustRow};
 use osier_sync::{AccessList, LightSetup, Rank, Rule, TopicSetup};
@@ -120,9 +121,11 @@ pub(crate) fn load_all(
 ) -> Result<Vec<TopicSetup>, NodeError> {
     let topics = store.topics().map_err(failed("listing topics"))?;
     let records = topics.into_iter().map(|(_, record)| record);
-    records
-        .map(|record| load(store, me, buckets, &record))
-        .collect()
+    let setups = records.map(|record| load(store, me, buckets, &record));
+    let mut setups = setups.collect::<Result<Vec<_>, _>>()?;
+    // A closed topic is opened after its space, whose roster it needs.
+    setups.sort_by_key(|setup| setup.roster.is_none());
+    Ok(setups)
 }
 
 /// Saves a brand-new topic, whose history is therefore complete. [`crate::Node::open`] opens it.
@@ -191,7 +194,12 @@ fn load(
     if view.summary().authors <= CHECKPOINT_TIPS_MAX as u64 {
         heads = view.heads(None, CHECKPOINT_TIPS_MAX).map_err(unreadable)?;
     }
+    let mut roster = None;
+    if ticket.closed_space() == Some(topic) {
+        roster = stored_roster(store, topic)?;
+    }
     Ok(TopicSetup {
+        roster,
         heads,
         missing_text: view.missing_text().map_err(unreadable)?,
         own_bucket: buckets.and_then(|buckets| buckets.destination(topic, record.role)),
@@ -213,6 +221,19 @@ fn load(
         forks: store.forks(topic).map_err(failed("reading forks"))?,
         ticket,
     })
+}
+
+/// `None` if the store has no record of this closed space.
+pub fn stored_roster(store: &Store, space: TopicId) -> Result<Option<Arc<Log>>, NodeError> {
+    let doing = "reading a roster";
+    let rows = store.roster_journal(space).map_err(failed(doing))?;
+    match Log::replay(&rows) {
+        Ok(log) => Ok(log.map(Arc::new)),
+        Err(damage) => {
+            let cause = damage.to_string();
+            Err(NodeError::StoreUnusable { doing, cause })
+        }
+    }
 }
 
 /// Also turns the cache of a topic that has taken another role into a replica.

@@ -36,6 +36,7 @@
 //! | `value`, `unread` | what a store has about a subject, and what has arrived since a read mark |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
+//! | `roster`, `hosting` | the stream that carries a closed space's roster, and asking a server to keep one |
 //! | `omitted` | what a replay or light node has left out |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `offloaded` | what a store and a bucket exchange about offloaded entries |
@@ -54,6 +55,7 @@ mod fault;
 mod frame;
 mod gossip;
 mod heads;
+mod hosting;
 mod intake;
 pub mod limit;
 mod liveness;
@@ -67,6 +69,7 @@ mod proof;
 mod provider;
 mod refresh;
 mod replay;
+mod roster;
 mod runs;
 mod session;
 mod slice;
@@ -99,6 +102,7 @@ pub use excerpt::{
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
 pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
+pub use hosting::{HostRefusal, HostRequest};
 pub use liveness::Moved;
 pub use marker::{
     FailureReason, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Streamed, Vouched,
@@ -119,6 +123,7 @@ pub use refresh::{
     RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, cache_coverage,
 };
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
+pub use roster::{RosterOrder, RosterPart, RosterStream};
 pub use runs::RunSession;
 pub use session::Session;
 pub use slice::{SliceSession, Span};
@@ -131,7 +136,7 @@ pub use unread::{Outline, ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuer
 pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueRow, ValueSet, withheld_labels};
 pub use version::{
     WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY,
-    WIRE_VERSION_REFRESH, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+    WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
 };
 pub use view::{
     Hole, LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,

@@ -314,3 +314,13 @@ pub const DELIVERY_ENTRIES_MAX: usize = 512;
 /// Notices that wait for room on a subscription's stream. A further ephemeral item is dropped, and any
 /// other notice replaces the last of its kind.
 pub const NOTICES_WAITING_MAX: usize = 64;
+
+/// The records in one message of a roster stream, in bytes. Each message counts as progress, so it must pass a slow
+/// link well within a join's deadline.
+pub const ROSTER_PAGE_BYTES: usize = 64 * 1024;
+
+/// The messages of a roster stream that wait for the engine. Beyond this, the stream is not read.
+pub const ROSTER_MESSAGES_WAITING_MAX: usize = 4;
+
+/// The messages that wait for a roster stream to take them. A peer that is further behind loses the stream.
+pub const ROSTER_MESSAGES_UNSENT_MAX: usize = 4_096;

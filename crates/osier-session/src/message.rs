@@ -3,22 +3,24 @@
 
 pub use osier_core::RefuseReason;
 use osier_core::{
-    Coverage, EntryHash, Head, OrderKey, RequestId, Role, RunQuery, RunRow, SessionId, SetSum,
-    Signed, StateHash, WireEntry,
+    Coverage, EntryHash, Head, OrderKey, RecordHash, RequestId, Role, RunQuery, RunRow, SessionId,
+    SetSum, Signed, StateHash, WireEntry,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     checkpoints::Checkpoints,
     excerpt::{ExcerptMarker, Extent, Query, QueryEnd},
+    hosting::{HostRefusal, HostRequest},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
     refresh::{Receipt, Refresh, RefreshMarker},
+    roster::RosterPart,
     subscription::{Listing, Notice, Update},
     token::Token,
     version::{
         STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY, WIRE_VERSION_REFRESH,
-        WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+        WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
     },
     view::Lsn,
 };
@@ -86,6 +88,14 @@ pub enum Message {
     Query(Box<Query>),
     /// Provider: what it has found, and its marker.
     QueryEnd(Box<QueryEnd>),
+    /// Client: a `Hello` for a topic of a closed space, after the last decision in its roster (`CLO-4`).
+    ClosedHello(Box<(RecordHash, Hello)>),
+    /// Both, in a roster stream.
+    Roster(RosterPart),
+    /// Client, in place of a `Hello`: asks a server to keep a closed space.
+    Host(Box<HostRequest>),
+    /// Provider: its answer.
+    Hosted(Result<(), HostRefusal>),
 }
 
 /// A client's request (`SES-2`).
@@ -145,12 +155,18 @@ impl Hello {
         self.versions == [WIRE_VERSION_REFRESH]
     }
 
+    /// The same for a roster stream (`CLO-5`).
+    pub fn asks_for_roster(&self) -> bool {
+        self.versions == [WIRE_VERSION_ROSTER]
+    }
+
     /// Whether it asks for none of those.
     pub fn asks_for_session(&self) -> bool {
         !self.asks_for_excerpt()
             && !self.asks_for_runs()
             && !self.asks_for_subscription()
             && !self.asks_for_refresh()
+            && !self.asks_for_roster()
     }
 }
 
@@ -158,6 +174,15 @@ impl Message {
     /// The variant's name, for errors and logs.
     pub fn name(&self) -> &'static str {
         self.into()
+    }
+
+    /// The request in a stream's first message, and the roster record that it names.
+    pub fn into_hello(self) -> Option<(Hello, Option<RecordHash>)> {
+        match self {
+            Self::Hello(hello) => Some((hello, None)),
+            Self::ClosedHello(parts) => Some((parts.1, Some(parts.0))),
+            _ => None,
+        }
     }
 }
 

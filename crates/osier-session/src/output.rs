@@ -42,6 +42,8 @@ pub enum SessionOutput {
     Refreshed(Box<Refreshed>),
     /// The provider has signed for this node's entries at these positions.
     Archived(Vec<Seq>),
+    /// A message of a roster stream. Answer it with `durable`.
+    Roster(Box<osier_roster::Exchange>),
     /// Emitted once. Uploads may remain, so keep driving the session until `is_over`.
     ClientEnded(ClientEnd),
     /// Emitted once.

@@ -341,6 +341,10 @@ impl ProviderSession {
             | Message::Receipt(_)
             | Message::Query(_)
             | Message::QueryEnd(_)
+            | Message::ClosedHello(_)
+            | Message::Roster(_)
+            | Message::Host(_)
+            | Message::Hosted(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

@@ -49,6 +49,9 @@ pub trait Session {
     /// Sends a notice to the other side of a subscription.
     fn notify(&mut self, _notice: Notice) {}
 
+    /// Sends a message to the other side of a roster stream.
+    fn exchange(&mut self, _message: osier_roster::Exchange) {}
+
     /// Whether its next steps may read the disk or compute for long. Moving to a thread where that is
     /// allowed costs more than passing on one small update.
     fn may_block(&self) -> bool {

@@ -11,6 +11,10 @@
 //! | 7 | refreshes and deliveries (`LGT-5`), likewise |
 //! | 8 | a fetch brings any number of tips (`SES-209`); only surveys offer it |
 //! | 9 | queries for values and unread counts (`VAL-8`), which is all that it is offered for |
+//! | 10 | roster streams (`CLO-5`), likewise; only nodes of closed spaces get the messages that came with it |
+
+/// The version of a roster stream.
+pub const WIRE_VERSION_ROSTER: u16 = 10;
 
 /// The version of a query.
 pub const WIRE_VERSION_QUERY: u16 = 9;

@@ -37,6 +37,9 @@ pub(crate) struct Args {
     /// Override a parameter of every seed; may be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     set: Vec<(String, u64)>,
+    /// Run a closed space: invites, removals, devices and moves.
+    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "seconds", "jobs", "storage", "groups"])]
+    pub(crate) closed: bool,
     /// Run one node against a faulty bucket, instead of a network of nodes.
     #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "seconds", "jobs"])]
     pub(crate) storage: bool,

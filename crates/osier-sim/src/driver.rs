@@ -27,6 +27,8 @@ pub(crate) struct Driver {
     requests: BTreeMap<AskId, (NodeId, [u8; 32], Hello)>,
     effects: VecDeque<Effect>,
     secret: NodeSecret,
+    /// A flaw, which the checks of a closed space must find.
+    pub(crate) ignores_cancellations: bool,
 }
 
 #[derive(Debug)]
@@ -55,6 +57,7 @@ impl Driver {
             dials: BTreeSet::new(),
             requests: BTreeMap::new(),
             effects: VecDeque::new(),
+            ignores_cancellations: false,
             secret: secret.clone(),
         }
     }
@@ -65,6 +68,7 @@ impl Driver {
             peer,
             binding,
             hello,
+            ..
         } = &input
         {
             self.requests
@@ -108,6 +112,7 @@ impl Driver {
                 };
                 return self.handle_session(key, SessionInput::Command(command), now);
             }
+            Output::CancelSession { .. } if self.ignores_cancellations => return,
             Output::CancelSession { key, reason } if self.dials.contains(&key) => {
                 return self.abort(key, SessionEvent::ClientEnded(ClientEnd::Failed(reason)));
             }
@@ -122,6 +127,10 @@ impl Driver {
             }
             Output::Notify { key, notice } => {
                 let command = SessionCommand::Notify(notice);
+                return self.handle_session(key, SessionInput::Command(command), now);
+            }
+            Output::Exchange { key, message } => {
+                let command = SessionCommand::Exchange(message);
                 return self.handle_session(key, SessionInput::Command(command), now);
             }
             Output::OpenSession(ref open) => _ = self.dials.insert(open.key),

@@ -7,9 +7,10 @@
 //! | [`model`] | three | Do the promises hold on every possible path? |
 //! | [`plot`] | five, in a [`World`] | Does "complete" hold after every combination of mishaps? |
 //! | [`groups`] | three relays, in a [`World`] | Does a private group ever reach an outsider? |
+//! | [`closed`] | about ten | Does a closed space keep its promises? |
 //! | [`storage`] | one, and its bucket | Does uploading or offloading ever lose an entry? |
 //!
-//! The first five build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
+//! The first six build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
 //! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
@@ -21,6 +22,7 @@ mod author;
 mod bucket;
 mod check;
 mod clock;
+pub mod closed;
 pub mod crowd;
 mod disk;
 mod driver;

@@ -33,6 +33,9 @@ fn main() -> ExitCode {
     if !args.trace {
         std::panic::set_hook(Box::new(|_| {}));
     }
+    if args.closed {
+        return run_closed(&args);
+    }
     let totals = run_all(&args);
     println!("{totals}");
     let Some((seed, outcome)) = totals.first_failure() else {
@@ -67,6 +70,28 @@ fn run_storage(args: &Args) -> ExitCode {
         }
         if let Some(violation) = outcome.violation {
             println!("seed {seed} fails: {violation}");
+            violations += 1;
+            if !args.keep_going {
+                break;
+            }
+        }
+    }
+    println!("{seeds} seeds run, violations {violations}");
+    ExitCode::from(u8::from(violations > 0))
+}
+
+fn run_closed(args: &Args) -> ExitCode {
+    let mode = if args.trace {
+        TraceMode::Print
+    } else {
+        TraceMode::Off
+    };
+    let mut seeds = 0;
+    let mut violations = 0;
+    for seed in (args.from..).take_while(|seed| seed - args.from < args.seeds) {
+        seeds += 1;
+        if let Some(violation) = osier_sim::closed::run(seed, None, mode).violation {
+            println!("seed {seed} fails {violation}");
             violations += 1;
             if !args.keep_going {
                 break;

@@ -89,6 +89,7 @@ impl MemoryNode {
         let view = self.source.snapshot(self.spec.ticket.topic());
         let log = read_log(&view, Lsn::START);
         self.push_input(Input::Open(Box::new(TopicSetup {
+            roster: None,
             ticket: self.spec.ticket.clone(),
             role: self.spec.role,
             light: None,

@@ -98,4 +98,38 @@ pub enum CommandError {
     /// The topic has reached the size that this node's operator allows (`STO-230`).
     #[error("the topic has reached its limit of {0} bytes on this node")]
     TopicFull(u64),
+    /// The roster of a closed space stands in the way.
+    #[error(transparent)]
+    Roster(#[from] RosterError),
+}
+
+/// Why a change to a closed space, or a write in one of its topics, has failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum RosterError {
+    /// The archive that puts the space's changes in order is out of reach. Nothing has changed, and nothing is queued.
+    #[error(
+        "cannot reach the space's server, so nothing has changed: {0}; try again when it is back"
+    )]
+    SequencerUnreachable(String),
+    /// The request was sent, and may have been carried out.
+    #[error(
+        "the space's server has not answered, so the change may or may not have been made; check the space when the server is back"
+    )]
+    Unanswered,
+    /// The sequencer cannot make changes at present.
+    #[error("{0}")]
+    Unavailable(String),
+    /// This device, member or link may not do it.
+    #[error("{0}")]
+    NotPermitted(String),
+    /// The link has expired, is used up, was withdrawn, or is unknown.
+    #[error("{0}")]
+    LinkClosed(String),
+    /// The change does not fit the roster, as with a name that is in use.
+    #[error("{0}")]
+    Invalid(String),
+    /// The space has forked, or has lost a removal. It waits for a person.
+    #[error("{0}")]
+    Halted(String),
 }

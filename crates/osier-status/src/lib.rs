@@ -13,7 +13,7 @@ mod detail;
 mod event;
 mod state;
 
-pub use command::{CommandError, NotGranted, NotGrantedBecause, PassedOn};
+pub use command::{CommandError, NotGranted, NotGrantedBecause, PassedOn, RosterError};
 pub use detail::{CompletionDetail, NextStep};
 pub use event::{BehindCause, Convergence, DegradedReason, EntryPhase, SyncEvent, Synced};
 pub use state::{

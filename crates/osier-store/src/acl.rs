@@ -16,7 +16,7 @@ pub(crate) mod revoke;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Entry, EntryHash, NodeId, RevocationPoint, Ticket, Verified, Writing};
+use osier_core::{Entry, EntryHash, NodeId, RevocationPoint, Verified, Writing};
 use osier_session::Lsn;
 
 use crate::{
@@ -31,13 +31,9 @@ use crate::{
 };
 
 /// The owner of a granted topic, or `None` for an open one. The ticket is authoritative because the
-/// topic id is derived from it.
+/// topic id is derived from it. Nobody owns a topic of a closed space.
 pub(crate) fn owner(tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Option<NodeId>> {
-    let Some(record) = tables.record(no)? else {
-        return Ok(None);
-    };
-    let text = std::str::from_utf8(&record.ticket).ok();
-    let ticket = text.and_then(|text| text.parse::<Ticket>().ok());
+    let ticket = tables.ticket(no)?;
     let granted = ticket.filter(|ticket| ticket.writing() == Writing::Granted);
     Ok(granted.map(|ticket| ticket.owner()))
 }
@@ -49,10 +45,8 @@ pub(crate) fn insert_permitted(
     batch: &TopicBatch,
 ) -> Result<CommittedTopic> {
     let mut authors: BTreeMap<NodeId, AuthorBatch<'_>> = BTreeMap::new();
-    for row in &batch.controls {
-        if let Some(node) = access::apply_control(topic.tables, topic.no, row)? {
-            authors.entry(node).or_default().access_changed = true;
-        }
+    for node in access::apply_batch(topic.tables, topic.no, batch)? {
+        authors.entry(node).or_default().access_changed = true;
     }
     for entry in &batch.entries {
         let author = entry.header().author();
@@ -83,7 +77,10 @@ fn apply(
 ) -> Result<CommittedTopic> {
     // The owner may always write.
     authors.remove(&owner);
-    let mut decision = AclDecision::default();
+    let mut decision = AclDecision {
+        drops_unlinked: owner == NodeId::NOBODY && topic.stats.floor.is_some(),
+        ..AclDecision::default()
+    };
     let mut erased = BTreeSet::new();
     for (id, batch) in &authors {
         decision.decide(topic, *id, batch)?;
@@ -153,6 +150,9 @@ struct AclDecision<'b> {
     released: Vec<Verified<Entry>>,
     /// Stored entries that are no longer permitted, in seq order.
     revoked: BTreeMap<NodeId, Vec<Lsn>>,
+    /// Whether a new cut also removes the entries below it that are not linked to it. A replay node of a closed
+    /// space never gets the chain that would disprove them, so it asks an archive again (`CLO-8`).
+    drops_unlinked: bool,
 }
 
 impl<'b> AclDecision<'b> {
@@ -199,7 +199,12 @@ impl<'b> AclDecision<'b> {
         if let Some(head) = &head
             && (batch.access_changed || !on_chain.is_empty())
         {
-            for row in tables.chain(no, head.number, point.next().0..=last_seq)? {
+            let first_seq = if self.drops_unlinked && batch.access_changed {
+                0
+            } else {
+                point.next().0
+            };
+            for row in tables.chain(no, head.number, first_seq..=last_seq)? {
                 let (seq, lsn) = row?;
                 let hash = tables.hash_at(no, lsn)?;
                 if !on_chain.contains(&hash) {

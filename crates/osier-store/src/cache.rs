@@ -83,9 +83,7 @@ pub(crate) fn commit(topic: &mut TopicTxn<'_, '_>, batch: &TopicBatch) -> Result
         None => {}
     }
     if acl::owner(topic.tables, topic.no)?.is_some() {
-        for row in &batch.controls {
-            acl::access::apply_control(topic.tables, topic.no, row)?;
-        }
+        acl::access::apply_batch(topic.tables, topic.no, batch)?;
     }
     let report = commit::insert(topic, &batch.entries)?;
     Ok(CommittedTopic { removed, ..report })

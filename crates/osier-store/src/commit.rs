@@ -18,7 +18,7 @@ pub(crate) mod chain;
 pub(crate) mod pending;
 pub(crate) mod topic_txn;
 
-use osier_core::{Entry, Verified};
+use osier_core::{Entry, Note, Verified};
 use osier_reconcile::Item as RangeItem;
 use osier_session::{Lsn, range_item};
 
@@ -49,10 +49,12 @@ pub(crate) fn run(txn: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed> {
         write_metadata(&mut txn.tables, no, part)?;
         // Control records alone can change the log: a grant releases quarantined entries, and a
         // revocation removes stored ones.
-        if part.entries.is_empty() && part.controls.is_empty() && part.cache.is_none() {
+        let has_records = !part.controls.is_empty() || part.notes.iter().any(Note::changes_log);
+        if part.entries.is_empty() && !has_records && part.cache.is_none() {
             continue;
         }
         let topic = &mut TopicTxn::open(txn, id, no)?;
+        retraction::apply_roster(topic, &part.notes)?;
         let report = match acl::owner(topic.tables, no)? {
             _ if part.cache.is_some() || topic.tables.is_cache(no)? => cache::commit(topic, part)?,
             Some(owner) => acl::insert_permitted(topic, owner, part)?,

@@ -8,23 +8,28 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | this one | the work of a commit |
+//! | `authority` | whose retractions count |
 //! | `below_floor` | the records that a replay node would skip although it keeps their targets |
 //! | `due` | what a commit has to leave for later: offloaded targets, and old bytes in pages |
 //! | `search` | finds the records that an older release has stored |
 
+mod authority;
 mod below_floor;
 mod due;
 mod search;
 
 use std::sync::atomic::Ordering;
 
-use osier_core::{
-    DropReason, Entry, EntryHash, Kind, NodeId, Retraction, Ticket, TopicId, Verified,
-};
+use osier_core::{DropReason, Entry, EntryHash, Kind, NodeId, Retraction, TopicId, Verified};
 use osier_session::Lsn;
 use redb::ReadableDatabase;
 
-pub(crate) use self::{due::is_any_due, search::apply_all};
+use self::authority::IN_ROSTER;
+pub(crate) use self::{
+    authority::{Authority, apply_roster},
+    due::is_any_due,
+    search::apply_all,
+};
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},
     error::{Result, StoreError},
@@ -98,6 +103,10 @@ impl Store {
         self.inner.retraction_flag.swap(false, Ordering::SeqCst)
     }
 
+    pub(crate) fn raise_retraction_flag(&self) {
+        self.inner.retraction_flag.store(true, Ordering::SeqCst);
+    }
+
     /// Whether Nostr events were retracted while the store was open without projections. An index
     /// of them is then stale.
     pub fn has_unreported_retractions(&self) -> Result<bool, StoreError> {
@@ -142,7 +151,7 @@ impl<T: Transaction> TableSet<T> {
             {
                 continue;
             }
-            for signer in [author, self.owner(no)?] {
+            for signer in self.signers_for(no, target, author)? {
                 if self.has_record(no, (target, signer), appended)? {
                     return Ok(true);
                 }
@@ -160,7 +169,8 @@ impl<T: Transaction> TableSet<T> {
         for row in self.retraction.keys(key::prefix((no, target, signer)))? {
             let (.., lsn): (EntryHash, NodeId, Lsn) = row?;
             // An older release removes a record without its row.
-            if appended.is_some_and(|first| lsn >= first)
+            if lsn == IN_ROSTER
+                || appended.is_some_and(|first| lsn >= first)
                 || self.log.contains(&key::log(no, lsn))?
             {
                 return Ok(true);
@@ -178,11 +188,7 @@ impl<T: Transaction> TableSet<T> {
 
     /// Nobody owns a topic that has no ticket.
     pub(crate) fn owner(&self, no: TopicNo) -> Result<NodeId> {
-        let Some(record) = self.record(no)? else {
-            return Ok(NodeId::NOBODY);
-        };
-        let text = std::str::from_utf8(&record.ticket).ok();
-        let ticket = text.and_then(|text| text.parse::<Ticket>().ok());
+        let ticket = self.ticket(no)?;
         Ok(ticket.map_or(NodeId::NOBODY, |ticket| ticket.owner()))
     }
 }
@@ -198,7 +204,9 @@ fn signers(
     for row in records.keys(key::prefix((no, target)))? {
         let (_, signer, lsn): (EntryHash, NodeId, Lsn) = row?;
         // An older release removes a record without its row.
-        if signers.last() != Some(&signer) && log.contains(&key::log(no, lsn))? {
+        if signers.last() != Some(&signer)
+            && (lsn == IN_ROSTER || log.contains(&key::log(no, lsn))?)
+        {
             signers.push(signer);
         }
     }
@@ -274,7 +282,7 @@ fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Res
     if named.is_empty() {
         return Ok(());
     }
-    let owner = topic.tables.owner(no)?;
+    let authority = Authority::of(topic.tables, no)?;
     for lsn in named {
         // Judging an offloaded entry takes the bucket, which a commit must not wait for.
         let Some(entry) = topic.tables.local_entry_at(no, lsn)? else {
@@ -282,7 +290,7 @@ fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Res
             continue;
         };
         let entry = log::trusted(entry)?;
-        if Retraction::new(target).removes(signer, owner, &entry) {
+        if authority.removes(topic.tables, (target, signer), &entry)? {
             erase(topic, lsn, &entry)?;
         }
     }
@@ -366,8 +374,7 @@ pub(crate) fn mark_unscrubbed(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
     // Replay could happen without the projections, and the record could contain the text.
     topic.require_flush();
     topic.tables.meta.insert(UNSCRUBBED, [].as_slice())?;
-    let flag = &topic.store.inner.retraction_flag;
-    flag.store(true, Ordering::SeqCst);
+    topic.store.raise_retraction_flag();
     Ok(())
 }
 

@@ -165,6 +165,12 @@ tables! {
     omitted: Fixed<4> => Blob;
     /// Topic, seq and key of a write that is safe to repeat to its result.
     write_key: Fixed<28> => Blob;
+    /// A closed space's control topic and a number to a row of its roster's journal.
+    roster: Fixed<12> => Blob;
+    /// That topic and a device to its member, if that has another id.
+    device: Fixed<36> => Fixed<32>;
+    /// That topic and a name to what this node alone knows about the space.
+    space_note: Fixed<5> => Blob;
 }
 
 fn copy_table<K: Key + 'static, V: Value + 'static>(

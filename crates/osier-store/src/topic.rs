@@ -6,10 +6,12 @@
 //! | `token` | resume tokens |
 //! | `trust` | the trust list |
 //! | `control` | the records of control entries |
+//! | `roster` | the roster of a closed space |
 //! | `note` | completeness, ledgers and known peers |
 
 pub(crate) mod control;
 pub(crate) mod note;
+pub(crate) mod roster;
 pub(crate) mod settings;
 pub(crate) mod token;
 pub(crate) mod trust;
@@ -18,13 +20,14 @@ pub(crate) mod write_key;
 use std::sync::atomic::Ordering;
 
 use osier_core::{
-    CompletenessRecord, Note, Role, Timestamp, TopicId, decode_canonical, encode_canonical,
+    CompletenessRecord, Note, Role, Ticket, Timestamp, TopicId, decode_canonical, encode_canonical,
 };
 use redb::{ReadableDatabase, ReadableTable};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     error::{Cause, Result, StoreError, ensure},
+    file::format,
     retention::Retention,
     schema::{
         Fixed, ReadTables, TableSet, Tables, Transaction, codec, codec::fixed, key, key::TopicNo,
@@ -53,6 +56,12 @@ pub struct TopicRecord {
     pub retention: Retention,
     /// The completion policy and other settings, opaque to the store.
     pub policy: Vec<u8>,
+}
+
+impl TopicRecord {
+    fn parsed_ticket(&self) -> Option<Ticket> {
+        std::str::from_utf8(&self.ticket).ok()?.parse().ok()
+    }
 }
 
 /// Omits the ticket, which is a secret.
@@ -105,7 +114,15 @@ impl Store {
             if let Some(settings) = settings {
                 settings::put(tables, no, settings)?;
             }
-            if tables.topic.insert(&key::topic(no), &*bytes)?.is_none() {
+            let is_closed = record
+                .parsed_ticket()
+                .is_some_and(|ticket| ticket.closed_space().is_some());
+            if is_closed {
+                format::raise(tables, format::WITH_CLOSED_SPACES)?;
+            }
+            // A sequencer notes that a topic is complete together with the record that creates it.
+            let is_noted = is_closed && tables.completeness.get(&key::topic(no))?.is_some();
+            if tables.topic.insert(&key::topic(no), &*bytes)?.is_none() && !is_noted {
                 note::put(tables, no, &Note::Completeness(initial))?;
             }
             Ok(())
@@ -198,6 +215,11 @@ impl<T: Transaction> TableSet<T> {
             numbers.push((TopicId::from_bytes(*topic.value()), no));
         }
         Ok(numbers)
+    }
+
+    /// `None` if the topic has no record, or one without a ticket.
+    pub(crate) fn ticket(&self, no: TopicNo) -> Result<Option<Ticket>> {
+        Ok(self.record(no)?.and_then(|record| record.parsed_ticket()))
     }
 
     /// `None` if the topic was only created implicitly by a commit.

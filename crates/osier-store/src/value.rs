@@ -22,6 +22,7 @@ use osier_session::{Lsn, Mark, ValueRow};
 
 use crate::{
     error::Result,
+    retraction::Authority,
     schema::{
         TableSet, Tables, Transaction, codec,
         codec::{fixed, struct_fields},
@@ -228,12 +229,23 @@ impl<T: Transaction> TableSet<T> {
         message: EntryHash,
         signer: NodeId,
     ) -> Result<Vec<Lsn>> {
-        let mut keys = key::prefix((no, message, signer));
-        if self.has_claims(no, message)? && signer == self.owner(no)? {
-            keys = key::prefix((no, message));
+        let mut values = Vec::new();
+        if !self.has_claims(no, message)? {
+            return Ok(values);
         }
-        let claims = self.value_claim.keys::<(EntryHash, NodeId, Lsn)>(keys)?;
-        claims.map(|claim| Ok(claim?.2)).collect()
+        let authority = Authority::of(self, no)?;
+        let keys = if authority.is_confined(signer) {
+            key::prefix((no, message, signer))
+        } else {
+            key::prefix((no, message))
+        };
+        for claim in self.value_claim.keys::<(EntryHash, NodeId, Lsn)>(keys)? {
+            let (_, author, lsn) = claim?;
+            if authority.permits(self, signer, author)? {
+                values.push(lsn);
+            }
+        }
+        Ok(values)
     }
 
     pub(crate) fn has_values(&self, no: TopicNo) -> Result<bool> {

@@ -18,8 +18,9 @@ use crate::{
     input::{BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
     output::{Output, Reply},
     own_chain::Writes,
-    routes::Routes,
-    schedule::Schedule,
+    routes::{Routes, Side},
+    schedule::{Schedule, TopicTimer},
+    space::{Space, SpaceContext, SpaceEvent},
     topic::{Topic, TopicEvent},
 };
 
@@ -56,6 +57,8 @@ pub struct Engine {
     random: ChaCha20Rng,
     keys: KeyCache,
     topics: BTreeMap<TopicId, Box<Topic>>,
+    /// The closed spaces, by their control topic.
+    spaces: BTreeMap<TopicId, Box<Space>>,
     /// Local writes that were still being committed when their topic closed.
     orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
     routes: Routes,
@@ -85,6 +88,7 @@ impl Engine {
             random: ChaCha20Rng::from_seed(config.seed),
             keys: KeyCache::new(),
             topics: BTreeMap::new(),
+            spaces: BTreeMap::new(),
             orphaned: BTreeMap::new(),
             routes: Routes::default(),
             budget: CacheBudget::new(config.cache_bytes),
@@ -106,19 +110,26 @@ impl Engine {
             Input::Slept { entropy } => {
                 self.reseed(entropy);
                 self.dispatch_all(|| Input::Slept { entropy }, now);
+                self.tell_spaces(|| SpaceEvent::Slept, now);
             }
             Input::CacheLimit { bytes } => {
                 self.budget.lower_to(bytes);
                 self.dispatch_all(|| Input::CacheLimit { bytes }, now);
             }
-            Input::Stop => self.dispatch_all(|| Input::Stop, now),
+            Input::Stop => {
+                self.dispatch_all(|| Input::Stop, now);
+                self.tell_spaces(|| SpaceEvent::Stop, now);
+            }
             input => match self.recipient(&input) {
-                Some(topic) => self.dispatch(topic, TopicEvent::Input(input), now),
+                Some(topic) => self.route(topic, input, now),
                 None => self.decline(input),
             },
         }
         while let Some((topic, timer)) = self.schedule.pop_due(now.at) {
-            self.dispatch(topic, TopicEvent::Timer(timer), now);
+            match timer {
+                TopicTimer::Space => self.tell_space(topic, SpaceEvent::Poll, now),
+                timer => self.dispatch(topic, TopicEvent::Timer(timer), now),
+            }
         }
     }
 
@@ -177,11 +188,84 @@ impl Engine {
 
     /// Passes an event to a topic, if it is open.
     fn dispatch(&mut self, id: TopicId, event: TopicEvent, now: Now) {
-        let Some(topic) = self.topics.get_mut(&id) else {
+        let (mut sx, spaces) = self.lend(id, now);
+        let Some(topic) = sx.topics.get_mut(&id) else {
             return;
         };
-        let mut context = Context {
-            topic: id,
+        topic.handle(event, &mut sx.cx);
+        if let Some(id) = topic.closed_space()
+            && spaces.get(&id).is_some_and(|space| space.awaits_topics())
+        {
+            self.tell_space(id, SpaceEvent::Poll, now);
+        }
+    }
+
+    /// Passes an input to a topic, or to the closed space that the topic controls.
+    fn route(&mut self, id: TopicId, input: Input, now: Now) {
+        let Some(space) = self.topics.get(&id).and_then(|topic| topic.closed_space()) else {
+            return self.dispatch(id, TopicEvent::Input(input), now);
+        };
+        let route_of = |key| self.routes.session(key);
+        let is_storing = |batch| {
+            self.spaces
+                .get(&space)
+                .is_some_and(|space| space.is_storing(batch))
+        };
+        let event = match input {
+            Input::Roster { command, what, .. } => SpaceEvent::Command(command, *what),
+            Input::Chains { id, ends, .. } => SpaceEvent::Chains(id, ends),
+            Input::Durable { batch, result } if is_storing(batch) => {
+                SpaceEvent::Durable(result.map(drop))
+            }
+            Input::SessionRequested {
+                ask, peer, hello, ..
+            } if id == space && hello.asks_for_roster() => {
+                SpaceEvent::StreamRequested(ask, peer, hello)
+            }
+            Input::Session { key, event }
+                if route_of(key).is_some_and(|route| route.side == Side::Roster) =>
+            {
+                SpaceEvent::Stream(key, event)
+            }
+            input => {
+                let news = match &input {
+                    Input::Reached { peer, .. } => Some(SpaceEvent::Reached(*peer)),
+                    Input::Session { key, event } if event.is_roster_refusal() => {
+                        route_of(*key).map(|route| SpaceEvent::Refused(route.peer))
+                    }
+                    _ => None,
+                };
+                self.dispatch(id, TopicEvent::Input(input), now);
+                let Some(news) = news else {
+                    return;
+                };
+                news
+            }
+        };
+        self.tell_space(space, event, now);
+    }
+
+    fn tell_space(&mut self, id: TopicId, event: SpaceEvent, now: Now) {
+        let (mut sx, spaces) = self.lend(id, now);
+        if let Some(space) = spaces.get_mut(&id) {
+            space.handle(event, &mut sx);
+        }
+    }
+
+    fn tell_spaces(&mut self, event: impl Fn() -> SpaceEvent, now: Now) {
+        for id in self.spaces.keys().copied().collect::<Vec<_>>() {
+            self.tell_space(id, event(), now);
+        }
+    }
+
+    /// Divides the engine into what a topic or a space borrows for one event, and the spaces.
+    fn lend(
+        &mut self,
+        topic: TopicId,
+        now: Now,
+    ) -> (SpaceContext<'_>, &mut BTreeMap<TopicId, Box<Space>>) {
+        let cx = Context {
+            topic,
             me: self.me,
             now: now.at,
             wall: now.wall,
@@ -193,7 +277,8 @@ impl Engine {
             random: &mut self.random,
             outbox: &mut self.outbox,
         };
-        topic.handle(event, &mut context);
+        let topics = &mut self.topics;
+        (SpaceContext { cx, topics }, &mut self.spaces)
     }
 
     fn dispatch_all(&mut self, input: impl Fn() -> Input, now: Now) {
@@ -226,6 +311,9 @@ impl Engine {
             | Input::TextLost { topic, .. }
             | Input::Close { topic } => *topic,
             Input::Pruned(report) => report.topic,
+            Input::Roster { space, .. } | Input::Chains { space, .. } => {
+                return self.spaces.contains_key(space).then_some(*space);
+            }
             Input::Session { key, .. } => self.routes.session(*key)?.topic,
             Input::Durable { batch, .. } => self.routes.end_batch(*batch)?,
             // A request identifies its topic only by proving knowledge of the secret (`SES-203`).
@@ -258,6 +346,11 @@ impl Engine {
             | Input::Demand { command, topic, .. }
             | Input::DeclareRestored { command, topic }
             | Input::AllowWrites { command, topic }
+            | Input::Roster {
+                command,
+                space: topic,
+                ..
+            }
             | Input::DeclareComplete { command, topic } => {
                 self.reply(command, Err(CommandError::UnknownTopic(topic)));
             }
@@ -275,22 +368,45 @@ impl Engine {
     }
 
     /// Does nothing if the topic is already open.
-    fn open(&mut self, setup: TopicSetup, now: Now) {
+    fn open(&mut self, mut setup: TopicSetup, now: Now) {
         let id = setup.ticket.topic();
         if self.topics.contains_key(&id) {
             return;
         }
+        let space = setup.ticket.closed_space();
+        let mut controlled = None;
+        if space == Some(id) {
+            controlled = Some(Space::new(setup.ticket.clone(), setup.roster.clone()));
+        } else if let Some(space) = space.and_then(|space| self.spaces.get(&space)) {
+            setup.roster = space.log().cloned();
+        }
         let topic = Topic::new(setup, self.me, self.is_evictable, now, &mut self.random);
         self.topics.insert(id, Box::new(topic));
         self.dispatch(id, TopicEvent::Start, now);
+        if let Some(controlled) = controlled {
+            self.spaces.insert(id, Box::new(controlled));
+            let its = self
+                .topics
+                .iter()
+                .filter(|(_, topic)| topic.closed_space() == space);
+            let topics = its.map(|(id, _)| *id).collect();
+            self.tell_space(id, SpaceEvent::Start(topics), now);
+        } else if let Some(space) = space {
+            self.tell_space(space, SpaceEvent::TopicOpened(id), now);
+        }
     }
 
     /// Cancels the topic's sessions and rejects its queued commands.
     fn close(&mut self, id: TopicId, now: Now) {
         self.dispatch(id, TopicEvent::Input(Input::Close { topic: id }), now);
+        self.tell_space(id, SpaceEvent::Stop, now);
+        self.spaces.remove(&id);
         let Some(mut topic) = self.topics.remove(&id) else {
             return;
         };
+        if let Some(space) = topic.closed_space() {
+            self.tell_space(space, SpaceEvent::TopicClosed(id), now);
+        }
         for command in topic.own.refuse_waiting() {
             self.reply(command, Err(CommandError::UnknownTopic(id)));
         }

@@ -1,11 +1,14 @@
 //! Inputs to the engine: commands and events from peers, sessions and the disk.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
-    TopicId, TopicNotes, Verified, WriteKey,
+    Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, RecordHash, Role, Seq,
+    SessionId, Ticket, TopicId, TopicNotes, Verified, WriteKey,
 };
 use osier_policy::{AccessList, Rank, Rule};
+use osier_roster::{Exchange, Log};
 use osier_session::{
     Appended, Checkpoints, ClientEnd, Demand, Hello, Keep, Lsn, MissingText, Mode, Notice,
     PeerAddress, ProviderEnd, ReadEvent, Refreshed, StorePoint, Summary, Token,
@@ -13,7 +16,9 @@ use osier_session::{
 use osier_status::CommandError;
 
 use crate::{
+    chains::ChainEnds,
     inspection::Inspected,
+    space::RosterCommand,
     timeline::{TimelineId, Wanted},
 };
 
@@ -109,6 +114,21 @@ pub enum Input {
         /// The connection's channel binding, equal at both ends.
         binding: [u8; 32],
         hello: Box<Hello>,
+        /// The record that a `ClosedHello` names.
+        roster: Option<RecordHash>,
+    },
+    /// Changes the roster of a closed space. Answered once this node has the record.
+    Roster {
+        command: CommandId,
+        space: TopicId,
+        what: Box<RosterCommand>,
+    },
+    /// The other answer to [`crate::Output::Inspect`].
+    Chains {
+        space: TopicId,
+        id: u64,
+        /// `None` if the store cannot be read.
+        ends: Option<ChainEnds>,
     },
     Session {
         key: SessionKey,
@@ -187,6 +207,8 @@ pub struct TopicSetup {
     pub missing_text: MissingText,
     /// Where this node uploads the topic.
     pub own_bucket: Option<String>,
+    /// The stored roster, if this is the control topic of a closed space. Open that before the space's other topics.
+    pub roster: Option<Arc<Log>>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -235,6 +257,8 @@ pub enum SessionEvent {
     Refreshed(Box<Refreshed>),
     /// The provider has signed for this node's entries at these positions.
     Archived(Vec<Seq>),
+    /// A message of a roster stream.
+    Roster(Box<Exchange>),
     /// A session that this node opened has ended.
     ClientEnded(ClientEnd),
     /// A session that this node granted has ended.
@@ -248,6 +272,16 @@ pub enum SessionEvent {
 }
 
 impl SessionEvent {
+    pub(crate) const fn is_roster_refusal(&self) -> bool {
+        matches!(
+            self,
+            Self::ClientEnded(ClientEnd::Refused {
+                reason: osier_core::RefuseReason::Roster,
+                ..
+            })
+        )
+    }
+
     /// Whether it is the session's last.
     pub const fn is_end(&self) -> bool {
         matches!(

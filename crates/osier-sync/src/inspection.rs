@@ -1,19 +1,35 @@
-//! Looks up the tips of checkpoints in the store, for the engine, which cannot read it (`CMP-207`).
+//! Reads the store for the engine, which cannot: the tips of checkpoints (`CMP-207`), and the chains that a
+//! sequencer cuts.
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, SetSum, TopicId};
+use osier_core::{EntryHash, NodeId, SetSum, TopicId};
 use osier_policy::TipsToCheck;
 use osier_session::{Lsn, Source, View, ViewError, stored_entry};
 
 use crate::{
+    chains::read_ends,
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
 };
 
 /// A request to the driver, which answers it with the result of [`Inspection::run`].
 #[derive(Debug, Clone)]
-pub struct Inspection {
+pub struct Inspection(pub(crate) Question);
+
+#[derive(Debug, Clone)]
+pub(crate) enum Question {
+    Tips(TipsQuestion),
+    Chains {
+        space: TopicId,
+        /// Tells the answer from one that a reopened space did not ask for.
+        id: u64,
+        writers: Vec<(TopicId, NodeId)>,
+    },
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct TipsQuestion {
     pub(crate) topic: TopicId,
     pub(crate) checkpoints: Vec<TipsToCheck>,
     /// Whether to follow the chains entry by entry if some chain has a gap.
@@ -31,27 +47,41 @@ pub struct Inspected {
 impl Inspection {
     /// Reads the store, which may block. A store that cannot be read covers nothing.
     pub fn run(self, source: &dyn Source) -> Input {
-        let topic = self.topic;
-        let found = source.view(topic).and_then(|view| self.look_up(&*view));
-        Input::Inspected {
-            topic,
-            found: found.unwrap_or_default(),
+        match self.0 {
+            Question::Tips(question) => {
+                let topic = question.topic;
+                let found = source.view(topic).and_then(|view| question.look_up(&*view));
+                Input::Inspected {
+                    topic,
+                    found: found.unwrap_or_default(),
+                }
+            }
+            Question::Chains { space, id, writers } => Input::Chains {
+                space,
+                id,
+                ends: read_ends(source, &writers).ok(),
+            },
         }
     }
 
     /// The result of a store that holds everything, for testing that a check notices.
-    pub fn assume_covered(self) -> Input {
+    pub fn assume_covered(self, source: &dyn Source) -> Input {
+        let Question::Tips(question) = self.0 else {
+            return self.run(source);
+        };
         let found = Inspected {
             upto: Lsn::START,
-            covered: self.checkpoints,
+            covered: question.checkpoints,
             has_walked: false,
         };
         Input::Inspected {
-            topic: self.topic,
+            topic: question.topic,
             found,
         }
     }
+}
 
+impl TipsQuestion {
     fn look_up(self, view: &dyn View) -> Result<Inspected, ViewError> {
         let mut found = Inspected {
             upto: view.point().last,

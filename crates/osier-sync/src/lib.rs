@@ -22,6 +22,8 @@
 //! | `proof`, `tips`, `inspection` | what sessions and checkpoints prove, for `topic::completion` |
 //! | `timeline`, `topic::timeline` | which range of messages is proven before the whole topic is |
 //! | `topic::light`, `budget` | a light node's cache and outbox |
+//! | `space` | a closed space's roster: fetching, storing and sequencing it |
+//! | `topic::closed`, `audience`, `authors`, `chains` | what a roster means for one topic |
 //! | `topic::bucket` | when to read a bucket, and what it proves |
 //! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
 //! | `reason` | the texts that explain an outcome to people |
@@ -29,9 +31,12 @@
 //! | `limit` | every bound |
 //!
 //! Deliberately absent: clocks, sockets, disks, threads, and any way for one topic to look at
-//! another.
+//! another. Only a closed space looks at its topics.
 
+mod audience;
+mod authors;
 mod budget;
+mod chains;
 mod context;
 mod engine;
 mod input;
@@ -47,12 +52,16 @@ mod schedule;
 mod sequence;
 mod session_driver;
 mod sleep;
+mod space;
 mod timeline;
 mod tips;
 mod topic;
 mod trickle;
 mod unauthentic;
 
+pub use audience::Audience;
+pub use authors::Authors;
+pub use chains::{ChainEnds, Chains, signed_from};
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, LightSetup, PruneReport, SessionEvent, SessionKey,
@@ -65,6 +74,7 @@ pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
+pub use space::{RosterCommand, TermPlan};
 pub use timeline::{
     Composer, Composition, Message, Messages, News, Removal, Scope, TimelineId, TimelineState,
     TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted, horizon,

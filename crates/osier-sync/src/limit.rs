@@ -107,6 +107,64 @@ pub const CHECKPOINT_EXCHANGE_EVERY: Duration = Duration::from_secs(45);
 /// How often a driver looks at its clocks, to notice that the node was not running.
 pub const AWAKE_CHECK_EVERY: Duration = Duration::from_secs(2);
 
+/// How long a change to a closed space waits without progress. It then fails, and says why.
+pub const ROSTER_COMMAND_WAIT: Duration = Duration::from_secs(5);
+
+/// The changes to one closed space that wait for their turn. Further ones are refused.
+pub const ROSTER_COMMANDS_MAX: usize = 256;
+
+/// How often a change is signed again because the roster has moved on. It then fails.
+pub const ROSTER_ATTEMPTS_MAX: u32 = 16;
+
+/// The wait before a peer whose roster differed is asked again, and before a change that found no sequencer, or a
+/// busy one, is sent again.
+pub const ROSTER_RETRY_MS: u64 = 250;
+
+/// For this long, a refusal because of the roster is not reported. The rosters are being compared.
+pub const ROSTER_REFUSAL_GRACE: Duration = Duration::from_secs(3);
+
+/// The least time between two roster streams to one peer, unless a change waits.
+pub const ROSTER_REDIAL_GAP: Duration = Duration::from_secs(1);
+
+/// A roster stream whose peer has not sent all that it has is opened anew after this much silence.
+pub const ROSTER_ANSWER_WAIT: Duration = Duration::from_secs(15);
+
+/// A roster stream to a peer that is no archive ends after this much silence.
+pub const ROSTER_VISIT: Duration = Duration::from_secs(5);
+
+/// A roster stream from a node that the roster does not list ends after this time. A newcomer on a slow link must
+/// have joined by then.
+pub const ROSTER_STRANGER_STAY: Duration = Duration::from_secs(120);
+
+/// Such streams in one space. Further ones are refused.
+pub const ROSTER_STRANGERS_MAX: usize = 1_024;
+
+/// The streams that one peer has opened for one space. A further one replaces the oldest.
+pub const ROSTER_STREAMS_PER_PEER_MAX: usize = 2;
+
+/// The records of rival branches that have arrived in part, in one space. The stream that brings more is closed.
+pub const ROSTER_BRANCH_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The members in reach that are asked for their records before a term replaces a lost sequencer.
+pub const ROSTER_WITNESSES_MAX: usize = 32;
+
+/// How long they have to answer.
+pub const ROSTER_WITNESS_WAIT: Duration = Duration::from_secs(2);
+
+/// The longest that a sequencer waits before it looks for expired links, since its clock may be set meanwhile.
+pub const EXPIRY_CHECK_MAX: Duration = Duration::from_secs(600);
+
+/// How long a new sequencer has to drain the old one. It then refuses the term.
+pub const TAKEOVER_WAIT: Duration = Duration::from_secs(10);
+
+/// How long the old one takes no entries and requests, unless the term arrives.
+pub const RESIGNATION_LASTS: Duration = Duration::from_secs(15);
+
+/// The authors whose entries a topic has turned away, and will fetch again once they may write. With more, it
+/// does so at the next change of the roster.
+pub const TURNED_AWAY_MAX: usize = 64;
+
+const _: () = assert!(TAKEOVER_WAIT.as_millis() < RESIGNATION_LASTS.as_millis());
 /// A gap this long between two such looks counts as a stop. Peers drop a link only after longer.
 pub const SLEEP_MIN: Duration = Duration::from_secs(5);
 const _: () = assert!(2 * AWAKE_CHECK_EVERY.as_millis() < SLEEP_MIN.as_millis());

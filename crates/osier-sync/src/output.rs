@@ -4,18 +4,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use osier_core::{
-    Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RequestId, Role, RunQuery, Seq,
-    SessionId, Ticket, TopicId, TopicKeys, Verified, VersionVector,
+    Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RecordHash, RequestId, Role,
+    RunQuery, Seq, SessionId, Ticket, TopicId, TopicKeys, Verified, VersionVector,
 };
 use osier_policy::Rank;
+use osier_roster::{Exchange, Log};
 use osier_session::{
     Advance, BucketReader, CacheEdit, Checkpoints, FailureReason, Hello, Interest, LogPrefix, Lsn,
-    Notice, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason, ReplayStep, Source,
-    Span, TextRequest, Token,
+    Notice, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason, ReplayStep,
+    RosterOrder, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
 use crate::{
+    audience::Audience,
     input::{AskId, BatchId, CommandId, SessionKey},
     inspection::Inspection,
     timeline::{TimelineId, TimelineState},
@@ -57,6 +59,19 @@ pub enum Output {
     Notify {
         key: SessionKey,
         notice: Box<Notice>,
+    },
+    /// Send a message in a roster stream.
+    Exchange {
+        key: SessionKey,
+        message: Box<Exchange>,
+    },
+    /// From now on, exchange this topic's gossip with no other nodes. It precedes `JoinGossip` for a topic of a
+    /// closed space.
+    Audience(Audience),
+    /// Applications may see this roster: it is durable, and the open topics follow it.
+    Roster {
+        space: TopicId,
+        log: Arc<Log>,
     },
     JoinGossip {
         topic: TopicId,
@@ -144,6 +159,13 @@ pub struct Commit {
     pub notes: Vec<Note>,
 }
 
+impl Commit {
+    /// Whether it can change the log, and so gets a report.
+    pub fn changes_log(&self) -> bool {
+        !self.entries.is_empty() || self.cache.is_some() || self.notes.iter().any(Note::changes_log)
+    }
+}
+
 /// A parsed control entry by the topic's owner (`ENT-33`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlRecord {
@@ -188,6 +210,10 @@ pub struct OpenSession {
     pub refresh: Option<Box<RefreshOrder>>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
+    /// For a topic of a closed space, the last decision in this node's roster (`CLO-4`).
+    pub roster: Option<RecordHash>,
+    /// Only exchange the roster of the space that this topic controls.
+    pub roster_stream: Option<Box<RosterOrder>>,
 }
 
 /// Fetch a bucket's manifest and the entries that are missing. Takes a session's commands.
@@ -238,4 +264,6 @@ pub enum Reply {
     /// The change is durable.
     Done,
     PassedOn(PassedOn),
+    /// The record that has changed a roster.
+    Recorded(RecordHash),
 }

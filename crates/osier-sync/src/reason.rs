@@ -5,7 +5,9 @@
 use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, Lack, RefuseReason};
+use osier_roster::{Halt, Refusal};
 use osier_session::{BucketFault, CutReason as Cut, WIRE_VERSION_1};
+use osier_status::RosterError;
 
 use crate::proof::Drained;
 
@@ -132,6 +134,7 @@ pub(crate) const fn refused(reason: RefuseReason) -> &'static str {
         RefuseReason::Restarting => "it is starting or stopping",
         RefuseReason::StoreError => "it cannot read its store",
         RefuseReason::Superseded => "it is already syncing with this node",
+        RefuseReason::Roster => "its roster differs from this node's, or does not admit this node",
     }
 }
 
@@ -144,5 +147,43 @@ mod tests {
         let cut_short = |entries| cut(CutReason::Missing { entries });
         assert_eq!(cut_short(1), "1 entry that it vouched for did not arrive");
         assert_eq!(cut_short(5), "5 entries that it vouched for did not arrive");
+    }
+}
+
+pub(crate) fn halted(halt: Halt) -> RosterError {
+    let text = match halt {
+        Halt::Forked => {
+            "the space's server has signed two versions of its roster; the owner must set the server again"
+        }
+        Halt::LostRemoval => {
+            "the space has lost a removal, so a removed device could read this; an admin must repeat the removal, or you can accept the loss"
+        }
+        Halt::Superseded => {
+            "the space has a new term, whose records this node lacks; if they do not arrive, join again with a link"
+        }
+    };
+    RosterError::Halted(text.to_owned())
+}
+
+pub(crate) fn roster_refusal(refusal: &Refusal) -> RosterError {
+    let text = refusal.to_string();
+    match refusal {
+        Refusal::LinkClosed(_) | Refusal::UnknownLink => RosterError::LinkClosed(text),
+        Refusal::NotMember
+        | Refusal::NotAdmin
+        | Refusal::NotOwner
+        | Refusal::NotReader
+        | Refusal::NotRecoveryLink
+        | Refusal::NotOwnerKey
+        | Refusal::DeviceRemoved
+        | Refusal::DeviceBound(_) => RosterError::NotPermitted(text),
+        Refusal::Stale
+        | Refusal::Busy
+        | Refusal::Storage
+        | Refusal::Incomplete
+        | Refusal::NotHandedOver
+        | Refusal::NotSequencer(_) => RosterError::Unavailable(text),
+        Refusal::Forked => halted(Halt::Forked),
+        _ => RosterError::Invalid(text),
     }
 }

@@ -35,6 +35,8 @@ pub(crate) enum Side {
     Delivery,
     /// It serves a light node's refresh or delivery.
     Refresher,
+    /// Either side of a roster stream, which belongs to the space and not to its control topic.
+    Roster,
 }
 
 #[derive(Debug, Default)]
@@ -110,13 +112,14 @@ impl Routes {
         self.batches.remove(&batch)
     }
 
+    pub(crate) fn sessions_where(&self, matches: impl Fn(&Route) -> bool) -> Vec<SessionKey> {
+        let matching = self.sessions.iter().filter(|(_, route)| matches(route));
+        matching.map(|(key, _)| *key).collect()
+    }
+
     /// Removes a topic's sessions and returns them for cancellation.
     pub(crate) fn close(&mut self, topic: TopicId) -> Vec<SessionKey> {
-        let of_topic = self
-            .sessions
-            .iter()
-            .filter(|(_, route)| route.topic == topic);
-        let closed: Vec<SessionKey> = of_topic.map(|(key, _)| *key).collect();
+        let closed = self.sessions_where(|route| route.topic == topic);
         for key in &closed {
             self.forget_session(*key);
         }

@@ -44,6 +44,10 @@ pub(crate) enum TopicTimer {
     Timelines,
     /// It is time to ask an archive about this node's pending entries.
     Pending,
+    /// The store is to be brought in line with the roster, after a commit has failed.
+    ApplyRoster,
+    /// Something is due in the closed space that this topic controls.
+    Space,
     /// This provider's backoff is over.
     Retry(NodeId),
     /// The deadline of the session with this provider.

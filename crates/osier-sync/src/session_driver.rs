@@ -6,12 +6,13 @@
 
 use std::{fmt, sync::Arc};
 
-use osier_core::{EntryHash, Instant, NodeId, NodeSecret};
+use osier_core::{EntryHash, Instant, NodeId, NodeSecret, RecordHash};
+use osier_roster::Exchange;
 use osier_session::{
     Advance, ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault,
     FrameError, Hello, Message, Moved, Notice, ProviderConfig, ProviderSession, RefreshClient,
-    RefreshProvider, Refuse, RunSession, Session, SessionOutput, SliceSession, Source,
-    SubscriptionClient, SubscriptionProvider, TokenSeal,
+    RefreshProvider, Refuse, RosterStream, RunSession, Session, SessionOutput, SliceSession,
+    Source, SubscriptionClient, SubscriptionProvider, TokenSeal,
 };
 
 use crate::{
@@ -20,61 +21,86 @@ use crate::{
 };
 
 /// A client or provider session that takes the engine's commands and produces its events.
-pub struct SessionDriver(Box<dyn Session + Send>);
+pub struct SessionDriver {
+    machine: Box<dyn Session + Send>,
+    /// The record to name beside the `Hello`, for a topic of a closed space.
+    roster: Option<RecordHash>,
+}
 
 impl SessionDriver {
+    fn new(machine: impl Session + Send + 'static) -> Self {
+        Self {
+            machine: Box::new(machine),
+            roster: None,
+        }
+    }
+
     /// Starts a client session. Fails if the store cannot be read.
     pub fn connect(config: ClientConfig, now: Instant) -> Result<Self, Fault> {
         let machine = ClientSession::new(config, now).map_err(Fault::Local)?;
-        Ok(Self(Box::new(machine)))
+        Ok(Self::new(machine))
     }
 
     /// Starts a provider session, or returns the refusal to send.
     pub fn accept(config: ProviderConfig, hello: Hello, now: Instant) -> Result<Self, Refuse> {
+        if hello.asks_for_roster() {
+            return Ok(Self::new(RosterStream::accept(&config, &hello)?));
+        }
         if hello.asks_for_runs() {
-            return Ok(Self(Box::new(RunSession::accept(config, &hello, now)?)));
+            return Ok(Self::new(RunSession::accept(config, &hello, now)?));
         }
         if hello.asks_for_subscription() {
             let machine = SubscriptionProvider::accept(config, &hello, now)?;
-            return Ok(Self(Box::new(machine)));
+            return Ok(Self::new(machine));
         }
         if hello.asks_for_refresh() {
             let machine = RefreshProvider::accept(config, &hello, now)?;
-            return Ok(Self(Box::new(machine)));
+            return Ok(Self::new(machine));
         }
         if hello.asks_for_excerpt() {
             let machine = ExcerptProvider::accept(config, &hello, now)?;
-            return Ok(Self(Box::new(machine)));
+            return Ok(Self::new(machine));
         }
-        Ok(Self(Box::new(ProviderSession::accept(config, hello, now)?)))
+        Ok(Self::new(ProviderSession::accept(config, hello, now)?))
     }
 
     /// May verify signatures and read the disk.
     pub fn handle(&mut self, input: SessionInput, now: Instant) {
         match input {
-            SessionInput::Message(message) => self.0.handle(message, now),
-            SessionInput::Moved(bytes) => self.0.stream_moved(bytes, now),
-            SessionInput::Malformed(error) => self.0.fault(error.into(), now),
-            SessionInput::Closed => self.0.stream_closed(now),
+            SessionInput::Message(message) => self.machine.handle(message, now),
+            SessionInput::Moved(bytes) => self.machine.stream_moved(bytes, now),
+            SessionInput::Malformed(error) => self.machine.fault(error.into(), now),
+            SessionInput::Closed => self.machine.stream_closed(now),
             SessionInput::Command(SessionCommand::Durable {
                 batch,
                 ok,
                 withheld,
             }) => {
-                self.0.withheld(withheld);
-                self.0.durable(batch, ok, now);
+                self.machine.withheld(withheld);
+                self.machine.durable(batch, ok, now);
             }
-            SessionInput::Command(SessionCommand::Cancel(reason)) => self.0.cancel(reason, now),
-            SessionInput::Command(SessionCommand::Advance(to)) => self.0.advance(to),
-            SessionInput::Command(SessionCommand::Notify(notice)) => self.0.notify(*notice),
-            SessionInput::Tick => self.0.on_time(now),
-            SessionInput::Work => _ = self.0.work(now),
+            SessionInput::Command(SessionCommand::Cancel(reason)) => {
+                self.machine.cancel(reason, now)
+            }
+            SessionInput::Command(SessionCommand::Advance(to)) => self.machine.advance(to),
+            SessionInput::Command(SessionCommand::Notify(notice)) => self.machine.notify(*notice),
+            SessionInput::Command(SessionCommand::Exchange(message)) => {
+                self.machine.exchange(*message)
+            }
+            SessionInput::Tick => self.machine.on_time(now),
+            SessionInput::Work => _ = self.machine.work(now),
         }
     }
 
     /// The next queued action. Never blocks.
     pub fn poll(&mut self) -> Option<SessionAction> {
-        let event = match self.0.poll()? {
+        let event = match self.machine.poll()? {
+            SessionOutput::Send(Message::Hello(hello)) => {
+                return Some(SessionAction::Send(match self.roster {
+                    Some(record) => Message::ClosedHello(Box::new((record, hello))),
+                    None => Message::Hello(hello),
+                }));
+            }
             SessionOutput::Send(message) => return Some(SessionAction::Send(message)),
             SessionOutput::Started(started) => SessionEvent::Started {
                 session: started.session,
@@ -97,6 +123,7 @@ impl SessionDriver {
             SessionOutput::Notice(notice) => SessionEvent::Notice(notice),
             SessionOutput::Refreshed(refreshed) => SessionEvent::Refreshed(refreshed),
             SessionOutput::Archived(positions) => SessionEvent::Archived(positions),
+            SessionOutput::Roster(message) => SessionEvent::Roster(message),
             SessionOutput::ClientEnded(end) => SessionEvent::ClientEnded(end),
             SessionOutput::ProviderEnded(end) => SessionEvent::ProviderEnded(end),
         };
@@ -106,14 +133,14 @@ impl SessionDriver {
     /// Like [`Self::poll`], but uses `capacity` to produce an action if none is queued. May read
     /// the disk.
     pub fn step(&mut self, capacity: Capacity, now: Instant) -> Option<SessionAction> {
-        while !self.0.has_output() {
+        while !self.machine.has_output() {
             if capacity.send
-                && let Some(message) = self.0.poll_bulk(now)
+                && let Some(message) = self.machine.poll_bulk(now)
             {
                 return Some(SessionAction::Send(message));
             }
             // Running out of bulk data can itself queue an output.
-            if self.0.has_output() || !capacity.work || !self.0.work(now) {
+            if self.machine.has_output() || !capacity.work || !self.machine.work(now) {
                 break;
             }
         }
@@ -122,7 +149,7 @@ impl SessionDriver {
 
     /// The machine, for querying its deadline and state.
     pub fn machine(&self) -> &dyn Session {
-        &*self.0
+        &*self.machine
     }
 }
 
@@ -159,6 +186,7 @@ pub enum SessionCommand {
     Cancel(FailureReason),
     Advance(Arc<Advance>),
     Notify(Box<Notice>),
+    Exchange(Box<Exchange>),
 }
 
 #[derive(Debug)]
@@ -194,6 +222,18 @@ impl OpenSession {
         source: Arc<dyn Source>,
         now: Instant,
     ) -> Result<SessionDriver, Fault> {
+        let roster = self.roster;
+        let driver = self.start_machine(me, binding, source, now)?;
+        Ok(SessionDriver { roster, ..driver })
+    }
+
+    fn start_machine(
+        self,
+        me: NodeId,
+        binding: [u8; 32],
+        source: Arc<dyn Source>,
+        now: Instant,
+    ) -> Result<SessionDriver, Fault> {
         // A node that offloads to a bucket fetches everything (`SES-30`).
         let replay = self.replay.filter(|_| !source.offloads(self.topic));
         let config = ClientConfig {
@@ -211,28 +251,31 @@ impl OpenSession {
             checkpoints: self.checkpoints,
             text: self.text,
         };
+        if let Some(order) = self.roster_stream {
+            return Ok(SessionDriver::new(RosterStream::open(&config, *order)));
+        }
         if let Some(query) = self.runs {
             let machine = RunSession::ask(config, *query, now);
-            return Ok(SessionDriver(Box::new(machine)));
+            return Ok(SessionDriver::new(machine));
         }
         if let Some(order) = self.refresh {
             let machine = RefreshClient::new(config, *order, now)?;
-            return Ok(SessionDriver(Box::new(machine)));
+            return Ok(SessionDriver::new(machine));
         }
         if let Some((prefix, interest)) = self.subscription.as_deref() {
             let machine = SubscriptionClient::new(config, *prefix, *interest, now);
-            return Ok(SessionDriver(Box::new(machine)));
+            return Ok(SessionDriver::new(machine));
         }
         if let Some(query) = self.excerpt {
             let machine = ExcerptSession::new(config, *query, now)?;
-            return Ok(SessionDriver(Box::new(machine)));
+            return Ok(SessionDriver::new(machine));
         }
         let Some(spans) = self.slice else {
             let machine = ClientSession::with_step(config, replay, now)?;
-            return Ok(SessionDriver(Box::new(machine)));
+            return Ok(SessionDriver::new(machine));
         };
         let machine = SliceSession::new(config, spans, now)?;
-        Ok(SessionDriver(Box::new(machine)))
+        Ok(SessionDriver::new(machine))
     }
 }
 

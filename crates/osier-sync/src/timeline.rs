@@ -25,7 +25,7 @@ pub use self::{
     message::{Message, Removal, Unproven},
     value::{Value, Values},
 };
-use crate::limit::TIMELINE_CLOCK_TOLERANCE;
+use crate::{authors::Authors, limit::TIMELINE_CLOCK_TOLERANCE};
 
 /// The driver's id for an open timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,6 +120,8 @@ pub struct TimelineState {
     pub clock_lag: Duration,
     /// This node's own messages that are not pending.
     pub archived: Archived,
+    /// The store has applied this roster.
+    pub authors: Authors,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -138,6 +140,8 @@ pub enum TimelineVerdict {
     },
     /// The rule asks for agreement, and the providers hold different histories.
     Diverged,
+    /// The topic's closed space does not admit this node, or has forked.
+    Barred,
     Failed {
         /// One for each provider that was needed, best first.
         reasons: Vec<(NodeId, DegradedReason)>,

@@ -5,6 +5,7 @@
 
 mod access;
 mod bucket;
+pub(crate) mod closed;
 mod completion;
 mod gossip;
 mod ingest;
@@ -26,8 +27,8 @@ use std::{
 };
 
 use osier_core::{
-    CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket, Timestamp,
-    TokenBucket, TopicId, TopicKeys, Verified,
+    CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, RefuseReason, Role,
+    Ticket, Timestamp, TokenBucket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{
     AccessList, Contiguous, Heard, Ledger, Rule, RunStart, StoredLedger, TrustList,
@@ -60,12 +61,13 @@ use crate::{
     context::Context,
     engine::Now,
     input::{BatchId, Input, SessionKey, TopicSetup},
-    limit::{LIGHT_DEPS_MAX, PEERS_PER_TOPIC_MAX},
+    limit::{LIGHT_DEPS_MAX, PEERS_PER_TOPIC_MAX, ROSTER_RETRY_MS},
     output::Output,
     own_chain::{OwnChain, Write},
     schedule::TopicTimer,
     sequence::Sequencer,
     tips::OwnTips,
+    topic::closed::{Closed, Directive},
     trickle::Trickle,
     unauthentic::Unauthentic,
 };
@@ -76,6 +78,8 @@ pub(crate) enum TopicEvent {
     Start,
     Input(Input),
     Timer(TopicTimer),
+    /// From the topic's closed space.
+    Space(Directive),
 }
 
 /// The store's state as of the last durable batch.
@@ -106,6 +110,7 @@ pub(crate) struct Topic {
     rule: Rule,
     trust: TrustList,
     access: AccessList,
+    closed: Option<Box<Closed>>,
     tokens: BTreeMap<NodeId, Token>,
     /// Boxed, because a map allocates for 11 values at once and most topics have few peers.
     peers: BTreeMap<NodeId, Box<Peer>>,
@@ -173,7 +178,7 @@ pub(crate) struct Topic {
 
 impl Topic {
     pub(crate) fn new(
-        setup: TopicSetup,
+        mut setup: TopicSetup,
         me: NodeId,
         is_evictable: bool,
         now: Now,
@@ -182,7 +187,11 @@ impl Topic {
         let light = Light::new(&setup);
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
-        let trust = TrustList::read(owner, setup.trust, &setup.access);
+        let closed = Closed::new(&mut setup, me, now.at);
+        let mut trust = TrustList::read(owner, setup.trust, &setup.access);
+        if let Some(closed) = &closed {
+            trust.set_grants(closed.archives());
+        }
         // Older stores have no completeness record. Assume that the owner's is the original.
         let made_here = owner == me && setup.role == Role::Archive;
         let completeness = setup
@@ -227,6 +236,7 @@ impl Topic {
             own_bucket: OwnBucket::new(setup.own_bucket),
             trust,
             access: setup.access,
+            closed,
             own,
             pending: Pending::new(is_evictable),
             keys,
@@ -285,6 +295,12 @@ impl Topic {
 
     /// Applies an event, then evaluates completion if any fact changed.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
+        let first_output = cx.outbox.len();
+        self.apply(event, cx);
+        self.guard_requests(first_output, cx);
+    }
+
+    fn apply(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
         self.follow_wall_clock(cx);
         self.ledger
             .set_lacks_much_text(self.held.missing_text.items > WANT_HASHES_MAX as u64);
@@ -297,6 +313,8 @@ impl Topic {
         match event {
             TopicEvent::Start => self.start(cx),
             TopicEvent::Input(input) => self.on_input(input, cx),
+            TopicEvent::Space(directive) => self.on_directive(directive, cx),
+            TopicEvent::Timer(TopicTimer::ApplyRoster) => self.apply_roster(cx),
             TopicEvent::Timer(TopicTimer::Watermark) => self.watermark_due(cx),
             TopicEvent::Timer(TopicTimer::Evaluate | TopicTimer::Runs) => self.facts_changed = true,
             TopicEvent::Timer(TopicTimer::Compare(peer)) => self.comparison_due(peer, cx),
@@ -310,6 +328,7 @@ impl Topic {
                 | TopicTimer::Subscribers
                 | TopicTimer::Trim
                 | TopicTimer::Swarm
+                | TopicTimer::Space
                 | TopicTimer::Delivery,
             ) => {}
             TopicEvent::Timer(TopicTimer::Refusal) => self.expire_refusal(cx.now),
@@ -366,10 +385,10 @@ impl Topic {
                 ..
             } => self.change_trust(command, (node, entry), cx),
             Input::DeclareComplete { command, .. } => {
-                self.declare(command, Declaration::Complete, cx);
+                self.declare(Some(command), Declaration::Complete, cx);
             }
             Input::DeclareRestored { command, .. } => {
-                self.declare(command, Declaration::Restored, cx);
+                self.declare(Some(command), Declaration::Restored, cx);
             }
             Input::Demand {
                 command, demand, ..
@@ -394,6 +413,20 @@ impl Topic {
                 timeline, wanted, ..
             } => self.set_timeline(timeline, wanted, cx),
             Input::SessionRequested {
+                ask,
+                peer,
+                hello,
+                roster,
+                ..
+            } if !self.may_serve(peer, roster) => {
+                cx.push(Output::refusal(
+                    ask,
+                    &hello,
+                    RefuseReason::Roster,
+                    ROSTER_RETRY_MS,
+                ));
+            }
+            Input::SessionRequested {
                 ask, peer, hello, ..
             } if !hello.asks_for_session() => {
                 self.on_question(ask, peer, &hello, cx);
@@ -411,11 +444,16 @@ impl Topic {
                 self.is_unreadable = is_unreadable;
             }
             Input::TextLost { missing, .. } => self.on_text_lost(missing, cx),
-            Input::Open(_) | Input::CacheLimit { .. } | Input::Tick => {}
+            Input::Open(_)
+            | Input::CacheLimit { .. }
+            | Input::Roster { .. }
+            | Input::Chains { .. }
+            | Input::Tick => {}
         }
     }
 
     fn start(&mut self, cx: &mut Context<'_>) {
+        self.start_closed(cx);
         match self.loss.take() {
             Some(Loss::Entries) => self.on_loss(cx),
             Some(Loss::Everything) => self.begin_recovery(cx),

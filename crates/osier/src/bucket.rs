@@ -20,6 +20,9 @@ use crate::{
     topic::Topic,
 };
 
+/// A bucket's keys come from the ticket, which a removed member keeps.
+pub(crate) const NO_BUCKET: &str = "a closed space cannot be kept in a bucket yet, because removed members could read it there; back up the node, or add a second archive";
+
 impl Topic {
     /// Uploads the history to a bucket, and keeps it up to date whenever this node runs. `None` means
     /// the present destination.
@@ -66,6 +69,9 @@ impl Topic {
     /// # Errors
     /// If this node lacks part of the history, or the bucket fails. The next call resumes.
     pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
+        if self.is_closed() {
+            return Err(Error::invalid(NO_BUCKET));
+        }
         Ok(self.buckets().archive(to).await?)
     }
 

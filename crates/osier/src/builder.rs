@@ -357,6 +357,7 @@ impl Builder {
             buckets.start_uploads();
             buckets.start_offloading(osier.topic_changes());
             osier.resume_grant_copies()?;
+            osier.tend_closed_spaces();
         }
         Ok(osier)
     }
@@ -377,6 +378,7 @@ impl Builder {
         let osier = self.assemble(Storage::SoleFile, secret, store);
         osier.inner.node().await?;
         osier.resume_grant_copies()?;
+        osier.tend_closed_spaces();
         Ok(osier)
     }
 

@@ -253,8 +253,8 @@ pub enum Fault {
 
 impl Error {
     /// A refusal of the caller's input. `cause` says what to do instead.
-    pub(crate) fn invalid(cause: String) -> Self {
-        Self::Node(NodeError::Command(CommandError::Invalid(cause)))
+    pub(crate) fn invalid(cause: impl Into<String>) -> Self {
+        Self::Node(NodeError::Command(CommandError::Invalid(cause.into())))
     }
 
     pub(crate) fn read(cause: impl std::fmt::Display) -> Self {
@@ -294,6 +294,10 @@ impl Error {
             | Self::Node(NodeError::Command(
                 CommandError::MayNotWrite(_) | CommandError::Invalid(_),
             )) => Fault::Caller,
+            Self::Node(NodeError::Command(CommandError::Roster(_))) => match self.kind() {
+                ErrorKind::Network => Fault::Busy,
+                _ => Fault::Caller,
+            },
             Self::UnknownTopic(_)
             | Self::UnknownEntry(_)
             | Self::UnknownSubject(_)

@@ -142,9 +142,9 @@ pub use osier_bucket::{
 };
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
-    IdTextInvalid, Instant, Item, ItemHash, Kind, Malformed, Manifest, NodeId, OrderKey, Role, Seq,
-    SessionId, SpaceTopic, StateHash, Ticket, TicketInvalid, TicketKind, Timestamp, TopicId,
-    TopicSecret, Verified, Writing,
+    IdTextInvalid, Instant, Item, ItemHash, Kind, LinkKey, Malformed, Manifest, MemberId, NodeId,
+    OrderKey, Role, Seq, ServerToken, SessionId, SpaceLink, SpaceTopic, StateHash, Ticket,
+    TicketInvalid, TicketKind, Timestamp, TopicId, TopicSecret, Verified, Writing,
 };
 pub use osier_policy::{
     Phase as SessionPhase, Rank, RankTextInvalid, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
@@ -155,7 +155,7 @@ pub use osier_session::{Lsn, Mark, MarkTextInvalid, Mode, ReadMark, ReadMarkText
 pub use osier_status::{
     BehindCause, BehindState, BucketOutcome, BucketState, CommandError, CompletionDetail,
     Convergence, DegradedReason, EntryPhase, NextStep, NotGranted, NotGrantedBecause, PassedOn,
-    ProviderOutcome, ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
+    ProviderOutcome, ProviderState, RosterError, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use osier_store::{Compacted, OffloadFault, Restored, StoreError, StoreFault};
 
@@ -171,8 +171,9 @@ pub use self::{
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{
-        GrantScope, IncompleteTopic, Space, SpaceCompletion, SpaceCursor, SpaceEvent, SpaceMember,
-        SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
+        GrantScope, Halt, IncompleteTopic, Invite, LostChange, Member, MemberRole, Membership,
+        Roster, RosterTopic, RosterWatch, Space, SpaceCompletion, SpaceCursor, SpaceEvent,
+        SpaceMember, SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
     },
     stream::Watch,
     timeline::{
@@ -200,7 +201,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// The newest version of each format that this crate reads and writes, for `osier --version`.
 #[doc(hidden)]
 pub const FORMATS: &[(&str, u32)] = &[
-    ("wire", osier_session::WIRE_VERSION_QUERY as u32),
+    ("wire", osier_session::WIRE_VERSION_ROSTER as u32),
     ("ticket", osier_core::TICKET_VERSION as u32),
     ("store", osier_store::FORMAT_VERSION),
     ("bucket", osier_bucket::FORMAT_VERSION as u32),

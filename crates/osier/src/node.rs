@@ -82,6 +82,10 @@ pub(crate) struct JoinDefaults {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "they are independent options"
+)]
 pub(crate) struct JoinOptions {
     /// Whether a topic that is joined already stays as it is.
     pub(crate) keeps_known: bool,
@@ -93,6 +97,8 @@ pub(crate) struct JoinOptions {
     pub(crate) is_new: bool,
     /// Use the iroh relays that the ticket names. A known topic that does so goes on doing so.
     pub(crate) uses_relays: bool,
+    /// The topic may be a closed one that is new here. A link, a token or the roster stands behind it.
+    pub(crate) may_be_closed: bool,
 }
 
 impl JoinOptions {
@@ -102,6 +108,7 @@ impl JoinOptions {
         space_role: None,
         is_new: true,
         uses_relays: false,
+        may_be_closed: false,
     };
 }
 
@@ -267,6 +274,7 @@ impl Osier {
         if options.keeps_known && known.is_some() {
             return self.topic(ticket.topic());
         }
+        crate::space::check_closed_ticket(ticket, known.as_ref(), options)?;
         if known.is_none() && self.inner.store()?.topic_count()? >= TOPICS_MAX {
             let name = ticket.name().to_owned();
             return Err(Error::TooManyTopics { name });
@@ -403,7 +411,11 @@ impl Osier {
     /// # Errors
     /// If the topic is unknown, a space lists it, or the store cannot be written.
     pub async fn leave(&self, id: TopicId) -> Result<()> {
-        self.topic(id)?;
+        if self.topic(id)?.ticket.closed_space() == Some(id) {
+            return Err(Error::invalid(
+                "this topic holds the roster of a closed space; leave the space instead",
+            ));
+        }
         if let Some(space) = self.listed_in(id)? {
             // The space would join it again.
             let space = space.name().to_owned();
@@ -419,6 +431,7 @@ impl Osier {
             let _guard = inner.lock_topic(id).await;
             if let Some(node) = inner.running() {
                 node.close(id).await?;
+                node.forget_roster(id);
             }
             inner.buckets.forget(id)?;
             let store = inner.store()?;
@@ -617,6 +630,10 @@ impl Inner {
         self.config.is_isolated
     }
 
+    pub(crate) const fn is_evictable(&self) -> bool {
+        self.config.is_evictable
+    }
+
     /// Returns the node, starting it if necessary.
     pub(crate) async fn node(&self) -> Result<&Node> {
         match self.running() {
@@ -647,7 +664,7 @@ impl Inner {
         self.store.lock().clone().ok_or(Error::Stopped)
     }
 
-    fn topics_changed(&self) {
+    pub(crate) fn topics_changed(&self) {
         self.topic_changes.send_modify(|changes| *changes += 1);
     }
 

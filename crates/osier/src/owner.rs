@@ -1,15 +1,13 @@
 //! Control entries, which only a topic's owner writes: grants, revocations and space manifests.
 
-mod cut;
-
 use std::slice;
 
 use bytes::Bytes;
 use osier_core::{Control, EntryHash, Kind, NodeId, Role, Seq, Writing};
 use osier_policy::{Access, AccessList, Rank, Standing};
 use osier_store::ControlRow;
+use osier_sync::{Chains, signed_from};
 
-use self::cut::{Chains, signed_from};
 use crate::{
     error::{Error, Result},
     page::blocking,
@@ -179,8 +177,11 @@ impl Topic {
     /// The end of the node's chain, or its last entry before a gap (`ENT-241`).
     async fn cut_before_gap(&self, node: NodeId) -> Result<Option<(Seq, EntryHash)>> {
         let read = self.read(move |view| {
-            let chains = Chains::read(view, node)?;
-            Ok((chains.cut(view)?, chains.count_beyond_gap()))
+            let chains = Chains::read(view, node).map_err(Error::read)?;
+            Ok((
+                chains.cut(view).map_err(Error::read)?,
+                chains.count_beyond_gap(),
+            ))
         });
         let (last, beyond_gap) = read.await?;
         if beyond_gap > 0 {
@@ -200,17 +201,17 @@ impl Topic {
     async fn cut_at(&self, node: NodeId, entry: EntryHash) -> Result<(Seq, EntryHash)> {
         let is_granted = self.ticket.writing() == Writing::Granted;
         self.read(move |view| {
-            let found = signed_from(view, node, Some(entry))?;
+            let found = signed_from(view, node, Some(entry)).map_err(Error::read)?;
             let named = found.filter(|(_, found)| *found == entry);
             let named = named.ok_or(Error::NotItsEntry { node, entry })?;
             if !is_granted {
                 return Ok(named);
             }
-            let chains = Chains::read(view, node)?;
+            let chains = Chains::read(view, node).map_err(Error::read)?;
             if !chains.is_beyond_gap(entry) {
                 return Ok(named);
             }
-            let advice = match chains.cut(view)? {
+            let advice = match chains.cut(view).map_err(Error::read)? {
                 Some((_, last)) => format!("the last entry that can stay is {last}"),
                 None => "none of its entries can stay".to_owned(),
             };
@@ -245,6 +246,11 @@ impl Topic {
         if self.is_owned() {
             return Ok(());
         }
+        if self.is_closed() {
+            return Err(Error::invalid(
+                "a closed space has no grants and no owner of single topics; change its members and archives instead",
+            ));
+        }
         Err(Error::NotOwner {
             topic: self.id(),
             owner: self.ticket.owner(),
@@ -256,3 +262,6 @@ impl Topic {
         Ok(AccessList::read(rows.iter().map(ControlRow::parts)))
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -32,11 +32,21 @@ impl Topic {
         let is_trusted = standing.is_some_and(|standing| standing.role == Role::Archive);
         let has_bucket = self.access_list()?.buckets(&self.ticket).contains_key(&me);
         let coverage = self.read(|view| Ok(view.summary().coverage)).await?;
-        if is_trusted && coverage.is_complete() && (self.role() != Role::Replay || has_bucket) {
+        let log = self.roster_log()?;
+        let decides_cuts = log.is_none_or(|log| log.roster().sequencer() == me);
+        if is_trusted
+            && decides_cuts
+            && coverage.is_complete()
+            && (self.role() != Role::Replay || has_bucket)
+        {
             return Ok(Archived::everything());
         }
         let stored = self.inner.store()?.ledger(self.id())?;
         let ledger = stored.as_deref().and_then(StoredLedger::decode);
-        Ok(ledger.map_or_else(Archived::default, |ledger| ledger.archived().clone()))
+        let archived = ledger.map_or_else(Archived::default, |ledger| ledger.archived().clone());
+        if self.is_closed() {
+            return Ok(archived.before_first_gap());
+        }
+        Ok(archived)
     }
 }

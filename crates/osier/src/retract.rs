@@ -20,6 +20,9 @@ impl Topic {
     /// the message already, nothing is written. The values about the message go with it, and a single
     /// value can be retracted in the same way.
     ///
+    /// In a closed space, each device of the author's member can, and so can an admin. An admin's record is in the
+    /// roster, so that call needs the space's server.
+    ///
     /// Nodes of releases without retractions keep the text, as may anybody who has read it.
     ///
     /// # Errors
@@ -69,7 +72,10 @@ impl Topic {
 
     async fn retract_of(&self, author: NodeId, entry: EntryHash) -> Result<EntryHash> {
         let me = self.inner.id();
-        if me != author && me != self.owner() {
+        if !self.authors()?.may_retract(me, author) {
+            if let Some(space) = self.closed_space()? {
+                return space.retract_as_admin(self.id(), entry).await;
+            }
             return Err(Error::MayNotRetract { entry, author });
         }
         let store = self.inner.store()?;
@@ -91,13 +97,20 @@ impl Topic {
     /// If this node keeps only part of the topic, or cannot get up to date with its archives within ten
     /// seconds, and as for [`Topic::retract`].
     pub async fn retract_all(&self, author: NodeId) -> Result<Vec<EntryHash>> {
-        if author != self.inner.id() {
+        let is_own = self.authors()?.may_retract(self.inner.id(), author) && !self.is_owned()
+            || author == self.inner.id();
+        if !is_own && self.is_closed() {
+            return Err(Error::invalid(
+                "in a closed space, an admin retracts one message at a time, because each is a record of the roster",
+            ));
+        }
+        if !is_own {
             self.require_owner()?;
         }
         let mut topics = vec![self.clone()];
         if let Some(space) = self.as_space()? {
             topics.extend(space.joined_topics()?);
-            topics.retain(|topic| topic.is_owned() || author == self.inner.id());
+            topics.retain(|topic| topic.is_owned() || is_own);
         }
         // All are searched first, so that the call is refused as a whole.
         let mut found = Vec::new();
@@ -145,7 +158,7 @@ impl Topic {
             return Ok(signer == self.owner());
         };
         let header = found.header();
-        Ok(header.kind().is_message() && Retraction::applies(signer, self.owner(), header))
+        Ok(header.kind().is_message() && self.authors()?.may_retract(signer, header.author()))
     }
 
     /// Signs again, as the owner, the retractions that revoking `author` after `last` would remove

@@ -2,6 +2,7 @@
 //!
 //! A space is a control topic in which the owner lists topics. Members join every listed topic.
 
+mod closed;
 mod completion;
 mod cursor;
 mod grants;
@@ -11,6 +12,10 @@ mod watch;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+pub(crate) use closed::check_closed_ticket;
+pub use closed::{
+    Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
+};
 pub use completion::{IncompleteTopic, SpaceCompletion};
 pub use cursor::SpaceCursor;
 pub use grants::GrantScope;
@@ -191,6 +196,8 @@ impl Space {
     /// A ticket that lets its holder read the space and all its topics. It names this node and the
     /// space's archives, so it also works while this node is away.
     ///
+    /// That of a closed space gives no access. It only tells a member where the space is now.
+    ///
     /// # Errors
     /// As [`Topic::ticket`].
     pub fn ticket(&self) -> Result<Ticket> {
@@ -202,6 +209,9 @@ impl Space {
     /// # Errors
     /// If the store cannot be read.
     pub fn manifest(&self) -> Result<Option<Manifest>> {
+        if self.is_closed() {
+            return self.manifest_of_roster();
+        }
         Ok(self.control.access_list()?.manifest().cloned())
     }
 
@@ -224,9 +234,14 @@ impl Space {
 
     /// Creates a topic that this node owns, and lists it.
     ///
+    /// In a closed space, any admin can. All members read the topic, and [`Writing::Granted`] lets only admins write.
+    ///
     /// # Errors
     /// As [`Space::add`] and [`Osier::create_topic`], or if the space lists a topic of this name.
     pub async fn create_topic(&self, writing: Writing, name: &str) -> Result<Topic> {
+        if self.is_closed() {
+            return self.create_closed_topic(writing, name, None).await;
+        }
         let ticket = self.node.new_ticket(writing, name)?;
         self.as_owner(move |space| async move {
             let name = ticket.name();
@@ -259,9 +274,14 @@ impl Space {
 
     /// Takes a topic off the list. Nodes that have joined it keep it, and it keeps its grants.
     ///
+    /// In a closed space, any admin who reads it can. Nodes keep what they have of it, and exchange nothing more.
+    ///
     /// # Errors
     /// As [`Space::add`].
     pub async fn remove(&self, topic: TopicId) -> Result<u64> {
+        if self.is_closed() {
+            return self.remove_closed_topic(topic).await;
+        }
         self.as_owner(move |space| async move {
             let (version, next) =
                 space.edited(|topics| topics.retain(|known| known.topic() != topic))?;

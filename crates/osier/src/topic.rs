@@ -7,7 +7,7 @@ use osier_core::{
     Coverage, DropReason, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId,
     Writing, limit::TICKET_ADDRESSES_MAX,
 };
-use osier_policy::{Rank, Rule, TrustList, TrustSource};
+use osier_policy::{Rank, Rule, Standing, TrustList, TrustSource};
 use osier_runtime::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_session::{Demand, Lsn, View};
 use osier_status::{CompletionDetail, PassedOn, TopicState};
@@ -133,12 +133,7 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub fn ticket(&self) -> Result<Ticket> {
-        let mut bare = Ticket::of(
-            self.ticket.writing(),
-            self.ticket.owner(),
-            self.ticket.secret().clone(),
-            self.name(),
-        )?;
+        let mut bare = self.ticket.clone().without_addresses();
         if let Some(kind) = self.kind()? {
             bare = bare.with_kind(kind);
         }
@@ -148,6 +143,11 @@ impl Topic {
         let own = own.unwrap_or_default().into_iter();
         let mut known: Vec<(NodeId, String)> = own.map(|address| (me, address)).collect();
         known.extend(self.archives()?);
+        known.extend(
+            self.listed_archives()?
+                .into_iter()
+                .filter(|(node, _)| *node != me),
+        );
         let given = self.ticket.bootstrap().filter(|(node, _)| *node != me);
         known.extend(given.map(|(node, address)| (node, address.to_owned())));
         Ok(with_addresses(bare, &known))
@@ -537,7 +537,16 @@ impl Topic {
             .trust(self.id)?
             .into_iter()
             .map(trust_entry);
-        Ok(TrustList::read(self.owner(), own, &self.access_list()?))
+        let mut trust = TrustList::read(self.owner(), own, &self.access_list()?);
+        if let Some(log) = self.roster_log()? {
+            trust.set_grants(
+                log.roster()
+                    .archives()
+                    .keys()
+                    .map(|node| (*node, Standing::OWNER)),
+            );
+        }
+        Ok(trust)
     }
 
     /// Trusts a provider, on this node only. Durable when this returns.
@@ -607,7 +616,7 @@ impl Topic {
 }
 
 /// Adds addresses round-robin by node: not all may fit, and any node may be the only one online.
-fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
+pub(crate) fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
     let mut rounds: Vec<(usize, &(NodeId, String))> = Vec::new();
     for address in known {
         if rounds.iter().all(|(_, listed)| *listed != address) {

@@ -11,7 +11,7 @@ mod view;
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Kind, NodeId, ValueDraft};
-use osier_session::{Mark, stored_entry};
+use osier_session::{Mark, limit::QUERY_MEMBERS_MAX, stored_entry};
 pub use osier_sync::{Value, Values};
 
 pub use self::{
@@ -69,7 +69,34 @@ impl Topic {
     /// # Errors
     /// As [`Topic::set`].
     pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
-        self.write_value(subject.into(), key, None).await
+        let subject = subject.into();
+        let hash = self.write_value(subject.clone(), key, None).await?;
+        self.retract_from_other_devices(&subject, key).await?;
+        Ok(hash)
+    }
+
+    /// In a closed space a value is its member's, and a device cannot clear the slot of another (`CLO-9`).
+    async fn retract_from_other_devices(&self, subject: &Subject, key: &str) -> Result<()> {
+        let me = self.inner.id();
+        let mut others = self.devices_of_members(&[me])?;
+        others.retain(|device| *device != me);
+        for devices in others.chunks(QUERY_MEMBERS_MAX) {
+            let mut retracted = Vec::new();
+            loop {
+                // A view shows only the latest of them, so an earlier one appears once that is gone.
+                let view = self
+                    .values_of_devices(subject.clone(), devices.to_vec())
+                    .await?;
+                let values = view.loaded().await?.values;
+                let mut standing = values.list.iter().filter(|value| value.key == key);
+                let Some(value) = standing.find(|value| !retracted.contains(&value.mark)) else {
+                    break;
+                };
+                self.retract_at(value.mark).await?;
+                retracted.push(value.mark);
+            }
+        }
+        Ok(())
     }
 
     async fn write_value(

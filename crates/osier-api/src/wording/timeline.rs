@@ -106,6 +106,9 @@ pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> Strin
         }
         Unproven::Diverged => format!("{doubt}: the trusted providers hold different histories."),
         Unproven::NoSuchMessage => "The topic has no message with this hash.".to_owned(),
+        Unproven::NoAccess => format!(
+            "{doubt}: this device has no access to the topic now. The space's roster says why."
+        ),
         Unproven::Offline => format!("{doubt}: the node is not running."),
         Unproven::Indexing => format!(
             "{}: this node is searching its bucket for them, once after an upgrade.",

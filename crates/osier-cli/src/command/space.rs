@@ -35,6 +35,7 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
                 role,
                 delete_history: delete_history.then_some(true),
                 use_relay: use_relay.then_some(true),
+                ..AddSpace::default()
             };
             join(context, &request)
         }
@@ -136,7 +137,11 @@ fn join(context: &Context, request: &AddSpace) -> Result {
 
 fn new_topic(context: &Context, space: &str, name: String, writing: Writing) -> Result {
     let writing = Some(writing.to_string());
-    let request = AddSpaceTopic { name, writing };
+    let request = AddSpaceTopic {
+        name,
+        writing,
+        readers: None,
+    };
     let topic: Topic = context
         .connect()?
         .post(&(path(space) + "/topics"), &request)?;

@@ -107,6 +107,7 @@ impl TryFrom<Record> for Control {
                     secret: topic.secret,
                     name: topic.name,
                     writing: Writing::Open,
+                    closed: None,
                 };
                 let topics = topics.into_iter().map(any).collect();
                 Self::Space(Manifest { version, topics })

@@ -20,6 +20,14 @@ pub enum TicketKind {
 impl Ticket {
     /// What the ticket is for, if its issuer labelled it.
     pub fn kind(&self) -> Option<TicketKind> {
+        if let Some(space) = self.closed_space() {
+            let is_control = space == self.topic();
+            return Some(if is_control {
+                TicketKind::Space
+            } else {
+                TicketKind::Topic
+            });
+        }
         [TicketKind::Topic, TicketKind::Space]
             .into_iter()
             .find(|kind| {

@@ -5,11 +5,14 @@ use osier::{Osier, TopicId, TopicLabel, Unresolved};
 /// Created on first start. As the default of `relay.topic`, it is allowed not to exist.
 pub const FIRST_TOPIC: &str = "lobby";
 
-/// The topics that can receive events: all except the control topics of spaces.
+/// The topics that can receive events: all except the control topics of spaces, and the topics of closed ones.
 pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
     let mut topics = osier.topic_labels()?;
     let spaces = osier.spaces()?;
     topics.retain(|topic| spaces.iter().all(|space| space.id() != topic.id));
+    for closed in osier.topics()?.iter().filter(|topic| topic.is_closed()) {
+        topics.retain(|topic| topic.id != closed.id());
+    }
     Ok(topics)
 }
 

@@ -248,6 +248,8 @@ impl TopicWatcher {
     async fn refresh(&mut self, start: Start) -> osier::Result<()> {
         let version = *self.changes.borrow_and_update();
         let mut topics = self.osier.topics()?;
+        // They have no events, and their state is no business of a relay's clients.
+        topics.retain(|topic| !topic.is_closed());
         if let Some(served) = &self.served {
             topics.retain(|topic| served.contains(&topic.id()));
         }

@@ -15,8 +15,11 @@ use crate::{
 type ReliesOn<'a> = &'a dyn Fn(Grant) -> bool;
 
 impl Roster {
-    /// `relies_on` says whether a grant of the roster counts.
+    /// `relies_on` says whether a grant of the roster counts. The space's control topic is for all its nodes.
     pub(crate) fn admits(&self, id: TopicId, node: NodeId, relies_on: ReliesOn<'_>) -> bool {
+        if id.as_bytes() == self.space.as_bytes() {
+            return self.is_party(Recipient::Node(node), relies_on);
+        }
         let topic = self.topics.get(&id);
         let Some(topic) = topic.filter(|_| relies_on(Grant::Topic(id))) else {
             return false;
@@ -99,7 +102,8 @@ impl Roster {
         grants
     }
 
-    pub(super) fn live_member_of(&self, node: NodeId) -> Option<MemberId> {
+    /// The member of a device, unless either was removed.
+    pub fn live_member_of(&self, node: NodeId) -> Option<MemberId> {
         let device = self.devices.get(&node)?;
         (device.state == DeviceState::Live).then_some(device.member)
     }

@@ -19,10 +19,7 @@ impl Roster {
         if self.live_member_of(device).is_some() {
             return Err(Refusal::AlreadyMember);
         }
-        let link = self.open_link(request.link().ok_or(Refusal::UnknownLink)?)?;
-        if link.has_expired(time) {
-            return Err(Refusal::LinkClosed(LinkEnd::Expired));
-        }
+        let link = self.link_at(request.link().ok_or(Refusal::UnknownLink)?, time)?;
         match (request.change(), link.kind) {
             (Change::Join { recovery, .. }, LinkKind::Invite { uses, position, .. }) => {
                 self.permit_return(device, (uses, position))?;
@@ -51,7 +48,17 @@ impl Roster {
             || matches!(request.change(), Change::AcceptLoss(_))
     }
 
-    pub(super) fn open_link(&self, key: LinkKey) -> Result<&Link, Refusal> {
+    /// A link that is open at a time on the sequencer's clock.
+    pub fn link_at(&self, key: LinkKey, time: Timestamp) -> Result<&Link, Refusal> {
+        let link = self.open_link(key)?;
+        if link.has_expired(time) {
+            return Err(Refusal::LinkClosed(LinkEnd::Expired));
+        }
+        Ok(link)
+    }
+
+    /// A link that no record has closed.
+    pub fn open_link(&self, key: LinkKey) -> Result<&Link, Refusal> {
         if let Some(end) = self.closed_links.get(&key) {
             return Err(Refusal::LinkClosed(*end));
         }

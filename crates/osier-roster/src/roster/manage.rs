@@ -9,7 +9,7 @@ use crate::{
     change::{Change, NewTopic, Readers, Server},
     grant::Grant,
     limit::ARCHIVES_MAX,
-    refusal::{Refusal, require_room},
+    refusal::{Limited, Refusal, require_room},
 };
 
 impl Roster {
@@ -89,7 +89,7 @@ impl Roster {
             }
             Change::SetArchive(Server { node, addresses }) => match self.archives.get(node) {
                 Some(known) => require_effect(known != addresses)?,
-                None => require_room(self.archives.len(), ARCHIVES_MAX, "archives")?,
+                None => require_room(self.archives.len(), ARCHIVES_MAX, Limited::Archives)?,
             },
             Change::RemoveArchive(node) if *node == self.sequencer => {
                 return Err(Refusal::IsSequencer);
@@ -125,7 +125,7 @@ impl Roster {
             }
         }
         self.require_unused_name(&topic.name)?;
-        require_room(self.topics.len(), SPACE_TOPICS_MAX, "topics")
+        require_room(self.topics.len(), SPACE_TOPICS_MAX, Limited::Topics)
     }
 
     fn require_unused_name(&self, name: &str) -> Result<(), Refusal> {

@@ -9,7 +9,7 @@ use crate::{
     change::{Change, Readers},
     grant::Grant,
     limit::{MEMBER_ADDITIONS_MAX, MEMBER_DEVICES_MAX},
-    refusal::{Refusal, require_room},
+    refusal::{Limited, Refusal, require_room},
 };
 
 impl Roster {
@@ -24,7 +24,7 @@ impl Roster {
                 self.require_room_for_device(member)?;
                 self.require_room_for_keys(1)?;
                 let opened = self.members[&member].device_links;
-                require_room_for_addition(opened, "device links for one member")?;
+                require_room_for_addition(opened, Limited::DeviceLinks)?;
                 Ok(BTreeSet::new())
             }
             Change::KeepDevices(kept) => self.keep_devices(member, kept),
@@ -93,15 +93,15 @@ impl Roster {
     pub(super) fn require_room_for_device(&self, member: MemberId) -> Result<(), Refusal> {
         let is_own = |link: &Link| link.kind == LinkKind::Device && link.maker == member;
         let count = self.members[&member].devices.len() + self.links_where(is_own).count();
-        require_room(count, MEMBER_DEVICES_MAX, "devices for one member")
+        require_room(count, MEMBER_DEVICES_MAX, Limited::Devices)
     }
 
     pub(super) fn require_room_for_recovery(&self, member: MemberId) -> Result<(), Refusal> {
         let count = self.members[&member].recoveries;
-        require_room_for_addition(count, "uses of one member's recovery links")
+        require_room_for_addition(count, Limited::Recoveries)
     }
 }
 
-const fn require_room_for_addition(count: u32, what: &'static str) -> Result<(), Refusal> {
+const fn require_room_for_addition(count: u32, what: Limited) -> Result<(), Refusal> {
     require_room(count as usize, MEMBER_ADDITIONS_MAX as usize, what)
 }

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
 };
 
@@ -25,6 +25,8 @@ pub(super) struct GossipLink {
 #[derive(Debug)]
 pub(super) struct Queued {
     pub(super) frame: Frame,
+    /// See [`Peer::are_dropped`].
+    is_dropped: Arc<AtomicBool>,
     waiting_bytes: Arc<AtomicUsize>,
 }
 
@@ -42,6 +44,8 @@ struct Peer {
     waiting: Vec<Queued>,
     /// The cost of those, and of the frames in the links' queues.
     waiting_bytes: Arc<AtomicUsize>,
+    /// Shared with the frames that wait. It is set and replaced when the peer loses access to a topic.
+    are_dropped: Arc<AtomicBool>,
     is_dialed: bool,
 }
 
@@ -54,6 +58,12 @@ pub(super) enum Sent {
     Dropped,
     /// The caller must treat the peer as unreachable.
     TooManyDials,
+}
+
+impl Queued {
+    pub(super) fn is_dropped(&self) -> bool {
+        self.frame.is_data && self.is_dropped.load(Ordering::Relaxed)
+    }
 }
 
 impl Drop for Queued {
@@ -82,6 +92,7 @@ impl Links {
         let fits = waiting + frame.cost() + reserved <= GOSSIP_BYTES_WAITING_MAX;
         let queued = Queued {
             frame,
+            is_dropped: Arc::clone(&peer.are_dropped),
             waiting_bytes: Arc::clone(&peer.waiting_bytes),
         };
         if !fits {
@@ -97,6 +108,13 @@ impl Links {
         }
         self.dials += 1;
         Sent::Dial
+    }
+
+    /// Drops the broadcasts that wait for these peers, in all swarms. Sessions repair what they should have had.
+    pub(super) fn drop_broadcasts(&mut self, selects: impl Fn(&EndpointId) -> bool) {
+        for (_, peer) in self.peers.iter_mut().filter(|(id, _)| selects(id)) {
+            std::mem::take(&mut peer.are_dropped).store(true, Ordering::Relaxed);
+        }
     }
 
     pub(super) fn opened(&mut self, with: EndpointId, link: GossipLink) {

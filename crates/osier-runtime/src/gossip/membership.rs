@@ -68,6 +68,10 @@ impl Membership {
         }
     }
 
+    pub(super) fn neighbors(&self) -> impl Iterator<Item = &EndpointId> {
+        self.neighbors.iter()
+    }
+
     pub(super) fn is_neighbor(&self, peer: &EndpointId) -> bool {
         self.neighbors.contains(peer)
     }

@@ -13,7 +13,7 @@ use iroh_gossip::proto::{
     util::TimerMap,
 };
 use osier_core::TopicId;
-use osier_sync::Input;
+use osier_sync::{Audience, Input};
 use osier_task::Instant;
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
@@ -59,6 +59,8 @@ pub(super) struct Overlay {
     epoch: Option<Instant>,
     swarms: BTreeMap<SwarmId, Membership>,
     topics: BTreeMap<TopicId, SwarmId>,
+    /// Of the closed topics. One outlasts its swarm, which a light node leaves and joins again.
+    audiences: BTreeMap<TopicId, Audience>,
     outputs: VecDeque<Output>,
     /// For the driver, oldest first.
     messages: VecDeque<(TopicId, Bytes)>,
@@ -78,6 +80,7 @@ impl Overlay {
             epoch: None,
             swarms: BTreeMap::new(),
             topics: BTreeMap::new(),
+            audiences: BTreeMap::new(),
             outputs: VecDeque::new(),
             messages: VecDeque::new(),
             changed: BTreeSet::new(),
@@ -122,6 +125,40 @@ impl Overlay {
         }
     }
 
+    /// The protocol cannot drop a neighbour from only one swarm. So this node joins that swarm anew.
+    pub(super) fn set_audience(&mut self, audience: Audience, now: Instant) {
+        let topic = audience.topic();
+        self.audiences.insert(topic, audience);
+        let Some(swarm) = self.topics.get(&topic).copied() else {
+            return;
+        };
+        let mut neighbors = self
+            .swarms
+            .get(&swarm)
+            .into_iter()
+            .flat_map(Membership::neighbors);
+        if neighbors.any(|peer| !self.admits(topic, peer)) {
+            drop(neighbors);
+            self.command(swarm, Command::Quit, now);
+            self.rejoin(swarm, now);
+        }
+    }
+
+    pub(super) fn forget_audience(&mut self, topic: TopicId) {
+        self.audiences.remove(&topic);
+    }
+
+    pub(super) fn admits(&self, topic: TopicId, peer: &EndpointId) -> bool {
+        let audience = self.audiences.get(&topic);
+        audience.is_none_or(|audience| audience.admits(node_id(*peer)))
+    }
+
+    /// A swarm that this node has left only sends its goodbyes.
+    pub(super) fn swarm_admits(&self, swarm: &SwarmId, peer: &EndpointId) -> bool {
+        self.topic(swarm)
+            .is_none_or(|topic| self.admits(topic, peer))
+    }
+
     pub(super) fn leave_all(&mut self, now: Instant) {
         while let Some((topic, _)) = self.topics.first_key_value() {
             self.leave(*topic, now);
@@ -153,6 +190,9 @@ impl Overlay {
         (swarm, message): (SwarmId, Message<EndpointId>),
         now: Instant,
     ) {
+        if !self.swarm_admits(&swarm, &from) {
+            return;
+        }
         let before = self.outputs.len();
         self.handle(InEvent::RecvMessage(from, message), now);
         let Some(membership) = self.swarms.get_mut(&swarm) else {

@@ -27,7 +27,7 @@ const LENGTH_BYTES: usize = 4;
 
 #[derive(Debug, Clone)]
 pub(super) struct Frame {
-    swarm: SwarmId,
+    pub(super) swarm: SwarmId,
     /// Includes the length prefix.
     bytes: Bytes,
     /// A broadcast, as opposed to a membership message.
@@ -74,6 +74,9 @@ pub(super) async fn write(
 ) -> &'static str {
     let mut streams = LruCache::unbounded();
     while let Some(queued) = queue.recv().await {
+        if queued.is_dropped() {
+            continue;
+        }
         let written = write_frame(connection, &mut streams, &queued.frame);
         match timeout(GOSSIP_WRITE_TIMEOUT, written).await {
             Ok(Ok(())) => {}

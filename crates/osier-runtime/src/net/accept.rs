@@ -37,6 +37,7 @@ pub(crate) struct SessionRequest {
     /// Exported from the connection's key exchange.
     pub(crate) binding: [u8; 32],
     pub(crate) hello: Box<Hello>,
+    pub(crate) roster: Option<osier_core::RecordHash>,
     pub(crate) decide: oneshot::Sender<Decision>,
 }
 

@@ -12,7 +12,7 @@ use osier_task::TaskTracker;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use super::pacer::Pacer;
+use super::{HostAsk, pacer::Pacer};
 use crate::{
     clock::Clock,
     driver_event::DriverEvent,
@@ -29,6 +29,7 @@ pub(crate) struct NetContext {
     pub(crate) clock: Clock,
     pub(crate) counters: SharedCounters,
     pub(crate) to_driver: mpsc::Sender<DriverEvent>,
+    pub(crate) hosting: mpsc::Sender<HostAsk>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
     pub(crate) pacer: Pacer,
@@ -50,6 +51,7 @@ impl NetContext {
         clock: Clock,
         counters: SharedCounters,
         to_driver: mpsc::Sender<DriverEvent>,
+        hosting: mpsc::Sender<HostAsk>,
     ) -> Self {
         Self {
             seal: TokenSeal::new(&me),
@@ -58,6 +60,7 @@ impl NetContext {
             clock,
             counters,
             to_driver,
+            hosting,
             asks: Semaphore::new(ASKS_WAITING_MAX),
             downloads: Semaphore::new(DOWNLOADS_MAX),
             pacer: Pacer::default(),

@@ -89,7 +89,10 @@ async fn open_stream(
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
-    if let Some(input) = super::reached(open.topic, &connection, connections.book().relays()) {
+    // A roster stream may be with a node that is no member.
+    if open.roster_stream.is_none()
+        && let Some(input) = super::reached(open.topic, &connection, connections.book().relays())
+    {
         let _ = connections
             .net()
             .to_driver
@@ -131,10 +134,19 @@ async fn admit(
         wire.abort(CloseCode::Cancelled);
         return None;
     };
-    let hello = match timeout(HELLO_TIMEOUT, wire.first_message()).await {
-        Ok(Some(Message::Hello(hello))) => hello,
-        Ok(_) => return without_hello(&net, wire, CloseCode::Malformed),
+    let first = match timeout(HELLO_TIMEOUT, wire.first_message()).await {
+        Ok(Some(Message::Host(request))) => {
+            let answer = super::hosting::answer(&net, *request).await;
+            drop(permit);
+            wire.push(&Message::Hosted(answer));
+            wire.close(CloseCode::Done).await;
+            return None;
+        }
+        Ok(first) => first,
         Err(_) => return without_hello(&net, wire, CloseCode::Silent),
+    };
+    let Some((hello, roster)) = first.and_then(Message::into_hello) else {
+        return without_hello(&net, wire, CloseCode::Malformed);
     };
     let Ok(binding) = binding(&connection) else {
         return without_hello(&net, wire, CloseCode::Internal);
@@ -146,6 +158,7 @@ async fn admit(
         peer,
         binding,
         hello: Box::new(hello.clone()),
+        roster,
         decide,
     };
     if net

@@ -40,6 +40,7 @@ const fn is_sent_to_many(command: &SessionCommand) -> bool {
         command,
         SessionCommand::Advance(_)
             | SessionCommand::Notify(_)
+            | SessionCommand::Exchange(_)
             | SessionCommand::Cancel(FailureReason::Restarting)
     )
 }

@@ -158,14 +158,15 @@ impl Wire {
         self.send_closed
     }
 
+    pub(crate) async fn flush(&mut self) {
+        while self.outbox_bytes > 0 {
+            self.exchange(false, true).await;
+        }
+    }
+
     /// Flushes with a timeout and closes both directions. An unfinished direction gets `code`.
     pub(crate) async fn close(mut self, code: CloseCode) {
-        let flush = async {
-            while self.outbox_bytes > 0 {
-                self.exchange(false, true).await;
-            }
-        };
-        let flushed = timeout(FLUSH_TIMEOUT, flush).await.is_ok() && !self.send_closed;
+        let flushed = timeout(FLUSH_TIMEOUT, self.flush()).await.is_ok() && !self.send_closed;
         if !self.ended {
             let _ = self.recv.stop(code.get().into());
         }

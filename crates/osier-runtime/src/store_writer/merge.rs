@@ -39,7 +39,7 @@ impl Merge {
 
     /// Call once per commit, in order. Returns `None` for one that leaves the log alone.
     pub(super) fn part(&mut self, commit: &Commit) -> Option<Part> {
-        if commit.entries.is_empty() && commit.cache.is_none() {
+        if !commit.changes_log() {
             return None;
         }
         let from = self.assigned.entry(commit.topic).or_default();

@@ -371,7 +371,8 @@ impl Pair {
             SessionOutput::Appended(_)
             | SessionOutput::Notice(_)
             | SessionOutput::Refreshed(_)
-            | SessionOutput::Archived(_) => panic!("only a subscription reports this"),
+            | SessionOutput::Archived(_)
+            | SessionOutput::Roster(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToProvider, message),
             SessionOutput::Started(started) => self.started.push(started),
             SessionOutput::Progress { received, expected } => {
@@ -420,7 +421,8 @@ impl Pair {
             SessionOutput::Appended(_)
             | SessionOutput::Notice(_)
             | SessionOutput::Refreshed(_)
-            | SessionOutput::Archived(_) => panic!("only a subscription reports this"),
+            | SessionOutput::Archived(_)
+            | SessionOutput::Roster(_) => panic!("only a subscription reports this"),
             SessionOutput::Send(message) => self.transit(Direction::ToClient, message),
             SessionOutput::Started(_) | SessionOutput::Progress { .. } => {}
             SessionOutput::Ingest(ingest) => {

@@ -189,6 +189,7 @@ impl Crowd {
             }
             (None, Message::Hello(hello)) => {
                 let request = Input::SessionRequested {
+                    roster: None,
                     ask: AskId(stream),
                     peer: self.id(other.node),
                     binding: BINDING,

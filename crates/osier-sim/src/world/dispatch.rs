@@ -79,8 +79,12 @@ impl World {
             Output::SessionDurable { .. }
             | Output::CancelSession { .. }
             | Output::AdvanceSubscriber { .. }
+            | Output::Exchange { .. }
             | Output::Notify { .. } => {
                 unreachable!("the driver routes session commands")
+            }
+            Output::Audience(_) | Output::Roster { .. } => {
+                unreachable!("a world has no closed space")
             }
             Output::JoinGossip {
                 topic, bootstrap, ..
@@ -121,10 +125,11 @@ impl World {
     }
 
     pub(super) fn inspect(&mut self, index: NodeIndex, inspection: Inspection) {
+        let source = self.nodes[index].storage.source();
         let found = if self.has_flaw(Flaw::CoversByCount) {
-            inspection.assume_covered()
+            inspection.assume_covered(&*source)
         } else {
-            inspection.run(&*self.nodes[index].storage.source())
+            inspection.run(&*source)
         };
         self.push_input(index, found);
     }

@@ -92,6 +92,7 @@ impl World {
         }
         let has_bucket = id == self.topic(0) && index < self.knobs.bucket_writers();
         TopicSetup {
+            roster: None,
             heads: view.heads(None, usize::MAX).expect("memory can be read"),
             missing_text: view.missing_text().expect("memory can be read"),
             own_bucket: has_bucket.then(|| BUCKET_URL.to_owned()),

@@ -91,6 +91,7 @@ impl World {
                         peer: self.node_id(peer),
                         binding: self.network.connections[&pair(node, peer)].binding,
                         hello: Box::new(hello),
+                        roster: None,
                     };
                     return self.push_input(node, request);
                 }

@@ -58,7 +58,11 @@ impl World {
         wanted: Wanted,
     ) -> TimelineId {
         let id = TimelineId(self.readers.len() as u64);
-        let composer = Composer::new(self.node_id(node), self.topics[topic].owner(), wanted);
+        let composer = Composer::new(
+            self.node_id(node),
+            osier_sync::Authors::Nodes(self.topics[topic].owner()),
+            wanted,
+        );
         let reader = Reader {
             node,
             epoch: self.nodes[node].epoch,

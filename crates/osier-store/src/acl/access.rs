@@ -1,13 +1,16 @@
 //! The `writer` table: each node's latest grant or revocation (`ENT-40`).
 
+use std::collections::BTreeMap;
+
 use bytes::BufMut;
-use osier_core::{Control, EntryHash, NodeId, RevocationPoint, Seq, TopicId, WriteAccess};
+use osier_core::{Control, EntryHash, NodeId, Note, RevocationPoint, Seq, TopicId, WriteAccess};
 use redb::ReadableTable;
 
 use crate::{
+    commit::batch::TopicBatch,
     error::{Result, StoreError},
     schema::{
-        TableSet, Tables, Transaction,
+        ReadTables, TableSet, Tables, Transaction,
         codec::{Field, Row, fixed},
         key,
         key::TopicNo,
@@ -24,7 +27,8 @@ const NONE: ChainPosition = (0, EntryHash::MIN);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AccessRow {
-    /// The control record in the owner's chain. A later one supersedes it.
+    /// The control record in the owner's chain. A later one supersedes it. In a topic of a closed space, this is
+    /// the cut.
     pub(crate) record: ChainPosition,
     /// How far the permitted chain has been followed, or `None` for a grant.
     pub(crate) revoked: Option<RevocationPoint>,
@@ -114,8 +118,60 @@ pub(crate) fn parse(control: &ControlRow) -> Option<(NodeId, AccessRow)> {
     Some((node, row))
 }
 
+/// Applies a batch's control records and notes, and returns the nodes whose access has changed.
+pub(crate) fn apply_batch(
+    tables: &mut Tables<'_>,
+    no: TopicNo,
+    batch: &TopicBatch,
+) -> Result<Vec<NodeId>> {
+    let mut changed = Vec::new();
+    for row in &batch.controls {
+        changed.extend(apply_control(tables, no, row)?);
+    }
+    for note in &batch.notes {
+        let Note::Access(node, access) = note else {
+            continue;
+        };
+        let old = read(tables, no, node)?;
+        if old.is_some_and(|old| old.of_roster() == *access) {
+            continue;
+        }
+        let (record, revoked) = match *access {
+            WriteAccess::All => (NONE, None),
+            WriteAccess::UpTo(last) => {
+                let point = RevocationPoint::new(last);
+                (point.next(), Some(point))
+            }
+        };
+        let row = AccessRow {
+            record,
+            revoked,
+            last_withheld: old.map_or(NONE, |old| old.last_withheld),
+        };
+        write(tables, no, node, &row)?;
+        changed.push(*node);
+    }
+    Ok(changed)
+}
+
+/// All rows of a topic of a closed space.
+pub(crate) fn of_roster(tables: &ReadTables, no: TopicNo) -> Result<BTreeMap<NodeId, WriteAccess>> {
+    let access = |node, row: &[u8; 121]| Ok((node, AccessRow::decode(row)?.of_roster()));
+    tables.writer.rows(no, access)
+}
+
+impl AccessRow {
+    fn of_roster(&self) -> WriteAccess {
+        let (seq, hash) = self.record;
+        match self.revoked {
+            None => WriteAccess::All,
+            Some(_) => WriteAccess::UpTo(Seq::new(seq).map(|seq| (seq, hash))),
+        }
+    }
+}
+
 /// Applies a control record and returns the node whose access changed.
-pub(crate) fn apply_control(
+fn apply_control(
     tables: &mut Tables<'_>,
     no: TopicNo,
     control: &ControlRow,

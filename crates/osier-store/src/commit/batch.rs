@@ -48,11 +48,14 @@ impl TopicBatch {
             // It has an effect only beside controls or an edit.
             spared: _,
         } = self;
-        // Older releases could not replay a record with a ledger.
-        let has_ledger = notes
-            .iter()
-            .any(|note| matches!(note, Note::Ledger(_) | Note::Runs(_)));
-        has_ledger
+        // Older releases could not replay a record with any other note.
+        let is_logged = |note: &Note| {
+            matches!(
+                note,
+                Note::Completeness(_) | Note::Peer(_) | Note::Written(_)
+            )
+        };
+        !notes.iter().all(is_logged)
             || cache.is_some()
             || !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
     }

@@ -6,6 +6,7 @@
 //! | 2 | No release has written it, and it is refused. |
 //! | 3 | Format 1 with a write-ahead log in use. Releases without one refuse it (`STO-216`). |
 //! | 4 | The file may have stubs (`TIE-201`), with or without a write-ahead log. |
+//! | 5 | Format 4 that may have closed spaces, which an earlier release would not guard (`CLO-12`). |
 //!
 //! Any other migration must first copy the file.
 
@@ -30,8 +31,9 @@ const SELF_CONTAINED: u32 = 1;
 const UNRELEASED: u32 = 2;
 const WITH_WAL: u32 = 3;
 pub(crate) const WITH_STUBS: u32 = 4;
+pub(crate) const WITH_CLOSED_SPACES: u32 = 5;
 /// The newest format of a store.
-pub const VERSION: u32 = WITH_STUBS;
+pub const VERSION: u32 = WITH_CLOSED_SPACES;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");
@@ -70,7 +72,7 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     match found {
         SELF_CONTAINED => ensure(meta.get(WAL)?.is_none(), FORMAT)?,
         WITH_WAL => ensure(meta.get(WAL)?.is_some(), FORMAT)?,
-        WITH_STUBS => {}
+        WITH_STUBS | WITH_CLOSED_SPACES => {}
         // Its write-ahead log has another block size and payload, so replay would misread it.
         UNRELEASED => return Err(StoreFault::Unreleased(found).into()),
         0 => return Err(Cause::Damaged(FORMAT)),
@@ -96,8 +98,9 @@ pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<Position>> {
 /// a write-ahead log can never open a store that needs one.
 pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
     let mut meta = txn.open_table(schema::meta)?;
-    let version = if read::<u32>(&meta, FORMAT)? == WITH_STUBS {
-        WITH_STUBS
+    let found: u32 = read(&meta, FORMAT)?;
+    let version = if found >= WITH_STUBS {
+        found
     } else if at.is_some() {
         WITH_WAL
     } else {
@@ -108,6 +111,16 @@ pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> 
         Some(at) => meta.insert(WAL, at.encode().as_slice())?,
         None => meta.remove(WAL)?,
     };
+    Ok(())
+}
+
+/// Raises the format, unless it is that high already.
+pub(crate) fn raise(tables: &mut Tables<'_>, version: u32) -> Result<()> {
+    if read::<u32>(&tables.meta, FORMAT)? < version {
+        tables
+            .meta
+            .insert(FORMAT, version.to_be_bytes().as_slice())?;
+    }
     Ok(())
 }
 

@@ -181,6 +181,9 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.records_searched, no, budget)?;
     clear(&mut tables.settings, no, budget)?;
     clear(&mut tables.write_key, no, budget)?;
+    clear(&mut tables.roster, no, budget)?;
+    clear(&mut tables.device, no, budget)?;
+    clear(&mut tables.space_note, no, budget)?;
     clear(&mut tables.cache, no, budget)?;
     clear(&mut tables.omitted, no, budget)?;
     clear(&mut tables.topic, no, budget)

@@ -294,8 +294,7 @@ fn write_stubs(txn: &mut WriteTxn<'_>, id: TopicId, no: TopicNo, confirmed: Entr
     // The format changes together with the first stub, so that a release that cannot read stubs
     // never opens a file with one.
     tables.meta.insert(flag(no).as_str(), [].as_slice())?;
-    let version = format::WITH_STUBS.to_be_bytes();
-    tables.meta.insert(format::FORMAT, version.as_slice())?;
+    format::raise(tables, format::WITH_STUBS)?;
     for projection in topic.store.projections() {
         projection.offloaded(&topic.log_change(), &entries)?;
     }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, OrderKey, Retraction, Timestamp};
+use osier_core::{EntryHash, NodeId, OrderKey, Timestamp};
 use osier_session::Lsn;
 
+use super::Authority;
 use crate::{
     error::Result,
     log,
@@ -30,7 +31,7 @@ impl ReadTables {
             let (_, hash): (Timestamp, EntryHash) = row?;
             kept.insert(hash);
         }
-        let owner = self.owner(no)?;
+        let authority = Authority::of(self, no)?;
         // One record of each signer is enough, and those of one target and signer are adjacent.
         let mut judged = None;
         for row in self.retraction.keys(key::prefix(no))? {
@@ -48,7 +49,7 @@ impl ReadTables {
             judged = Some((target, signer));
             for named in self.named_by(no, (target, signer))? {
                 if kept.contains(&self.hash_at(no, named)?)
-                    && self.is_removed_by(no, named, (target, signer, owner))?
+                    && self.is_removed_by(no, named, (target, signer), authority)?
                 {
                     records.push(record.hash);
                     break;
@@ -62,13 +63,14 @@ impl ReadTables {
         &self,
         no: TopicNo,
         lsn: Lsn,
-        (target, signer, owner): (EntryHash, NodeId, NodeId),
+        record: (EntryHash, NodeId),
+        authority: Authority,
     ) -> Result<bool> {
         // The session must not need the bucket for this. The client judges each record anyway.
         if let Some(stub) = self.stub_at(no, lsn)? {
             return Ok(!stub.gone.is_empty());
         }
         let entry = log::trusted(self.entry_at(no, lsn)?)?;
-        Ok(Retraction::new(target).removes(signer, owner, &entry))
+        authority.removes(self, record, &entry)
     }
 }

@@ -4,8 +4,6 @@
 //! because its header may be in the bucket only. One on disk has lost its items or has left the log,
 //! but its page needs rebuilding, which only a later transaction can do.
 
-use std::sync::atomic::Ordering;
-
 use osier_core::TopicId;
 use osier_session::Lsn;
 use redb::{ReadTransaction, ReadableTable};
@@ -82,8 +80,7 @@ impl Store {
 pub(super) fn add(topic: &mut TopicTxn<'_, '_>, lsn: Lsn) -> Result<()> {
     let key = key::log(topic.no, lsn);
     topic.tables.retraction_due.insert(&key, ())?;
-    let flag = &topic.store.inner.retraction_flag;
-    flag.store(true, Ordering::SeqCst);
+    topic.store.raise_retraction_flag();
     Ok(())
 }
 

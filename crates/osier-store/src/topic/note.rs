@@ -16,6 +16,7 @@ use osier_session::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
 use redb::ReadableTable;
 
 use crate::{
+    acl::access,
     error::{Cause, Result, StoreError},
     schema::{
         ReadTables, Tables, codec,
@@ -101,7 +102,20 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let row = tables.completeness.get(&key::topic(no))?;
     let restored = tables.meta.get(RESTORED_ID)?;
     let restored = restored.map(|row| codec::decode(RESTORED_ID, row.value()));
+    let is_closed = tables
+        .ticket(no)?
+        .is_some_and(|ticket| ticket.closed_space().is_some());
+    let (access, retracted) = if is_closed {
+        (
+            access::of_roster(tables, no)?,
+            tables.retracted_by_roster(no)?,
+        )
+    } else {
+        Default::default()
+    };
     Ok(TopicNotes {
+        access,
+        retracted,
         restored_id: restored.transpose()?.map(StoreId::from_bytes),
         completeness: row.map(|row| decode(*row.value())).transpose()?,
         peers: tables.known_peer.rows(no, decode_peer)?,
@@ -140,8 +154,9 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
                 evict_peer(tables, no)?;
             }
         }
-        // It depends on what becomes of the entries.
-        Note::Written(_) => {}
+        // These change the log, or depend on what becomes of its entries.
+        Note::Written(_) | Note::Access(..) | Note::Retracted(_) => {}
+        Note::Roster(step) => super::roster::put(tables, no, step)?,
         Note::Runs(changes) => {
             for (run, change) in changes {
                 let key = key::run(no, run);

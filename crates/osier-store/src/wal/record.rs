@@ -112,7 +112,11 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
                 Note::Completeness(record) => NoteRow::Completeness(note::encode(record)),
                 Note::Peer(peer) => NoteRow::Peer(peer.node, note::encode_peer(peer)),
                 Note::Written(write) => NoteRow::Written(write.clone()),
-                Note::Ledger(_) | Note::Runs(_) => return None,
+                Note::Ledger(_)
+                | Note::Runs(_)
+                | Note::Access(..)
+                | Note::Retracted(_)
+                | Note::Roster(_) => return None,
             };
             payload.notes.push((topic, row));
         }

@@ -19,7 +19,7 @@ use super::{
     value::Values,
     values::{OwnEntries, Sources, StoredValues},
 };
-use crate::limit::TIMELINE_MESSAGES_MAX;
+use crate::{authors::Authors, limit::TIMELINE_MESSAGES_MAX};
 
 /// What has happened since the last composition.
 #[derive(Debug, Default)]
@@ -51,7 +51,10 @@ pub struct Composition {
 #[derive(Debug)]
 pub struct Composer {
     me: NodeId,
-    owner: NodeId,
+    /// Each state replaces it.
+    authors: Authors,
+    /// Whether the roster has changed the store since the last composition, which leaves no trace in the log.
+    is_roster_new: bool,
     pub wanted: Wanted,
     /// Where the anchor stands, once it is known. Never set for the newest messages.
     place: Option<Mark>,
@@ -82,10 +85,11 @@ pub struct Composer {
 }
 
 impl Composer {
-    pub fn new(me: NodeId, owner: NodeId, wanted: Wanted) -> Self {
+    pub fn new(me: NodeId, authors: Authors, wanted: Wanted) -> Self {
         Self {
             me,
-            owner,
+            authors,
+            is_roster_new: false,
             wanted,
             place: None,
             stored: None,
@@ -165,6 +169,11 @@ impl Composer {
                 self.adopt(view, &state.excerpts)?;
             }
             self.archived.clone_from(&state.archived);
+            if state.authors != self.authors {
+                self.authors = state.authors.clone();
+                self.is_roster_new = true;
+                self.stored_values = StoredValues::default();
+            }
             self.subjects.clone_from(&state.subjects);
         }
         let is_subscribed = state.is_some_and(|state| state.is_subscribed);
@@ -221,6 +230,7 @@ impl Composer {
     fn flag(&self, message: &mut Message, horizon: Mark) {
         message.is_future = message.mark >= horizon;
         message.is_pending = self.own().is_pending(&message.entry);
+        message.member = self.authors.member_of(message.author());
     }
 
     /// The engine never reads the store, so it must be told which own messages are shown (`VAL-10`).
@@ -283,6 +293,7 @@ impl Composer {
             view,
             fetched: &self.subjects,
             own: self.own(),
+            authors: &self.authors,
             is_subscribed: self.is_subscribed,
         };
         let mut composed = stored.compose(&lookups, &sources)?.into_iter();
@@ -427,6 +438,7 @@ impl Composer {
                 return bounds;
             }
             Some(TimelineVerdict::Diverged) => Unproven::Diverged,
+            Some(TimelineVerdict::Barred) => Unproven::NoAccess,
             Some(TimelineVerdict::Failed { reasons }) => Unproven::Failed(reasons.clone()),
             None => Unproven::Offline,
         };
@@ -456,7 +468,8 @@ impl Composer {
         news: &News,
     ) -> Result<Stored, ViewError> {
         let known = self.stored.take();
-        let known = known.filter(|known| !news.has_removals && known.can_follow(view, anchor));
+        let has_changed = std::mem::take(&mut self.is_roster_new) || news.has_removals;
+        let known = known.filter(|known| !has_changed && known.can_follow(view, anchor));
         let mut stored = if let Some(mut stored) = known {
             for record in stored.follow(view)? {
                 let Some(target) = Retraction::of(&record).map(|found| found.target()) else {
@@ -464,7 +477,7 @@ impl Composer {
                 };
                 for copies in [&mut stored.messages, &mut self.fetched] {
                     if let Some(message) = find(copies, target)
-                        && Retraction::applies(record.signer(), self.owner, message.entry.header())
+                        && self.authors.may_retract(record.signer(), message.author())
                     {
                         message.retract();
                     }

@@ -1,6 +1,8 @@
 //! The messages that a timeline shows, and why it may not be proven. The crate `osier` exports these.
 
-use osier_core::{DropReason, Entry, EntryHash, Item, Kind, NodeId, Retraction, Verified};
+use osier_core::{
+    DropReason, Entry, EntryHash, Item, Kind, MemberId, NodeId, Retraction, Verified,
+};
 use osier_session::Mark;
 use osier_status::DegradedReason;
 
@@ -12,6 +14,8 @@ use super::value::Values;
 pub struct Message {
     /// The entry, with its author, time and items.
     pub entry: Verified<Entry>,
+    /// In a closed space, the member whose device has written it.
+    pub member: Option<MemberId>,
     /// Its place in the timeline.
     pub mark: Mark,
     /// Why none of its items has any bytes, if that is so.
@@ -28,7 +32,7 @@ pub struct Message {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Removal {
-    /// Its author or the topic's owner has retracted it.
+    /// Its author, the topic's owner or an admin of its closed space has retracted it.
     Retracted,
     /// A Nostr relay has erased its events.
     Dropped(DropReason),
@@ -53,6 +57,9 @@ pub enum Unproven {
     Offline,
     /// An earlier release has offloaded entries, and the node is reading them back to find their values.
     Indexing,
+    /// This node is not among the readers of this topic of a closed space, or the space has forked. The space's
+    /// roster says which.
+    NoAccess,
 }
 
 impl Message {
@@ -68,6 +75,7 @@ impl Message {
             (_, Some(reason)) => Removal::Dropped(reason),
         };
         Self {
+            member: None,
             mark: Mark::of(&entry),
             removed: (!has_content).then_some(removal),
             is_future: false,

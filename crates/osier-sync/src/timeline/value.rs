@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use osier_core::NodeId;
+use osier_core::{MemberId, NodeId};
 use osier_session::Mark;
 
 /// What one node has set for a subject and a key.
@@ -12,6 +12,8 @@ use osier_session::Mark;
 pub struct Value {
     /// The node that has set it.
     pub author: NodeId,
+    /// In a closed space, the member whose device that is.
+    pub member: Option<MemberId>,
     /// The application's key.
     pub key: String,
     /// What it was set to.
@@ -26,7 +28,8 @@ pub struct Value {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Values {
-    /// Oldest first, in the same order on every node. An author has at most one for each key.
+    /// Oldest first, in the same order on every node. An author has at most one for each key, and so has a
+    /// member of a closed space.
     pub list: Arc<[Value]>,
     /// How many the subject has, including those that are not listed.
     pub count: u64,
@@ -50,6 +53,12 @@ impl Values {
     pub fn get(&self, author: NodeId, key: &str) -> Option<&Value> {
         let mut values = self.list.iter();
         values.find(|value| value.author == author && value.key == key)
+    }
+
+    /// The same for a member of a closed space, whichever of its devices has set it.
+    pub fn of_member(&self, member: MemberId, key: &str) -> Option<&Value> {
+        let mut values = self.list.iter();
+        values.find(|value| value.member == Some(member) && value.key == key)
     }
 
     /// Whether some are left out for lack of room, or are on another page.

@@ -1,6 +1,10 @@
 //! Puts a subject's stored and fetched values together (`VAL-9`).
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use osier_core::{Entry, Label, NodeId, Retraction, Seq, SubjectId};
 use osier_policy::Archived;
@@ -10,12 +14,14 @@ use super::{
     stored::{NEW_ENTRIES_MAX, read_log},
     value::{Value, Values},
 };
+use crate::authors::Authors;
 
 /// Where the values of one composition come from.
 pub(super) struct Sources<'a> {
     pub(super) view: &'a dyn View,
     pub(super) fetched: &'a [Arc<Subjects>],
     pub(super) own: OwnEntries<'a>,
+    pub(super) authors: &'a Authors,
     /// Whether the archives decide which values count, so that the store supplies only pending ones.
     pub(super) is_subscribed: bool,
 }
@@ -70,7 +76,7 @@ impl StoredValues {
                 _ => local.read(sources.view)?,
             };
             let set = combine(lookup, &stored, sources)?;
-            composed.push(show(&set, sources.own));
+            composed.push(show(&set, sources));
             self.sets.insert(lookup.subject, (local, stored));
         }
         Ok(composed)
@@ -142,7 +148,7 @@ fn combine(
     Ok(chosen)
 }
 
-fn show(set: &ValueSet, own: OwnEntries<'_>) -> Values {
+fn show(set: &ValueSet, sources: &Sources<'_>) -> Values {
     let mut standing: Vec<&Labelled> = set.slots.values().collect();
     standing.retain(|value| value.is_standing());
     // An honest author has one slot for a key. Of any other's, the latest entry counts.
@@ -157,15 +163,24 @@ fn show(set: &ValueSet, own: OwnEntries<'_>) -> Values {
         let entry = value.entry();
         let shown = Value {
             author: entry.signer(),
+            member: sources.authors.member_of(entry.signer()),
             key: content.key.clone(),
             bytes: content.bytes,
             mark: Mark::of(entry),
-            is_pending: own.is_pending(entry),
+            is_pending: sources.own.is_pending(entry),
         };
         by_key.insert((entry.signer(), content.key), shown);
     }
     let mut list: Vec<Value> = by_key.into_values().collect();
-    list.sort_unstable_by_key(|value| value.mark);
+    // Of two devices that have set a key for one member, the later counts (`CLO-9`).
+    list.sort_unstable_by_key(|value| Reverse(value.mark));
+    let mut seen = BTreeSet::new();
+    list.retain(|value| {
+        value
+            .member
+            .is_none_or(|member| seen.insert((member, value.key.clone())))
+    });
+    list.reverse();
     Values {
         count: set.omitted.saturating_add(list.len() as u64 + withheld),
         list: list.into(),

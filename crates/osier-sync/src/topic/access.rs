@@ -1,6 +1,6 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
-use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
+use osier_core::{Control, Entry, NodeId, Role, Seq, Verified, WriteAccess, Writing};
 use osier_policy::{Outcome, Rank, TrustList};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause};
 
@@ -43,13 +43,40 @@ impl Topic {
     /// Returns why `node` lacks write access, if it does (`ENT-213`).
     pub(super) fn write_denial(&self, node: NodeId) -> Option<NotGranted> {
         let owner = self.ticket.owner();
-        let why = match self.access.grant(node) {
+        let why = match self.grant_of(node) {
             _ if self.ticket.writing() == Writing::Open || owner == node => return None,
             Some(true) => return None,
             Some(false) => NotGrantedBecause::Revoked,
             None => NotGrantedBecause::NeverGranted,
         };
         Some(NotGranted::new(self.id(), owner, node, why))
+    }
+
+    /// `Some(true)` if a node is granted, `Some(false)` if it is revoked, and `None` if nothing is known of it.
+    pub(super) fn grant_of(&self, node: NodeId) -> Option<bool> {
+        match &self.closed {
+            Some(closed) => Some(closed.write_access(node)? == WriteAccess::All),
+            None => self.access.grant(node),
+        }
+    }
+
+    /// The last entry that stays of a node without write access.
+    pub(super) fn revoked_after(&self, node: NodeId) -> Option<Seq> {
+        let Some(closed) = &self.closed else {
+            return self.access.revoked_after(node);
+        };
+        match closed.write_access(node)? {
+            WriteAccess::UpTo(last) => last.map(|(seq, _)| seq),
+            WriteAccess::All => None,
+        }
+    }
+
+    /// Why this node must not write now.
+    pub(super) fn write_refusal(&self, me: NodeId) -> Option<CommandError> {
+        match &self.closed {
+            Some(closed) => closed.write_refusal(me).map(CommandError::Roster),
+            None => self.write_denial(me).map(CommandError::MayNotWrite),
+        }
     }
 
     /// Edits the local trust list. The edit takes effect once it is durable.
@@ -121,7 +148,7 @@ impl Topic {
     }
 
     /// Counts the existing evidence of newly trusted providers, unless it is too old (`POL-203`).
-    fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
+    pub(super) fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
         let mut new_archives = Vec::new();
         let last_loss = self.completion.last_loss;
         self.facts_changed = true;

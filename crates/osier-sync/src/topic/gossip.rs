@@ -115,7 +115,7 @@ impl Topic {
             return;
         };
         let signer = message.signer();
-        if message.topic != self.id() || signer == cx.me {
+        if message.topic != self.id() || signer == cx.me || !self.admits(signer) {
             return;
         }
         let message = message.into_inner();

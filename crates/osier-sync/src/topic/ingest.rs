@@ -19,7 +19,9 @@ use crate::{
     input::{BatchId, CommandId, DiskError, PruneReport, SessionKey, TopicReport},
     output::{Commit, ControlRecord, Output, Reply},
     tips::{ChainLink, OwnTips},
-    topic::{completion::completeness::Declaration, sessions::result::SessionResult},
+    topic::{
+        closed::Screening, completion::completeness::Declaration, sessions::result::SessionResult,
+    },
 };
 
 /// The source of a batch, which is notified of the result.
@@ -41,7 +43,9 @@ pub(super) enum Origin {
     BucketRead(SessionKey, Box<BucketEvidence>),
     Trust(CommandId, TrustChange),
     /// An operator's declaration that history is complete.
-    Declared(CommandId, CompletenessRecord, Declaration),
+    Declared(Option<CommandId>, CompletenessRecord, Declaration),
+    /// What the roster of the topic's closed space has changed in it.
+    Roster,
     /// Only the completeness record and known peers.
     Notes,
     /// Those and the ledger.
@@ -64,6 +68,8 @@ pub(super) struct Batch {
     control: Vec<ControlRecord>,
     /// Set if it carries the ledger.
     ledger: Option<LedgerWrite>,
+    /// In a topic of a closed space, what the roster says about its entries.
+    screening: Screening,
 }
 
 impl Batch {
@@ -96,11 +102,12 @@ impl Topic {
     /// Emits [`Output::Commit`]. Unsaved peer records ride along, which saves a disk sync.
     pub(super) fn commit(
         &mut self,
-        entries: Vec<Verified<Entry>>,
+        mut entries: Vec<Verified<Entry>>,
         origin: Origin,
         cx: &mut Context<'_>,
     ) {
         let batch = cx.next_batch();
+        let screening = self.screen(&mut entries, &origin);
         let places = || entries.iter().map(|entry| entry.order_key());
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);
@@ -120,7 +127,7 @@ impl Topic {
                 notes.extend(self.declaration_notes(*record, *what));
             }
             Origin::Edit(_, edit) => cache = Some(edit.clone()),
-            Origin::BucketRead(..) | Origin::Subscription(..) => {}
+            Origin::BucketRead(..) | Origin::Subscription(..) | Origin::Roster => {}
             Origin::Notes | Origin::Ledger => notes.push(Note::Completeness(self.completeness)),
             Origin::Own(keyed) => {
                 notes.extend(self.completeness_due());
@@ -147,6 +154,8 @@ impl Topic {
             _ => false,
         };
         let control = self.control_records(&entries);
+        let may_revoke = !control.is_empty() || cache.is_some() || !screening.notes.is_empty();
+        notes.extend(screening.notes.iter().cloned());
         let live = match origin {
             Origin::Own(_) => BTreeSet::new(),
             _ => self.live.among(&entries, cx.wall),
@@ -167,13 +176,14 @@ impl Topic {
             newest: places().max(),
             control: control.clone(),
             ledger,
+            screening,
         };
         self.batches.insert(batch, pending);
         cx.push(Output::Commit(Commit {
             batch,
             topic: self.id(),
             entries,
-            spared: (!control.is_empty() || cache.is_some()).then_some(cx.me),
+            spared: may_revoke.then_some(cx.me),
             token,
             control,
             trust,
@@ -199,6 +209,17 @@ impl Topic {
             .values()
             .map(|batch| batch.links.len() as u64)
             .sum()
+    }
+
+    pub(super) fn is_storing_roster(&self) -> bool {
+        let mut batches = self.batches.values();
+        batches.any(|batch| matches!(batch.origin, Origin::Roster))
+    }
+
+    /// Whether a commit is in flight for which the topic's space waits.
+    pub(crate) fn is_applying_roster(&self) -> bool {
+        let mut batches = self.batches.values();
+        batches.any(|batch| matches!(batch.origin, Origin::Roster | Origin::Declared(None, ..)))
     }
 
     pub(super) fn is_editing_cache(&self) -> bool {
@@ -272,18 +293,18 @@ impl Topic {
         };
         let mut opened_holes = false;
         let mut missed = false;
-        let mut withheld = Vec::new();
+        let mut withheld = std::mem::take(&mut pending.screening.turned_away);
         let mut dropped = Vec::new();
         let mut missing_text = None;
         let sent = pending.links.len() as u64;
         let mut known = 0;
         if let Some(mut report) = report {
             opened_holes = report.holes_opened > 0;
-            missed = report.missed;
+            missed = report.missed || self.doubts_unlinked() && !report.removed.is_empty();
             missing_text = report.missing_text;
-            withheld = std::mem::take(&mut report.withheld);
             // What was neither appended nor withheld was already here, or lies below the floor.
-            known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
+            known = sent.saturating_sub((report.appended.len() + report.withheld.len()) as u64);
+            withheld.append(&mut report.withheld);
             if matches!(pending.origin, Origin::Own(_)) {
                 dropped = not_appended(&pending, &report, &withheld);
             }
@@ -302,10 +323,11 @@ impl Topic {
         }
         self.note_stored_records(&pending.control);
         self.apply_control(pending.control, cx);
+        self.on_roster_notes_stored(pending.screening.notes, cx);
         match pending.origin {
             Origin::Own(_) => self.on_own_committed(&withheld, &dropped, cx),
             Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
-            Origin::Gossip | Origin::Notes | Origin::Ledger => {}
+            Origin::Gossip | Origin::Notes | Origin::Ledger | Origin::Roster => {}
             Origin::Edit(Some(session), _) => self.on_refresh_stored(session, cx),
             Origin::Edit(None, _) => self.on_cache_ended(cx),
             Origin::Subscription(node, end) => self.on_appended_stored(node, &end),
@@ -324,7 +346,9 @@ impl Topic {
             Origin::Trust(command, change) => self.trust_stored(command, change, cx),
             Origin::Declared(command, record, what) => {
                 self.declared(record, what, cx);
-                cx.reply(command, Ok(Reply::Done));
+                if let Some(command) = command {
+                    cx.reply(command, Ok(Reply::Done));
+                }
             }
         }
         if missed {
@@ -429,7 +453,7 @@ impl Topic {
             }
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
-            Origin::Trust(command, _) | Origin::Declared(command, ..) => {
+            Origin::Trust(command, _) | Origin::Declared(Some(command), ..) => {
                 cx.reply(command, failed());
             }
             Origin::BucketRead(key, _) => {
@@ -438,6 +462,9 @@ impl Topic {
                 self.read_stored(key, Err(ViewError { doing, cause }.into()), cx);
             }
             Origin::Ledger => self.ledger_not_saved(cx),
+            Origin::Roster => self.on_roster_not_stored(cx),
+            // The next change is refused as incomplete, which tells the owner to declare it again.
+            Origin::Declared(None, ..) => {}
             // Losing a token or a note only slows down a later start.
             Origin::Token(..) | Origin::Notes => {}
         }

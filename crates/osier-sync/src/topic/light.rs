@@ -96,7 +96,9 @@ impl Topic {
 
     /// Whether others count on this node, or no archive can serve a cache (`LGT-2`).
     fn needs_replica(&self, cx: &Context<'_>) -> bool {
-        let has_archive = self.peers.keys().any(|node| self.is_archive(*node));
+        // A closed space always has an archive, also while it does not admit this node.
+        let has_archive =
+            self.closed.is_some() || self.peers.keys().any(|node| self.is_archive(*node));
         let is_served = !self.followed().is_empty();
         let is_refused = self.peers.iter().any(|(node, peer)| match peer.outcome {
             Outcome::Refused {

@@ -23,8 +23,11 @@ use crate::{
 impl Topic {
     pub(super) fn publish(&mut self, write: Write, cx: &mut Context<'_>) {
         let command = write.command;
-        if let Some(why) = self.write_denial(cx.me) {
-            cx.reply(command, Err(CommandError::MayNotWrite(why)));
+        if let Some(refusal) = self.write_refusal(cx.me) {
+            cx.reply(command, Err(refusal));
+        } else if write.kind == Kind::NOSTR && self.closed.is_some() {
+            let cause = "a topic of a closed space takes no Nostr events, because a Nostr relay would serve them to anybody";
+            cx.reply(command, Err(CommandError::Invalid(cause.to_owned())));
         } else if write.entries.is_empty() {
             cx.reply(command, Ok(Reply::Published(Vec::new())));
         } else if Retraction::is_retractable(write.kind) && self.is_outbox_full() {
@@ -40,13 +43,13 @@ impl Topic {
     /// Signs and commits the queued writes, unless a local commit is in flight.
     pub(super) fn write_own(&mut self, cx: &mut Context<'_>) {
         // A revocation may have arrived while the writes were queued.
-        if let Some(why) = self.write_denial(cx.me) {
+        if let Some(refusal) = self.write_refusal(cx.me) {
             for command in self.own.refuse_waiting() {
-                cx.reply(command, Err(CommandError::MayNotWrite(why)));
+                cx.reply(command, Err(refusal.clone()));
             }
             return;
         }
-        if self.holds_writes() {
+        if self.holds_writes() || self.is_frozen(cx.me) {
             return;
         }
         let of_records = self.stamp(cx.wall);
@@ -115,6 +118,13 @@ impl Topic {
             self.home(cx.me)
                 .and_then(|home| self.timelines.subscription_key(home)),
         );
+        if let Some(refusal) = self
+            .closed
+            .as_ref()
+            .and_then(|closed| closed.halt_or_removal())
+        {
+            return cx.reply(command, Err(refusal.into()));
+        }
         let passed = if item.len() > EPHEMERAL_BYTES_MAX {
             PassedOn::TooLarge
         } else if self.neighbors() == 0 && subscriptions.is_empty() {

@@ -55,7 +55,12 @@ impl Topic {
         if self.archives_own_entries(me) {
             return Archived::everything();
         }
-        self.ledger.archived().clone()
+        let archived = self.ledger.archived();
+        // A cut ends before the first gap (`CLO-10`).
+        if self.closed.is_some() {
+            return archived.before_first_gap();
+        }
+        archived.clone()
     }
 
     pub(super) fn pending_entries(&self, me: NodeId) -> u64 {
@@ -70,14 +75,23 @@ impl Topic {
 
     fn archives_own_entries(&self, me: NodeId) -> bool {
         let keeps_all = self.role != Role::Replay || self.acts_as_archive(me);
-        keeps_all && !self.pending.is_evictable && self.is_archive(me) && self.is_whole()
+        keeps_all
+            && !self.pending.is_evictable
+            && self.is_archive(me)
+            && self.is_whole()
+            && self.decides_cuts(me)
+    }
+
+    /// Whether an entry stops being pending once this node has it.
+    pub(super) fn confirms_entries(&self, node: NodeId) -> bool {
+        self.keeps_entries(node) && self.decides_cuts(node)
     }
 
     /// The last own entry that no revocation has removed.
     fn last_allowed_own(&self, me: NodeId) -> Option<Seq> {
         match self.write_denial(me) {
             None => self.own.last(),
-            Some(_) => self.own.last().min(self.access.revoked_after(me)),
+            Some(_) => self.own.last().min(self.revoked_after(me)),
         }
     }
 }
@@ -145,7 +159,7 @@ impl Topic {
     /// lack its predecessors.
     pub(super) fn confirm_by_tips(&mut self, heard: &Heard) {
         // A node that prunes is partial.
-        if heard.checkpoint.currency == Currency::Partial || !self.keeps_entries(heard.node) {
+        if heard.checkpoint.currency == Currency::Partial || !self.confirms_entries(heard.node) {
             return;
         }
         let tips = &heard.checkpoint.tips.hashes;
@@ -158,7 +172,7 @@ impl Topic {
 
     /// Handles the entries that a provider has appended to its log.
     pub(super) fn confirm_by_subscription(&mut self, node: NodeId, appended: &Appended) {
-        if !self.keeps_entries(node) {
+        if !self.confirms_entries(node) {
             return;
         }
         for entry in &appended.entries {
@@ -173,7 +187,7 @@ impl Topic {
     pub(super) fn confirm_by_summary(&mut self, node: NodeId, theirs: &Summary, me: NodeId) {
         // A replay node's state hash can be equal although the archive lacks the start of a chain.
         let are_whole = self.is_whole() && theirs.coverage.is_complete();
-        if are_whole && self.keeps_entries(node) && agree(&self.held.summary, theirs) {
+        if are_whole && self.confirms_entries(node) && agree(&self.held.summary, theirs) {
             self.confirm_upto(self.last_allowed_own(me), me);
         }
     }
@@ -185,7 +199,7 @@ impl Topic {
         evidence: &Evidence,
         cx: &Context<'_>,
     ) {
-        if !self.keeps_entries(node) || self.archives_own_entries(cx.me) {
+        if !self.confirms_entries(node) || self.archives_own_entries(cx.me) {
             return;
         }
         // The session's uploads get the same time to show up in a checkpoint as gossip does.
@@ -307,7 +321,8 @@ impl Topic {
             Outcome::Unasked => is_idle && !self.completion.is_behind(),
             _ => false,
         };
-        let archives = self.peers_where(|node, peer| self.keeps_entries(node) && is_useful(peer));
+        let archives =
+            self.peers_where(|node, peer| self.confirms_entries(node) && is_useful(peer));
         archives
             .into_iter()
             .filter(|node| self.has_room_to_ask(*node, now))

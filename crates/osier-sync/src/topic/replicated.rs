@@ -17,7 +17,7 @@ pub(crate) fn keeps_all(role: Role, summary: &Summary) -> bool {
 impl Topic {
     /// Records that a session has shown a node that never prunes to hold the chain up to `upto`.
     pub(super) fn mark_replicated(&mut self, node: NodeId, upto: Option<Seq>) {
-        if self.keeps_entries(node) || !self.awaits_archive() {
+        if self.confirms_entries(node) || !self.awaits_archive() {
             self.own.mark_replicated(upto);
         }
     }
@@ -61,7 +61,7 @@ impl Topic {
         // An archive in reach may have them already, and be about to say so.
         let is_receiving = |node, peer: &Peer| {
             let is_answering = peer.proof().is_some() || peer.reported_outcome().is_open();
-            self.keeps_entries(node) && peer.is_reached() && is_answering
+            self.confirms_entries(node) && peer.is_reached() && is_answering
         };
         waiting >= OUTBOX_ENTRIES_MAX
             && self.awaits_archive()
@@ -70,7 +70,7 @@ impl Topic {
 
     /// Whether the topic has an archive to wait for.
     fn awaits_archive(&self) -> bool {
-        self.peers.keys().any(|node| self.keeps_entries(*node))
+        self.closed.is_some() || self.peers.keys().any(|node| self.keeps_entries(*node))
     }
 
     /// Whether a node is an archive in more than name. A replay node prunes sooner or later, unless it

@@ -21,7 +21,7 @@ mod verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Duration, Instant, NodeId, SetSum, StoreId};
-use osier_policy::no_provider_at;
+use osier_policy::{Outcome, no_provider_at};
 use osier_session::{LogPrefix, Lsn, Mark, MarkRange};
 
 use self::{
@@ -152,7 +152,11 @@ impl Topic {
     ) -> TimelineState {
         let clock_lag = self.clock_lag(timeline);
         // A cache has entries that no archive counts, and may be trimmed at any time.
-        let verdict = if self.completion.is_complete() && !self.is_light() {
+        let verdict = if let Some(verdict) = self.verdict_of_roster() {
+            timeline.cancel_requests(cx);
+            timeline.inquiries.values_mut().for_each(Inquiry::expire);
+            verdict
+        } else if self.completion.is_complete() && !self.is_light() {
             timeline.cancel_requests(cx);
             timeline.inquiries.clear();
             let away = self.completion.synced().map(|synced| synced.away.clone());
@@ -184,6 +188,7 @@ impl Topic {
             log_ends: timeline.log_ends(),
             clock_lag,
             archived: self.archived(cx.me),
+            authors: self.authors(),
         }
     }
 
@@ -222,6 +227,27 @@ fn is_proven(state: &TimelineState) -> bool {
 impl Timelines {
     pub(super) fn is_any_open(&self) -> bool {
         !self.open.is_empty()
+    }
+
+    /// Drops all that a provider has sent.
+    pub(super) fn forget(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        for timeline in self.open.values_mut() {
+            if let Some(mut inquiry) = timeline.inquiries.remove(&node) {
+                inquiry.cancel_request(cx);
+            }
+        }
+    }
+
+    /// Asks again at once where a request was refused, since the roster has changed.
+    pub(super) fn retry_refused(&mut self, now: Instant) {
+        let timelines = self.open.values_mut();
+        for inquiry in timelines.flat_map(|timeline| timeline.inquiries.values_mut()) {
+            let is_refused =
+                |failure: &mut (Outcome<_>, _)| matches!(failure.0, Outcome::Refused { .. });
+            if inquiry.failure.take_if(is_refused).is_some() {
+                inquiry.repeat_at = now;
+            }
+        }
     }
 
     /// Whether one is open that follows the topic, and does not only count once.

@@ -53,6 +53,7 @@ pub(crate) fn ticket(owner: u64) -> Ticket {
 /// An empty topic owned by node `owner`.
 pub(crate) fn setup(owner: u64, role: Role) -> TopicSetup {
     TopicSetup {
+        roster: None,
         ticket: ticket(owner),
         role,
         light: None,
@@ -280,6 +281,7 @@ impl Harness {
             token: None,
         };
         self.input(Input::SessionRequested {
+            roster: None,
             ask: AskId(1),
             peer: node(from),
             binding,

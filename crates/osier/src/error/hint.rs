@@ -1,6 +1,6 @@
 //! Remedies, in words that an application can show to its users.
 
-use osier_core::TicketInvalid;
+use osier_core::{Malformed, TicketInvalid};
 use osier_runtime::NodeError;
 use osier_status::CommandError;
 
@@ -20,6 +20,11 @@ impl Error {
             Self::UnknownTopic(_) => "join the topic with a ticket first",
             Self::Offline => "open the node online",
             // The other faults of a ticket say what to do themselves.
+            Self::Ticket(TicketInvalid::Malformed(Malformed::Rule { rule, .. }))
+                if rule.starts_with("CLO") =>
+            {
+                ""
+            }
             Self::Ticket(TicketInvalid::Malformed(_)) => "a topic's name has 1 to 128 bytes",
             Self::PositionBeyond { .. } => "it comes from another store; begin at the start",
             Self::OtherLog(_) => "begin at the start, and skip the hashes that you have",

@@ -4,7 +4,7 @@ use std::io;
 
 use osier_bucket::BucketError;
 use osier_runtime::NodeError;
-use osier_status::CommandError;
+use osier_status::{CommandError, RosterError};
 use osier_store::{StoreError, StoreFault};
 
 use super::Error;
@@ -135,6 +135,11 @@ fn of_command(error: &CommandError) -> ErrorKind {
             ErrorKind::LimitReached
         }
         CommandError::Recovering => ErrorKind::Recovering,
+        CommandError::Roster(RosterError::Invalid(_)) => ErrorKind::InvalidInput,
+        CommandError::Roster(
+            RosterError::NotPermitted(_) | RosterError::LinkClosed(_) | RosterError::Halted(_),
+        ) => ErrorKind::NotPermitted,
+        CommandError::Roster(_) => ErrorKind::Network,
         CommandError::DiskFull(_) => ErrorKind::DiskFull,
         CommandError::Disk(_) => ErrorKind::Storage,
         _ => ErrorKind::Other,

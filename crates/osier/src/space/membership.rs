@@ -109,6 +109,14 @@ impl Space {
     /// If the store cannot be read.
     #[doc(hidden)]
     pub fn topics_only_here(&self) -> Result<Vec<Topic>> {
+        if self.is_closed() {
+            // With those that were removed, or that this member no longer reads.
+            let mut topics = self.node.topics()?;
+            topics.retain(|topic| {
+                topic.ticket.closed_space() == Some(self.id()) && topic.id() != self.id()
+            });
+            return Ok(topics);
+        }
         let elsewhere = self.listed_elsewhere()?;
         let mut topics = self.joined_topics()?;
         topics.retain(|topic| !elsewhere.contains(&topic.id()));
@@ -117,6 +125,8 @@ impl Space {
 
     /// Leaves the space and its topics, and deletes their local history. A topic stays if another
     /// space of this node lists it.
+    ///
+    /// A closed space's roster does not change. [`Space::end_membership`] changes it.
     ///
     /// # Errors
     /// If the space was left, another space lists it, or the store cannot be written. A second call
@@ -177,6 +187,7 @@ impl Space {
             role: Some(space.join_role()?),
             // The application may be joining it right now, in a role of its own choice.
             keeps_known: true,
+            may_be_closed: space.is_closed(),
             ..JoinOptions::default()
         };
         self.node.join_with(&ticket, options).await
@@ -186,7 +197,8 @@ impl Space {
     /// it is done only if there is such a node.
     pub(super) async fn introduce_archives(&self, id: TopicId) -> Result<()> {
         let _guard = self.node.inner.spaces.membership.lock().await;
-        let Ok(topic) = self.node.topic(id) else {
+        // A roster names the archives to all its topics.
+        let (Ok(topic), false) = (self.node.topic(id), self.is_closed()) else {
             return Ok(());
         };
         let met = self.node.inner.store()?.known_peers(id)?;

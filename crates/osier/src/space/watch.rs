@@ -17,7 +17,7 @@ use osier_task::{JoinSet, sleep};
 use tokio::sync::mpsc;
 
 use super::{
-    Space, SpaceCompletion, SpaceCursor, SpaceMessage, SpaceUpdate,
+    RosterWatch, Space, SpaceCompletion, SpaceCursor, SpaceMessage, SpaceUpdate,
     completion::{Observed, PENDING, history_in, history_when},
     tickets_in,
 };
@@ -120,6 +120,8 @@ pub struct SpaceWatch {
     space: Space,
     changes: mpsc::Receiver<Change>,
     sender: mpsc::Sender<Change>,
+    /// A closed space lists its topics there, and not in its control topic.
+    roster: Option<RosterWatch>,
     /// Each task returns its topic's id when the topic needs a new stream, and how far it has read.
     streams: JoinSet<(TopicId, Option<Cursor>)>,
     followed: BTreeSet<TopicId>,
@@ -157,6 +159,10 @@ impl SpaceWatch {
             space: space.clone(),
             changes,
             sender,
+            roster: space
+                .is_closed()
+                .then(|| space.watch_roster())
+                .transpose()?,
             streams: JoinSet::new(),
             followed: BTreeSet::new(),
             has_messages: from.is_some(),
@@ -207,6 +213,7 @@ impl SpaceWatch {
             // This end of the channel is kept, so it does not close by itself.
             let taken = tokio::select! {
                 change = self.changes.recv() => self.take(change?).await,
+                () = RosterWatch::changed(self.roster.as_mut()) => self.take(Change::Manifest).await,
                 Some(ended) = self.streams.join_next(), if !self.streams.is_empty() => {
                     let mut followed = Ok(None);
                     if let Ok((id, cursor)) = ended {

@@ -69,7 +69,7 @@ impl Task {
             let feed = node.timeline(topic.id(), wanted.clone()).await?;
             engine = Some((feed, node.events(topic.id()).await?));
         }
-        let mut composer = Composer::new(topic.inner.id(), topic.owner(), wanted.clone());
+        let mut composer = Composer::new(topic.inner.id(), topic.authors()?, wanted.clone());
         if engine.is_none() {
             composer.archived = topic.stored_archived().await?;
         }

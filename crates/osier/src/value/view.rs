@@ -55,6 +55,8 @@ impl Selection {
     }
 
     /// Only the values of these nodes, of which there may be 256.
+    ///
+    /// In a closed space, a device stands for its member, with all the devices that it has when the view is opened.
     #[must_use]
     pub fn members(mut self, members: impl IntoIterator<Item = NodeId>) -> Self {
         self.members = Some(members.into_iter().collect());
@@ -133,7 +135,24 @@ impl Topic {
     /// # Errors
     /// If the selection is beyond its limits, and as for [`Topic::timeline`].
     pub async fn values(&self, selection: impl Into<Selection>) -> Result<ValueView> {
-        let query = Arc::new(selection.into().into_query()?);
+        let mut selection = selection.into();
+        if let Some(members) = &mut selection.members {
+            *members = self.devices_of_members(members)?;
+        }
+        self.open_view(selection).await
+    }
+
+    pub(super) async fn values_of_devices(
+        &self,
+        subject: Subject,
+        devices: Vec<NodeId>,
+    ) -> Result<ValueView> {
+        self.open_view(Selection::of(subject).members(devices))
+            .await
+    }
+
+    async fn open_view(&self, selection: Selection) -> Result<ValueView> {
+        let query = Arc::new(selection.into_query()?);
         let timeline = self.timeline_without_messages(Scope::Values(query)).await?;
         Ok(ValueView(timeline))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{NodeId, RevocationPoint};
+use osier_core::{NodeId, RevocationPoint, WriteAccess};
 
 use super::TopicCheck;
 use crate::{
@@ -21,6 +21,38 @@ impl TopicCheck<'_> {
             self.compare_rows(&tables.writer, 0)?;
             return self.compare_rows(&tables.waiting, 0);
         };
+        let revoked = if owner == NodeId::NOBODY {
+            // The engine compares these rows with the roster whenever it opens the topic.
+            let point = |(node, access)| match access {
+                WriteAccess::All => (node, None),
+                WriteAccess::UpTo(last) => (node, Some(RevocationPoint::new(last))),
+            };
+            access::of_roster(tables, no)?
+                .into_iter()
+                .map(point)
+                .collect()
+        } else {
+            self.check_access_rows()?
+        };
+        for (author, head) in tables.heads(no)? {
+            match revoked.get(&author).copied() {
+                _ if author == owner || tables.is_cache(no)? => {}
+                None => self.inconsistent(format!("{} has entries and no grant", author.short())),
+                // A replay node may have pruned the links that this check follows.
+                Some(Some(point)) if self.stats.floor.is_none() => {
+                    self.check_revoked(author, &head, point)?;
+                }
+                Some(_) => {}
+            }
+        }
+        let total = quarantine::usage(tables, no, &quarantine::TOTAL)?;
+        self.compare_rows(&tables.waiting, total.entries.into())
+    }
+
+    /// Compares the rows with the control records, and returns where each revocation begins.
+    fn check_access_rows(&mut self) -> Result<BTreeMap<NodeId, Option<RevocationPoint>>> {
+        let no = self.no;
+        let tables = self.tables;
         // Records are in chain order, so each node's latest one wins.
         let mut latest = BTreeMap::new();
         latest.extend(control::rows(tables, no)?.iter().filter_map(access::parse));
@@ -33,19 +65,10 @@ impl TopicCheck<'_> {
                 Some((expected.record, expected.revoked.is_none())),
             );
         }
-        for (author, head) in tables.heads(no)? {
-            match latest.get(&author).map(|row| row.revoked) {
-                _ if author == owner || tables.is_cache(no)? => {}
-                None => self.inconsistent(format!("{} has entries and no grant", author.short())),
-                // A replay node may have pruned the links that this check follows.
-                Some(Some(point)) if self.stats.floor.is_none() => {
-                    self.check_revoked(author, &head, point)?;
-                }
-                Some(_) => {}
-            }
-        }
-        let total = quarantine::usage(tables, no, &quarantine::TOTAL)?;
-        self.compare_rows(&tables.waiting, total.entries.into())
+        Ok(latest
+            .into_iter()
+            .map(|(node, row)| (node, row.revoked))
+            .collect())
     }
 
     fn check_revoked(

@@ -222,8 +222,14 @@ impl Topic {
         self.ledger.sleep();
     }
 
-    /// Handles a person's declaration. It takes effect once it is durable.
-    pub(crate) fn declare(&mut self, command: CommandId, what: Declaration, cx: &mut Context<'_>) {
+    /// Handles a person's declaration. It takes effect once it is durable. That of a closed space's owner comes
+    /// with a term, and has no command.
+    pub(crate) fn declare(
+        &mut self,
+        command: Option<CommandId>,
+        what: Declaration,
+        cx: &mut Context<'_>,
+    ) {
         let mut record = CompletenessRecord::new(true, self.completeness.complete_until);
         record.declared = Some(cx.wall);
         let refusal = if !self.acts_as_archive(cx.me) || !self.is_whole() {
@@ -238,7 +244,9 @@ impl Topic {
         } else {
             return self.commit(Vec::new(), Origin::Declared(command, record, what), cx);
         };
-        cx.reply(command, Err(CommandError::Invalid(refusal.to_owned())));
+        if let Some(command) = command {
+            cx.reply(command, Err(CommandError::Invalid(refusal.to_owned())));
+        }
     }
 
     /// The notes that make a declaration durable.

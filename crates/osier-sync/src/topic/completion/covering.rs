@@ -11,7 +11,7 @@ use osier_session::{Lsn, Summary};
 
 use crate::{
     context::Context,
-    inspection::{Inspected, Inspection},
+    inspection::{Inspected, Inspection, Question, TipsQuestion},
     limit,
     output::Output,
     schedule::TopicTimer,
@@ -217,11 +217,11 @@ impl Topic {
         let topic = self.id();
         // Most gaps close by themselves, so a walk is the last resort before asking a person.
         let may_walk = self.is_stuck() && self.inspections.next_walk <= cx.now;
-        cx.push(Output::Inspect(Inspection {
+        cx.push(Output::Inspect(Inspection(Question::Tips(TipsQuestion {
             topic,
             checkpoints,
             may_walk,
-        }));
+        }))));
     }
 
     /// Stores the ledger at once if a store came or went, and soon after other changes.

@@ -15,7 +15,7 @@ impl Topic {
             // The bucket of an older release has no checkpoint.
             self.complete_until().or(as_of)
         } else {
-            self.complete_until()
+            None
         };
         let complete_until = complete_until.filter(|time| time.as_millis() > 0);
         let synced_away = self.completion.synced().map(|synced| &synced.away[..]);
@@ -51,7 +51,7 @@ impl Topic {
     }
 
     fn next_step(&self, me: NodeId) -> Option<NextStep> {
-        if !self.is_stuck() || self.refusal.is_some() {
+        if !self.is_stuck() || self.refusal.is_some() || self.is_barred() {
             return None;
         }
         if self.is_unreadable {

@@ -21,6 +21,8 @@ pub(super) struct Outbox {
     failed_at: Option<NodeId>,
     /// The last archive that could not store a delivery, until one succeeds.
     refused_by: Option<NodeId>,
+    /// The last entry that an archive has taken whose word does not end "pending" (`CLO-10`).
+    passed_on: Option<Seq>,
     due: Instant,
     backoff: Backoff,
 }
@@ -30,6 +32,8 @@ struct Delivery {
     key: SessionKey,
     /// The first pending entry when it began.
     from: Seq,
+    /// The last own entry then.
+    upto: Option<Seq>,
 }
 
 impl Outbox {
@@ -66,6 +70,10 @@ impl Topic {
         let Some(archive) = self.recipient(outbox.failed_at, cx.me) else {
             return;
         };
+        let upto = self.last_own(cx.me);
+        if !self.confirms_entries(archive) && upto <= outbox.passed_on {
+            return;
+        }
         if cx.now < outbox.due {
             return cx.wake_at(TopicTimer::Delivery, outbox.due);
         }
@@ -79,12 +87,19 @@ impl Topic {
             light.outbox.delivery = Some(Delivery {
                 key,
                 from: order.outbox,
+                upto,
             });
         }
     }
 
-    /// The home archive. After a failure, as on a full disk, the archives take turns.
+    /// The sequencer of a closed space, or else the home archive. After a failure, as on a full disk, the archives take turns.
     fn recipient(&self, failed_at: Option<NodeId>, me: NodeId) -> Option<NodeId> {
+        let mut followed = self.followed().into_iter();
+        if self.closed.is_some()
+            && let Some(sequencer) = followed.find(|node| self.confirms_entries(*node))
+        {
+            return Some(sequencer);
+        }
         let Some(failed_at) = failed_at else {
             return self.home(me);
         };
@@ -102,6 +117,8 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let first_pending = self.delivery_order(cx.me).outbox;
+        let is_passed_on = matches!(event, SessionEvent::ClientEnded(ClientEnd::Delivered))
+            && !self.decides_cuts(node);
         let is_refused = match event {
             SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. }) => {
                 *reason == RefuseReason::StoreError
@@ -117,6 +134,8 @@ impl Topic {
             let outbox = &mut light.outbox;
             if first_pending > delivery.from {
                 *outbox = Outbox::default();
+            } else if is_passed_on {
+                outbox.passed_on = delivery.upto;
             } else {
                 if is_refused {
                     outbox.refused_by = Some(node);
@@ -135,7 +154,7 @@ impl Topic {
 
     /// Handles a receipt, of a delivery or a refresh.
     pub(crate) fn on_archived(&mut self, node: NodeId, positions: &[Seq]) {
-        if self.keeps_entries(node) {
+        if self.confirms_entries(node) {
             for seq in positions {
                 self.confirm(*seq..=*seq);
             }
@@ -144,7 +163,7 @@ impl Topic {
 
     /// An archive that was rolled back may have lost the grant together with the entries (`LGT-9`).
     pub(super) fn on_own_rejected(&mut self, node: NodeId, positions: &[Seq]) {
-        if self.keeps_entries(node) {
+        if self.confirms_entries(node) {
             for seq in positions {
                 self.ledger.forget_archived(*seq..=*seq);
             }
@@ -161,7 +180,7 @@ impl Topic {
         let session = self.peers.get(&node).and_then(|peer| peer.session.as_ref());
         let has_written = session.is_none_or(|session| session.own != self.own.last())
             || self.own_batch().is_some();
-        if self.keeps_entries(node) && !has_written {
+        if self.confirms_entries(node) && !has_written {
             for range in ranges {
                 self.confirm(range.clone());
             }

@@ -302,6 +302,13 @@ impl Topic {
         }
     }
 
+    /// Has the next refresh compare the whole cache.
+    pub(crate) fn forget_matches(&mut self) {
+        if let Some(light) = &mut self.light {
+            light.cache.matched.clear();
+        }
+    }
+
     /// A provider that has lost its trust may have sent entries that no archive counts (`LGT-7`).
     pub(crate) fn recheck_cache_after_distrust(
         &mut self,

@@ -116,7 +116,8 @@ impl Topic {
     pub(super) fn may_have_access(&self, author: NodeId) -> bool {
         let light = self.light.as_ref();
         let was_counted = light.is_some_and(|light| light.swarm.writers.contains(&author));
-        self.write_denial(author).is_none() || was_counted && self.access.grant(author).is_none()
+        self.write_denial(author).is_none()
+            || was_counted && self.closed.is_none() && self.grant_of(author).is_none()
     }
 
     pub(crate) fn remember_written(&mut self, entries: &[Verified<Entry>]) {

@@ -172,6 +172,8 @@ impl Topic {
             refresh,
             checkpoints: Some(checkpoints),
             text,
+            roster: None,
+            roster_stream: None,
         }));
     }
 
@@ -201,6 +203,8 @@ impl Topic {
             refresh: None,
             checkpoints: None,
             text: osier_session::TextRequest::default(),
+            roster: None,
+            roster_stream: None,
         }
     }
 
@@ -225,8 +229,11 @@ impl Topic {
             _ if matches!(side, Side::Responder | Side::Publisher | Side::Refresher) => {
                 self.on_responder_event((peer, key), event, cx);
             }
-            // Only a subscription reports these.
-            SessionEvent::Appended(_) | SessionEvent::Notice(_) | SessionEvent::Located(_) => {}
+            // Only a subscription or a roster stream reports these.
+            SessionEvent::Roster(_)
+            | SessionEvent::Appended(_)
+            | SessionEvent::Notice(_)
+            | SessionEvent::Located(_) => {}
             SessionEvent::Refreshed(refreshed) => self.on_refreshed((peer, key), *refreshed, cx),
             SessionEvent::Ingest {
                 batch,

@@ -55,6 +55,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         self.end_split(provider, cx);
+        let result = self.excuse_roster_refusal(provider, result, cx.now);
         let peer = self.peer_mut(provider, cx.now);
         let session = peer.session.take().expect("only an open session ends");
         cx.routes.forget_session(session.key);

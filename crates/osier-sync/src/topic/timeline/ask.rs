@@ -85,7 +85,9 @@ impl Topic {
         let is_stuck = match verdict {
             TimelineVerdict::Proven { .. } => false,
             TimelineVerdict::Pending { waiting } => waiting.is_empty(),
-            TimelineVerdict::Diverged | TimelineVerdict::Failed { .. } => true,
+            TimelineVerdict::Diverged
+            | TimelineVerdict::Barred
+            | TimelineVerdict::Failed { .. } => true,
         };
         let requests = timeline.inquiries.values();
         let mut open = requests.filter(|inquiry| inquiry.request.is_some()).count();
@@ -326,7 +328,7 @@ impl Topic {
         let follower = Follower {
             scope,
             me: cx.me,
-            owner: self.ticket.owner(),
+            authors: &self.authors(),
             now: cx.now,
         };
         inquiry.answered(request, follower);

@@ -136,7 +136,9 @@ impl Evidence {
             };
             let found = self.messages.values().find(|entry| entry.hash() == target);
             if let Some(entry) = found
-                && Retraction::applies(record.signer(), follower.owner, entry.header())
+                && follower
+                    .authors
+                    .may_retract(record.signer(), entry.signer())
             {
                 let entry = Retraction::erase(entry);
                 Arc::make_mut(&mut self.messages).insert(Mark::of(&entry), entry);

@@ -148,7 +148,7 @@ impl Topic {
             SessionEvent::Notice(notice) => self.on_archive_notice(notice, cx),
             // A light node has no gossip to supply what polling would miss.
             SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. })
-                if subscription.interest.is_none() =>
+                if subscription.interest.is_none() && reason != RefuseReason::Roster =>
             {
                 if reason == RefuseReason::Version {
                     self.timelines.without_subscriptions.insert(node);
@@ -165,11 +165,12 @@ impl Topic {
 
     fn on_appended(&mut self, node: NodeId, appended: Appended, cx: &mut Context<'_>) {
         let mut has_room = true;
+        let authors = self.authors();
         for timeline in self.timelines.open.values_mut() {
             let follower = Follower {
                 scope: &timeline.wanted.scope,
                 me: cx.me,
-                owner: self.ticket.owner(),
+                authors: &authors,
                 now: cx.now,
             };
             if let Some(inquiry) = timeline.inquiries.get_mut(&node) {

@@ -12,6 +12,7 @@ use osier_core::{Entry, EntryHash, Instant, Label, NodeId, Retraction, SubjectId
 use osier_session::{Labelled, Lookup, Mark, Subjects, ValueSet, limit::QUERY_MESSAGES_MAX};
 
 use crate::{
+    authors::Authors,
     limit::{STALE_PROOF_MAX, VALUES_SURPLUS_MAX},
     timeline::Scope,
 };
@@ -47,7 +48,7 @@ pub(super) enum Urgency {
 pub(super) struct Follower<'a> {
     pub(super) scope: &'a Scope,
     pub(super) me: NodeId,
-    pub(super) owner: NodeId,
+    pub(super) authors: &'a Authors,
     pub(super) now: Instant,
 }
 
@@ -150,7 +151,9 @@ impl ValueEvidence {
     fn retract(&mut self, records: &BTreeSet<(EntryHash, NodeId)>, follower: Follower<'_>) {
         let is_removed = |value: &Labelled| {
             Retraction::targets_for(value.entry()).any(|(target, author)| {
-                records.contains(&(target, author)) || records.contains(&(target, follower.owner))
+                let from_target = records.range((target, NodeId::NOBODY)..);
+                let mut naming = from_target.take_while(|(named, _)| *named == target);
+                naming.any(|(_, signer)| follower.authors.may_retract(*signer, author))
             })
         };
         for (subject, set) in &Arc::clone(&self.subjects).sets {

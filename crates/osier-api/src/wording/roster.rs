@@ -1,0 +1,29 @@
+//! What a closed space's roster means for this node.
+
+use osier::{Halt, Membership, Roster};
+
+/// Why this node gets nothing new or writes nothing, if that is so.
+pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
+    match (roster.membership, roster.halt) {
+        (Membership::Removed, _) => Some(
+            "This device is no longer in the space. It keeps what it has, and gets nothing new. \
+             To come back, it needs a new node key and a new link.",
+        ),
+        (_, Some(Halt::Forked)) => Some(
+            "Nothing can be written: the server has signed two versions of the roster, as after a rollback. \
+             The owner must name a server again, with the recovery link.",
+        ),
+        (_, Some(Halt::LostRemoval)) => Some(
+            "Nothing can be written: a removal was lost with a server. \
+             An admin must repeat it, or somebody must accept the loss.",
+        ),
+        (_, Some(_)) => Some(
+            "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
+             If that lasts, this device's join was lost, and it needs a new link.",
+        ),
+        (Membership::Unlisted, None) => {
+            Some("The roster does not list this node, so it gets nothing new. It needs a new link.")
+        }
+        (_, None) => None,
+    }
+}

@@ -1,0 +1,272 @@
+//! A roster stream: it carries [`Exchange`]s both ways, for as long as both sides want (`CLO-5`).
+//!
+//! ```text
+//! client                                 provider
+//!   | Hello (version 10 only), Link?, Position |
+//!   |----------------------------------------->|
+//!   |                    Records ..., Position |
+//!   |<-----------------------------------------|
+//!   |       Records, Submit, Refused ...       |
+//!   |<---------------------------------------->|
+//! ```
+//!
+//! The engine decides what to send. This only divides it into frames, and checks the signatures of what arrives,
+//! which would hold up the engine.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use osier_core::{EnvelopeError, Instant, KeyCache, Malformed, NodeSecret, RequestId};
+use osier_roster::{Exchange, LinkProof, Position, Record, limit::EXCHANGE_BYTES_MAX};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    client::ClientConfig,
+    fault::Fault,
+    limit::{
+        BATCH_BYTES_TARGET, ROSTER_MESSAGES_UNSENT_MAX, ROSTER_MESSAGES_WAITING_MAX,
+        ROSTER_PAGE_BYTES,
+    },
+    liveness::Moved,
+    marker::FailureReason,
+    message::{Hello, Message, Refuse, Summary},
+    output::{ClientEnd, ProviderEnd, SessionOutput},
+    provider::ProviderConfig,
+    session::Session,
+    version::WIRE_VERSION_ROSTER,
+};
+
+const WHAT: &str = "roster message";
+
+/// Some bytes of an encoded [`Exchange`], which may be larger than a frame. The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RosterPart {
+    pub bytes: Bytes,
+    pub is_last: bool,
+}
+
+/// What a client opens a stream with.
+#[derive(Debug, Clone)]
+pub struct RosterOrder {
+    pub position: Position,
+    /// The secret of a link, if the roster may not list this node.
+    pub link: Option<NodeSecret>,
+}
+
+/// Either side of the stream. It has no deadline: the engine ends a stream that it does not need.
+pub struct RosterStream {
+    /// Set on the client's side.
+    request: Option<RequestId>,
+    binding: [u8; 32],
+    outputs: VecDeque<SessionOutput>,
+    unsent: VecDeque<Unsent>,
+    /// The rest of the message that is being sent.
+    sending: Bytes,
+    received: Vec<u8>,
+    /// The messages that the engine has yet to take.
+    waiting: usize,
+    is_over: bool,
+}
+
+enum Unsent {
+    Message(Box<Exchange>),
+    /// They are encoded page by page, so a slow peer costs only a pointer for each.
+    Records(VecDeque<Record>),
+}
+
+impl RosterStream {
+    /// Queues the whole request, so that the records come after one round trip.
+    pub fn open(config: &ClientConfig, order: RosterOrder) -> Self {
+        let hello = Hello {
+            versions: vec![WIRE_VERSION_ROSTER],
+            ..config.request(Summary::empty())
+        };
+        let mut stream = Self::new(Some(config.request), config.binding);
+        let hello = SessionOutput::Send(Message::Hello(hello));
+        stream.outputs.push_back(hello);
+        if let Some(link) = &order.link {
+            stream.exchange(Exchange::Link(LinkProof::sign(link, config.binding)));
+        }
+        stream.exchange(Exchange::Position {
+            position: order.position,
+            link: None,
+        });
+        stream
+    }
+
+    /// Checks the client's proof, or returns the refusal to send.
+    pub fn accept(config: &ProviderConfig, hello: &Hello) -> Result<Self, Refuse> {
+        config.require_proof(hello)?;
+        Ok(Self::new(None, config.binding))
+    }
+
+    const fn new(request: Option<RequestId>, binding: [u8; 32]) -> Self {
+        Self {
+            request,
+            binding,
+            outputs: VecDeque::new(),
+            unsent: VecDeque::new(),
+            sending: Bytes::new(),
+            received: Vec::new(),
+            waiting: 0,
+            is_over: false,
+        }
+    }
+
+    fn on_part(&mut self, part: &RosterPart) -> Result<(), Malformed> {
+        let bytes = self.received.len() + part.bytes.len();
+        if bytes > EXCHANGE_BYTES_MAX {
+            return Err(Malformed::TooLong {
+                what: WHAT,
+                bytes,
+                limit: EXCHANGE_BYTES_MAX,
+            });
+        }
+        self.received.extend_from_slice(&part.bytes);
+        if !part.is_last {
+            return Ok(());
+        }
+        let whole = std::mem::take(&mut self.received);
+        let message = match Exchange::parse(&whole, &mut KeyCache::new()) {
+            Ok(Exchange::Link(proof)) if !proof.is_for(&self.binding) => {
+                let rule = "CLO-5: a link's proof is for this connection";
+                return Err(Malformed::rule(WHAT, rule));
+            }
+            Ok(message) => message,
+            Err(EnvelopeError::Malformed(malformed)) => return Err(malformed),
+            Err(EnvelopeError::Signature(_)) => {
+                return Err(Malformed::rule(WHAT, "ROS-1: its signatures are valid"));
+            }
+        };
+        self.waiting += 1;
+        let output = SessionOutput::Roster(Box::new(message));
+        self.outputs.push_back(output);
+        Ok(())
+    }
+
+    fn next_message(&mut self) -> Option<Exchange> {
+        let mut rest = match self.unsent.pop_front()? {
+            Unsent::Message(message) => return Some(*message),
+            Unsent::Records(rest) => rest,
+        };
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        while let Some(record) =
+            rest.pop_front_if(|next| bytes == 0 || bytes + next.size() <= ROSTER_PAGE_BYTES)
+        {
+            bytes += record.size();
+            records.push(record);
+        }
+        let is_last = rest.is_empty();
+        if !is_last {
+            self.unsent.push_front(Unsent::Records(rest));
+        }
+        Some(Exchange::Records { records, is_last })
+    }
+
+    /// Ends with the result that fits this side.
+    fn end(&mut self, as_client: ClientEnd, as_provider: ProviderEnd) {
+        if std::mem::replace(&mut self.is_over, true) {
+            return;
+        }
+        self.outputs.push_back(match self.request {
+            Some(_) => SessionOutput::ClientEnded(as_client),
+            None => SessionOutput::ProviderEnded(as_provider),
+        });
+    }
+}
+
+impl Session for RosterStream {
+    fn handle(&mut self, message: Message, now: Instant) {
+        match message {
+            _ if self.is_over => {}
+            Message::Roster(part) => {
+                if let Err(malformed) = self.on_part(&part) {
+                    self.fault(malformed.into(), now);
+                }
+            }
+            Message::Refuse(refuse) if Some(refuse.request) == self.request => {
+                let end = ClientEnd::Refused {
+                    reason: refuse.reason,
+                    retry_after_ms: refuse.retry_after_ms,
+                };
+                self.end(end, ProviderEnd::Lost);
+            }
+            other => self.fault(Fault::unexpected(other.name(), "exchanging a roster"), now),
+        }
+    }
+
+    fn exchange(&mut self, message: Exchange) {
+        if self.unsent.len() >= ROSTER_MESSAGES_UNSENT_MAX {
+            return self.end(ClientEnd::Silent, ProviderEnd::Silent);
+        }
+        self.unsent.push_back(match message {
+            Exchange::Records { records, .. } => Unsent::Records(records.into()),
+            other => Unsent::Message(Box::new(other)),
+        });
+    }
+
+    fn poll_bulk(&mut self, _now: Instant) -> Option<Message> {
+        if self.is_over || !self.outputs.is_empty() {
+            return None;
+        }
+        if self.sending.is_empty() {
+            self.sending = self.next_message()?.to_bytes().into();
+        }
+        let length = self.sending.len().min(BATCH_BYTES_TARGET);
+        let bytes = self.sending.split_to(length);
+        let is_last = self.sending.is_empty();
+        Some(Message::Roster(RosterPart { bytes, is_last }))
+    }
+
+    /// A sequencer passes each record on to a thousand streams. A client checks a whole roster.
+    fn may_block(&self) -> bool {
+        self.request.is_some() || !self.received.is_empty() || self.waiting > 0
+    }
+
+    fn stream_moved(&mut self, _bytes: Moved, _now: Instant) {}
+
+    fn durable(&mut self, _batch: u64, _ok: bool, _now: Instant) {
+        self.waiting = self.waiting.saturating_sub(1);
+    }
+
+    fn stream_closed(&mut self, _now: Instant) {
+        self.end(ClientEnd::Lost, ProviderEnd::Answered);
+    }
+
+    fn fault(&mut self, fault: Fault, _now: Instant) {
+        self.end(ClientEnd::Fault(fault.clone()), ProviderEnd::Fault(fault));
+    }
+
+    fn cancel(&mut self, reason: FailureReason, _now: Instant) {
+        self.end(ClientEnd::Failed(reason), ProviderEnd::Failed(reason));
+    }
+
+    fn on_time(&mut self, _now: Instant) {}
+
+    fn deadline(&self) -> Option<Instant> {
+        None
+    }
+
+    fn poll(&mut self) -> Option<SessionOutput> {
+        self.outputs.pop_front()
+    }
+
+    fn has_output(&self) -> bool {
+        !self.outputs.is_empty()
+    }
+
+    fn wants_input(&self) -> bool {
+        !self.is_over && self.waiting < ROSTER_MESSAGES_WAITING_MAX
+    }
+
+    fn is_over(&self) -> bool {
+        self.is_over
+    }
+}
+
+impl std::fmt::Debug for RosterStream {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RosterStream").finish_non_exhaustive()
+    }
+}

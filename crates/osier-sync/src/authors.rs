@@ -1,0 +1,57 @@
+//! Whose a topic's entries are, and who may retract them (`RET-2`, `CLO-9`).
+
+use std::{fmt, sync::Arc};
+
+use osier_core::{MemberId, NodeId};
+use osier_roster::Log;
+
+/// Cheap to clone and to compare.
+#[derive(Clone)]
+pub enum Authors {
+    /// Each node is an author of its own. This is the topic's owner, or nobody.
+    Nodes(NodeId),
+    /// The nodes are devices of a closed space's members.
+    Members(Arc<Log>),
+}
+
+impl Authors {
+    /// A device that the roster lacks has just joined. It is then most likely its member's first, whose id it has.
+    pub fn member_of(&self, device: NodeId) -> Option<MemberId> {
+        let Self::Members(log) = self else {
+            return None;
+        };
+        let first = MemberId::from_bytes(*device.as_bytes());
+        Some(log.roster().member_of(device).unwrap_or(first))
+    }
+
+    /// Whether a retraction by `signer` counts for what `author` has written.
+    pub fn may_retract(&self, signer: NodeId, author: NodeId) -> bool {
+        match self {
+            Self::Nodes(owner) => signer == author || signer == *owner,
+            Self::Members(_) => self.member_of(signer) == self.member_of(author),
+        }
+    }
+}
+
+impl PartialEq for Authors {
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Nodes(one), Self::Nodes(other)) => one == other,
+            (Self::Members(one), Self::Members(other)) => {
+                one.roster().head() == other.roster().head()
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Eq for Authors {}
+
+impl fmt::Debug for Authors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Nodes(owner) => write!(f, "Nodes(owned by {owner:?})"),
+            Self::Members(log) => write!(f, "Members(at {:?})", log.roster().head()),
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Which of an author's entries a revocation or a cut can end with (`ENT-241`, `ROS-12`).
+//!
+//! Below a missing entry, nobody can tell the preserved chain from a branch. A writer that has left such a gap
+//! could go on writing into it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, KeyCache, NodeId, Seq, SignedEntry, TopicId, WireEntry};
+use osier_session::{LogRow, Source, View, ViewError};
+
+/// The end of the gapless chain of each device in each topic, if it has one.
+pub type ChainEnds = BTreeMap<(TopicId, NodeId), Option<(Seq, EntryHash)>>;
+
+/// An author's stored entries, divided by whether their chain has a gap.
+#[derive(Debug)]
+pub struct Chains {
+    author: NodeId,
+    /// The highest entry without a gap below it.
+    last_gapless: Option<EntryHash>,
+    beyond_gap: BTreeSet<EntryHash>,
+}
+
+impl Chains {
+    /// Reads each of the author's entries that is on this disk.
+    pub fn read(view: &dyn View, author: NodeId) -> Result<Self, ViewError> {
+        let mut chains = Self {
+            author,
+            last_gapless: None,
+            beyond_gap: BTreeSet::new(),
+        };
+        let is_pruned = !view.summary().coverage.is_complete();
+        let mut gapless = BTreeSet::new();
+        for (seq, hash) in view.chain(&author, None, usize::MAX)? {
+            if is_gapless(view, (seq, hash), &gapless, is_pruned)? {
+                gapless.insert((seq.get(), hash));
+                chains.last_gapless = Some(hash);
+            } else {
+                chains.beyond_gap.insert(hash);
+            }
+        }
+        Ok(chains)
+    }
+
+    pub fn is_beyond_gap(&self, entry: EntryHash) -> bool {
+        self.beyond_gap.contains(&entry)
+    }
+
+    pub fn count_beyond_gap(&self) -> usize {
+        self.beyond_gap.len()
+    }
+
+    /// The last entry of the longest chain that a revocation can preserve.
+    pub fn cut(&self, view: &dyn View) -> Result<Option<(Seq, EntryHash)>, ViewError> {
+        signed_from(view, self.author, self.last_gapless)
+    }
+}
+
+pub(crate) fn read_ends(
+    source: &dyn Source,
+    writers: &[(TopicId, NodeId)],
+) -> Result<ChainEnds, ViewError> {
+    let mut ends = ChainEnds::new();
+    for &(topic, device) in writers {
+        let view = source.view(topic)?;
+        ends.insert((topic, device), Chains::read(&*view, device)?.cut(&*view)?);
+    }
+    Ok(ends)
+}
+
+/// `gapless` has the entries of lower `seq` that are.
+fn is_gapless(
+    view: &dyn View,
+    (seq, hash): (Seq, EntryHash),
+    gapless: &BTreeSet<(u64, EntryHash)>,
+    is_pruned: bool,
+) -> Result<bool, ViewError> {
+    if seq == Seq::FIRST {
+        return Ok(true);
+    }
+    let below = seq.get() - 1;
+    let prev = match view.row(&hash)? {
+        Some(LogRow::Local(entry)) => parse(entry)?.claimed_prev(),
+        // A revocation must not wait for a download of all that the author has written.
+        Some(LogRow::Offloaded(_)) | None => None,
+    };
+    let Some(prev) = prev else {
+        let mut candidates = gapless.range((below, EntryHash::MIN)..=(below, EntryHash::MAX));
+        return Ok(is_pruned || candidates.next().is_some());
+    };
+    if gapless.contains(&(below, prev)) {
+        return Ok(true);
+    }
+    Ok(is_pruned && !view.holds(&prev)?)
+}
+
+/// Walks an author's chain back from `start` to the first entry with a valid signature of its own. Revoked
+/// successors can no longer authenticate it (`ENT-10`).
+pub fn signed_from(
+    view: &dyn View,
+    author: NodeId,
+    start: Option<EntryHash>,
+) -> Result<Option<(Seq, EntryHash)>, ViewError> {
+    let mut keys = KeyCache::new();
+    let mut at = start;
+    while let Some(hash) = at {
+        let Some(wire) = view.entry(&hash)? else {
+            return Ok(None);
+        };
+        let signed = parse(wire)?;
+        if signed.claimed_author() != author {
+            return Ok(None);
+        }
+        at = signed.claimed_prev();
+        if let Ok(entry) = signed.verify(&mut keys) {
+            return Ok(Some((entry.header().seq(), hash)));
+        }
+    }
+    Ok(None)
+}
+
+fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
+    SignedEntry::parse(stored).map_err(|error| ViewError {
+        doing: "reading a chain",
+        cause: error.to_string(),
+    })
+}

@@ -1,0 +1,478 @@
+//! This node's own changes to a roster. One is under way at a time, and none outlives its caller's wait: a queued
+//! removal would look finished (`CLO-13`).
+
+use std::collections::VecDeque;
+
+use osier_core::{Duration, Instant, LinkKey, MemberId, NodeId, NodeSecret, RecordHash};
+use osier_roster::{
+    Change, Exchange, Handover, LinkKind, Log, Refusal, Request, Server, Submission, Term,
+};
+use osier_status::{CommandError, RosterError};
+
+use super::{
+    Space, SpaceContext,
+    inbox::{Item, Submitter},
+    office::Preparation,
+    streams::Origin,
+};
+use crate::{
+    context::Context,
+    input::{CommandId, DiskError, SessionKey},
+    limit,
+    output::Reply,
+    reason::roster_refusal,
+};
+
+#[derive(Debug, Clone)]
+pub enum RosterCommand {
+    /// Has the sequencer that the first term names sign it.
+    Found(Term),
+    Change {
+        change: Change,
+        /// A recovery link that signs in place of this device.
+        signer: Option<NodeSecret>,
+    },
+    /// Makes this node a device, of a new member or of the link's.
+    Join {
+        link: NodeSecret,
+        /// The record that the link names.
+        record: RecordHash,
+        /// The recovery link of a new member.
+        recovery: LinkKey,
+    },
+    Term {
+        owner_key: NodeSecret,
+        plan: TermPlan,
+        handover: Handover,
+    },
+    /// This node's user goes on without the records that a term has dropped.
+    AcceptLosses,
+}
+
+/// How a term differs from the one before.
+#[derive(Debug, Clone, Default)]
+pub struct TermPlan {
+    pub sequencer: Option<Server>,
+    /// Another member as the owner, with its present recovery link.
+    pub heir: Option<MemberId>,
+    /// A new recovery link for the same owner.
+    pub owner_key: Option<LinkKey>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Commands {
+    queue: VecDeque<Command>,
+    /// When a command was last answered, or a part of the roster arrived.
+    progress: Instant,
+    last_id: u64,
+}
+
+#[derive(Debug)]
+struct Command {
+    id: CommandId,
+    what: RosterCommand,
+    queued: Instant,
+    has_begun: bool,
+    /// It is sent again as it is until it is answered, so that it cannot apply twice.
+    signed: Option<Submission>,
+    /// Where it has last been sent.
+    sent: Option<Submitter>,
+    /// Whether it may have reached the sequencer without an answer.
+    is_in_doubt: bool,
+    attempts: u32,
+    /// It is neither signed nor sent before this.
+    not_before: Instant,
+    /// Until this, it waits for the members that were asked for their records.
+    witnesses_until: Instant,
+    /// What to report if time runs out.
+    obstacle: Option<CommandError>,
+}
+
+impl RosterCommand {
+    /// The key that gets this node the roster, whether it is listed or not.
+    const fn link(&self) -> Option<&NodeSecret> {
+        match self {
+            Self::Join { link, .. }
+            | Self::Term {
+                owner_key: link, ..
+            } => Some(link),
+            Self::Change { signer, .. } => signer.as_ref(),
+            Self::Found(_) | Self::AcceptLosses => None,
+        }
+    }
+
+    const fn server(&self) -> Option<&Server> {
+        match self {
+            Self::Found(term) => Some(&term.draft().sequencer),
+            Self::Term { plan, .. } => plan.sequencer.as_ref(),
+            Self::Change { .. } | Self::Join { .. } | Self::AcceptLosses => None,
+        }
+    }
+
+    /// `None` while there is no roster to sign it for.
+    fn sign(&self, log: Option<&Log>, cx: &Context<'_>) -> Result<Option<Submission>, RosterError> {
+        let invalid = |error: osier_core::Malformed| RosterError::Invalid(error.to_string());
+        let submission = match (self, log) {
+            (Self::Found(term), _) => Submission::Term(term.clone(), Handover::Drained),
+            (Self::AcceptLosses, _) | (_, None) => return Ok(None),
+            (Self::Change { change, signer }, Some(log)) => {
+                let secret = signer.as_ref().unwrap_or(cx.secret);
+                Submission::Request(
+                    Request::sign(secret, log.roster(), change.clone()).map_err(invalid)?,
+                )
+            }
+            (Self::Join { link, recovery, .. }, Some(log)) => {
+                let roster = log.roster();
+                let known = roster
+                    .open_link(key_of(link))
+                    .map_err(|refusal| roster_refusal(&refusal))?;
+                Submission::Request(match known.kind {
+                    LinkKind::Invite { .. } => Request::join(cx.secret, roster, link, *recovery),
+                    LinkKind::Device | LinkKind::Recovery => {
+                        Request::add_device(cx.secret, roster, link)
+                    }
+                })
+            }
+            (
+                Self::Term {
+                    owner_key,
+                    plan,
+                    handover,
+                },
+                Some(log),
+            ) => {
+                let roster = log.roster();
+                let mut draft = roster.next_term(cx.wall.as_millis().saturating_mul(1_000));
+                draft.sequencer = plan.sequencer.clone().unwrap_or(draft.sequencer);
+                draft.owner_key = plan.owner_key.unwrap_or(draft.owner_key);
+                if let Some(heir) = plan.heir {
+                    let unknown = || roster_refusal(&Refusal::UnknownMember(heir));
+                    draft.owner = heir;
+                    draft.owner_key = roster.member(heir).ok_or_else(unknown)?.recovery;
+                }
+                Submission::Term(draft.sign(owner_key).map_err(invalid)?, *handover)
+            }
+        };
+        Ok(Some(submission))
+    }
+}
+
+impl Command {
+    /// The record that has carried it out.
+    fn record_in(&self, log: &Log) -> Option<RecordHash> {
+        match (&self.what, &self.signed) {
+            (RosterCommand::AcceptLosses, _) => {
+                log.lost_records().is_empty().then(|| log.roster().head())
+            }
+            (_, Some(Submission::Request(request))) => Some(log.record_of(request)?.hash()),
+            (_, Some(Submission::Term(term, _))) => {
+                Some(term.record_hash()).filter(|hash| log.contains(*hash))
+            }
+            (_, None) => None,
+        }
+    }
+
+    fn deadline(&self, progress: Instant) -> Instant {
+        let at = self
+            .queued
+            .max(progress)
+            .max(self.witnesses_until)
+            .after(limit::ROSTER_COMMAND_WAIT);
+        match self.what {
+            RosterCommand::Term { .. } if self.sent.is_some() => at.after(limit::TAKEOVER_WAIT),
+            _ => at,
+        }
+    }
+}
+
+impl Commands {
+    pub(super) fn is_waiting(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    pub(super) fn link(&self) -> Option<&NodeSecret> {
+        self.queue.front()?.what.link()
+    }
+
+    /// The server that the present command is to make the sequencer.
+    pub(super) fn named_server(&self) -> Option<NodeId> {
+        Some(self.queue.front()?.what.server()?.node)
+    }
+
+    pub(super) const fn note_progress(&mut self, now: Instant) {
+        self.progress = now;
+    }
+
+    pub(super) fn note_disk_error(&mut self, error: &DiskError) {
+        if let Some(command) = self.queue.front_mut() {
+            command.obstacle = Some(error.into());
+        }
+    }
+
+    fn finish(&mut self, result: Result<RecordHash, CommandError>, cx: &mut Context<'_>) {
+        if let Some(command) = self.queue.pop_front() {
+            cx.reply(command.id, result.map(Reply::Recorded));
+        }
+    }
+}
+
+impl Space {
+    pub(super) fn queue_command(
+        &mut self,
+        id: CommandId,
+        what: RosterCommand,
+        sx: &mut SpaceContext<'_>,
+    ) {
+        let cx = &mut sx.cx;
+        if self.is_stopping {
+            return cx.reply(id, Err(CommandError::UnknownTopic(cx.topic)));
+        }
+        if self.commands.queue.len() >= limit::ROSTER_COMMANDS_MAX {
+            return cx.reply(id, Err(CommandError::Overloaded));
+        }
+        self.commands.queue.push_back(Command {
+            id,
+            what,
+            queued: cx.now,
+            has_begun: false,
+            signed: None,
+            sent: None,
+            is_in_doubt: false,
+            attempts: 0,
+            not_before: cx.now,
+            witnesses_until: cx.now,
+            obstacle: None,
+        });
+    }
+
+    pub(super) fn advance_commands(&mut self, sx: &mut SpaceContext<'_>) {
+        while let Some(command) = self.commands.queue.front() {
+            if !command.has_begun {
+                self.begin_command(sx);
+            }
+            let result = match self.try_command(&mut sx.cx) {
+                Ok(None) => return,
+                Ok(Some(record)) => Ok(record),
+                Err(error) => Err(error.into()),
+            };
+            self.commands.finish(result, &mut sx.cx);
+            self.commands.progress = sx.cx.now;
+        }
+    }
+
+    fn begin_command(&mut self, sx: &mut SpaceContext<'_>) {
+        let now = sx.cx.now;
+        let Some(command) = self.commands.queue.front_mut() else {
+            return;
+        };
+        command.has_begun = true;
+        let what = command.what.clone();
+        if matches!(
+            what,
+            RosterCommand::Term {
+                handover: Handover::Skipped,
+                ..
+            }
+        ) {
+            // The term drops what it does not continue, and the members may have more than this node.
+            command.witnesses_until = now.after(limit::ROSTER_WITNESS_WAIT);
+            let control = sx.topics.get(&sx.cx.topic);
+            let reached = control
+                .map(|control| control.reached_peers())
+                .unwrap_or_default();
+            for peer in reached.into_iter().take(limit::ROSTER_WITNESSES_MAX) {
+                self.visit(peer, now);
+            }
+        }
+        if matches!(what, RosterCommand::AcceptLosses) {
+            self.inbox.push_back(Item::AcceptLosses);
+        }
+        if let Some(server) = what.server() {
+            self.visit_at(server, now);
+        }
+        // This node may have been removed without knowing it, so it proves the link in any case.
+        if what.link().is_some() {
+            self.visit_ticket(now);
+            self.redial_all(&mut sx.cx);
+        }
+        for stream in self.streams.values_mut() {
+            stream.is_due = true;
+        }
+        self.inform_peers(&mut sx.cx);
+        self.dial(sx);
+    }
+
+    /// Takes the first command as far as it goes. Returns its record once that is here.
+    fn try_command(&mut self, cx: &mut Context<'_>) -> Result<Option<RecordHash>, RosterError> {
+        let target = self.target();
+        let stream = target.and_then(|target| self.level_stream(target));
+        let awaits_witness = self
+            .streams
+            .values()
+            .any(|stream| stream.origin != Origin::Peer && !stream.is_level);
+        let log = self.log.as_deref();
+        let Some(command) = self.commands.queue.front_mut() else {
+            return Ok(None);
+        };
+        if let Some(record) = log.and_then(|log| command.record_in(log)) {
+            return Ok(Some(record));
+        }
+        let is_sent = command
+            .sent
+            .is_some_and(|to| to.stream.is_none_or(|key| self.streams.contains_key(&key)));
+        let is_in_reach = stream.is_some() || target == Some(cx.me);
+        let is_early =
+            cx.now < command.not_before || awaits_witness && cx.now < command.witnesses_until;
+        if is_sent || !is_in_reach || is_early {
+            return Ok(None);
+        }
+        if let (RosterCommand::Join { record, .. }, Some(log), None) =
+            (&command.what, log, &command.signed)
+        {
+            if log.roster().live_member_of(cx.me).is_some() {
+                return Ok(Some(log.roster().head()));
+            }
+            if !log.contains(*record) {
+                let why = "the space's server does not know the link, so it may have lost records; ask for a new link";
+                return Err(RosterError::LinkClosed(why.to_owned()));
+            }
+        }
+        if command.signed.is_none() {
+            command.signed = command.what.sign(log, cx)?;
+        }
+        let Some(submission) = command.signed.clone() else {
+            return Ok(None);
+        };
+        self.commands.last_id += 1;
+        let id = self.commands.last_id;
+        let to = Submitter { stream, id };
+        command.sent = Some(to);
+        command.is_in_doubt = true;
+        self.submit(to, submission, cx);
+        Ok(None)
+    }
+
+    fn submit(&mut self, to: Submitter, submission: Submission, cx: &mut Context<'_>) {
+        let id = to.id;
+        match to.stream {
+            Some(key) => self.send(key, Exchange::Submit { id, submission }, cx),
+            None => self.inbox.push_back(Item::Submission(
+                to,
+                Box::new(submission),
+                Preparation::None,
+            )),
+        }
+    }
+
+    /// The node that is to sign the first command's record.
+    fn target(&self) -> Option<NodeId> {
+        let sequencer = || Some(self.log.as_ref()?.latest_sequencer().node);
+        self.commands.named_server().or_else(sequencer)
+    }
+
+    pub(super) fn on_refused(&mut self, from: Submitter, refusal: &Refusal, cx: &mut Context<'_>) {
+        let Some(command) = self
+            .commands
+            .queue
+            .front_mut()
+            .filter(|command| command.sent == Some(from))
+        else {
+            return;
+        };
+        // Its record may have come through another archive.
+        if self
+            .log
+            .as_ref()
+            .is_some_and(|log| command.record_in(log).is_some())
+        {
+            return;
+        }
+        command.sent = None;
+        command.signed = None;
+        command.is_in_doubt = false;
+        command.attempts += 1;
+        let error = CommandError::from(roster_refusal(refusal));
+        match refusal {
+            Refusal::Stale if command.attempts < limit::ROSTER_ATTEMPTS_MAX => {
+                self.commands.progress = cx.now
+            }
+            // A sequencer that has just handed over sends the term first.
+            Refusal::Busy | Refusal::NotSequencer(_) => {
+                command.not_before = cx.now.after(Duration::from_millis(limit::ROSTER_RETRY_MS));
+                command.obstacle = Some(error);
+            }
+            _ => self.commands.finish(Err(error), cx),
+        }
+    }
+
+    /// Only the sequencer knows every link. Any node knows that a closed one stays closed.
+    pub(super) fn on_link_refused(
+        &mut self,
+        link: LinkKey,
+        refusal: &Refusal,
+        is_sequencer: bool,
+        cx: &mut Context<'_>,
+    ) {
+        let is_listed = self.lists(cx.me);
+        let Some(command) = self.commands.queue.front_mut() else {
+            return;
+        };
+        if command.what.link().map(key_of) != Some(link) || command.is_in_doubt || is_listed {
+            return;
+        }
+        if is_sequencer || matches!(refusal, Refusal::LinkClosed(_)) {
+            self.commands
+                .finish(Err(roster_refusal(refusal).into()), cx);
+        }
+    }
+
+    pub(super) fn expire_commands(&mut self, sx: &mut SpaceContext<'_>) {
+        let cx = &mut sx.cx;
+        while let Some(command) = self.commands.queue.front()
+            && command.deadline(self.commands.progress) <= cx.now
+        {
+            let silent: Option<SessionKey> = command.sent.and_then(|to| to.stream);
+            let error = match &command.obstacle {
+                _ if command.is_in_doubt => RosterError::Unanswered.into(),
+                Some(obstacle) => obstacle.clone(),
+                None => {
+                    let cause = self
+                        .dial_failure(self.target())
+                        .unwrap_or("it does not answer");
+                    RosterError::SequencerUnreachable(cause.to_owned()).into()
+                }
+            };
+            self.commands.finish(Err(error), cx);
+            if let Some(key) = silent {
+                self.close_stream(key, cx);
+            }
+        }
+    }
+
+    pub(super) fn abandon_commands(&mut self, cx: &mut Context<'_>) {
+        while let Some(command) = self.commands.queue.front() {
+            let error = if command.is_in_doubt {
+                RosterError::Unanswered.into()
+            } else {
+                CommandError::UnknownTopic(cx.topic)
+            };
+            self.commands.finish(Err(error), cx);
+        }
+    }
+
+    pub(super) fn command_deadlines(&self) -> Vec<Instant> {
+        let first = self.commands.queue.front().into_iter();
+        let times = |command: &Command| {
+            [
+                command.deadline(self.commands.progress),
+                command.not_before,
+                command.witnesses_until,
+            ]
+        };
+        first.flat_map(times).collect()
+    }
+}
+
+fn key_of(link: &NodeSecret) -> LinkKey {
+    LinkKey::from_bytes(*link.node_id().as_bytes())
+}

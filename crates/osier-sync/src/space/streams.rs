@@ -1,0 +1,408 @@
+//! Roster streams: what arrives in them, and what each peer is sent (`CLO-5`).
+
+use osier_core::{
+    Completeness, Instant, LinkKey, NodeId, RecordHash, RefuseReason, Role, SessionId, StoreId,
+};
+use osier_roster::{Exchange, Log, Position, Recipient, Record, Refusal, Staged, Submission};
+use osier_session::Hello;
+
+use super::{
+    Space, SpaceContext,
+    inbox::{Effects, Item, Sequel, Submitter},
+};
+use crate::{
+    context::Context,
+    input::{AskId, SessionEvent, SessionKey},
+    limit,
+    output::{AdmitSession, Output},
+    routes::Side,
+};
+
+#[derive(Debug)]
+pub(super) struct Stream {
+    pub(super) peer: NodeId,
+    pub(super) origin: Origin,
+    /// When it began, or last brought a message.
+    pub(super) heard: Instant,
+    pub(super) opened: Instant,
+    /// Whether the peer has sent all that it had for this node, and that is stored.
+    pub(super) is_level: bool,
+    /// Whether the peer may have something to be told.
+    pub(super) is_due: bool,
+    /// What the peer has, or will have once all that was sent has arrived.
+    theirs: Position,
+    /// The link that the peer has proved.
+    link: Option<LinkKey>,
+    told: Told,
+    /// The first part of a rival branch.
+    branch: Vec<Record>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    Peer,
+    /// This node has opened it, and has proved this link.
+    Own(Option<LinkKey>),
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Told {
+    position: bool,
+    /// The last term in that position.
+    term: Option<RecordHash>,
+    fork: bool,
+}
+
+impl Stream {
+    /// A stream of this node's own begins with its position.
+    pub(super) fn new(peer: NodeId, origin: Origin, log: Option<&Log>, now: Instant) -> Self {
+        Self {
+            peer,
+            origin,
+            heard: now,
+            opened: now,
+            is_level: false,
+            is_due: false,
+            theirs: Position::default(),
+            link: None,
+            told: Told {
+                position: origin != Origin::Peer,
+                term: last_term(log),
+                fork: false,
+            },
+            branch: Vec::new(),
+        }
+    }
+}
+
+impl Space {
+    /// Anybody with the ticket gets a stream, because it may bring the records that admit it.
+    pub(super) fn admit(
+        &mut self,
+        ask: AskId,
+        peer: NodeId,
+        hello: &Hello,
+        sx: &mut SpaceContext<'_>,
+    ) {
+        let cx = &mut sx.cx;
+        let is_stranger = |stream: &&Stream| !self.lists(stream.peer);
+        let refusal = if self.is_stopping {
+            Some(RefuseReason::Restarting)
+        } else if !self.lists(peer)
+            && self.streams.values().filter(is_stranger).count() >= limit::ROSTER_STRANGERS_MAX
+        {
+            Some(RefuseReason::Overloaded)
+        } else {
+            None
+        };
+        if let Some(reason) = refusal {
+            return cx.push(Output::refusal(
+                ask,
+                hello,
+                reason,
+                limit::OVERLOADED_RETRY_MS,
+            ));
+        }
+        let earlier =
+            self.streams_where(|stream| stream.peer == peer && stream.origin == Origin::Peer);
+        if earlier.len() >= limit::ROSTER_STREAMS_PER_PEER_MAX {
+            self.close_stream(earlier[0], cx);
+        }
+        let key = cx.next_session(peer, Side::Roster);
+        let stream = Stream::new(peer, Origin::Peer, self.log.as_deref(), cx.now);
+        self.streams.insert(key, stream);
+        cx.push(Output::AdmitSession(AdmitSession {
+            ask,
+            key,
+            topic: cx.topic,
+            keys: self.ticket.keys(),
+            // A roster stream has no marker, so it reads none of the rest.
+            session: SessionId::from_bytes(Default::default()),
+            role: Role::Peer,
+            store: StoreId::from_bytes(Default::default()),
+            completeness: Completeness::Partial,
+            checkpoints: None,
+            runs: None,
+            records: Vec::new(),
+            peers: Vec::new(),
+            upload_max: None,
+        }));
+    }
+
+    /// Whether the roster has a node as a live device or an archive.
+    pub(super) fn lists(&self, node: NodeId) -> bool {
+        self.log.as_ref().is_some_and(|log| {
+            let roster = log.roster();
+            roster.live_member_of(node).is_some() || roster.archives().contains_key(&node)
+        })
+    }
+
+    pub(super) fn streams_where(&self, matches: impl Fn(&Stream) -> bool) -> Vec<SessionKey> {
+        let matching = self.streams.iter().filter(|(_, stream)| matches(stream));
+        matching.map(|(key, _)| *key).collect()
+    }
+
+    /// The newest stream in which a peer has sent all that it has.
+    pub(super) fn level_stream(&self, peer: NodeId) -> Option<SessionKey> {
+        self.streams_where(|stream| stream.peer == peer && stream.is_level)
+            .pop()
+    }
+
+    pub(super) fn on_stream_event(
+        &mut self,
+        key: SessionKey,
+        event: SessionEvent,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(stream) = self.streams.get_mut(&key) else {
+            return;
+        };
+        match event {
+            SessionEvent::Roster(message) => {
+                stream.heard = cx.now;
+                self.inbox.push_back(Item::Message(key, message));
+            }
+            event if event.is_end() => {
+                cx.routes.forget_session(key);
+                self.remove_stream(key, Some(&event), cx);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn close_stream(&mut self, key: SessionKey, cx: &mut Context<'_>) {
+        if self.streams.contains_key(&key) {
+            cx.abandon_session(key);
+            self.remove_stream(key, None, cx);
+        }
+    }
+
+    fn remove_stream(&mut self, key: SessionKey, end: Option<&SessionEvent>, cx: &mut Context<'_>) {
+        let Some(stream) = self.streams.remove(&key) else {
+            return;
+        };
+        // Peers could otherwise fill the inbox by opening one stream after another.
+        self.inbox
+            .retain(|item| !matches!(item, Item::Message(from, _) if *from == key));
+        if stream.origin != Origin::Peer {
+            self.on_dial_ended(stream.peer, end, cx);
+        }
+    }
+
+    /// Returns the message if it is a submission.
+    pub(super) fn take_message(
+        &mut self,
+        key: SessionKey,
+        message: Exchange,
+        staged: &mut Staged<'_>,
+        effects: &mut Effects,
+        cx: &mut Context<'_>,
+    ) -> Option<(u64, Submission)> {
+        let stream = self.streams.get_mut(&key)?;
+        cx.push(Output::SessionDurable {
+            key,
+            batch: 0,
+            ok: true,
+            withheld: Vec::new(),
+        });
+        let sequel = match message {
+            Exchange::Submit { id, submission } => return Some((id, submission)),
+            Exchange::Link(proof) => {
+                stream.link = Some(proof.link());
+                return None;
+            }
+            Exchange::Records { records, is_last } => {
+                Sequel::Received(key, self.take_records(key, (records, is_last), staged, cx)?)
+            }
+            Exchange::Position { position, link } => {
+                staged.hear_of(position.terms());
+                Sequel::Position(key, position, link)
+            }
+            Exchange::Refused { id, refusal } => {
+                let stream = Some(key);
+                Sequel::Refused(Submitter { stream, id }, refusal)
+            }
+            Exchange::Resign(term) => Sequel::Resign(key, term),
+            Exchange::Resigned(result) => Sequel::Resigned(key, result),
+        };
+        effects.sequels.push(sequel);
+        None
+    }
+
+    /// Returns the last record that was offered to the log.
+    fn take_records(
+        &mut self,
+        key: SessionKey,
+        (page, is_last): (Vec<Record>, bool),
+        staged: &mut Staged<'_>,
+        cx: &mut Context<'_>,
+    ) -> Option<Record> {
+        let mut records = std::mem::take(&mut self.streams.get_mut(&key)?.branch);
+        records.extend(page);
+        if !is_last && staged.log().is_some_and(|log| is_rival(log, &records)) {
+            let held = self.streams.values().flat_map(|stream| &stream.branch);
+            if held.chain(&records).map(Record::size).sum::<usize>()
+                > limit::ROSTER_BRANCH_BYTES_MAX
+            {
+                self.close_stream(key, cx);
+            } else {
+                self.streams.get_mut(&key)?.branch = records;
+            }
+            return None;
+        }
+        let head = staged.log().map(|log| log.roster().head());
+        // A peer on a branch that loses is sent this one, so no rejection needs an answer.
+        let _ = staged.offer(&records);
+        if staged.log().map(|log| log.roster().head()) != head && !is_last {
+            self.commands.note_progress(cx.now);
+        }
+        records.pop()
+    }
+
+    pub(super) fn on_received(&mut self, key: SessionKey, last: &Record) {
+        if let (Some(stream), Some(log)) = (self.streams.get_mut(&key), &self.log)
+            && !log.is_held_at(&stream.theirs, last.hash())
+            && let Some(position) = log.position_at(last.hash())
+        {
+            stream.theirs = position;
+        }
+    }
+
+    pub(super) fn on_position(
+        &mut self,
+        key: SessionKey,
+        position: Position,
+        link: Option<Refusal>,
+        cx: &mut Context<'_>,
+    ) {
+        let first = self.first_record();
+        let Some(stream) = self.streams.get_mut(&key) else {
+            return;
+        };
+        let sequencer = position.sequencer(first).cloned();
+        stream.theirs = position;
+        stream.is_level = true;
+        stream.is_due = true;
+        let peer = stream.peer;
+        if let Origin::Own(proved) = stream.origin {
+            self.on_dial_answered(peer, cx.now);
+            if let (Some(proved), Some(refusal)) = (proved, link) {
+                let is_sequencer = sequencer.as_ref().is_some_and(|server| server.node == peer);
+                self.on_link_refused(proved, &refusal, is_sequencer, cx);
+            }
+        }
+        // An old link names only nodes that may since have been replaced.
+        if let Some(server) = sequencer.filter(|server| self.log.is_none() && server.node != cx.me)
+        {
+            self.visit_at(&server, cx.now);
+        }
+    }
+
+    pub(super) fn inform_peers(&mut self, cx: &mut Context<'_>) {
+        for key in self.streams_where(|stream| stream.is_due && stream.is_level) {
+            self.inform(key, cx);
+        }
+    }
+
+    fn inform(&mut self, key: SessionKey, cx: &mut Context<'_>) {
+        let heir = self.commands.named_server();
+        let Some(stream) = self.streams.get_mut(&key) else {
+            return;
+        };
+        stream.is_due = false;
+        let mut messages = Vec::new();
+        let mut link = None;
+        if let Some(log) = &self.log {
+            let permitted;
+            (permitted, link) = permitted_records(log, stream, heir, cx);
+            messages = stream.records_due(log, permitted);
+        }
+        let term = last_term(self.log.as_deref());
+        if !stream.told.position || stream.told.term != term {
+            stream.told.position = true;
+            stream.told.term = term;
+            let position = position_for(self.log.as_deref(), stream.peer);
+            messages.push(Exchange::Position { position, link });
+        }
+        for message in messages {
+            self.send(key, message, cx);
+        }
+    }
+
+    pub(super) fn send(&self, key: SessionKey, message: Exchange, cx: &mut Context<'_>) {
+        if self.streams.contains_key(&key) {
+            let message = Box::new(message);
+            cx.push(Output::Exchange { key, message });
+        }
+    }
+}
+
+impl Stream {
+    fn records_due(&mut self, log: &Log, permitted: &[Record]) -> Vec<Exchange> {
+        let whole = |records: Vec<Record>| Exchange::Records {
+            records,
+            is_last: true,
+        };
+        let mut messages = Vec::new();
+        let lacking = log.lacking_at(&self.theirs, permitted);
+        if let Some(position) = lacking.last().and_then(|last| log.position_at(last.hash())) {
+            self.theirs = position;
+            messages.push(whole(lacking.to_vec()));
+        }
+        let rivals = log
+            .rivals()
+            .filter(|_| permitted.len() == log.records().len());
+        if let Some(rivals) = rivals.filter(|_| !self.told.fork) {
+            messages.extend(rivals.map(|record| whole(vec![record.clone()])));
+        }
+        self.told.fork = rivals.is_some();
+        messages
+    }
+}
+
+/// The first records that a peer may have (`ROS-19`), and why its link adds none.
+fn permitted_records<'a>(
+    log: &'a Log,
+    stream: &Stream,
+    heir: Option<NodeId>,
+    cx: &Context<'_>,
+) -> (&'a [Record], Option<Refusal>) {
+    if heir == Some(stream.peer) {
+        return (log.records(), None);
+    }
+    let as_node = log.records_for(Recipient::Node(stream.peer));
+    let is_listed = log.roster().live_member_of(stream.peer).is_some();
+    let Some(link) = stream.link.filter(|_| !is_listed) else {
+        return (as_node, None);
+    };
+    // Only the sequencer's clock judges expiry.
+    let open = if log.roster().sequencer() == cx.me {
+        log.roster().link_at(link, cx.wall)
+    } else {
+        log.roster().open_link(link)
+    };
+    if let Err(refusal) = open {
+        return (as_node, Some(refusal));
+    }
+    let by_link = log.records_for(Recipient::Link(link));
+    (
+        std::cmp::max_by_key(as_node, by_link, |records| records.len()),
+        None,
+    )
+}
+
+pub(super) fn position_for(log: Option<&Log>, peer: NodeId) -> Position {
+    let position = log.map(|log| log.position_for(Recipient::Node(peer)));
+    position.unwrap_or_default()
+}
+
+fn last_term(log: Option<&Log>) -> Option<RecordHash> {
+    log?.terms().last().map(Record::hash)
+}
+
+/// Whether the records part from the chain before its end. Such a branch wins or loses only as a whole.
+fn is_rival(log: &Log, records: &[Record]) -> bool {
+    let mut new = records.iter().filter(|record| !log.contains(record.hash()));
+    new.next()
+        .is_some_and(|first| first.prev() != Some(log.roster().head()))
+}

@@ -1,0 +1,305 @@
+//! What the roster of a closed space means for one of its topics (`specs/23-closed-spaces.md`).
+//!
+//! The roster takes the place of the owner's control records.
+//!
+//! | module | what it decides |
+//! | --- | --- |
+//! | this one | whom the topic trusts, and which evidence a new roster ends |
+//! | `guard` | whom it serves and asks |
+//! | `intake` | whose entries it takes, and what the store must be told |
+
+mod guard;
+mod intake;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use osier_core::{CompletenessRecord, Instant, NodeId, Role, TopicId, WriteAccess};
+use osier_policy::{Outcome, Rank, Standing};
+use osier_roster::Log;
+use osier_status::{BehindCause, RosterError};
+
+use self::intake::Intake;
+pub(super) use self::intake::Screening;
+use crate::{
+    audience::Audience,
+    authors::Authors,
+    context::Context,
+    input::TopicSetup,
+    output::Output,
+    reason,
+    timeline::TimelineVerdict,
+    topic::{Topic, completion::completeness::Declaration, sessions::result::SessionResult},
+};
+
+#[derive(Debug)]
+pub(crate) struct Closed {
+    space: TopicId,
+    /// The durable roster. `None` until this node has any record.
+    log: Option<Arc<Log>>,
+    audience: Audience,
+    /// When a roster last took something away, or the topic was opened.
+    narrowed_at: Instant,
+    intake: Intake,
+}
+
+/// What a space tells its topics.
+#[derive(Debug, Clone)]
+pub(crate) enum Directive {
+    Follow(Arc<Log>),
+    /// Replaces the last one.
+    Freeze(Freeze),
+    /// This node has founded the space that the topic controls.
+    Found,
+    /// The owner has declared lost what this node lacks.
+    Declare,
+    /// Drain the archives again.
+    Resync,
+}
+
+/// Whose entries a sequencer must not take for now. It would confirm one that its next record then cuts off.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Freeze {
+    pub(crate) devices: BTreeSet<NodeId>,
+    /// Everybody's, because another node is about to become the sequencer.
+    pub(crate) is_total: bool,
+}
+
+impl Closed {
+    pub(super) fn new(setup: &mut TopicSetup, me: NodeId, now: Instant) -> Option<Box<Self>> {
+        let space = setup.ticket.closed_space()?;
+        let log = setup.roster.take();
+        Some(Box::new(Self {
+            space,
+            audience: Audience::new(setup.ticket.topic(), me, log.as_ref()),
+            log,
+            narrowed_at: now,
+            intake: Intake::new(&mut setup.notes),
+        }))
+    }
+
+    /// The archives that the topic trusts. A node that may not have the topic trusts none, so it proves nothing.
+    pub(super) fn archives(&self) -> Vec<(NodeId, Standing)> {
+        let standing = Standing {
+            rank: Rank::DEFAULT,
+            role: Role::Archive,
+        };
+        let listed = self
+            .log
+            .iter()
+            .flat_map(|log| log.roster().archives().keys());
+        let admitted = listed.filter(|node| self.audience.admits(**node));
+        admitted.map(|node| (*node, standing)).collect()
+    }
+
+    /// `None` for a node that the roster has never listed as a device.
+    pub(super) fn write_access(&self, node: NodeId) -> Option<WriteAccess> {
+        let roster = self.log.as_ref()?.roster();
+        roster.member_of(node)?;
+        Some(roster.write_access(self.audience.topic(), node))
+    }
+
+    pub(super) fn write_refusal(&self, me: NodeId) -> Option<RosterError> {
+        if let Some(refusal) = self.halt_or_removal() {
+            return Some(refusal);
+        }
+        let why = match self.write_access(me) {
+            Some(WriteAccess::All) => return None,
+            _ if self.audience.topic() == self.space => {
+                "a closed space has no messages of its own; write in one of its topics"
+            }
+            None => "this node is an archive of the space and no member, so it cannot write",
+            Some(WriteAccess::UpTo(_)) => "this member may not write in the topic; ask an admin",
+        };
+        Some(RosterError::NotPermitted(why.to_owned()))
+    }
+
+    /// Why this node must send nothing of its own, not even an ephemeral item.
+    pub(super) fn halt_or_removal(&self) -> Option<RosterError> {
+        if let Some(halt) = self.log.as_ref().and_then(|log| log.halt()) {
+            return Some(reason::halted(halt));
+        }
+        let why = "this device has no access to the topic: it was removed, or the topic was; ask an admin";
+        self.audience
+            .is_empty()
+            .then(|| RosterError::NotPermitted(why.to_owned()))
+    }
+}
+
+/// What the space reads.
+impl Topic {
+    pub(crate) fn closed_space(&self) -> Option<TopicId> {
+        Some(self.closed.as_ref()?.space)
+    }
+
+    /// Whether this node has all that `archive` had at some time after `since`.
+    pub(crate) fn has_drained_since(&self, archive: NodeId, since: Instant) -> bool {
+        let proof = self.peers.get(&archive).and_then(|peer| peer.proof());
+        proof.is_some_and(|proof| proof.began >= since)
+    }
+
+    /// The peers in reach.
+    pub(crate) fn reached_peers(&self) -> Vec<NodeId> {
+        self.peers_where(|_, peer| peer.is_reached())
+    }
+}
+
+impl Topic {
+    pub(super) fn start_closed(&mut self, cx: &mut Context<'_>) {
+        if let Some(closed) = &self.closed {
+            cx.push(Output::Audience(closed.audience.clone()));
+            self.locate_archives(cx);
+            self.apply_roster(cx);
+        }
+    }
+
+    pub(super) fn on_directive(&mut self, directive: Directive, cx: &mut Context<'_>) {
+        match directive {
+            Directive::Follow(log) => self.follow_roster(log, cx),
+            Directive::Freeze(freeze) => self.freeze(freeze, cx),
+            Directive::Found => {
+                self.completeness = CompletenessRecord::new(true, cx.wall);
+                self.save_notes(cx);
+                self.facts_changed = true;
+            }
+            Directive::Declare
+                if self.vouches_for_itself(cx.me) && self.completion.is_complete() => {}
+            Directive::Declare => self.declare(None, Declaration::Complete, cx),
+            Directive::Resync => self.fall_behind(BehindCause::Gap, cx),
+        }
+    }
+
+    fn follow_roster(&mut self, log: Arc<Log>, cx: &mut Context<'_>) {
+        let Some(closed) = &mut self.closed else {
+            return;
+        };
+        let own_access = closed.write_access(cx.me);
+        let archives = closed.archives();
+        let was_barred = closed.audience.is_empty();
+        closed.audience = Audience::new(cx.topic, cx.me, Some(&log));
+        let before = closed.log.replace(Arc::clone(&log));
+        cx.push(Output::Audience(closed.audience.clone()));
+
+        let has_own_access_changed = closed.write_access(cx.me) != own_access;
+        let has_new_archives = closed.archives() != archives;
+        let is_decided = before.as_ref().is_none_or(|before| {
+            before.roster().last_decision() != log.roster().last_decision()
+                || before.halt() != log.halt()
+        });
+        if is_decided || was_barred {
+            self.locate_archives(cx);
+            self.timelines.retry_refused(cx.now);
+        }
+        if has_new_archives {
+            self.trust_archives(cx);
+        }
+        if let Some(before) = before.filter(|_| is_decided) {
+            self.expel(cx);
+            self.end_evidence(&before, &log, cx);
+        }
+        self.ask_admitted_again(cx);
+        if has_own_access_changed {
+            self.on_own_access_changed(cx);
+        }
+        self.apply_roster(cx);
+        self.refetch_turned_away(cx);
+    }
+
+    fn trust_archives(&mut self, cx: &mut Context<'_>) {
+        let before = self.trust.clone();
+        let archives = self.closed.iter().flat_map(|closed| closed.archives());
+        self.trust.set_grants(archives);
+        self.completion.waiting_since = cx.now;
+        self.trust_changed(&before, cx);
+        let mut new = self.peers_where(|node, _| self.trusts(node));
+        new.retain(|node| before.trusted(*node).is_none());
+        self.join_through(&new, cx);
+    }
+
+    fn locate_archives(&mut self, cx: &Context<'_>) {
+        let Some(log) = self.closed.as_ref().and_then(|closed| closed.log.clone()) else {
+            return;
+        };
+        for (node, listed) in log.roster().archives() {
+            if *node == cx.me {
+                continue;
+            }
+            let addresses = &mut self.peer_mut(*node, cx.now).addresses;
+            for address in listed {
+                if !addresses.contains(address) {
+                    addresses.push(address.clone());
+                }
+            }
+        }
+    }
+
+    /// Another archive may have taken entries from a device whose removal it had not heard of. The sequencer
+    /// cannot have, unless it is a new one (`CLO-8`).
+    fn end_evidence(&mut self, before: &Log, log: &Log, cx: &mut Context<'_>) {
+        let is_same_term = before.terms().last() == log.terms().last();
+        if is_same_term && before.roster().last_removal() == log.roster().last_removal() {
+            return;
+        }
+        if let Some(closed) = &mut self.closed {
+            closed.narrowed_at = cx.now;
+        }
+        let mut doubted: BTreeSet<NodeId> = before.roster().archives().keys().copied().collect();
+        if is_same_term {
+            doubted.remove(&log.roster().sequencer());
+        }
+        for node in &doubted {
+            self.timelines.forget(*node, cx);
+            self.forget_matches();
+            self.end_subscription(*node, SessionResult::Redundant, cx);
+        }
+    }
+
+    /// A refusal because of the roster, by either side, says nothing once that has changed.
+    fn ask_admitted_again(&mut self, cx: &Context<'_>) {
+        let refused = self.peers_where(|node, peer| {
+            let is_refused = matches!(
+                peer.outcome,
+                Outcome::Refused {
+                    reason: osier_core::RefuseReason::Roster,
+                    ..
+                }
+            );
+            is_refused && self.admits(node)
+        });
+        for node in refused {
+            self.peer_mut(node, cx.now).reset_outcome();
+            self.facts_changed = true;
+        }
+    }
+
+    /// Whether an entry that this node holds is safe from a cut. Only the sequencer's chains count (`CLO-10`).
+    pub(super) fn decides_cuts(&self, node: NodeId) -> bool {
+        self.closed.as_ref().is_none_or(|closed| {
+            let log = closed.log.as_ref();
+            log.is_some_and(|log| log.roster().sequencer() == node)
+        })
+    }
+
+    pub(super) fn is_barred(&self) -> bool {
+        let closed = self.closed.as_ref();
+        closed.is_some_and(|closed| closed.audience.is_empty())
+    }
+
+    /// What the roster leaves of any timeline's verdict.
+    pub(super) fn verdict_of_roster(&self) -> Option<TimelineVerdict> {
+        if self.is_barred() {
+            return Some(TimelineVerdict::Barred);
+        }
+        let is_behind = self.closed.as_ref()?.intake.is_behind();
+        is_behind.then(|| TimelineVerdict::Pending {
+            waiting: Vec::new(),
+        })
+    }
+
+    pub(super) fn authors(&self) -> Authors {
+        let closed = self.closed.as_ref();
+        match closed.and_then(|closed| closed.intake.applied().or(closed.log.as_ref())) {
+            Some(log) => Authors::Members(Arc::clone(log)),
+            None => Authors::Nodes(self.ticket.owner()),
+        }
+    }
+}

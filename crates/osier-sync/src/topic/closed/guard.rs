@@ -1,0 +1,98 @@
+//! The engine's ways out of a closed topic: the sessions that it grants, those that it opens, and those that are
+//! running (`CLO-6`). The driver guards gossip.
+
+use osier_core::{Instant, NodeId, RecordHash, RefuseReason};
+use osier_session::{ClientEnd, FailureReason};
+
+use crate::{
+    context::Context,
+    input::{Input, SessionEvent},
+    limit::{ROSTER_REFUSAL_GRACE, ROSTER_RETRY_MS},
+    output::Output,
+    routes::Side,
+    topic::{Topic, TopicEvent, sessions::result::SessionResult},
+};
+
+impl Topic {
+    /// Whether anything of the topic may go to a node.
+    pub(crate) fn admits(&self, node: NodeId) -> bool {
+        let closed = self.closed.as_ref();
+        closed.is_none_or(|closed| closed.audience.admits(node))
+    }
+
+    /// The store must reflect all that the client has decided on, or it could show the client entries that are cut
+    /// off (`CLO-4`). A client that is behind is served, except in the control topic. That would prove its list
+    /// of topics.
+    pub(crate) fn may_serve(&self, client: NodeId, named: Option<RecordHash>) -> bool {
+        let Some(closed) = &self.closed else {
+            return true;
+        };
+        let (Some(log), Some(named)) = (closed.intake.applied(), named) else {
+            return false;
+        };
+        let is_level = if self.id() == closed.space {
+            log.roster().last_decision() == named
+        } else {
+            log.contains(named)
+        };
+        is_level && closed.audience.admits(client)
+    }
+
+    /// Sessions upload too. Many places open one, so their requests are all checked here, after the event.
+    pub(crate) fn guard_requests(&mut self, mut at: usize, cx: &mut Context<'_>) {
+        let Some(closed) = &self.closed else {
+            return;
+        };
+        let audience = closed.audience.clone();
+        let decision = closed.log.as_ref().map(|log| log.roster().last_decision());
+        // A refusal can lead to a request to another node, which this loop then meets.
+        while let Some(output) = cx.outbox.get_mut(at) {
+            let Output::OpenSession(open) = output else {
+                at += 1;
+                continue;
+            };
+            if audience.admits(open.provider) {
+                open.roster = decision;
+                at += 1;
+                continue;
+            }
+            let key = open.key;
+            cx.outbox.remove(at);
+            let event = SessionEvent::ClientEnded(ClientEnd::Refused {
+                reason: RefuseReason::Roster,
+                retry_after_ms: 0,
+            });
+            self.apply(TopicEvent::Input(Input::Session { key, event }), cx);
+        }
+    }
+
+    /// Cancels the sessions with nodes that have lost access. Each reports its own end.
+    pub(super) fn expel(&self, cx: &mut Context<'_>) {
+        let topic = self.id();
+        let barred = cx.routes.sessions_where(|route| {
+            let is_with_node = !matches!(route.side, Side::Roster | Side::Bucket);
+            route.topic == topic && is_with_node && !self.admits(route.peer)
+        });
+        for key in barred {
+            let reason = FailureReason::Cancelled;
+            cx.push(Output::CancelSession { key, reason });
+        }
+    }
+
+    /// A node that returns is often a few records behind, and has them a moment later.
+    pub(crate) fn excuse_roster_refusal(
+        &self,
+        provider: NodeId,
+        result: SessionResult,
+        now: Instant,
+    ) -> SessionResult {
+        let since = self.peers.get(&provider).and_then(|peer| peer.unanswered);
+        let is_recent = since.is_some_and(|since| now.since(since) < ROSTER_REFUSAL_GRACE);
+        match result {
+            SessionResult::Refused(RefuseReason::Roster, 1.., _) if is_recent => {
+                SessionResult::Superseded(ROSTER_RETRY_MS)
+            }
+            result => result,
+        }
+    }
+}

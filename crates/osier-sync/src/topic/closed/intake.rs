@@ -1,0 +1,267 @@
+//! Whose entries a closed topic takes, and what its store must know of the roster (`CLO-7`).
+//!
+//! The store enforces write access as in a granted topic. It gets a note for an author together with that author's
+//! first entry, and another whenever the roster changes the author's access. So members who have not written in a
+//! topic cost it nothing.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use osier_core::{
+    Entry, EntryHash, Kind, NodeId, Note, TopicId, TopicNotes, Verified, WriteAccess,
+};
+use osier_roster::Log;
+use osier_status::BehindCause;
+
+use super::Freeze;
+use crate::{
+    context::Context,
+    input::BatchId,
+    limit::{DISK_SLOW, TURNED_AWAY_MAX},
+    schedule::TopicTimer,
+    topic::{Topic, ingest::Origin},
+};
+
+#[derive(Debug)]
+pub(super) struct Intake {
+    /// The last roster that the store reflects.
+    applied: Option<Arc<Log>>,
+    /// Whether the store could not be brought in line with a later one.
+    has_failed: bool,
+    /// What the store has for each author. `None` while a commit may be changing it.
+    access: BTreeMap<NodeId, Option<WriteAccess>>,
+    retracted: BTreeSet<EntryHash>,
+    freeze: Freeze,
+    /// The last commit with entries that was in flight when the freeze began.
+    before_freeze: Option<BatchId>,
+    turned_away: BTreeSet<NodeId>,
+}
+
+/// What the roster says about one commit.
+#[derive(Debug, Default)]
+pub(crate) struct Screening {
+    pub(crate) notes: Vec<Note>,
+    /// The entries that were taken out of it. They are reported as withheld.
+    pub(crate) turned_away: Vec<EntryHash>,
+}
+
+impl Intake {
+    pub(super) fn new(stored: &mut TopicNotes) -> Self {
+        let access = std::mem::take(&mut stored.access).into_iter();
+        Self {
+            applied: None,
+            has_failed: false,
+            access: access.map(|(node, access)| (node, Some(access))).collect(),
+            retracted: std::mem::take(&mut stored.retracted),
+            freeze: Freeze::default(),
+            before_freeze: None,
+            turned_away: BTreeSet::new(),
+        }
+    }
+
+    pub(super) const fn applied(&self) -> Option<&Arc<Log>> {
+        self.applied.as_ref()
+    }
+
+    /// Whether applications may know a removal that the store does not. Normally they see a roster only after it
+    /// has been applied.
+    pub(super) const fn is_behind(&self) -> bool {
+        self.applied.is_none() || self.has_failed
+    }
+
+    fn is_frozen(&self, author: NodeId) -> bool {
+        self.freeze.is_total || self.freeze.devices.contains(&author)
+    }
+
+    /// What the store lacks of a roster.
+    fn due_notes(&self, topic: TopicId, log: &Log) -> Vec<Note> {
+        // A removed topic has no cuts any more. What this node has of it stays as it is.
+        let Some(listed) = log.roster().topics().get(&topic) else {
+            return Vec::new();
+        };
+        let mut notes = Vec::new();
+        for (author, stored) in &self.access {
+            let access = log.roster().write_access(topic, *author);
+            if *stored != Some(access) {
+                notes.push(Note::Access(*author, access));
+            }
+        }
+        let retracted = listed.retracted.difference(&self.retracted);
+        notes.extend(retracted.copied().map(Note::Retracted));
+        notes
+    }
+}
+
+impl Topic {
+    /// Runs for each commit. It takes out the entries that must not reach the store now.
+    pub(in crate::topic) fn screen(
+        &mut self,
+        entries: &mut Vec<Verified<Entry>>,
+        origin: &Origin,
+    ) -> Screening {
+        let mut screening = Screening::default();
+        let takes_unlinked = !self.doubts_unlinked() || self.is_vouched_for(origin);
+        // An archive has decided which entries a cache gets.
+        let is_cache = self.is_light();
+        let topic = self.id();
+        let Some(closed) = &mut self.closed else {
+            return screening;
+        };
+        if let (Origin::Roster, Some(log)) = (origin, &closed.log) {
+            screening.notes = closed.intake.due_notes(topic, log);
+        }
+        // The Nostr relay indexes every entry of that kind, and would serve it (`CLO-6`).
+        let events = entries.extract_if(.., |entry| entry.header().kind() == Kind::NOSTR);
+        screening.turned_away = events.map(|entry| entry.hash()).collect();
+        let authors: BTreeSet<NodeId> = entries.iter().map(Verified::signer).collect();
+        let mut refused = BTreeSet::new();
+        for author in authors {
+            let access = closed.write_access(author);
+            let is_taken = match access {
+                None => false,
+                Some(WriteAccess::UpTo(_)) => takes_unlinked,
+                Some(WriteAccess::All) => !closed.intake.is_frozen(author),
+            };
+            if !is_taken && !is_cache {
+                refused.insert(author);
+                continue;
+            }
+            // A cache has the entries of a newcomer before it has that one's record.
+            let access = access.unwrap_or(WriteAccess::All);
+            if closed.intake.access.get(&author) != Some(&Some(access)) {
+                screening.notes.push(Note::Access(author, access));
+            }
+        }
+        for note in &screening.notes {
+            if let Note::Access(author, _) = note {
+                closed.intake.access.insert(*author, None);
+            }
+        }
+        let turned_away = entries.extract_if(.., |entry| refused.contains(&entry.signer()));
+        screening
+            .turned_away
+            .extend(turned_away.map(|entry| entry.hash()));
+        let room = TURNED_AWAY_MAX.saturating_sub(closed.intake.turned_away.len());
+        closed
+            .intake
+            .turned_away
+            .extend(refused.into_iter().take(room));
+        screening
+    }
+
+    /// A replay node cannot follow a chain from its cut to its start, so it could not tell an entry that a removed
+    /// device has signed since (`CLO-8`).
+    pub(in crate::topic) fn doubts_unlinked(&self) -> bool {
+        self.closed.is_some() && !self.is_whole() && !self.is_light()
+    }
+
+    /// Whether the entries come from an archive that had all the cuts that this node knows.
+    fn is_vouched_for(&self, origin: &Origin) -> bool {
+        let (Origin::Session((node, key), ..), Some(closed)) = (origin, &self.closed) else {
+            return false;
+        };
+        let session = self.peers.get(node).and_then(|peer| peer.session.as_ref());
+        self.is_archive(*node)
+            && session
+                .is_some_and(|session| session.key == *key && session.opened >= closed.narrowed_at)
+    }
+
+    /// Brings the store in line with the roster. One such commit is in flight at a time.
+    pub(in crate::topic) fn apply_roster(&mut self, cx: &mut Context<'_>) {
+        if self.is_storing_roster() {
+            return;
+        }
+        let Some(closed) = &mut self.closed else {
+            return;
+        };
+        let Some(log) = &closed.log else {
+            return;
+        };
+        if closed.intake.due_notes(cx.topic, log).is_empty() {
+            closed.intake.applied = Some(Arc::clone(log));
+            closed.intake.has_failed = false;
+        } else {
+            self.commit(Vec::new(), Origin::Roster, cx);
+        }
+    }
+
+    pub(in crate::topic) fn on_roster_notes_stored(
+        &mut self,
+        notes: Vec<Note>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(closed) = self.closed.as_mut().filter(|_| !notes.is_empty()) else {
+            return;
+        };
+        for note in notes {
+            match note {
+                Note::Access(author, access) => {
+                    _ = closed.intake.access.insert(author, Some(access))
+                }
+                Note::Retracted(entry) => _ = closed.intake.retracted.insert(entry),
+                _ => {}
+            }
+        }
+        if !closed
+            .intake
+            .applied()
+            .zip(closed.log.as_ref())
+            .is_some_and(|(applied, log)| Arc::ptr_eq(applied, log))
+        {
+            self.apply_roster(cx);
+        }
+    }
+
+    pub(in crate::topic) fn on_roster_not_stored(&mut self, cx: &mut Context<'_>) {
+        if let Some(closed) = &mut self.closed {
+            closed.intake.has_failed = true;
+        }
+        cx.wake_at(TopicTimer::ApplyRoster, cx.now.after(DISK_SLOW));
+    }
+
+    pub(super) fn freeze(&mut self, freeze: Freeze, cx: &mut Context<'_>) {
+        let before_freeze = self.batches_with_entries().next_back();
+        let Some(closed) = &mut self.closed else {
+            return;
+        };
+        closed.intake.freeze = freeze;
+        closed.intake.before_freeze = before_freeze;
+        self.refetch_turned_away(cx);
+        self.release_writes(cx);
+    }
+
+    pub(in crate::topic) fn is_frozen(&self, author: NodeId) -> bool {
+        let closed = self.closed.as_ref();
+        closed.is_some_and(|closed| closed.intake.is_frozen(author))
+    }
+
+    /// Whether the store has every entry that was taken before the freeze.
+    pub(crate) fn has_settled_freeze(&self) -> bool {
+        let last = self
+            .closed
+            .as_ref()
+            .and_then(|closed| closed.intake.before_freeze);
+        last.is_none_or(|last| self.report_progress().has_reported(last))
+    }
+
+    pub(super) fn refetch_turned_away(&mut self, cx: &mut Context<'_>) {
+        let Some(closed) = &mut self.closed else {
+            return;
+        };
+        let mut waiting = std::mem::take(&mut closed.intake.turned_away);
+        let before = waiting.len();
+        waiting.retain(|author| {
+            closed.write_access(*author).is_none() || closed.intake.is_frozen(*author)
+        });
+        let has_overflowed = before == TURNED_AWAY_MAX;
+        let may_be_taken = waiting.len() < before;
+        if !has_overflowed {
+            closed.intake.turned_away = waiting;
+        }
+        if may_be_taken || has_overflowed {
+            self.fall_behind(BehindCause::Gap, cx);
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Closed spaces: only the devices in the space's roster get its topics (`specs/23-closed-spaces.md`).
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | this one | reading the roster, and what it means for a topic |
+//! | `roster` | what applications see of it |
+//! | `entry` | founding a space, and joining by a link |
+//! | `links` | invites, device links and recovery links |
+//! | `manage` | members, devices and topics |
+//! | `servers` | archives, and the owner's terms |
+//! | `hosting` | this node as the server of other people's spaces |
+//! | `follow` | joining the topics that a roster lists |
+
+mod entry;
+mod follow;
+mod hosting;
+mod links;
+mod manage;
+mod roster;
+mod servers;
+
+use std::sync::Arc;
+
+use osier_core::{Manifest, NodeId, RecordHash, Ticket};
+use osier_roster::{Change, Log};
+use osier_runtime::{stored_roster, topic_ticket};
+use osier_status::{CommandError, RosterError};
+use osier_store::TopicRecord;
+use osier_sync::{Authors, RosterCommand};
+
+pub use self::roster::{
+    Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
+};
+use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinOptions};
+
+impl Space {
+    /// Whether only the members in a [`Roster`] get its topics. See [`Osier::create_closed_space`].
+    pub fn is_closed(&self) -> bool {
+        self.control.is_closed()
+    }
+
+    fn log(&self) -> Result<Arc<Log>> {
+        self.require_closed()?;
+        let why = "this node has no roster of the space yet; join it with a link";
+        let log = self.control.roster_log()?;
+        log.ok_or_else(|| refused(RosterError::NotPermitted(why.to_owned())))
+    }
+
+    fn require_closed(&self) -> Result<()> {
+        if self.is_closed() {
+            return Ok(());
+        }
+        Err(Error::invalid(format!(
+            "the space {:?} is not closed, so it has no members to manage; create a closed one",
+            self.name()
+        )))
+    }
+
+    async fn command(&self, what: RosterCommand) -> Result<RecordHash> {
+        self.require_closed()?;
+        let node = self.node.inner.node().await?;
+        Ok(node.change_roster(self.id(), what).await?)
+    }
+
+    async fn change(&self, change: Change) -> Result<RecordHash> {
+        let signer = None;
+        self.command(RosterCommand::Change { change, signer }).await
+    }
+
+    /// The topics that this node reads. The version counts the changes to the list.
+    pub(super) fn manifest_of_roster(&self) -> Result<Option<Manifest>> {
+        let Some(log) = self.control.roster_log()? else {
+            return Ok(None);
+        };
+        let mut tickets = Vec::new();
+        for (id, topic) in log.roster().topics() {
+            if log.may_receive(*id, self.node.id()) {
+                tickets.push(
+                    self.control
+                        .ticket
+                        .sibling(*id, &topic.name)?
+                        .without_addresses(),
+                );
+            }
+        }
+        let requests = log.records().iter().filter_map(|record| record.request());
+        let changes = requests.filter(|request| {
+            matches!(
+                request.change(),
+                Change::CreateTopic(_)
+                    | Change::RenameTopic { .. }
+                    | Change::RemoveTopic(_)
+                    | Change::AddReader { .. }
+                    | Change::RemoveReader { .. }
+            )
+        });
+        Ok(Some(Manifest::new(changes.count() as u64 + 1, &tickets)?))
+    }
+}
+
+impl Topic {
+    /// Whether it belongs to a closed space.
+    pub fn is_closed(&self) -> bool {
+        self.ticket.closed_space().is_some()
+    }
+
+    pub(crate) fn closed_space(&self) -> Result<Option<Space>> {
+        let node = Osier {
+            inner: Arc::clone(&self.inner),
+        };
+        self.ticket
+            .closed_space()
+            .map(|id| node.space(id))
+            .transpose()
+    }
+
+    /// A running node shows a roster only once the engine guards the topics by it.
+    pub(crate) fn roster_log(&self) -> Result<Option<Arc<Log>>> {
+        let Some(space) = self.ticket.closed_space() else {
+            return Ok(None);
+        };
+        let store = self.inner.store()?;
+        match self.inner.running() {
+            Some(node) => Ok(node.rosters().borrow().get(&space).cloned()),
+            None => Ok(stored_roster(&store, space)?),
+        }
+    }
+
+    pub(crate) fn authors(&self) -> Result<Authors> {
+        Ok(self
+            .roster_log()?
+            .map_or(Authors::Nodes(self.owner()), Authors::Members))
+    }
+
+    /// These nodes and, in a closed space, all devices that their members have had.
+    pub(crate) fn devices_of_members(&self, nodes: &[NodeId]) -> Result<Vec<NodeId>> {
+        let mut devices = nodes.to_vec();
+        if let Some(log) = self.roster_log()? {
+            let members = nodes
+                .iter()
+                .filter_map(|node| log.roster().member_of(*node));
+            devices.extend(members.flat_map(|member| log.roster().devices_of(member)));
+            devices.sort_unstable();
+            devices.dedup();
+        }
+        Ok(devices)
+    }
+
+    /// The addresses in the roster, the sequencer's first.
+    pub(crate) fn listed_archives(&self) -> Result<Vec<(NodeId, String)>> {
+        let mut listed = Vec::new();
+        if let Some(log) = self.roster_log()? {
+            for (node, addresses) in log.roster().archives() {
+                listed.extend(addresses.iter().map(|address| (*node, address.clone())));
+            }
+            listed.sort_by_key(|(node, _)| *node != log.roster().sequencer());
+        }
+        Ok(listed)
+    }
+}
+
+/// The ticket of a closed topic admits nobody. It can only give a known topic new addresses.
+pub(crate) fn check_closed_ticket(
+    ticket: &Ticket,
+    known: Option<&TopicRecord>,
+    options: JoinOptions,
+) -> Result<()> {
+    let Some(known) = known.map(topic_ticket).transpose()? else {
+        if ticket.closed_space().is_some() && !options.may_be_closed {
+            let why = "this ticket is of a closed space, and admits nobody; ask an admin for an invite link";
+            return Err(refused(RosterError::NotPermitted(why.to_owned())));
+        }
+        return Ok(());
+    };
+    // Its id does not follow from its other fields, so anybody could make up a ticket with the id of another topic.
+    if known.closed_space() != ticket.closed_space() || known.secret() != ticket.secret() {
+        return Err(Error::invalid(format!(
+            "this ticket or link has the id of {:?} and not its secret; ask for a new one",
+            known.name()
+        )));
+    }
+    Ok(())
+}
+
+fn refused(error: RosterError) -> Error {
+    NodeError::Command(CommandError::Roster(error)).into()
+}
+
+const fn roster_error(error: &Error) -> Option<&RosterError> {
+    match error {
+        Error::Node(NodeError::Command(CommandError::Roster(error))) => Some(error),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,177 @@
+//! Founding a closed space, and joining one by a link.
+
+use osier_core::{MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
+use osier_roster::{Server, TermDraft};
+use osier_runtime::{random_bytes, wall_clock};
+use osier_status::RosterError;
+use osier_sync::RosterCommand;
+
+use super::{links::key_of, roster_error, servers::server_of};
+use crate::{Error, Osier, Result, Space, light::JoinRole, node::JoinOptions};
+
+impl Osier {
+    /// Creates a *closed space*, whose topics go only to the devices of its members. This node's person is its owner.
+    ///
+    /// One archive, the space's *server*, puts all changes of members and topics in order. Messages do not need it.
+    /// With a token, that is the node which has issued the token, and this node needs no role of its own. Without,
+    /// it is this node. **Archives can read every topic**: nothing is encrypted for them.
+    ///
+    /// Have the owner save [`Space::recovery_link`] at once. Only it can move the space.
+    ///
+    /// ```
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
+    /// # let laptop = osier::Osier::builder().data_dir(dir.path().join("laptop")).open().await?;
+    /// let club = node.create_closed_space("club", None).await?;
+    /// club.create_topic(osier::Writing::Open, "general").await?;
+    /// let invite = club.invite(10, None).await?;
+    ///
+    /// let joined = laptop.join_link(&invite).await?;
+    /// let general = joined.topic("general").await?.expect("the roster lists it");
+    /// general.publish("hello").await?;
+    ///
+    /// let member = joined.roster()?.me.expect("it has joined");
+    /// club.remove_member(member).await?;
+    /// # node.shutdown().await;
+    /// # laptop.shutdown().await;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// If the name is empty or longer than 128 bytes, the server refuses or is out of reach, or a browser has no token.
+    pub async fn create_closed_space(
+        &self,
+        name: &str,
+        server: Option<&ServerToken>,
+    ) -> Result<Space> {
+        let server = server.filter(|token| token.server() != self.id());
+        if server.is_none() && self.inner.is_evictable() {
+            return Err(Error::invalid(
+                "a browser cannot be the server of a closed space, because its store may be deleted; ask a server's operator for a token",
+            ));
+        }
+        let node = self.inner.node().await?;
+        let own = || Server {
+            node: self.id(),
+            addresses: advertised(node.addresses()),
+        };
+        let sequencer = server.map_or_else(own, server_of);
+        let seed = random_bytes()?;
+        let owner_key = SpaceLink::secret_of(&seed);
+        let draft = TermDraft {
+            number: wall_clock().as_millis().saturating_mul(1_000),
+            continues: None,
+            sequencer: sequencer.clone(),
+            owner: MemberId::from_bytes(*self.id().as_bytes()),
+            owner_key: key_of(&owner_key),
+        };
+        let term = draft
+            .sign(&owner_key)
+            .map_err(|error| Error::invalid(error.to_string()))?;
+        let mut ticket = Ticket::closed(
+            term.record_hash(),
+            TopicSecret::from_bytes(random_bytes()?),
+            name,
+        )?;
+        for address in sequencer.addresses.iter().filter(|_| server.is_some()) {
+            ticket = ticket.with_address(sequencer.node, address);
+        }
+        let role = server.is_none().then_some(JoinRole::Replica(Role::Archive));
+        // The server's token is the operator's word on how to reach it.
+        self.enter(&ticket, (role, server.is_some()), async |space| {
+            space.keep_seed(seed).await?;
+            if let Some(token) = server {
+                space.ask_to_host(token).await?;
+            }
+            space.command(RosterCommand::Found(term)).await.map(drop)
+        })
+        .await
+    }
+
+    /// Joins a closed space with an invite, a device link or a recovery link. No admin needs to be online, but the
+    /// space's server does. The node then has the roster, and joins every topic that it reads, also later ones.
+    ///
+    /// An invite makes a new member, who should save [`Space::recovery_link`]. The other links make this node one
+    /// more device of their member. A node that is a device already returns at once, and uses up nothing.
+    ///
+    /// # Errors
+    /// If the link is closed or the server is out of reach. [`RosterError`] tells the causes apart.
+    pub async fn join_link(&self, link: &SpaceLink) -> Result<Space> {
+        self.join_link_in(link, None, false).await
+    }
+
+    /// Joins by a link with all the options of the local API.
+    #[doc(hidden)]
+    pub async fn join_link_in(
+        &self,
+        link: &SpaceLink,
+        role: Option<JoinRole>,
+        uses_relays: bool,
+    ) -> Result<Space> {
+        self.enter(link.ticket(), (role, uses_relays), async |space| {
+            space.admit(link).await
+        })
+        .await
+    }
+
+    /// Opens the control topic for `work`. If that fails for certain, a space that was new here is gone again.
+    pub(super) async fn enter(
+        &self,
+        ticket: &Ticket,
+        (role, uses_relays): (Option<JoinRole>, bool),
+        work: impl AsyncFnOnce(&Space) -> Result<()>,
+    ) -> Result<Space> {
+        // An offline node starts here, so that it opens the topic.
+        self.inner.node().await?;
+        let is_new = self.topic(ticket.topic()).is_err();
+        let options = JoinOptions {
+            role,
+            uses_relays,
+            may_be_closed: true,
+            ..JoinOptions::default()
+        };
+        let space = self.join_space_with(ticket, options).await?;
+        if let Err(error) = work(&space).await {
+            let is_listed = space
+                .log()
+                .is_ok_and(|log| log.may_receive(space.id(), self.id()));
+            if is_new && !is_listed && roster_error(&error) != Some(&RosterError::Unanswered) {
+                let _ = space.leave().await;
+            }
+            return Err(error);
+        }
+        space.follow_roster().await?;
+        Ok(space)
+    }
+}
+
+impl Space {
+    pub(super) async fn admit(&self, link: &SpaceLink) -> Result<()> {
+        // A link that is newer than the roster may be the way back after a removal that this node has not heard of.
+        if let Ok(log) = self.log()
+            && log.contains(link.record())
+            && log.halt().is_none()
+            && log.roster().live_member_of(self.node.id()).is_some()
+        {
+            return Ok(());
+        }
+        let seed = random_bytes()?;
+        self.keep_seed(seed).await?;
+        let join = RosterCommand::Join {
+            link: link.secret(),
+            record: link.record(),
+            recovery: key_of(&SpaceLink::secret_of(&seed)),
+        };
+        self.command(join).await.map(drop)
+    }
+}
+
+/// As many as a term has room for.
+fn advertised(mut addresses: Vec<String>) -> Vec<String> {
+    addresses.retain(|address| address.len() <= osier_core::limit::TICKET_ADDRESS_BYTES_MAX);
+    addresses.truncate(osier_core::limit::TICKET_ADDRESSES_MAX);
+    addresses
+}

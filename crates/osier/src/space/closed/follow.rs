@@ -1,0 +1,115 @@
+//! Joins the topics that the rosters list. It runs for as long as the node does, because a server has no application
+//! that would ask for it.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use osier_core::{RecordHash, Role, TopicId};
+use osier_runtime::{Rosters, uses_relays};
+use tokio::sync::watch;
+
+use crate::{
+    Error, Osier, Result, Space, bucket::NO_BUCKET, node::Inner, page::blocking,
+    topic::with_addresses,
+};
+
+/// The wait after a topic could not be joined, as on a full disk.
+const RETRY_AFTER: Duration = Duration::from_secs(5);
+
+impl Osier {
+    /// Starts the tasks that closed spaces need. They end with the node.
+    pub(crate) fn tend_closed_spaces(&self) {
+        let Some(node) = self.inner.running() else {
+            return;
+        };
+        osier_task::spawn(follow_all(Arc::downgrade(&self.inner), node.rosters()));
+        // A browser is no server, and need not download that code.
+        if !cfg!(target_family = "wasm")
+            && let Some(asks) = node.take_host_asks()
+        {
+            osier_task::spawn(super::hosting::serve(Arc::downgrade(&self.inner), asks));
+        }
+    }
+}
+
+async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
+    // What the topics of each space were last brought in line with. A join of another member changes nothing here.
+    let mut followed: BTreeMap<TopicId, (RecordHash, bool)> = BTreeMap::new();
+    loop {
+        let Some(node) = node.upgrade().map(|inner| Osier { inner }) else {
+            return;
+        };
+        let present = rosters.borrow_and_update().clone();
+        followed.retain(|space, _| present.contains_key(space));
+        let mut has_failed = false;
+        for (id, log) in present {
+            let state = (log.roster().last_decision(), log.may_receive(id, node.id()));
+            if followed.get(&id) == Some(&state) {
+                continue;
+            }
+            let health = node.inner.problems.health("roster", Some(id), "");
+            match async { node.space(id)?.follow_roster().await }.await {
+                Ok(()) | Err(Error::NoSpace(_)) => {
+                    followed.insert(id, state);
+                    health.succeed();
+                }
+                Err(Error::Stopped) => return,
+                Err(error) => {
+                    health.fail(format_args!("cannot join the space's topics: {error}"));
+                    has_failed = true;
+                }
+            }
+        }
+        drop(node);
+        tokio::select! {
+            changed = rosters.changed() => if changed.is_err() { return },
+            () = osier_task::sleep(RETRY_AFTER), if has_failed => {}
+        }
+    }
+}
+
+impl Space {
+    /// Joins the topics that this node reads, and gives them their present names.
+    pub(super) async fn follow_roster(&self) -> Result<()> {
+        let inner = &self.node.inner;
+        let record = inner
+            .store()?
+            .topic(self.id())?
+            .ok_or(Error::NoSpace(self.id()))?;
+        if let Some(node) = inner.running() {
+            // The space may have moved to a server with another iroh relay.
+            let bare = self.control.ticket.clone().without_addresses();
+            let ticket = with_addresses(bare, &self.control.listed_archives()?);
+            node.adopt_relays(&ticket, uses_relays(&record)).await;
+        }
+        if record.role == Role::Archive && inner.buckets.has_default_destination() {
+            inner
+                .problems
+                .health("upload", Some(self.id()), "")
+                .fail(NO_BUCKET);
+        }
+        for listed in self.listed()? {
+            if self.join_listed(&listed).await?.name() != listed.name() {
+                self.store_name(listed.topic(), listed.name()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The engine does not use the name, so the topic stays open.
+    async fn store_name(&self, id: TopicId, name: &str) -> Result<()> {
+        let _guard = self.node.inner.lock_topic(id).await;
+        let store = self.node.inner.store()?;
+        let Some(mut record) = store.topic(id)? else {
+            return Ok(());
+        };
+        let renamed = osier_runtime::topic_ticket(&record)?.sibling(id, name)?;
+        record.ticket = renamed.to_string().into_bytes();
+        blocking(move || Ok(store.set_topic(id, &record)?)).await?;
+        self.node.inner.topics_changed();
+        Ok(())
+    }
+}

@@ -1,0 +1,105 @@
+//! This node as the server of other people's closed spaces (`CLO-3`).
+
+use std::{sync::Weak, time::Duration};
+
+use osier_core::{Hosting, KeyCache, Role, ServerToken, Ticket, Timestamp};
+use osier_runtime::{HostAsk, random_bytes, wall_clock};
+use osier_session::{HostRefusal, HostRequest};
+use osier_store::SpaceNote;
+use tokio::sync::mpsc;
+
+use crate::{
+    Error, Osier, Result,
+    light::JoinRole,
+    node::{Inner, JoinOptions},
+    page::blocking,
+};
+
+impl Osier {
+    /// Issues a token with which somebody can put up to `spaces` closed spaces on this node, within `lifetime`.
+    ///
+    /// This node then archives them, and can read them. A token cannot be withdrawn, and leaving a space frees its
+    /// place. The token names this node's present addresses.
+    ///
+    /// # Errors
+    /// If `spaces` is 0, the node is offline, or it runs in a browser.
+    pub fn server_token(&self, spaces: u32, lifetime: Option<Duration>) -> Result<ServerToken> {
+        if spaces == 0 {
+            return Err(Error::invalid("a token is for at least one space"));
+        }
+        if self.inner.is_evictable() {
+            return Err(Error::invalid(
+                "a browser cannot be a server, because its store may be deleted",
+            ));
+        }
+        let node = self.inner.running().filter(|_| !self.inner.is_isolated());
+        let addresses = node.ok_or(Error::Offline)?.addresses();
+        let until = lifetime.map(|lifetime| {
+            let lifetime_ms = u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX);
+            Timestamp::from_millis(wall_clock().as_millis().saturating_add(lifetime_ms))
+        });
+        let hosting = Hosting {
+            id: random_bytes()?,
+            spaces,
+            until,
+        };
+        Ok(ServerToken::sign(self.inner.secret(), &hosting, addresses))
+    }
+
+    async fn host(&self, request: HostRequest) -> Result<std::result::Result<(), HostRefusal>> {
+        let hosting = request.hosting.verify(&mut KeyCache::new()).ok();
+        let Some(hosting) = hosting.filter(|hosting| hosting.signer() == self.id()) else {
+            return Ok(Err(HostRefusal::UnknownToken));
+        };
+        let ticket = Ticket::closed(request.space, request.secret, &request.name)?;
+        let store = self.inner.store()?;
+        let known = self.topic(ticket.topic()).ok();
+        if let Some(known) = &known {
+            if known.ticket.closed_space() != ticket.closed_space()
+                || known.ticket.secret() != ticket.secret()
+            {
+                return Ok(Err(HostRefusal::Conflict));
+            }
+            if known.role() == Role::Archive {
+                return Ok(Ok(()));
+            }
+        }
+        if hosting.until.is_some_and(|until| until < wall_clock()) {
+            return Ok(Err(HostRefusal::Expired));
+        }
+        let mut hosted = 0;
+        for space in self.spaces()? {
+            let note = store.space_note(space.id(), SpaceNote::Hosting)?;
+            hosted += u32::from(note.is_some_and(|id| id == hosting.id));
+        }
+        if hosted >= hosting.spaces {
+            return Ok(Err(HostRefusal::UsedUp));
+        }
+        // The note comes first, so that a crash cannot leave a space that no token pays for.
+        let space = ticket.topic();
+        blocking(move || Ok(store.set_space_note(space, SpaceNote::Hosting, Some(&hosting.id))?))
+            .await?;
+        let options = JoinOptions {
+            role: Some(JoinRole::Replica(Role::Archive)),
+            may_be_closed: true,
+            ..JoinOptions::default()
+        };
+        self.join_space_with(&known.map_or(ticket, |known| known.ticket), options)
+            .await?;
+        Ok(Ok(()))
+    }
+}
+
+/// Answers one request at a time, so that two cannot both take a token's last place.
+pub(super) async fn serve(node: Weak<Inner>, mut asks: mpsc::Receiver<HostAsk>) {
+    while let Some(HostAsk { request, answer }) = asks.recv().await {
+        let Some(inner) = node.upgrade() else {
+            return;
+        };
+        let hosted = Osier { inner }.host(request).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot take a closed space");
+            Err(HostRefusal::Unable)
+        });
+        let _ = answer.send(hosted);
+    }
+}

@@ -1,0 +1,306 @@
+//! What applications see of a roster.
+
+use std::future::pending;
+
+use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId, Writing};
+use osier_roster::{Body, Change, LinkKind, Log, Readers, Record, Writers};
+use osier_runtime::Rosters;
+use tokio::sync::watch;
+
+use crate::{Result, Space};
+
+/// Who may do what in a closed space, as far as this node knows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Roster {
+    /// What this node is to the space.
+    pub membership: Membership,
+    /// The member whose device this node is, or was.
+    pub me: Option<MemberId>,
+    /// By id.
+    pub members: Vec<Member>,
+    /// Those that are open.
+    pub invites: Vec<Invite>,
+    /// With the private ones that this member does not read.
+    pub topics: Vec<RosterTopic>,
+    /// The nodes that keep every topic, and can read it.
+    pub archives: Vec<NodeId>,
+    /// The archive that every change needs.
+    pub sequencer: NodeId,
+    /// Why this node cannot write, if the space waits for a person.
+    pub halt: Option<Halt>,
+    /// The changes that this node has shown, and that were lost with a server. [`Space::accept_losses`] clears it.
+    pub lost: Vec<LostChange>,
+}
+
+/// What a node is to a closed space.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Membership {
+    /// A device of a member.
+    Device,
+    /// An archive, and no device.
+    Archive,
+    /// It was a device, and was removed or has left. It keeps what it has, and gets nothing new.
+    Removed,
+    /// The roster does not list it: its join was lost, or it is no archive any more.
+    Unlisted,
+}
+
+/// A person in a closed space.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Member {
+    /// It has the bytes of its first device's id.
+    pub id: MemberId,
+    /// What it may change.
+    pub role: MemberRole,
+    /// Its nodes.
+    pub devices: Vec<NodeId>,
+}
+
+/// What a member may change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MemberRole {
+    /// Its own devices.
+    Member,
+    /// Also invites, ordinary members and topics. It can retract any message.
+    Admin,
+    /// Also admins and servers.
+    Owner,
+}
+
+/// An invite that can still be used.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Invite {
+    /// Names it for [`Space::close_invite`].
+    pub key: LinkKey,
+    /// The admin who has made it.
+    pub maker: MemberId,
+    /// How many people it admits in all.
+    pub uses: u32,
+    /// How many it has admitted.
+    pub used: u32,
+    /// When it expires, by the server's clock.
+    pub expires: Option<Timestamp>,
+}
+
+/// A topic of a closed space.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RosterTopic {
+    /// It stays when the topic is renamed.
+    pub id: TopicId,
+    /// Its present name.
+    pub name: String,
+    /// `None` if all members read it.
+    pub readers: Option<Vec<MemberId>>,
+    /// [`Writing::Granted`] if only the admins among its readers write.
+    pub writing: Writing,
+}
+
+/// Why a node of a closed space writes nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Halt {
+    /// The server has signed two versions of the roster, as after a rollback. The owner must
+    /// [name a server again](crate::Osier::replace_server).
+    Forked,
+    /// A removal was lost with a server. An admin must repeat it, or somebody must
+    /// [accept the loss](Space::accept_losses).
+    LostRemoval,
+    /// The owner has signed a term whose records this node lacks. If they do not arrive, its join was lost.
+    Superseded,
+}
+
+/// A change that was lost with a server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LostChange {
+    /// What it did, in a few words for a person.
+    pub text: String,
+    /// Whether it is a reason for [`Halt::LostRemoval`].
+    pub is_removal: bool,
+}
+
+/// Follows a [`Roster`]. From [`Space::watch_roster`].
+#[derive(Debug)]
+pub struct RosterWatch {
+    space: Space,
+    /// `None` while the node is offline.
+    rosters: Option<watch::Receiver<Rosters>>,
+    last: Option<Roster>,
+}
+
+impl Space {
+    /// The members, invites, topics and archives of a closed space.
+    ///
+    /// # Errors
+    /// If the space is not closed, or the store cannot be read.
+    pub fn roster(&self) -> Result<Roster> {
+        Ok(Roster::of(&*self.log()?, self.node.id()))
+    }
+
+    /// Follows [`Space::roster`]. A removed device sees its own removal, and nothing after it.
+    ///
+    /// # Errors
+    /// If the space is not closed.
+    pub fn watch_roster(&self) -> Result<RosterWatch> {
+        self.require_closed()?;
+        Ok(RosterWatch {
+            space: self.clone(),
+            rosters: self.node.inner.running().map(osier_runtime::Node::rosters),
+            last: None,
+        })
+    }
+}
+
+impl RosterWatch {
+    /// Returns the present roster at first, and then each that differs. A slow reader skips some. `None` once the
+    /// space is left, or the node stops or is offline. Cancel-safe.
+    pub async fn next(&mut self) -> Option<Roster> {
+        loop {
+            self.space.node.topic(self.space.id()).ok()?;
+            let roster = self.space.roster().ok();
+            if roster.is_some() && roster != self.last {
+                self.last.clone_from(&roster);
+                return roster;
+            }
+            let node = self.space.node.inner.running()?;
+            tokio::select! {
+                changed = self.rosters.as_mut()?.changed() => changed.ok()?,
+                _ = node.ended() => return None,
+            }
+        }
+    }
+
+    /// Resolves when any roster of the node may have changed, and never without a watch.
+    pub(crate) async fn changed(watch: Option<&mut Self>) {
+        if let Some(rosters) = watch.and_then(|watch| watch.rosters.as_mut())
+            && rosters.changed().await.is_ok()
+        {
+            return;
+        }
+        pending().await
+    }
+}
+
+impl Roster {
+    fn of(log: &Log, node: NodeId) -> Self {
+        let roster = log.roster();
+        let me = roster.member_of(node);
+        let membership = match me {
+            _ if roster.live_member_of(node).is_some() => Membership::Device,
+            _ if roster.archives().contains_key(&node) => Membership::Archive,
+            Some(_) => Membership::Removed,
+            None => Membership::Unlisted,
+        };
+        let removals = log.lost_removals();
+        let lost = |record: &Record| LostChange {
+            text: describe(record),
+            is_removal: removals.contains(&record),
+        };
+        Self {
+            membership,
+            me,
+            members: roster.members().iter().map(Member::of).collect(),
+            invites: roster.links().iter().filter_map(Invite::of).collect(),
+            topics: roster.topics().iter().map(RosterTopic::of).collect(),
+            archives: roster.archives().keys().copied().collect(),
+            sequencer: roster.sequencer(),
+            halt: log.halt().map(|halt| match halt {
+                osier_roster::Halt::Forked => Halt::Forked,
+                osier_roster::Halt::LostRemoval => Halt::LostRemoval,
+                osier_roster::Halt::Superseded => Halt::Superseded,
+            }),
+            lost: log.lost_records().into_iter().map(lost).collect(),
+        }
+    }
+}
+
+impl Member {
+    fn of((id, member): (&MemberId, &osier_roster::Member)) -> Self {
+        Self {
+            id: *id,
+            role: match member.role {
+                osier_roster::MemberRole::Member => MemberRole::Member,
+                osier_roster::MemberRole::Admin => MemberRole::Admin,
+                osier_roster::MemberRole::Owner => MemberRole::Owner,
+            },
+            devices: member.devices.iter().copied().collect(),
+        }
+    }
+}
+
+impl Invite {
+    fn of((key, link): (&LinkKey, &osier_roster::Link)) -> Option<Self> {
+        let LinkKind::Invite { uses, used, .. } = link.kind else {
+            return None;
+        };
+        Some(Self {
+            key: *key,
+            maker: link.maker,
+            uses,
+            used,
+            expires: link.lifetime.as_ref().map(|lifetime| lifetime.end),
+        })
+    }
+}
+
+impl RosterTopic {
+    fn of((id, topic): (&TopicId, &osier_roster::Topic)) -> Self {
+        Self {
+            id: *id,
+            name: topic.name.clone(),
+            readers: match &topic.readers {
+                Readers::All => None,
+                Readers::Listed(members) => Some(members.iter().copied().collect()),
+            },
+            writing: match topic.writers {
+                Writers::Readers => Writing::Open,
+                Writers::Admins => Writing::Granted,
+            },
+        }
+    }
+}
+
+/// The ids are whole, so that a person can repeat the change.
+fn describe(record: &Record) -> String {
+    let request = match record.body() {
+        Body::Term(term) => {
+            return format!("node {} became the server", term.draft().sequencer.node);
+        }
+        Body::Expiry { .. } => return "some links expired".to_owned(),
+        Body::Change { request, .. } => request,
+    };
+    let signer = request.signer();
+    let (what, id): (&str, &dyn std::fmt::Display) = match request.change() {
+        Change::Join { .. } => ("a member joined, with device", &signer),
+        Change::AddDevice { .. } => ("a member added device", &signer),
+        Change::OpenDeviceLink(_) => ("a device link was made by", &signer),
+        Change::KeepDevices(_) => ("a member's devices were removed by", &signer),
+        Change::ReplaceRecovery(_) => ("a recovery link was replaced:", &signer),
+        Change::Leave => ("a member left, from device", &signer),
+        Change::Invite { key, .. } => ("an invite was made:", key),
+        Change::CloseInvite(key) => ("an invite was closed:", key),
+        Change::RemoveMember { member, .. } => ("a member was removed:", member),
+        Change::CreateTopic(topic) => ("a topic was created:", &topic.name),
+        Change::RenameTopic { name, .. } => ("a topic was renamed to", name),
+        Change::RemoveTopic(topic) => ("a topic was removed:", topic),
+        Change::AddReader { topic, member } => {
+            return format!("topic {topic} got the reader {member}");
+        }
+        Change::RemoveReader { topic, member } => {
+            return format!("topic {topic} lost the reader {member}");
+        }
+        Change::Retract { message, .. } => ("a message was retracted:", message),
+        Change::AddAdmin(member) => ("a member became an admin:", member),
+        Change::RemoveAdmin(member) => ("an admin became a member:", member),
+        Change::SetArchive(server) => ("an archive was added:", &server.node),
+        Change::RemoveArchive(node) => ("an archive was removed:", node),
+        Change::AcceptLoss(_) => ("a loss was accepted with the key", &signer),
+    };
+    format!("{what} {id}")
+}

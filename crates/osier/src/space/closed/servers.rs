@@ -1,0 +1,237 @@
+//! The archives of a closed space, and what its owner's recovery link signs.
+
+use std::time::Duration;
+
+use osier_core::{MemberId, NodeId, RecordHash, ServerToken, SpaceLink};
+use osier_roster::{Change, Handover, Server, limit::LISTED_MAX};
+use osier_session::HostRequest;
+use osier_status::RosterError;
+use osier_sync::{RosterCommand, TermPlan};
+use osier_task::{Instant, sleep};
+
+use super::refused;
+use crate::{Error, Osier, Result, Space, light::JoinRole, topic::with_addresses};
+
+/// How long the members in reach have to bring a new server what they hold, before the rest is declared lost. What
+/// comes later still counts, but a reader may have seen a proven window without it.
+const GATHERING: Duration = Duration::from_secs(5);
+
+/// The longest that it lasts while this node itself is still uploading.
+const GATHERING_MAX: Duration = Duration::from_secs(30);
+
+const GATHERING_POLL: Duration = Duration::from_millis(250);
+
+impl Space {
+    /// Has the node that issued a token keep a second copy of the space. Only the owner can.
+    ///
+    /// Members read from it while the server is away, and it can become the server. It can read every topic.
+    ///
+    /// # Errors
+    /// If this member may not, that node refuses, or it or the server is out of reach.
+    pub async fn add_archive(&self, token: &ServerToken) -> Result<()> {
+        let log = self.log()?;
+        // The token would be spent for nothing.
+        if log.roster().live_member_of(self.node.id()) != Some(log.roster().owner()) {
+            return Err(refused(RosterError::NotPermitted(
+                "only the owner can do this".to_owned(),
+            )));
+        }
+        self.ask_to_host(token).await?;
+        let server = server_of(token);
+        if log.roster().archives().get(&server.node) != Some(&server.addresses) {
+            self.change(Change::SetArchive(server)).await?;
+        }
+        Ok(())
+    }
+
+    /// Stops sending an archive anything. Only the owner can. It keeps what it has.
+    ///
+    /// # Errors
+    /// If this member may not, that archive is the server, or the server is out of reach.
+    pub async fn remove_archive(&self, node: NodeId) -> Result<()> {
+        self.change(Change::RemoveArchive(node)).await.map(drop)
+    }
+
+    /// Moves the space to the node that issued a token, and loses nothing. Both servers must be running. The old one
+    /// is no archive afterwards.
+    ///
+    /// It takes the owner's recovery link, unless this device still has that.
+    ///
+    /// # Errors
+    /// As [`Space::add_archive`], or if the new server is still fetching the history. Call it again then.
+    pub async fn move_to(&self, token: &ServerToken, recovery: Option<&SpaceLink>) -> Result<()> {
+        let owner_key = self.signer(recovery)?;
+        self.add_archive(token).await?;
+        let plan = TermPlan {
+            sequencer: Some(server_of(token)),
+            ..TermPlan::default()
+        };
+        let handover = Handover::Drained;
+        self.command(RosterCommand::Term {
+            owner_key,
+            plan,
+            handover,
+        })
+        .await
+        .map(drop)
+    }
+
+    /// Makes another member the owner, for good. Its present recovery link then moves the space, so make sure that
+    /// it has that. The former owner stays an admin.
+    ///
+    /// It takes the owner's recovery link, unless this device still has that. If the outcome is unknown, repeat
+    /// the call before any other that takes the link.
+    ///
+    /// # Errors
+    /// If the link is not the owner's, or the server is out of reach.
+    pub async fn hand_over(&self, heir: MemberId, recovery: Option<&SpaceLink>) -> Result<()> {
+        let owner_key = self.signer(recovery)?;
+        let plan = TermPlan {
+            heir: Some(heir),
+            ..TermPlan::default()
+        };
+        let handover = Handover::Drained;
+        self.command(RosterCommand::Term {
+            owner_key,
+            plan,
+            handover,
+        })
+        .await
+        .map(drop)
+    }
+
+    /// Goes on without the changes in [`Roster::lost`](crate::Roster::lost). A device whose removal is among them
+    /// gets the topics again, so repeat that first.
+    ///
+    /// With the owner's recovery link, all nodes that have lost the same changes go on. Otherwise only this one does.
+    ///
+    /// # Errors
+    /// If the store cannot be written. With a link, also if it is not the owner's, or the server is out of reach.
+    pub async fn accept_losses(&self, recovery: Option<&SpaceLink>) -> Result<()> {
+        if recovery.is_some() {
+            let signer = Some(self.signer(recovery)?);
+            let lost: Vec<RecordHash> = self
+                .log()?
+                .lost_removals()
+                .iter()
+                .map(|record| record.hash())
+                .collect();
+            for records in lost.chunks(LISTED_MAX) {
+                let change = Change::AcceptLoss(records.iter().copied().collect());
+                self.command(RosterCommand::Change {
+                    change,
+                    signer: signer.clone(),
+                })
+                .await?;
+            }
+        }
+        self.command(RosterCommand::AcceptLosses).await.map(drop)
+    }
+
+    pub(super) async fn ask_to_host(&self, token: &ServerToken) -> Result<()> {
+        let server = server_of(token);
+        if server.node == self.node.id() {
+            let role = Some(JoinRole::Replica(osier_core::Role::Archive));
+            return self
+                .node
+                .join_space_in(&self.control.ticket, role, false)
+                .await
+                .map(drop);
+        }
+        let node = self.node.inner.node().await?;
+        let addresses: Vec<_> = server
+            .addresses
+            .iter()
+            .map(|address| (server.node, address.clone()))
+            .collect();
+        let bare = self.control.ticket.clone().without_addresses();
+        node.adopt_relays(&with_addresses(bare, &addresses), true)
+            .await;
+        let request = HostRequest {
+            hosting: token.hosting().clone(),
+            space: RecordHash::from_bytes(*self.id().as_bytes()),
+            secret: self.control.ticket.secret().clone(),
+            name: self.name().to_owned(),
+        };
+        Ok(node.ask_to_host(server, request).await?)
+    }
+
+    /// Waits while the members bring a new server their entries.
+    async fn gather(&self, server: NodeId) -> Result<()> {
+        let began = Instant::now();
+        sleep(GATHERING).await;
+        for topic in self.joined_topics()? {
+            let is_uploading = async || {
+                let providers = topic
+                    .info()
+                    .await?
+                    .state
+                    .into_iter()
+                    .flat_map(|state| state.providers);
+                let mut at_server = providers.filter(|provider| provider.node == server);
+                Ok::<_, Error>(at_server.any(|provider| {
+                    provider.outcome_kind == osier_status::ProviderOutcome::Streaming
+                }))
+            };
+            while began.elapsed() < GATHERING_MAX && is_uploading().await? {
+                sleep(GATHERING_POLL).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Osier {
+    /// Makes the node that issued a token the server of a space whose server is gone, or must not be trusted.
+    /// It takes the owner's recovery link, and joins the space with it if need be.
+    ///
+    /// The new server gets what the other archives and the members in reach have. **All else is declared lost.** A
+    /// message that another member brings later is taken. A lost change of the roster shows in
+    /// [`Roster::lost`](crate::Roster::lost) on each node that had it. If the old server runs, use [`Space::move_to`].
+    ///
+    /// With the same server, it ends a fork, or the wait after a restore.
+    ///
+    /// # Errors
+    /// If the link is not the owner's, the new server refuses or is out of reach, or no node in reach has the roster.
+    pub async fn replace_server(&self, recovery: &SpaceLink, token: &ServerToken) -> Result<Space> {
+        let server = server_of(token);
+        // The new server may be the only node that is left of those that have the roster.
+        let mut known: Vec<_> = server
+            .addresses
+            .iter()
+            .map(|address| (server.node, address.clone()))
+            .collect();
+        known.retain(|(node, _)| *node != self.id());
+        known.extend(
+            recovery
+                .ticket()
+                .bootstrap()
+                .map(|(node, address)| (node, address.to_owned())),
+        );
+        let ticket = with_addresses(recovery.ticket().clone().without_addresses(), &known);
+        self.enter(&ticket, (None, true), async |space| {
+            space.ask_to_host(token).await?;
+            let term = |handover| RosterCommand::Term {
+                owner_key: recovery.secret(),
+                plan: TermPlan {
+                    sequencer: Some(server.clone()),
+                    ..TermPlan::default()
+                },
+                handover,
+            };
+            space.command(term(Handover::Skipped)).await?;
+            space.admit(recovery).await?;
+            space.follow_roster().await?;
+            space.gather(server.node).await?;
+            space.command(term(Handover::DeclaredLost)).await.map(drop)
+        })
+        .await
+    }
+}
+
+pub(super) fn server_of(token: &ServerToken) -> Server {
+    Server {
+        node: token.server(),
+        addresses: token.addresses().to_vec(),
+    }
+}
