@@ -315,6 +315,7 @@ mod tests {
             Clock::start(),
             counters,
             to_driver,
+            mpsc::channel(1).0,
         );
         let connections = Arc::new(Connections::new(endpoint, book, Arc::new(net)));
         let peer = secret(2).node_id();

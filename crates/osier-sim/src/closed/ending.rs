@@ -9,7 +9,7 @@ use osier_sync::{Removal, RosterCommand};
 
 use super::{
     Club,
-    host::Kind,
+    host::{Host, Kind},
     people::{FOUNDER, SERVERS},
     promises::{reads, writes},
 };
@@ -78,11 +78,10 @@ impl Club {
 
     /// The sequencer, and its roster.
     fn sequencer(&self) -> (NodeIndex, Arc<Log>) {
-        let named = self.hosts[FOUNDER]
-            .shown()
-            .expect("it has founded the space")
-            .latest_sequencer()
-            .node;
+        // The founder's view, or the newcomer's once all others have gone.
+        let mut shown = self.hosts[FOUNDER..].iter().filter_map(Host::shown);
+        let log = shown.next().expect("a member is running");
+        let named = log.latest_sequencer().node;
         let node = self.index_of(named).expect("a server");
         (
             node,

@@ -1,13 +1,13 @@
 //! Where a revocation cuts a chain (`ENT-241`).
 
 use osier_core::{
-    Control, Entry, EntryDraft, EntryHash, Kind, NodeId, Seq, Timestamp, Verified, Writing,
+    Control, Entry, EntryDraft, Kind, NodeId, Seq, Timestamp, Verified, Writing,
     testing::{Chain, secret},
 };
 use osier_session::Source;
 use osier_store::Batch;
 
-use crate::{ErrorKind, Osier, Topic};
+use crate::{ErrorKind, Osier, Topic, page};
 
 struct Owner {
     _dir: tempfile::TempDir,
