@@ -25,7 +25,9 @@ mod node;
 mod provider;
 mod query;
 mod relay;
+mod roster;
 mod space;
+mod space_link;
 mod status;
 mod timeline;
 mod topic;
@@ -58,7 +60,9 @@ pub use self::{
     provider::*,
     query::*,
     relay::*,
+    roster::*,
     space::*,
+    space_link::*,
     status::*,
     timeline::*,
     topic::*,

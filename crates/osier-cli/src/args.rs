@@ -1,6 +1,7 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
 mod archive;
+mod closed;
 mod group;
 mod member;
 mod moderate;
@@ -16,6 +17,7 @@ use clap_complete::Shell;
 
 pub(crate) use self::{
     archive::ArchiveArgs,
+    closed::ClosedCommand,
     group::GroupCommand,
     member::MemberCommand,
     moderate::{ActionArgs, ModerateCommand},

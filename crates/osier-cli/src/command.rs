@@ -1,6 +1,7 @@
 //! The commands, and the context that they share.
 
 pub(crate) mod archive;
+mod closed;
 pub(crate) mod completions;
 pub(crate) mod dashboard;
 pub(crate) mod declare_complete;

@@ -1,7 +1,7 @@
 //! The `code` of each refusal, by which a program tells the causes apart.
 
 use axum::http::StatusCode;
-use osier::{CommandError, Error, ErrorKind, NodeError, NotGrantedBecause};
+use osier::{CommandError, Error, ErrorKind, NodeError, NotGrantedBecause, RosterError};
 use osier_api::ErrorBody;
 
 pub(crate) const TOO_LARGE: &str = "too_large";
@@ -14,6 +14,14 @@ pub(crate) fn of_error(error: &Error) -> &'static str {
         },
         Error::Node(NodeError::Command(CommandError::OutboxFull)) => ErrorBody::OUTBOX_FULL,
         Error::Node(NodeError::Command(CommandError::TopicFull(_))) => "topic_full",
+        Error::Node(NodeError::Command(CommandError::Roster(refusal))) => match refusal {
+            RosterError::SequencerUnreachable(_) => "sequencer_unreachable",
+            RosterError::Unanswered => "unanswered",
+            RosterError::Unavailable(_) => "unavailable",
+            RosterError::LinkClosed(_) => "link_closed",
+            RosterError::Halted(_) => "halted",
+            _ => of_kind(error.kind()),
+        },
         Error::KeyReused => "key_reused",
         Error::NotUpToDate { .. } => "not_up_to_date",
         _ => of_kind(error.kind()),
@@ -73,6 +81,8 @@ mod tests {
         assert_eq!(of_error(&behind), "not_up_to_date");
         assert_eq!(of_error(&command(CommandError::OutboxFull)), "outbox_full");
         assert_eq!(of_error(&command(CommandError::TopicFull(1))), "topic_full");
+        let unanswered = command(CommandError::Roster(RosterError::Unanswered));
+        assert_eq!(of_error(&unanswered), "unanswered");
         assert_eq!(of_kind(ErrorKind::DiskFull), "disk_full");
     }
 }

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `route` | the routing table and the handlers: **start here** |
 //! | `shared` | the handlers' state |
-//! | `extract`, `resolve` | what a request names and carries |
+//! | `extract`, `resolve`, `pasted`, `span` | what a request names and carries |
 //! | `visible` | entries without their retracted or deleted text |
 //! | `error`, [`advice`], `limit` | refusals, and what to do about them |
 
@@ -17,9 +17,11 @@ mod error;
 mod extract;
 mod finish;
 mod limit;
+mod pasted;
 mod resolve;
 mod route;
 mod shared;
+mod span;
 mod visible;
 
 pub use self::{

@@ -1,5 +1,7 @@
 //! `{t}`: the topic that a request names, or an error that says how to name one.
 
+pub(crate) mod roster;
+
 use osier::{Osier, Space, Topic, TopicId, TopicLabel, Unresolved};
 
 use crate::{

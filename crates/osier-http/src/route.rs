@@ -4,9 +4,12 @@ mod entry;
 mod ephemeral;
 mod event;
 mod grant;
+mod link;
 mod message;
 mod node;
 mod provider;
+mod roster;
+mod server;
 mod space;
 mod timeline;
 mod topic;
@@ -78,6 +81,12 @@ pub fn routes() -> Routes {
         [space::create_topic]
         [space::put, space::remove]
         [space::stream]
+        [roster::show, roster::update]
+        [roster::stream]
+        [link::add]
+        [link::recovery, link::forget_recovery]
+        [server::token]
+        [server::replace]
         [provider::providers]
         [provider::sessions]
     }

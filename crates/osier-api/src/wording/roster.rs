@@ -2,6 +2,15 @@
 
 use osier::{Halt, Membership, Roster};
 
+/// What this node is to the space, or its [`trouble`].
+pub(crate) const fn describe(roster: &Roster) -> &'static str {
+    match (trouble(roster), roster.membership) {
+        (Some(trouble), _) => trouble,
+        (None, Membership::Archive) => "This node is an archive of the space, and no member.",
+        (None, _) => "This node is a device of a member.",
+    }
+}
+
 /// Why this node gets nothing new or writes nothing, if that is so.
 pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
     match (roster.membership, roster.halt) {

@@ -2,16 +2,26 @@
 
 use clap::{Args, Subcommand};
 
+use super::ClosedCommand;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum SpaceCommand {
     /// Create a space and print its ticket
     New {
         /// Display name
         name: String,
+        /// Admit only invited members, who can be removed again; no ticket is printed
+        #[arg(long)]
+        closed: bool,
+        /// The token of the node that is to be its server, and can read it; `-` reads it from
+        /// standard input [default: this node]
+        #[arg(long, value_name = "TOKEN", requires = "closed")]
+        server: Option<String>,
     },
     /// Join a space and all its topics
     Join {
-        /// The space's ticket; it may be wrapped over several lines
+        /// The space's ticket, or a link to a closed space; it may be wrapped over several lines,
+        /// and `-` reads one line from standard input
         #[arg(required = true)]
         ticket: Vec<String>,
         /// What this node keeps of every topic: everything (archive, peer), the newest entries
@@ -35,9 +45,15 @@ pub(crate) enum SpaceCommand {
         /// Display name, which no other topic of the space may have
         name: String,
         /// Who may write: open (whoever has the ticket) or granted (this node, and nodes that it
-        /// grants); it cannot be changed later
+        /// grants); in a closed space, its readers or only admins; it cannot be changed later
         #[arg(long, value_name = "WHO", default_value_t)]
         writing: osier::Writing,
+        /// In a closed space: only you, the readers named and the archives get the topic
+        #[arg(long)]
+        private: bool,
+        /// A reader of the private topic: member id or id prefix; may be repeated
+        #[arg(long, value_name = "MEMBER", requires = "private")]
+        reader: Vec<String>,
     },
     /// Add an existing topic to a space of this node, for everybody in it
     Add {
@@ -58,7 +74,7 @@ pub(crate) enum SpaceCommand {
         /// Space: name, id or id prefix
         space: String,
     },
-    /// Print a space's ticket
+    /// Print a space's ticket; that of a closed space admits nobody
     Ticket {
         /// Space: name, id or id prefix
         space: String,
@@ -85,6 +101,8 @@ pub(crate) enum SpaceCommand {
         #[arg(long)]
         until_synced: bool,
     },
+    #[command(flatten)]
+    Closed(ClosedCommand),
 }
 
 #[derive(Debug, Args)]

@@ -39,7 +39,7 @@ pub(crate) enum TopicCommand {
         /// Topic: name, id or id prefix
         topic: String,
     },
-    /// Print a topic's ticket; whoever has it can read the topic
+    /// Print a topic's ticket; whoever has it can read the topic, unless that is in a closed space
     Ticket {
         /// Topic: name, id or id prefix
         topic: String,

@@ -2,13 +2,13 @@
 
 use std::fmt::Display;
 
-use osier::Writing;
+use osier::{SpaceLink, Writing};
 use osier_api::{
     AddSpace, AddSpaceTopic, IncompleteTopic, Left, Space, SpaceMessage, SpaceStanding, SpaceState,
     SpaceVerdict, SpaceVersion, Spaces, Topic,
 };
 
-use super::{Context, pending, topic, watch};
+use super::{Context, closed, pending, topic, watch};
 use crate::{
     args::{SpaceCommand, TopicCommand},
     client::escape,
@@ -22,7 +22,13 @@ use crate::{
 pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
     let out = context.out;
     match command {
-        SpaceCommand::New { name } => new(context, name),
+        SpaceCommand::New {
+            name,
+            closed: false,
+            ..
+        } => new(context, name),
+        SpaceCommand::New { name, server, .. } => new_closed(context, name, server),
+        SpaceCommand::Closed(command) => closed::run(context, command),
         SpaceCommand::Join {
             ticket,
             role,
@@ -31,7 +37,7 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
         } => {
             let request = AddSpace {
                 name: None,
-                ticket: Some(ticket.concat()),
+                ticket: Some(closed::read_secret(ticket.concat())?),
                 role,
                 delete_history: delete_history.then_some(true),
                 use_relay: use_relay.then_some(true),
@@ -43,7 +49,9 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             space,
             name,
             writing,
-        } => new_topic(context, &space, name, writing),
+            private,
+            reader,
+        } => new_topic(context, &space, name, writing, private.then_some(reader)),
         SpaceCommand::ShareGrants { space } => share_grants(context, &space),
         SpaceCommand::Leave {
             space,
@@ -92,7 +100,7 @@ fn follow(context: &Context, space: &str, until_synced: bool) -> Result {
     watch::follow(context, &path, |_| None, handle)
 }
 
-fn path(space: &str) -> String {
+pub(super) fn path(space: &str) -> String {
     format!("/v1/spaces/{}", escape(space))
 }
 
@@ -114,8 +122,34 @@ fn new(context: &Context, name: String) -> Result {
     Ok(())
 }
 
+fn new_closed(context: &Context, name: String, server: Option<String>) -> Result {
+    let request = AddSpace {
+        name: Some(name),
+        closed: Some(true),
+        server: server.map(closed::read_secret).transpose()?,
+        ..AddSpace::default()
+    };
+    // The roster names the server's addresses, which only a running node has or can reach.
+    let node = context.connect_running()?;
+    let space: Space = node.post_slow("/v1/spaces", &request)?;
+    let text = format!(
+        "made closed space {}; `osier space invite {}` prints a link for a new member",
+        title(&space),
+        space.id.short()
+    );
+    context.out.print(&space, text)?;
+    closed::advise_saving(context, &node, &space);
+    Ok(())
+}
+
 fn join(context: &Context, request: &AddSpace) -> Result {
-    let node = context.connect_or_create()?;
+    let pasted = request.ticket.as_deref().unwrap_or_default();
+    let link = pasted.parse::<SpaceLink>().ok();
+    // A link is used at the space's server, so it cannot wait for the next `osier run`.
+    let node = match link {
+        Some(_) => context.connect_running()?,
+        None => context.connect_or_create()?,
+    };
     let out = context.out;
     let space: Space = node.post("/v1/spaces", request)?;
     let text = format!(
@@ -125,9 +159,14 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     );
     out.print(&space, text)?;
     if request.use_relay == Some(true)
-        && let Some(Ok(ticket)) = request.ticket.as_deref().map(str::parse)
+        && let Some(ticket) = link
+            .map(|link| link.ticket().clone())
+            .or_else(|| pasted.parse().ok())
     {
         topic::warn_of_missing_relay(out, &ticket);
+    }
+    if space.closed {
+        closed::advise_saving(context, &node, &space);
     }
     if !node.is_running() {
         out.note(format!("it syncs once {} runs", context.run_command()));
@@ -135,12 +174,18 @@ fn join(context: &Context, request: &AddSpace) -> Result {
     Ok(())
 }
 
-fn new_topic(context: &Context, space: &str, name: String, writing: Writing) -> Result {
+fn new_topic(
+    context: &Context,
+    space: &str,
+    name: String,
+    writing: Writing,
+    readers: Option<Vec<String>>,
+) -> Result {
     let writing = Some(writing.to_string());
     let request = AddSpaceTopic {
         name,
         writing,
-        readers: None,
+        readers,
     };
     let topic: Topic = context
         .connect()?
@@ -178,6 +223,9 @@ fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
 
 /// Says to which topics the space's grants do not apply, if there are any.
 fn limit_of_grants(space: &Space) -> Option<String> {
+    if space.closed {
+        return None;
+    }
     // Until the control topic has synced, this node may just not know that the grants are shared.
     if !space.shares_grants && space.state.control == SpaceStanding::Synced {
         let limit = "The space's grants do not apply to its topics until its owner runs \
@@ -234,6 +282,9 @@ fn show(out: Output, space: &Space) -> Result {
         "This node's role is {}.",
         space.role.joined_as(space.light)
     ));
+    if space.closed {
+        lines.push("It is closed; `osier space members` lists who gets its topics.".to_owned());
+    }
     lines.extend(limit_of_grants(space));
     if !state.topics.is_empty() {
         let rows = state.topics.iter().map(|topic| {
@@ -294,7 +345,7 @@ fn verdict(state: &SpaceState) -> String {
     }
 }
 
-fn title(space: &Space) -> String {
+pub(super) fn title(space: &Space) -> String {
     format!("{} ({})", one_line(&space.name), space.id.short())
 }
 

@@ -7,7 +7,7 @@ use super::{Context, declare_complete, pending, status};
 use crate::{
     args::TopicCommand,
     client::{Client, topic_path},
-    failure::Result,
+    failure::{Failure, Result},
     label,
     output::Output,
     text,
@@ -24,7 +24,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             delete_history,
             use_relay,
         } => {
-            let mut ticket = ticket.concat().parse().map_err(osier::Error::from)?;
+            let mut ticket = parse_ticket(&ticket.concat())?;
             if let Some(url) = bucket {
                 ticket = context.home().allow_bucket(&ticket, &url)?;
             }
@@ -43,6 +43,9 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
         TopicCommand::Ticket { topic } => {
             let node = context.connect()?;
             let response: TopicTicket = node.get(&format!("{}/ticket", topic_path(&topic)))?;
+            if parse_ticket(&response.ticket).is_ok_and(|ticket| ticket.closed_space().is_some()) {
+                out.note("a ticket admits nobody to a closed space; `osier space invite` prints a link that does");
+            }
             warn_of_missing_address(context, &node);
             out.print(&response, &response.ticket)
         }
@@ -77,6 +80,21 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             out.print(&left, text)
         }
     }
+}
+
+/// Links and server tokens look like tickets, so the error names the command that takes them.
+fn parse_ticket(text: &str) -> Result<Ticket> {
+    if text.parse::<osier::SpaceLink>().is_ok() {
+        let failure = Failure::usage("this is a link to a closed space");
+        return Err(failure.hint("Join it with `osier space join`"));
+    }
+    if text.parse::<osier::ServerToken>().is_ok() {
+        let failure = Failure::usage("this is a server token, which joins nothing");
+        return Err(failure.hint(
+            "Create a space on that server with `osier space new NAME --closed --server TOKEN`",
+        ));
+    }
+    Ok(text.parse().map_err(osier::Error::from)?)
 }
 
 fn new(context: &Context, name: &str, writing: Writing) -> Result {

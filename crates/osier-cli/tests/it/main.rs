@@ -3,6 +3,8 @@
 //! Cargo builds a program for `cargo test` only if its own package has an integration test. The
 //! end-to-end tests in `tests/it` rely on this one for that.
 
+mod closed;
+
 use std::{path::Path, process::Command};
 
 use serde_json::Value;

@@ -7,7 +7,7 @@ use axum::{
     response::{Response, sse},
 };
 use futures_util::stream::unfold;
-use osier::{Role, Space, SpaceMessageWatch, SpaceUpdate, Ticket, TicketKind};
+use osier::{Role, Space, SpaceLink, SpaceMessageWatch, SpaceUpdate, TicketKind};
 use osier_api::{
     AddSpace, AddSpaceTopic, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
     Spaces, TopicTicket, hex,
@@ -21,7 +21,7 @@ use crate::{
     advice::by_platform,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, SpaceParam, TopicParam},
-    resolve,
+    pasted, resolve,
     shared::Shared,
     visible,
 };
@@ -37,13 +37,14 @@ pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Spaces>
     Ok(Json(Spaces { spaces }))
 }
 
-/// Makes a space that this node owns, or joins one by its ticket, with all its topics.
+/// Makes a space that this node owns, or joins one by its ticket or a link, with all its topics.
 #[utoipa::path(post, path = "/v1/spaces", tag = "spaces", request_body = AddSpace,
     responses((status = 201, body = osier_api::Space)))]
 pub(crate) async fn add(
     State(shared): State<Shared>,
     Body(add): Body<AddSpace>,
 ) -> ApiResult<(StatusCode, Json<osier_api::Space>)> {
+    check_closed(&add)?;
     let space = match (add.name, add.ticket) {
         (Some(name), None) => {
             check_name(&name)?;
@@ -51,7 +52,19 @@ pub(crate) async fn add(
                 let error = "the owner of a new space is its archive";
                 return Err(ApiError::bad(error, "leave `role` out"));
             }
-            shared.osier.create_space(&name).await?
+            if add.closed == Some(true) {
+                let server = add
+                    .server
+                    .as_deref()
+                    .map(pasted::server_token)
+                    .transpose()?;
+                shared
+                    .osier
+                    .create_closed_space(&name, server.as_ref())
+                    .await?
+            } else {
+                shared.osier.create_space(&name).await?
+            }
         }
         (None, Some(ticket)) => {
             let may_delete = add.delete_history == Some(true);
@@ -79,6 +92,30 @@ pub(crate) async fn add(
     Ok((StatusCode::CREATED, Json(described)))
 }
 
+fn check_closed(add: &AddSpace) -> ApiResult<()> {
+    let is_closed = add.closed == Some(true);
+    let has_server = add.server.is_some();
+    let (error, hint) = if add.ticket.is_some() && (is_closed || has_server) {
+        (
+            "`closed` and `server` are for a new space",
+            "leave them out; a link is enough to join a closed space",
+        )
+    } else if has_server && !is_closed {
+        (
+            "only a closed space has a server",
+            "add \"closed\": true, or leave `server` out",
+        )
+    } else if has_server && add.role.is_some() {
+        (
+            "the server of a new closed space is its archive",
+            "leave `role` out",
+        )
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::bad(error, hint))
+}
+
 async fn join(
     shared: &Shared,
     ticket: &str,
@@ -86,7 +123,11 @@ async fn join(
     may_delete: bool,
     uses_relay: bool,
 ) -> ApiResult<Space> {
-    let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
+    let link = ticket.parse::<SpaceLink>().ok();
+    let ticket = match &link {
+        Some(link) => link.ticket().clone(),
+        None => pasted::ticket(ticket)?,
+    };
     if ticket.kind() == Some(TicketKind::Topic) {
         let error = format!("this ticket is for the topic {:?}", ticket.name());
         let hint = by_platform(
@@ -109,10 +150,11 @@ async fn join(
             )?;
         }
     }
-    Ok(shared
-        .osier
-        .join_space_in(&ticket, role, uses_relay)
-        .await?)
+    let osier = &shared.osier;
+    Ok(match link {
+        Some(link) => osier.join_link_in(&link, role, uses_relay).await?,
+        None => osier.join_space_in(&ticket, role, uses_relay).await?,
+    })
 }
 
 /// One space with its present state.
@@ -143,7 +185,8 @@ pub(crate) async fn leave(
     Ok(Json(Left { left, name }))
 }
 
-/// A space's ticket, with the addresses of this node and the archives. It opens all the space's topics.
+/// A space's ticket, with the addresses of this node and the archives. It opens all the space's topics,
+/// unless the space is closed.
 #[utoipa::path(get, path = "/v1/spaces/{s}/ticket", tag = "spaces",
     responses((status = 200, body = TopicTicket)))]
 pub(crate) async fn ticket(SpaceParam(space): SpaceParam) -> ApiResult<Json<TopicTicket>> {
@@ -170,7 +213,26 @@ pub(crate) async fn create_topic(
 ) -> ApiResult<(StatusCode, Json<osier_api::Topic>)> {
     let writing = parse_writing(add.writing.as_deref())?;
     check_name(&add.name)?;
-    let topic = space.create_topic(writing, &add.name).await?;
+    let topic = match &add.readers {
+        None => space.create_topic(writing, &add.name).await?,
+        Some(_) if !space.is_closed() => {
+            let error = "only a closed space has private topics";
+            return Err(ApiError::bad(
+                error,
+                "name no readers, or create a closed space",
+            ));
+        }
+        Some(readers) => {
+            let roster = space.roster()?;
+            let readers = readers
+                .iter()
+                .map(|named| resolve::roster::member(&roster, named));
+            let readers: Vec<_> = readers.collect::<ApiResult<_>>()?;
+            space
+                .create_private_topic(writing, &add.name, &readers)
+                .await?
+        }
+    };
     let mut described = osier_api::Topic::read(&topic, shared.osier.id()).await?;
     described.ticket = Some(topic.ticket()?.to_string());
     Ok((StatusCode::CREATED, Json(described)))
@@ -196,7 +258,16 @@ pub(crate) async fn remove(
     Path((named, topic)): Path<(String, String)>,
 ) -> ApiResult<Json<SpaceVersion>> {
     let space = resolve::space(&shared.osier, &named)?;
-    // Resolve against the list, because this node may have left the topic.
+    let version = space.remove(listed_topic(&space, &topic).await?).await?;
+    let space = hex(space.id());
+    Ok(Json(SpaceVersion { space, version }))
+}
+
+/// Resolves against the space's list, because this node may have left the topic, or may not read it.
+async fn listed_topic(space: &Space, named: &str) -> ApiResult<osier::TopicId> {
+    if space.is_closed() {
+        return resolve::roster::topic(&space.roster()?, named);
+    }
     let listed = space.state().await?.topics.into_iter();
     let listed: Vec<_> = listed
         .map(|topic| osier::TopicLabel {
@@ -206,9 +277,7 @@ pub(crate) async fn remove(
             yields: false,
         })
         .collect();
-    let version = space.remove(resolve::among(&listed, &topic)?).await?;
-    let space = hex(space.id());
-    Ok(Json(SpaceVersion { space, version }))
+    resolve::among(&listed, named)
 }
 
 /// Streams a space's state and sync events, and optionally its messages, one per `data:`.

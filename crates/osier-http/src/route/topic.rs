@@ -1,13 +1,14 @@
 //! `/v1/topics`: list, create, join, inspect and leave.
 
 use axum::{Json, extract::State, http::StatusCode};
-use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing, internal::JoinRole};
+use osier::{Role, TicketKind, Topic, TopicInfo, Writing, internal::JoinRole};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use crate::{
     advice::by_platform,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, TopicParam},
+    pasted,
     shared::Shared,
 };
 
@@ -91,7 +92,7 @@ async fn join(
     may_delete: bool,
     uses_relay: bool,
 ) -> ApiResult<Topic> {
-    let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
+    let ticket = pasted::ticket(ticket)?;
     // A member of the space may rejoin its control topic, to change its role there.
     if ticket.kind() == Some(TicketKind::Space) && shared.osier.space(ticket.topic()).is_err() {
         let error = format!("this ticket is for the space {:?}", ticket.name());

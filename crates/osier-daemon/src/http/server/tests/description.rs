@@ -182,6 +182,48 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
         "/v1/topics/lobby/ephemeral",
         Some(r#"{"text": "typing"}"#),
     ),
+    (
+        "post",
+        "/v1/spaces",
+        "/v1/spaces",
+        Some(r#"{"name": "club", "closed": true}"#),
+    ),
+    (
+        "post",
+        "/v1/spaces/{s}/topics",
+        "/v1/spaces/club/topics",
+        Some(r#"{"name": "board", "readers": []}"#),
+    ),
+    (
+        "post",
+        "/v1/spaces/{s}/links",
+        "/v1/spaces/club/links",
+        Some(r#"{"kind": "invite", "uses": 2, "expires_in": "7d"}"#),
+    ),
+    (
+        "post",
+        "/v1/spaces/{s}/roster",
+        "/v1/spaces/club/roster",
+        Some(r#"{"action": "rename_topic", "topic": "board", "name": "staff"}"#),
+    ),
+    (
+        "get",
+        "/v1/spaces/{s}/roster",
+        "/v1/spaces/club/roster",
+        None,
+    ),
+    (
+        "get",
+        "/v1/spaces/{s}/recovery-link",
+        "/v1/spaces/club/recovery-link",
+        None,
+    ),
+    (
+        "delete",
+        "/v1/spaces/{s}/recovery-link",
+        "/v1/spaces/club/recovery-link",
+        None,
+    ),
     ("get", "/v1/providers", "/v1/providers", None),
     ("get", "/v1/sessions", "/v1/sessions", None),
     (
@@ -214,6 +256,9 @@ const APART: &[(&str, &str)] = &[
     ("post", "/v1/topics/{t}/authors/{node}/retract"),
     ("get", "/v1/topics/{t}/events"),
     ("get", "/v1/spaces/{s}/events"),
+    ("get", "/v1/spaces/{s}/roster/events"),
+    ("post", "/v1/server-tokens"),
+    ("post", "/v1/replace-server"),
     ("get", "/v1/topics/{t}/ephemeral"),
     ("post", "/v1/topics/{t}/nostr"),
     ("put", "/v1/topics/{t}/nostr/imports/{name}"),
@@ -521,6 +566,32 @@ async fn messages_of_a_spaces_stream_are_described() {
     };
     assert_eq!(first["type"], "state", "{first}");
     description.validate("a message of a space", schema, first);
+    rig.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rosters_stream_and_a_new_server_are_described() {
+    let rig = Rig::start(|_| {}).await;
+    let description = Description::of(&rig);
+    let post = |path: &str, body: Value| {
+        let (status, media, text) = send(&rig, "post", path, Some(&body.to_string()), true);
+        assert!((200..300).contains(&status), "{path}: {status} {text}");
+        description.check("post", path, status, &media, &text);
+        serde_json::from_str::<Value>(&text).unwrap()
+    };
+    post("/v1/spaces", json!({ "name": "club", "closed": true }));
+    let [(_, first)] = &rig.messages("/v1/spaces/club/roster/events", None, 1)[..] else {
+        panic!("one message was asked for");
+    };
+    assert_eq!(first["members"][0]["role"], "owner", "{first}");
+    let responses = &description.operation("get", "/v1/spaces/{s}/roster/events")["responses"];
+    let schema = &responses["200"]["content"]["text/event-stream"]["schema"];
+    description.validate("a roster", schema, first);
+
+    let token = post("/v1/server-tokens", json!({ "expires_in": "1h" }));
+    let recovery = rig.json("/v1/spaces/club/recovery-link");
+    let request = json!({ "recovery_link": recovery["link"], "server": token["token"] });
+    assert_eq!(post("/v1/replace-server", request)["closed"], true);
     rig.stop().await;
 }
 

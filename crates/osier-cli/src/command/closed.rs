@@ -1,0 +1,193 @@
+//! The `osier space` commands for closed spaces.
+//!
+//! Changes need a running node, because a node that a command opens has no network.
+
+mod link;
+mod members;
+
+use osier_api::{ReplaceServer, Roster, RosterAction as Action, RosterChange as Change, Space};
+
+pub(super) use self::link::{advise_saving, read_secret};
+use super::{Context, space};
+use crate::{args::ClosedCommand, failure::Result, text::one_line};
+
+#[expect(clippy::too_many_lines, reason = "one short arm for each command")]
+pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
+    let secret = |text: Option<String>| text.map(read_secret).transpose();
+    let (space, change) = match command {
+        ClosedCommand::Members { space, follow } => return members::run(context, &space, follow),
+        ClosedCommand::Invite {
+            space,
+            uses,
+            expires,
+        } => return link::invite(context, &space, uses, expires),
+        ClosedCommand::DeviceLink { space } => return link::device(context, &space),
+        ClosedCommand::RecoveryLink {
+            space,
+            forget: true,
+            ..
+        } => return link::forget_recovery(context, &space),
+        ClosedCommand::RecoveryLink { space, replace, .. } => {
+            return link::recovery(context, &space, secret(replace)?);
+        }
+        ClosedCommand::ServerToken { spaces, expires } => {
+            return link::server_token(context, spaces, expires);
+        }
+        ClosedCommand::ReplaceServer {
+            recovery_link,
+            token,
+        } => return replace_server(context, recovery_link, token),
+        ClosedCommand::CloseInvite { space, invite } => {
+            let mut change = Change::new(Action::CloseInvite);
+            change.invite = Some(invite);
+            (space, change)
+        }
+        ClosedCommand::RemoveMember {
+            space,
+            member,
+            keep_invites,
+        } => {
+            let mut change = about(member, Action::RemoveMember);
+            change.keep_invites = Some(keep_invites);
+            (space, change)
+        }
+        ClosedCommand::Role {
+            space,
+            member,
+            role,
+        } => {
+            let mut change = about(member, Action::SetRole);
+            change.role = Some(role);
+            (space, change)
+        }
+        ClosedCommand::Reader {
+            space,
+            topic,
+            member,
+            remove,
+        } => {
+            let action = if remove {
+                Action::RemoveReader
+            } else {
+                Action::AddReader
+            };
+            let mut change = about(member, action);
+            change.topic = Some(topic);
+            (space, change)
+        }
+        ClosedCommand::Rename { space, topic, name } => {
+            let mut change = Change::new(Action::RenameTopic);
+            change.topic = Some(topic);
+            change.name = Some(name);
+            (space, change)
+        }
+        ClosedCommand::KeepDevices { space, devices } => {
+            let mut change = Change::new(Action::KeepDevices);
+            change.devices = Some(devices);
+            (space, change)
+        }
+        ClosedCommand::Quit { space } => (space, Change::new(Action::Quit)),
+        ClosedCommand::AddArchive { space, token } => {
+            let mut change = Change::new(Action::AddArchive);
+            change.server = Some(read_secret(token)?);
+            (space, change)
+        }
+        ClosedCommand::RemoveArchive { space, node } => {
+            let mut change = Change::new(Action::RemoveArchive);
+            change.node = Some(node);
+            (space, change)
+        }
+        ClosedCommand::Move {
+            space,
+            token,
+            recovery_link,
+        } => {
+            let mut change = Change::new(Action::Move);
+            change.server = Some(read_secret(token)?);
+            change.recovery_link = secret(recovery_link)?;
+            (space, change)
+        }
+        ClosedCommand::HandOver {
+            space,
+            member,
+            recovery_link,
+        } => {
+            let mut change = about(member, Action::HandOver);
+            change.recovery_link = secret(recovery_link)?;
+            (space, change)
+        }
+        ClosedCommand::AcceptLosses {
+            space,
+            recovery_link,
+        } => {
+            let mut change = Change::new(Action::AcceptLosses);
+            change.recovery_link = secret(recovery_link)?;
+            (space, change)
+        }
+    };
+    let node = context.connect_running()?;
+    let roster: Roster = node.post_slow(&(space::path(&space) + "/roster"), &change)?;
+    context
+        .out
+        .print(&roster, one_line(&outcome(&space, &change, &roster)))
+}
+
+fn about(member: String, action: Action) -> Change {
+    Change {
+        member: Some(member),
+        ..Change::new(action)
+    }
+}
+
+/// What a change has done. `roster` is the one after it.
+fn outcome(space: &str, change: &Change, roster: &Roster) -> String {
+    let [member, topic, role, name, node] = [
+        &change.member,
+        &change.topic,
+        &change.role,
+        &change.name,
+        &change.node,
+    ]
+    .map(|field| field.as_deref().unwrap_or_default());
+    match change.action {
+        Action::RemoveMember if roster.invites.is_empty() => {
+            format!("removed {member} from {space}; no invite is open")
+        }
+        Action::RemoveMember => {
+            format!("removed {member} from {space}; the person can come back with an open invite")
+        }
+        Action::SetRole => format!("{member} has the role {role} in {space}"),
+        Action::KeepDevices => format!(
+            "removed your other devices from {space}; if one had your recovery link, replace that with `osier space recovery-link SPACE --replace LINK`"
+        ),
+        Action::Quit => {
+            format!("you are no longer in {space}; `osier space leave` deletes its history here")
+        }
+        Action::CloseInvite => format!("closed the invite to {space}"),
+        Action::AddReader => format!("{member} reads {topic}"),
+        Action::RemoveReader => format!("{member} gets nothing new of {topic}"),
+        Action::RenameTopic => format!("renamed {topic} to {name}"),
+        Action::AddArchive => format!("added the archive to {space}; it can read every topic"),
+        Action::RemoveArchive => format!("{node} gets nothing new of {space}"),
+        Action::Move => format!("the server of {space} is now {}", roster.server.short()),
+        Action::HandOver => format!("{member} owns {space}; the former owner stays an admin"),
+        Action::AcceptLosses => format!("{space} goes on without the lost changes"),
+    }
+}
+
+fn replace_server(context: &Context, recovery_link: String, token: String) -> Result {
+    let request = ReplaceServer {
+        recovery_link: read_secret(recovery_link)?,
+        server: read_secret(token)?,
+    };
+    let node = context.connect_running()?;
+    context
+        .out
+        .note("the new server collects the history from the nodes in reach; this takes a while");
+    let space: Space = node.post_slow("/v1/replace-server", &request)?;
+    let text = format!(
+        "replaced the server of {}; `osier space members` on each node lists the changes that it has lost",
+        space::title(&space)
+    );
+    context.out.print(&space, text)
+}

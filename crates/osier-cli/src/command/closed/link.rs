@@ -1,0 +1,125 @@
+//! Links and server tokens. Each is alone on standard output, so that a script can capture it.
+
+use std::io;
+
+use osier_api::{
+    AddServerToken, AddSpaceLink, Roster, ServerToken, Space, SpaceLink, SpaceLinkKind,
+};
+
+use crate::{
+    client::Client,
+    command::{Context, space::path},
+    failure::{Failure, Result},
+};
+
+pub(super) fn invite(
+    context: &Context,
+    space: &str,
+    uses: u32,
+    expires_in: Option<String>,
+) -> Result {
+    let request = AddSpaceLink {
+        uses: Some(uses),
+        expires_in,
+        ..request(SpaceLinkKind::Invite)
+    };
+    let link = add(context, space, &request)?;
+    let key = link.key.short();
+    context.out.note(format!(
+        "made invite {key}; whoever has it can join with `osier space join`, so send it privately:"
+    ));
+    context.out.print(&link, &link.link)
+}
+
+pub(super) fn device(context: &Context, space: &str) -> Result {
+    let link = add(context, space, &request(SpaceLinkKind::Device))?;
+    context
+        .out
+        .note("run `osier space join` with this link on your other device, within ten minutes:");
+    context.out.print(&link, &link.link)
+}
+
+pub(super) fn recovery(context: &Context, space: &str, replaced: Option<String>) -> Result {
+    let link = if replaced.is_some() {
+        let request = AddSpaceLink {
+            recovery_link: replaced,
+            ..request(SpaceLinkKind::Recovery)
+        };
+        add(context, space, &request)?
+    } else {
+        context.connect()?.get(&recovery_path(space))?
+    };
+    context.out.note(
+        "whoever has this link can act as you; save it away from this machine, then erase it here with `--forget`:",
+    );
+    context.out.print(&link, &link.link)
+}
+
+pub(super) fn forget_recovery(context: &Context, space: &str) -> Result {
+    let roster: Roster = context.connect()?.delete(&recovery_path(space))?;
+    context.out.print(
+        &roster,
+        "erased the recovery link from this node; saved copies stay valid",
+    )
+}
+
+pub(super) fn server_token(context: &Context, spaces: u32, expires_in: Option<String>) -> Result {
+    let request = AddServerToken {
+        spaces: Some(spaces),
+        expires_in,
+    };
+    let token: ServerToken = context
+        .connect_running()?
+        .post("/v1/server-tokens", &request)?;
+    context.out.note(
+        "a token for `osier space new NAME --closed --server TOKEN`; it cannot be withdrawn:",
+    );
+    context.out.print(&token, &token.token)
+}
+
+/// Says nothing on a device that does not have the recovery link, such as a member's second.
+pub(crate) fn advise_saving(context: &Context, node: &Client, space: &Space) {
+    if node
+        .get::<SpaceLink>(&recovery_path(space.id.as_str()))
+        .is_ok()
+    {
+        context.out.note(format!(
+            "save your recovery link now: `osier space recovery-link {}` prints it. It is your only way back if you lose all your devices",
+            space.id.short()
+        ));
+    }
+}
+
+/// `-` stands for a line of standard input, which keeps a secret out of the shell's history and the process list.
+pub(crate) fn read_secret(argument: String) -> Result<String> {
+    if argument != "-" {
+        return Ok(argument);
+    }
+    let mut line = String::new();
+    let read = io::stdin().read_line(&mut line);
+    read.map_err(|error| Failure::other("cannot read standard input").because(error))?;
+    if line.trim().is_empty() {
+        let failure = Failure::usage("standard input has no link or token");
+        return Err(failure.hint("Give one line for each `-`"));
+    }
+    Ok(line.trim().to_owned())
+}
+
+const fn request(kind: SpaceLinkKind) -> AddSpaceLink {
+    AddSpaceLink {
+        kind,
+        uses: None,
+        expires_in: None,
+        recovery_link: None,
+    }
+}
+
+fn add(context: &Context, space: &str, request: &AddSpaceLink) -> Result<SpaceLink> {
+    context
+        .connect_running()?
+        .post_slow(&(path(space) + "/links"), request)
+}
+
+fn recovery_path(space: &str) -> String {
+    path(space) + "/recovery-link"
+}
