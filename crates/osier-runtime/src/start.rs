@@ -74,16 +74,7 @@ pub(crate) async fn start(
     let (start_accepting, opened) = oneshot::channel();
     let stop_reason = shutdown::StopReason::default();
     let outages = watch_outages(Arc::clone(&connections), config.clone());
-    let accepting = async move {
-        if opened.await.is_ok() {
-            tokio::select! {
-                () = acceptor.run() => {}
-                () = outages => {}
-            }
-        } else {
-            std::future::pending::<()>().await;
-        }
-    };
+    let accepting = accept_once_opened(opened, acceptor, outages);
     let reason = Arc::clone(&stop_reason);
     let stop = commands_in.downgrade();
     let acceptor = osier_task::spawn(shutdown::stop_after(
@@ -142,4 +133,19 @@ pub(crate) async fn start(
         resources: Mutex::new(Some(Resources { own, store })),
     };
     Ok((inner, start_accepting))
+}
+
+async fn accept_once_opened(
+    opened: oneshot::Receiver<()>,
+    acceptor: Acceptor,
+    outages: impl Future<Output = ()>,
+) {
+    if opened.await.is_ok() {
+        tokio::select! {
+            () = acceptor.run() => {}
+            () = outages => {}
+        }
+    } else {
+        std::future::pending::<()>().await;
+    }
 }

@@ -182,11 +182,11 @@ impl Club {
                 }
                 NodeEvent::DiskDone => self.finish_write(node),
                 NodeEvent::Gossip { from, topic, bytes } => {
-                    self.hear_gossip((from, node), topic, bytes)
+                    self.hear_gossip((from, node), topic, bytes);
                 }
                 NodeEvent::Rejoin(topic) => self.rejoin(node, topic),
             },
-            Event::Arrive { stream, end, frame } => self.arrive(stream, end, frame),
+            Event::Arrive { stream, end, frame } => self.arrive(stream, end, frame.as_deref()),
             Event::Timeout(one, other) => self.time_out(one, other),
             Event::Start(node) => self.start(node),
             Event::Reconnect(one, other) => self.net.heal(one, other),
@@ -207,7 +207,7 @@ impl Club {
         self.hosts.iter().position(|host| host.id == id)
     }
 
-    fn fail(&mut self, what: String) {
+    fn fail(&mut self, what: impl std::fmt::Display) {
         self.promises
             .fail(format!("at {} ms: {what}", self.now / MS));
     }

@@ -212,7 +212,7 @@ impl Engine {
                 .is_some_and(|space| space.is_storing(batch))
         };
         let event = match input {
-            Input::Roster { command, what, .. } => SpaceEvent::Command(command, *what),
+            Input::Roster { command, what, .. } => SpaceEvent::Command(command, what),
             Input::Chains { id, ends, .. } => SpaceEvent::Chains(id, ends),
             Input::Durable { batch, result } if is_storing(batch) => {
                 SpaceEvent::Durable(result.map(drop))

@@ -138,18 +138,6 @@ pub(crate) const fn refused(reason: RefuseReason) -> &'static str {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn missing_entries_are_counted() {
-        let cut_short = |entries| cut(CutReason::Missing { entries });
-        assert_eq!(cut_short(1), "1 entry that it vouched for did not arrive");
-        assert_eq!(cut_short(5), "5 entries that it vouched for did not arrive");
-    }
-}
-
 pub(crate) fn halted(halt: Halt) -> RosterError {
     let text = match halt {
         Halt::Forked => {
@@ -185,5 +173,17 @@ pub(crate) fn roster_refusal(refusal: &Refusal) -> RosterError {
         | Refusal::NotSequencer(_) => RosterError::Unavailable(text),
         Refusal::Forked => halted(Halt::Forked),
         _ => RosterError::Invalid(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_entries_are_counted() {
+        let cut_short = |entries| cut(CutReason::Missing { entries });
+        assert_eq!(cut_short(1), "1 entry that it vouched for did not arrive");
+        assert_eq!(cut_short(5), "5 entries that it vouched for did not arrive");
     }
 }

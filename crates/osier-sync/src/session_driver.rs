@@ -80,12 +80,12 @@ impl SessionDriver {
                 self.machine.durable(batch, ok, now);
             }
             SessionInput::Command(SessionCommand::Cancel(reason)) => {
-                self.machine.cancel(reason, now)
+                self.machine.cancel(reason, now);
             }
             SessionInput::Command(SessionCommand::Advance(to)) => self.machine.advance(to),
             SessionInput::Command(SessionCommand::Notify(notice)) => self.machine.notify(*notice),
             SessionInput::Command(SessionCommand::Exchange(message)) => {
-                self.machine.exchange(*message)
+                self.machine.exchange(*message);
             }
             SessionInput::Tick => self.machine.on_time(now),
             SessionInput::Work => _ = self.machine.work(now),

@@ -78,7 +78,7 @@ pub(crate) enum SpaceEvent {
     Start(Vec<TopicId>),
     TopicOpened(TopicId),
     TopicClosed(TopicId),
-    Command(CommandId, RosterCommand),
+    Command(CommandId, Box<RosterCommand>),
     StreamRequested(AskId, NodeId, Box<Hello>),
     Stream(SessionKey, SessionEvent),
     Durable(Result<(), DiskError>),
@@ -129,7 +129,7 @@ impl Space {
                 sx.direct(topic, Directive::Freeze(self.freeze.clone()));
             }
             SpaceEvent::TopicClosed(topic) => _ = self.topics.remove(&topic),
-            SpaceEvent::Command(id, command) => self.queue_command(id, command, sx),
+            SpaceEvent::Command(id, command) => self.queue_command(id, *command, sx),
             SpaceEvent::StreamRequested(ask, peer, hello) => self.admit(ask, peer, &hello, sx),
             SpaceEvent::Stream(key, event) => self.on_stream_event(key, event, &mut sx.cx),
             SpaceEvent::Durable(result) => self.on_durable(result, sx),

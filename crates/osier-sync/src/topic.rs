@@ -27,8 +27,8 @@ use std::{
 };
 
 use osier_core::{
-    CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, RefuseReason, Role,
-    Ticket, Timestamp, TokenBucket, TopicId, TopicKeys, Verified,
+    CompletenessRecord, Coverage, Entry, Forks, Instant, KnownPeer, NodeId, OrderKey, RefuseReason,
+    Role, Ticket, Timestamp, TokenBucket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{
     AccessList, Contiguous, Heard, Ledger, Rule, RunStart, StoredLedger, TrustList,
@@ -200,17 +200,14 @@ impl Topic {
             .unwrap_or(CompletenessRecord::new(made_here, now.wall));
         let stored = setup.notes.ledger.as_deref().map(StoredLedger::decode);
         let is_upgraded = stored.is_none() && completeness.has_everything;
+        let lacks_own_topic =
+            owner == me && !completeness.has_everything && setup.summary.coverage.is_complete();
         let loss = match &stored {
             _ if setup.notes.has_lost_entries => Some(Loss::Entries),
             // A later release wrote it, so nothing is known of what this store has announced.
             Some(None) => Some(Loss::Entries),
-            None if owner == me
-                && !completeness.has_everything
-                && setup.summary.coverage.is_complete() =>
-            {
-                Some(Loss::Everything)
-            }
-            _ => None,
+            None => lacks_own_topic.then_some(Loss::Everything),
+            Some(Some(_)) => None,
         };
         let run = RunStart {
             run: random.next_u64(),
@@ -283,14 +280,18 @@ impl Topic {
             stopping: false,
             ticket: setup.ticket,
         };
-        if !topic.is_whole() {
-            topic.ledger.forget_coverage();
-        } else if is_upgraded {
-            topic.migrate_archives(&setup.notes.peers);
-        }
+        topic.load_coverage(is_upgraded, &setup.notes.peers);
         topic.load_pending(setup.own_tip, me);
         topic.load_peers(setup.notes.peers, me, now.at);
         topic
+    }
+
+    fn load_coverage(&mut self, is_upgraded: bool, peers: &[KnownPeer]) {
+        if !self.is_whole() {
+            self.ledger.forget_coverage();
+        } else if is_upgraded {
+            self.migrate_archives(peers);
+        }
     }
 
     /// Applies an event, then evaluates completion if any fact changed.

@@ -6,14 +6,14 @@ use osier_core::{
     KeyCache, LinkKey, MemberId, NodeSecret, Timestamp, decode_canonical, encode_canonical,
 };
 use osier_roster::{
-    Change, Log, NewTopic, Readers, Record, Request, Sequenced, Sequencer, Server, Term, TermDraft,
-    Writers,
+    Change, Exchange, LinkProof, Log, NewTopic, Readers, Record, Request, Sequenced, Sequencer,
+    Server, Term, TermDraft, Writers,
 };
 
 /// The first owns and sequences the space. The second is its recovery link, and the third an invite.
 const KEYS: u8 = 6;
 
-/// A record, a request or a term as it travels (ROS-2), or a list of changes with their signers. A fuzzer cannot
+/// A record, a request, a term (ROS-2) or a message of a roster stream (CLO-5), or a list of changes with their signers. A fuzzer cannot
 /// forge a signature, so only such a list gets as far as the roster.
 pub fn roster(bytes: &[u8]) {
     let mut keys = KeyCache::new();
@@ -26,6 +26,9 @@ pub fn roster(bytes: &[u8]) {
     }
     if let Ok(term) = Term::parse(bytes, &mut keys) {
         assert_eq!(term.to_bytes(), bytes, "comes back equal");
+    }
+    if let Ok(message) = Exchange::parse(bytes, &mut keys) {
+        assert_eq!(message.to_bytes(), bytes, "comes back equal");
     }
     let Ok(calls) = decode_canonical::<Vec<(u8, Change)>>("changes", bytes, 8 * 1024) else {
         return;
@@ -74,7 +77,20 @@ pub fn seeds() -> Vec<(&'static str, Vec<u8>)> {
         (5, Change::KeepDevices(BTreeSet::new())),
         (3, Change::Leave),
     ];
+    let log = with_two_members();
+    let records = Exchange::Records {
+        records: log.records().to_vec(),
+        is_last: true,
+    };
+    let position = Exchange::Position {
+        position: log.position(),
+        link: None,
+    };
+    let proof = Exchange::Link(LinkProof::sign(&secret(2), [7; 32]));
     vec![
+        ("a message with records", records.to_bytes()),
+        ("a message with a position", position.to_bytes()),
+        ("a message with a link", proof.to_bytes()),
         ("changes to topics", encode_canonical(&topics)),
         ("changes to devices", encode_canonical(&devices)),
     ]

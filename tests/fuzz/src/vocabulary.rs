@@ -1,8 +1,8 @@
 //! Decoders of `osier-core`.
 
 use osier_core::{
-    Control, KeyCache, Label, SignedEntry, Ticket, ValueContent, WireEntry, authenticate,
-    decode_canonical, encode_canonical, limit,
+    Control, KeyCache, Label, ServerToken, SignedEntry, SpaceLink, Ticket, ValueContent, WireEntry,
+    authenticate, decode_canonical, encode_canonical, limit,
 };
 
 /// An entry as it travels (ENT-1 to ENT-10).
@@ -35,7 +35,7 @@ pub fn entry(bytes: &[u8]) {
     assert!((1..=limit::ENTRY_ITEMS_MAX).contains(&entry.items().len()));
 }
 
-/// A ticket as it is pasted (ENT-22).
+/// A ticket (ENT-22), a link (CLO-2) or a server token (CLO-3) as it is pasted.
 pub fn ticket(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
@@ -48,6 +48,22 @@ pub fn ticket(bytes: &[u8]) {
             ticket.topic()
         );
         assert!(ticket.bootstrap().count() <= limit::TICKET_ADDRESSES_MAX);
+    }
+    if let Ok(link) = text.parse::<SpaceLink>() {
+        assert_eq!(
+            link.to_string(),
+            text.trim().to_ascii_lowercase(),
+            "comes back equal"
+        );
+        assert_eq!(link.ticket().closed_space(), Some(link.space()));
+    }
+    if let Ok(token) = text.parse::<ServerToken>() {
+        assert_eq!(
+            token.to_string(),
+            text.trim().to_ascii_lowercase(),
+            "comes back equal"
+        );
+        assert!(token.addresses().len() <= limit::TICKET_ADDRESSES_MAX);
     }
 }
 

@@ -4,6 +4,7 @@
 //! Generated inputs and computed results are compared with the file. `OSIER_BLESS=1` rewrites the
 //! file instead.
 
+mod closed;
 mod control;
 mod crafted;
 mod entry;

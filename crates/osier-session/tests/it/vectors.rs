@@ -6,6 +6,7 @@
 
 mod checkpoint;
 mod checkpoint_v2;
+mod closed;
 mod excerpt;
 mod gossip;
 mod marker;

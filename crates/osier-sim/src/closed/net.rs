@@ -330,9 +330,9 @@ impl Club {
         );
     }
 
-    pub(super) fn arrive(&mut self, id: u64, end: usize, frame: Option<Bytes>) {
+    pub(super) fn arrive(&mut self, id: u64, end: usize, frame: Option<&[u8]>) {
         if self.net.carries(&self.net.streams[&id]) {
-            self.deliver(id, end, frame.as_deref().map(decode));
+            self.deliver(id, end, frame.map(decode));
         }
     }
 

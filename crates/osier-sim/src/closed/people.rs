@@ -399,7 +399,7 @@ impl Club {
                 _ = self.call(
                     node,
                     change(Change::KeepDevices(BTreeSet::from([self.hosts[node].id]))),
-                )
+                );
             }
             3 => _ = self.call(node, change(Change::Leave)),
             _ => self.evict(node),

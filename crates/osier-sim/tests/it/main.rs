@@ -1,5 +1,6 @@
 //! Random runs, scripted runs and model checking.
 
+mod closed;
 mod groups;
 mod model;
 mod scenarios;

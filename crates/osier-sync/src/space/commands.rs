@@ -394,7 +394,7 @@ impl Space {
         let error = CommandError::from(roster_refusal(refusal));
         match refusal {
             Refusal::Stale if command.attempts < limit::ROSTER_ATTEMPTS_MAX => {
-                self.commands.progress = cx.now
+                self.commands.progress = cx.now;
             }
             // A sequencer that has just handed over sends the term first.
             Refusal::Busy | Refusal::NotSequencer(_) => {

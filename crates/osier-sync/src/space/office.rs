@@ -133,7 +133,7 @@ impl Space {
         let topics = || log.roster().topics().keys().copied().chain([control]);
         match handover {
             Handover::Drained if log.roster().sequencer() == sx.cx.me => {
-                require_complete([control], sx)?
+                require_complete([control], sx)?;
             }
             Handover::Drained if is_drained => {}
             Handover::Drained => {

@@ -154,7 +154,7 @@ impl Topic {
 
     pub(super) fn on_directive(&mut self, directive: Directive, cx: &mut Context<'_>) {
         match directive {
-            Directive::Follow(log) => self.follow_roster(log, cx),
+            Directive::Follow(log) => self.follow_roster(&log, cx),
             Directive::Freeze(freeze) => self.freeze(freeze, cx),
             Directive::Found => {
                 self.completeness = CompletenessRecord::new(true, cx.wall);
@@ -168,15 +168,15 @@ impl Topic {
         }
     }
 
-    fn follow_roster(&mut self, log: Arc<Log>, cx: &mut Context<'_>) {
+    fn follow_roster(&mut self, log: &Arc<Log>, cx: &mut Context<'_>) {
         let Some(closed) = &mut self.closed else {
             return;
         };
         let own_access = closed.write_access(cx.me);
         let archives = closed.archives();
         let was_barred = closed.audience.is_empty();
-        closed.audience = Audience::new(cx.topic, cx.me, Some(&log));
-        let before = closed.log.replace(Arc::clone(&log));
+        closed.audience = Audience::new(cx.topic, cx.me, Some(log));
+        let before = closed.log.replace(Arc::clone(log));
         cx.push(Output::Audience(closed.audience.clone()));
 
         let has_own_access_changed = closed.write_access(cx.me) != own_access;
@@ -194,7 +194,7 @@ impl Topic {
         }
         if let Some(before) = before.filter(|_| is_decided) {
             self.expel(cx);
-            self.end_evidence(&before, &log, cx);
+            self.end_evidence(&before, log, cx);
         }
         self.ask_admitted_again(cx);
         if has_own_access_changed {

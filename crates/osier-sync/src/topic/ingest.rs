@@ -463,10 +463,9 @@ impl Topic {
             }
             Origin::Ledger => self.ledger_not_saved(cx),
             Origin::Roster => self.on_roster_not_stored(cx),
-            // The next change is refused as incomplete, which tells the owner to declare it again.
-            Origin::Declared(None, ..) => {}
-            // Losing a token or a note only slows down a later start.
-            Origin::Token(..) | Origin::Notes => {}
+            // Losing a token or a note only slows down a later start. Without a declaration, the next change is
+            // refused as incomplete, which tells the owner to make it again.
+            Origin::Token(..) | Origin::Notes | Origin::Declared(None, ..) => {}
         }
     }
 

@@ -129,16 +129,17 @@ fn of_node(error: &NodeError) -> ErrorKind {
 fn of_command(error: &CommandError) -> ErrorKind {
     match error {
         CommandError::UnknownTopic(_) => ErrorKind::NotFound,
-        CommandError::MayNotWrite(_) => ErrorKind::NotPermitted,
-        CommandError::Invalid(_) => ErrorKind::InvalidInput,
+        CommandError::MayNotWrite(_)
+        | CommandError::Roster(
+            RosterError::NotPermitted(_) | RosterError::LinkClosed(_) | RosterError::Halted(_),
+        ) => ErrorKind::NotPermitted,
+        CommandError::Invalid(_) | CommandError::Roster(RosterError::Invalid(_)) => {
+            ErrorKind::InvalidInput
+        }
         CommandError::Overloaded | CommandError::OutboxFull | CommandError::TopicFull(_) => {
             ErrorKind::LimitReached
         }
         CommandError::Recovering => ErrorKind::Recovering,
-        CommandError::Roster(RosterError::Invalid(_)) => ErrorKind::InvalidInput,
-        CommandError::Roster(
-            RosterError::NotPermitted(_) | RosterError::LinkClosed(_) | RosterError::Halted(_),
-        ) => ErrorKind::NotPermitted,
         CommandError::Roster(_) => ErrorKind::Network,
         CommandError::DiskFull(_) => ErrorKind::DiskFull,
         CommandError::Disk(_) => ErrorKind::Storage,

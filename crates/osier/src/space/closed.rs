@@ -9,6 +9,7 @@
 //! | `manage` | members, devices and topics |
 //! | `servers` | archives, and the owner's terms |
 //! | `hosting` | this node as the server of other people's spaces |
+//! | `retractions` | an admin's retractions in a space's stream |
 //! | `follow` | joining the topics that a roster lists |
 
 mod entry;
@@ -16,6 +17,7 @@ mod follow;
 mod hosting;
 mod links;
 mod manage;
+mod retractions;
 mod roster;
 mod servers;
 
@@ -28,6 +30,7 @@ use osier_status::{CommandError, RosterError};
 use osier_store::TopicRecord;
 use osier_sync::{Authors, RosterCommand};
 
+pub(super) use self::retractions::AdminRetractions;
 pub use self::roster::{
     Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
 };
@@ -192,6 +195,3 @@ const fn roster_error(error: &Error) -> Option<&RosterError> {
         _ => None,
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -18,7 +18,7 @@ pub enum SpaceUpdate {
     Event(SpaceEvent),
     /// A message has arrived in a listed topic.
     Message(Box<SpaceMessage>),
-    /// This message of this topic was retracted.
+    /// This message of this topic was retracted. It can be reported more than once.
     Retracted(Box<Topic>, EntryHash),
     /// Messages of this topic may have been skipped, as [`Watch::follows_gap`](crate::Watch::follows_gap)
     /// explains, or while it was off the list, or because this node does not keep its first ones. It also

@@ -18,6 +18,7 @@ use tokio::sync::mpsc;
 
 use super::{
     RosterWatch, Space, SpaceCompletion, SpaceCursor, SpaceMessage, SpaceUpdate,
+    closed::AdminRetractions,
     completion::{Observed, PENDING, history_in, history_when},
     tickets_in,
 };
@@ -122,6 +123,8 @@ pub struct SpaceWatch {
     sender: mpsc::Sender<Change>,
     /// A closed space lists its topics there, and not in its control topic.
     roster: Option<RosterWatch>,
+    /// Only a stream with messages, of a closed space, has them.
+    retractions: Option<AdminRetractions>,
     /// Each task returns its topic's id when the topic needs a new stream, and how far it has read.
     streams: JoinSet<(TopicId, Option<Cursor>)>,
     followed: BTreeSet<TopicId>,
@@ -155,8 +158,13 @@ impl SpaceWatch {
     /// Only a stream with messages has a point to start `from`.
     pub(super) async fn start(space: &Space, from: Option<SpaceCursor>) -> Result<Self> {
         let (sender, changes) = mpsc::channel(CHANGES_WAITING_MAX);
+        let in_roster = from
+            .as_ref()
+            .filter(|_| space.is_closed())
+            .map(SpaceCursor::without_topics);
         let mut watch = Self {
             space: space.clone(),
+            retractions: in_roster.clone().map(AdminRetractions::new),
             changes,
             sender,
             roster: space
@@ -166,7 +174,7 @@ impl SpaceWatch {
             streams: JoinSet::new(),
             followed: BTreeSet::new(),
             has_messages: from.is_some(),
-            delivered: SpaceCursor::START,
+            delivered: in_roster.unwrap_or(SpaceCursor::START),
             cursors: BTreeMap::new(),
             skipped: BTreeSet::new(),
             observed: Observed::default(),
@@ -206,6 +214,9 @@ impl SpaceWatch {
             }
             if let Some(event) = self.due_event() {
                 return Some(SpaceUpdate::Event(event));
+            }
+            if let Some(update) = self.due_retraction() {
+                return Some(update);
             }
             if let Some(topic) = self.take_listed_again() {
                 return Some(SpaceUpdate::Gap(Box::new(topic)));
@@ -253,6 +264,18 @@ impl SpaceWatch {
             return None;
         }
         Some(self.report(&state, completion))
+    }
+
+    fn due_retraction(&mut self) -> Option<SpaceUpdate> {
+        loop {
+            let due = self.retractions.as_mut()?.next()?;
+            if let Some(record) = due.record {
+                self.delivered.set_record(record);
+            }
+            if let Ok(topic) = self.space.node.topic(due.topic) {
+                return Some(SpaceUpdate::Retracted(Box::new(topic), due.message));
+            }
+        }
     }
 
     /// Whether the space was complete at the last event.
@@ -324,6 +347,11 @@ impl SpaceWatch {
             Change::Manifest => self.read_manifest().await?,
             Change::Update(id, cursor, update) if self.is_listed(id) => {
                 self.delivered.set(id, cursor);
+                if let (Some(retractions), SpaceUpdate::Message(message)) =
+                    (&mut self.retractions, &*update)
+                {
+                    retractions.note_delivery(id, message.entry.hash());
+                }
                 return Ok(Some(update));
             }
             Change::Update(id, ..) => _ = self.skipped.insert(id),
@@ -361,6 +389,9 @@ impl SpaceWatch {
         let mut topics = Vec::new();
         for listed in tickets_in(Some(&manifest))? {
             topics.push(self.space.join_listed(&listed).await?);
+        }
+        if let Some(retractions) = &mut self.retractions {
+            retractions.read(&self.space)?;
         }
         self.is_report_due = true;
         self.observed.manifest = Some(SpaceManifest {

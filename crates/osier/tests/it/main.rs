@@ -1,5 +1,6 @@
 //! Tests through the public interface.
 
+mod closed;
 mod error_kind;
 mod key;
 mod keyed;

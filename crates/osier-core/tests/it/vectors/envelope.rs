@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 43] = [
+const DOMAINS: [Domain; 46] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -73,6 +73,9 @@ const DOMAINS: [Domain; 43] = [
     Domain::RequestHash,
     Domain::Cuts,
     Domain::ClosedTopic,
+    Domain::LinkSigning,
+    Domain::LinkProof,
+    Domain::Hosting,
 ];
 
 /// ENV-2, ENV-3, ENV-203: contexts, canonical form and verification failures.

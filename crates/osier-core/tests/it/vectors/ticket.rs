@@ -93,7 +93,7 @@ fn text(bytes: &[u8]) -> String {
     format!("osier1{}", BASE32_NOPAD.encode(&all).to_lowercase())
 }
 
-fn vector(name: &str, fields: &Fields) -> Value {
+pub(super) fn vector(name: &str, fields: &Fields) -> Value {
     json!({ "name": name, "text": text(&fields.bytes()), "hex": fields.annotated() })
 }
 
@@ -126,7 +126,7 @@ fn tickets() -> Vec<Value> {
         ),
         vector("granted in version 1", &granted().with("version", [1])),
         vector("version 2 without writing", &fields().with("version", [2])),
-        vector("version 3", &fields().with("version", [3])),
+        vector("version 6", &fields().with("version", [6])),
         vector("no name", &fields().with("name", [0])),
         vector(
             "a name of 128 bytes",

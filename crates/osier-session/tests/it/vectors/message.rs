@@ -26,12 +26,13 @@ fn message_vectors_hold() {
     vectors.extend(super::subscription::messages());
     vectors.extend(super::refresh::messages());
     vectors.extend(excerpt::queries());
+    vectors.extend(super::closed::messages());
     let names: Vec<String> = vectors.iter().map(name_of).collect();
     let kinds: std::collections::BTreeSet<&str> = names
         .iter()
         .map(|name| name.split(',').next().unwrap_or_default())
         .collect();
-    assert_eq!(kinds.len(), 30, "every variant has a vector");
+    assert_eq!(kinds.len(), 34, "every variant has a vector");
     vectors.extend(bad());
     file.list("messages", vectors, &judge);
     file.list("frames", frames(), &judge_frame);

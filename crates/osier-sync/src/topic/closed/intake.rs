@@ -198,7 +198,7 @@ impl Topic {
         for note in notes {
             match note {
                 Note::Access(author, access) => {
-                    _ = closed.intake.access.insert(author, Some(access))
+                    _ = closed.intake.access.insert(author, Some(access));
                 }
                 Note::Retracted(entry) => _ = closed.intake.retracted.insert(entry),
                 _ => {}

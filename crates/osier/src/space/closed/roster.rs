@@ -183,7 +183,7 @@ impl RosterWatch {
         {
             return;
         }
-        pending().await
+        pending::<()>().await;
     }
 }
 

@@ -1,0 +1,72 @@
+//! One person on several devices.
+
+use std::net::SocketAddr;
+
+use osier::{Membership, Osier, RosterError, Value};
+
+use super::{Club, Person, in_time, refusal, shows};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_and_values_belong_to_the_member() {
+    let club = Club::found().await;
+    let laptop = club.admit("laptop").await;
+    let builder = Osier::builder()
+        .data_dir(club.folder.path().join("phone"))
+        .mdns(false);
+    let builder = builder
+        .listen(SocketAddr::from(([127, 0, 0, 1], 0)))
+        .light_by_default();
+    let node = builder.open().await.unwrap();
+    let link = laptop.space.device_link().await.unwrap();
+    let space = node.join_link(&link).await.unwrap();
+    let phone = Person { node, space };
+    assert_eq!(phone.id(), laptop.id());
+
+    let on_laptop = laptop.topic("general").await;
+    shows(&on_laptop, &[]).await;
+    let kept = on_laptop.publish("kept").await.unwrap();
+    let regretted = on_laptop.publish("regretted").await.unwrap();
+    on_laptop.set(kept, "vote", "yes").await.unwrap();
+    let on_phone = phone.topic("general").await;
+    shows(&on_phone, &["kept", "regretted"]).await;
+    on_phone.retract(regretted).await.unwrap();
+    on_phone.set(kept, "vote", "no").await.unwrap();
+
+    let general = club.owner.topic("general").await;
+    shows(&general, &["kept"]).await;
+    let mut votes = general.values(kept).await.unwrap();
+    let counted_once = async {
+        loop {
+            let update = votes.next().await.unwrap().unwrap();
+            if update.is_proven() && update.values.list.iter().filter_map(Value::text).eq(["no"]) {
+                return update.values.list[0].member;
+            }
+        }
+    };
+    assert_eq!(in_time("one vote", counted_once).await, Some(laptop.id()));
+    club.close(&[&laptop.node, &phone.node]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recovery_link_replaces_a_lost_device() {
+    let club = Club::found().await;
+    let lost = club.admit("lost").await;
+    let recovery = lost.space.recovery_link().unwrap().expect("it has made it");
+    lost.space.forget_recovery_link().await.unwrap();
+    assert!(lost.space.recovery_link().unwrap().is_none());
+
+    let node = club.node("new").await;
+    let space = node.join_link(&recovery).await.unwrap();
+    let new = Person { node, space };
+    assert_eq!(new.id(), lost.id());
+    new.space.keep_devices(&[]).await.unwrap();
+    lost.until_roster(|roster| roster.membership == Membership::Removed)
+        .await;
+    assert!(lost.space.device_link().await.is_err());
+
+    new.space.replace_recovery_link(&recovery).await.unwrap();
+    let thief = club.node("thief").await;
+    let refused = refusal(thief.join_link(&recovery).await);
+    assert!(matches!(refused, RosterError::LinkClosed(_)), "{refused:?}");
+    club.close(&[&lost.node, &new.node, &thief]).await;
+}

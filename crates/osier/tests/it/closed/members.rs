@@ -1,0 +1,199 @@
+//! Invites, removals, admins and private topics.
+
+use std::time::Duration;
+
+use osier::{
+    Kind, Membership, Removal, RosterError, SpaceCursor, SpaceMessageWatch, SpaceUpdate, Unproven,
+    Writing,
+};
+use tokio::time::{sleep, timeout};
+
+use super::{Club, Person, in_time, refusal, shows, texts, until_screen};
+
+/// Long enough for gossip and for a session on loopback.
+const QUIET: Duration = Duration::from_secs(1);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invite_works_with_only_the_server_online_and_as_often_as_it_says() {
+    let club = Club::found().await;
+    let general = club.owner.topic("general").await;
+    general.publish("welcome").await.unwrap();
+    shows(&general, &["welcome"]).await;
+    let space = &club.owner.space;
+    let once = space.invite(1, None).await.unwrap();
+    let brief = space
+        .invite(5, Some(Duration::from_millis(1)))
+        .await
+        .unwrap();
+    let closed = space.invite(5, None).await.unwrap();
+    space.close_invite(closed.key()).await.unwrap();
+    let owner = club.owner.id();
+    club.owner.node.shutdown().await;
+
+    let node = club.node("first").await;
+    let space = node
+        .join_link(&once.to_string().parse().unwrap())
+        .await
+        .unwrap();
+    let first = Person { node, space };
+    let screen = shows(&first.topic("general").await, &["welcome"]).await;
+    assert_eq!(screen.messages[0].member, Some(owner));
+    first
+        .node
+        .join_link(&once)
+        .await
+        .expect("a member uses up nothing");
+
+    let late = club.node("late").await;
+    for link in [&once, &brief, &closed] {
+        let refused = refusal(late.join_link(link).await);
+        assert!(matches!(refused, RosterError::LinkClosed(_)), "{refused:?}");
+        assert!(late.topics().unwrap().is_empty());
+    }
+    for ticket in [first.space.ticket(), first.topic("general").await.ticket()] {
+        assert!(
+            late.join(&ticket.unwrap()).await.is_err(),
+            "a ticket is no invite"
+        );
+    }
+    club.close(&[&first.node, &late]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_member_is_told_and_gets_nothing_new() {
+    let club = Club::found().await;
+    let gone = club.admit("gone").await;
+    let stays = club.admit("stays").await;
+    let theirs = gone.topic("general").await;
+    shows(&theirs, &[]).await;
+    let before = theirs.publish("before").await.unwrap();
+    let general = club.owner.topic("general").await;
+    shows(&general, &["before"]).await;
+    let mut overheard = theirs.ephemeral().await.unwrap();
+
+    let refused = refusal(stays.space.remove_member(gone.id()).await);
+    assert!(
+        matches!(refused, RosterError::NotPermitted(_)),
+        "{refused:?}"
+    );
+    club.owner.space.remove_member(gone.id()).await.unwrap();
+    stays.until_roster(|roster| roster.members.len() == 2).await;
+    general.publish("after").await.unwrap();
+    general.set(before, "like", "1").await.unwrap();
+    general.pass_on(Kind::APPLICATION, "typing").await.unwrap();
+    let later = club
+        .owner
+        .space
+        .create_topic(Writing::Open, "later")
+        .await
+        .unwrap();
+    shows(&stays.topic("general").await, &["before", "after"]).await;
+
+    gone.until_roster(|roster| roster.membership == Membership::Removed)
+        .await;
+    assert!(timeout(QUIET, overheard.next()).await.is_err());
+    let screen = until_screen(&theirs, |update| {
+        update.status.unproven == Some(Unproven::NoAccess)
+    })
+    .await;
+    assert_eq!(texts(&screen), ["before"]);
+    assert_eq!(theirs.info().await.unwrap().entries, 1);
+    assert!(gone.node.topic(later.id()).is_err());
+    assert!(theirs.publish("still here").await.is_err());
+    club.close(&[&gone.node, &stays.node]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_private_topic_goes_to_its_readers_alone() {
+    let club = Club::found().await;
+    let member = club.admit("member").await;
+    let space = &club.owner.space;
+    let staff = space
+        .create_private_topic(Writing::Open, "staff", &[])
+        .await
+        .unwrap();
+    staff.publish("one").await.unwrap();
+    shows(&staff, &["one"]).await;
+    member.until_roster(|roster| roster.topics.len() == 2).await;
+    // A member can make the ticket of any topic.
+    if let Ok(forced) = member.node.join(&staff.ticket().unwrap()).await {
+        sleep(QUIET).await;
+        assert_eq!(forced.info().await.unwrap().entries, 0);
+    }
+
+    space
+        .set_reader(staff.id(), member.id(), true)
+        .await
+        .unwrap();
+    let theirs = member.topic("staff").await;
+    shows(&theirs, &["one"]).await;
+    space.rename_topic(staff.id(), "board").await.unwrap();
+    assert_eq!(member.topic("board").await.id(), staff.id());
+
+    space
+        .set_reader(staff.id(), member.id(), false)
+        .await
+        .unwrap();
+    staff.publish("two").await.unwrap();
+    shows(&staff, &["one", "two"]).await;
+    let screen = until_screen(&theirs, |update| {
+        update.status.unproven == Some(Unproven::NoAccess)
+    })
+    .await;
+    assert_eq!(texts(&screen), ["one"]);
+    club.close(&[&member.node]).await;
+}
+
+async fn next_retraction(watch: &mut SpaceMessageWatch) -> osier::EntryHash {
+    loop {
+        if let SpaceUpdate::Retracted(_, hash) = watch.next().await.expect("the node runs") {
+            return hash;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_admin_retracts_any_message_and_streams_say_so() {
+    let club = Club::found().await;
+    let admin = club.admit("admin").await;
+    let general = club.owner.topic("general").await;
+    let first = general.publish("first").await.unwrap();
+    let second = general.publish("second").await.unwrap();
+    let theirs = admin.topic("general").await;
+    shows(&theirs, &["first", "second"]).await;
+    let mut watch = club.owner.space.watch_messages().await.unwrap();
+
+    let refused = refusal(theirs.retract(first).await);
+    assert!(
+        matches!(refused, RosterError::NotPermitted(_)),
+        "{refused:?}"
+    );
+    club.owner.space.set_admin(admin.id(), true).await.unwrap();
+    theirs.retract(first).await.unwrap();
+    let screen = shows(&general, &["second"]).await;
+    assert_eq!(screen.messages[0].removed, Some(Removal::Retracted));
+    assert_eq!(
+        in_time("the first", next_retraction(&mut watch)).await,
+        first
+    );
+
+    let saved: SpaceCursor = watch.cursor().to_string().parse().unwrap();
+    drop(watch);
+    theirs.retract(second).await.unwrap();
+    shows(&general, &[]).await;
+    let mut watch = club.owner.space.resume_messages(saved).await.unwrap();
+    assert_eq!(
+        in_time("the second", next_retraction(&mut watch)).await,
+        second
+    );
+
+    let newcomer = club.admit("newcomer").await;
+    assert_eq!(
+        shows(&newcomer.topic("general").await, &[])
+            .await
+            .messages
+            .len(),
+        2
+    );
+    club.close(&[&admin.node, &newcomer.node]).await;
+}
