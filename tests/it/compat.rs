@@ -2,6 +2,7 @@
 //! it` builds them.
 
 mod bucket;
+mod closed;
 mod data_directory;
 mod kept;
 mod offered;

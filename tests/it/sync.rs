@@ -2,6 +2,7 @@
 
 pub(crate) mod cleanup;
 pub(crate) mod clock;
+mod closed;
 pub(crate) mod complete;
 pub(crate) mod false_alarm;
 pub(crate) mod iroh_relay;

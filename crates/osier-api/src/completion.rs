@@ -92,6 +92,8 @@ pub struct TopicContext {
     pub is_cache: bool,
     pub detail: CompletionDetail,
     pub relays: osier::internal::RelayUse,
+    /// Why a closed space keeps the topic from this node.
+    pub no_access: Option<&'static str>,
 }
 
 impl TopicContext {
@@ -127,6 +129,12 @@ impl TopicContext {
             revocable,
             detail,
             relays: topic.relay_use(),
+            no_access: topic
+                .barring_roster()
+                .ok()
+                .flatten()
+                .as_ref()
+                .map(crate::wording::roster::no_access),
         }
     }
 

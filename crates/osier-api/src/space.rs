@@ -122,6 +122,9 @@ pub struct AddSpace {
     pub server: Option<String>,
     /// A ticket, or a link to a closed space.
     pub ticket: Option<String>,
+    /// With a link to a space that has moved: a present ticket of that space, whose addresses replace the link's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub addresses_of: Option<String>,
     /// With `ticket`: `archive`, `replay`, `peer` or `light`. When left out, a known space keeps its role, and
     /// a new one gets `peer`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -347,6 +350,14 @@ impl IncompleteTopic {
 }
 
 impl SpaceMessage {
+    /// Like `new`, with what a closed space's roster means for this node.
+    pub fn of(space: &osier::Space, event: &SpaceEvent, completion: &SpaceCompletion) -> Self {
+        match event {
+            SpaceEvent::State(state) => Self::State(SpaceState::of(space, state, completion)),
+            _ => Self::new(event, completion),
+        }
+    }
+
     pub fn new(event: &SpaceEvent, completion: &SpaceCompletion) -> Self {
         match event {
             SpaceEvent::State(state) => Self::State(SpaceState::new(state, completion)),

@@ -74,7 +74,7 @@ pub enum Refusal {
         "the sequencer has signed two records for one position; the owner must sign a new term"
     )]
     Forked,
-    #[error("the sequencer is busy with another change; try again")]
+    #[error("the server is busy with another change, or is still fetching the space; try again")]
     Busy,
     #[error("the sequencer cannot use its store; tell its operator")]
     Storage,

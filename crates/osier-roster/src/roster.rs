@@ -277,7 +277,7 @@ impl Roster {
         self.head.hash
     }
 
-    /// The last term, removal or change by an admin. Joins and new links do not move it (`CLO-4`).
+    /// The last term, removal or change by an admin. Joins and device links do not move it (`CLO-4`).
     pub fn last_decision(&self) -> RecordHash {
         self.term
             .max(self.last_by_admin)

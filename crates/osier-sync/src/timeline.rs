@@ -142,6 +142,8 @@ pub enum TimelineVerdict {
     Diverged,
     /// The topic's closed space does not admit this node, or has forked.
     Barred,
+    /// The store could not be brought in line with the space's roster.
+    RosterNotStored,
     Failed {
         /// One for each provider that was needed, best first.
         reasons: Vec<(NodeId, DegradedReason)>,

@@ -265,8 +265,21 @@ impl Space {
     /// If the space shares its grants and this node owns the topic, the topic gets them first.
     ///
     /// # Errors
-    /// If this node does not own the space, the list is full, or the disk fails.
+    /// If this node does not own the space, the list is full, or the disk fails. Also if the space is closed, or the
+    /// topic belongs to one that is.
     pub async fn add(&self, topic: &Topic) -> Result<u64> {
+        if self.is_closed() {
+            return Err(Error::invalid(
+                "a closed space lists only the topics that were created in it; create one there",
+            ));
+        }
+        // The list would give the closed space's secret to all who read it.
+        if topic.is_closed() {
+            return Err(Error::invalid(format!(
+                "the topic {:?} belongs to a closed space, so no other space can list it",
+                topic.name()
+            )));
+        }
         let topic = topic.clone();
         self.as_owner(move |space| async move { space.list(&topic).await })
             .await

@@ -16,7 +16,7 @@ pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
     match (roster.membership, roster.halt) {
         (Membership::Removed, _) => Some(
             "This device is no longer in the space. It keeps what it has, and gets nothing new. \
-             To come back, it needs a new node key and a new link.",
+             To come back, it needs a new invite for one person, or a link of its member.",
         ),
         (_, Some(Halt::Forked)) => Some(
             "Nothing can be written: the server has signed two versions of the roster, as after a rollback. \
@@ -34,5 +34,16 @@ pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
             Some("The roster does not list this node, so it gets nothing new. It needs a new link.")
         }
         (_, None) => None,
+    }
+}
+
+/// Why a topic is kept from this node.
+pub(crate) const fn no_access(roster: &Roster) -> &'static str {
+    match trouble(roster) {
+        Some(trouble) => trouble,
+        None => {
+            "This member does not read the topic any more, or the topic was removed from its space. \
+             This node keeps what it has, and gets nothing new."
+        }
     }
 }

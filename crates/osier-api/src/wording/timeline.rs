@@ -109,6 +109,9 @@ pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> Strin
         Unproven::NoAccess => format!(
             "{doubt}: this device has no access to the topic now. The space's roster says why."
         ),
+        Unproven::RosterNotStored => format!(
+            "{doubt}: this node cannot store a change of the space's members. Check its disk."
+        ),
         Unproven::Offline => format!("{doubt}: the node is not running."),
         Unproven::Indexing => format!(
             "{}: this node is searching its bucket for them, once after an upgrade.",

@@ -29,7 +29,9 @@ impl Status {
         };
         let complete = badge.kind == BadgeKind::Synced;
         let completion = context.completion();
-        if completion.duplicate_key {
+        if context.no_access.is_some() {
+            "no access".clone_into(&mut brief);
+        } else if completion.duplicate_key {
             "another process runs with this key".clone_into(&mut brief);
         } else if context.detail.refusal.is_some() {
             "no room for new entries".clone_into(&mut brief);
@@ -84,6 +86,10 @@ fn text(
     mut headline: String,
     mut causes: Vec<String>,
 ) -> String {
+    // No archive can help, so the usual causes and steps would mislead.
+    if let Some(why) = context.no_access {
+        return why.to_owned();
+    }
     if context.detail.is_recovering {
         headline = format!(
             "{}; writes are held back during recovery.",

@@ -35,6 +35,9 @@ pub(crate) enum SpaceCommand {
         /// Use the iroh relay that the ticket names, to reach nodes behind NAT; this is remembered
         #[arg(long)]
         use_relay: bool,
+        /// With a link to a closed space that has moved: a present ticket of that space
+        #[arg(long, value_name = "TICKET")]
+        addresses_of: Option<String>,
     },
     /// List the spaces of this node
     Ls,

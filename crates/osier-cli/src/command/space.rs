@@ -34,10 +34,12 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             role,
             delete_history,
             use_relay,
+            addresses_of,
         } => {
             let request = AddSpace {
                 name: None,
                 ticket: Some(closed::read_secret(ticket.concat())?),
+                addresses_of,
                 role,
                 delete_history: delete_history.then_some(true),
                 use_relay: use_relay.then_some(true),

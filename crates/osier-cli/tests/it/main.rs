@@ -3,8 +3,6 @@
 //! Cargo builds a program for `cargo test` only if its own package has an integration test. The
 //! end-to-end tests in `tests/it` rely on this one for that.
 
-mod closed;
-
 use std::{path::Path, process::Command};
 
 use serde_json::Value;
@@ -69,7 +67,7 @@ fn the_version_names_the_commit_and_the_formats() {
     assert_eq!(
         lines[2..],
         [
-            "formats:  wire 9, ticket 2, store 4, bucket 1, event index 4, search index 2",
+            "formats:  wire 10, ticket 3, store 5, bucket 1, event index 4, search index 2",
             "features: mdns, object-storage, port-mapping, search"
         ]
     );

@@ -67,6 +67,10 @@ pub(crate) async fn add(
             }
         }
         (None, Some(ticket)) => {
+            let ticket = match &add.addresses_of {
+                Some(present) => with_addresses_of(&ticket, present)?,
+                None => ticket,
+            };
             let may_delete = add.delete_history == Some(true);
             let uses_relay = add.use_relay == Some(true);
             join(
@@ -100,6 +104,8 @@ fn check_closed(add: &AddSpace) -> ApiResult<()> {
             "`closed` and `server` are for a new space",
             "leave them out; a link is enough to join a closed space",
         )
+    } else if add.ticket.is_none() && add.addresses_of.is_some() {
+        ("`addresses_of` is for joining with a link", "leave it out")
     } else if has_server && !is_closed {
         (
             "only a closed space has a server",
@@ -114,6 +120,16 @@ fn check_closed(add: &AddSpace) -> ApiResult<()> {
         return Ok(());
     };
     Err(ApiError::bad(error, hint))
+}
+
+fn with_addresses_of(link: &str, ticket: &str) -> ApiResult<String> {
+    let link: SpaceLink = link
+        .parse()
+        .map_err(invalid("only a link takes the addresses of a ticket"))?;
+    let link = link.with_addresses_of(&pasted::ticket(ticket)?);
+    Ok(link
+        .map_err(invalid("ask a member for the space's ticket"))?
+        .to_string())
 }
 
 async fn join(
@@ -298,11 +314,14 @@ pub(crate) async fn stream(
             "add messages=true",
         ));
     }
-    let events = unfold(space.watch().await?, |mut watch| async move {
-        let event = watch.next().await?;
-        let message = SpaceMessage::new(&event, watch.completion());
-        Some((sse::Event::default().json_data(message), watch))
-    });
+    let events = unfold(
+        (space.watch().await?, space),
+        |(mut watch, space)| async move {
+            let event = watch.next().await?;
+            let message = SpaceMessage::of(&space, &event, watch.completion());
+            Some((sse::Event::default().json_data(message), (watch, space)))
+        },
+    );
     event::respond(&shared, events)
 }
 
@@ -319,23 +338,30 @@ async fn stream_with_messages(
         }
         None => space.watch_messages().await?,
     };
-    let events = unfold(Some((shared.clone(), watch)), |state| async move {
-        let (shared, mut watch) = state?;
-        let message = next_message(&shared, &mut watch).await?;
-        let is_last = matches!(message, SpaceMessage::Broken { .. });
-        let state = (!is_last).then_some((shared, watch));
-        Some((sse::Event::default().json_data(message), state))
-    });
+    let events = unfold(
+        Some((shared.clone(), space.clone(), watch)),
+        |state| async move {
+            let (shared, space, mut watch) = state?;
+            let message = next_message(&shared, &space, &mut watch).await?;
+            let is_last = matches!(message, SpaceMessage::Broken { .. });
+            let state = (!is_last).then_some((shared, space, watch));
+            Some((sse::Event::default().json_data(message), state))
+        },
+    );
     event::respond(shared, events)
 }
 
-async fn next_message(shared: &Shared, watch: &mut SpaceMessageWatch) -> Option<SpaceMessage> {
+async fn next_message(
+    shared: &Shared,
+    space: &Space,
+    watch: &mut SpaceMessageWatch,
+) -> Option<SpaceMessage> {
     let (message, cursor) = loop {
         let update = watch.next().await?;
         let cursor = watch.cursor().to_string();
         match update {
             SpaceUpdate::Event(event) => {
-                let mut message = SpaceMessage::new(&event, watch.completion());
+                let mut message = SpaceMessage::of(space, &event, watch.completion());
                 if let SpaceMessage::State(state) = &mut message {
                     state.cursor = Some(cursor);
                 }

@@ -36,7 +36,9 @@ pub(crate) async fn ask_to_host(
                 _ => RosterError::NotPermitted(text),
             }
         }
-        Err(cause) => RosterError::SequencerUnreachable(cause),
+        Err(cause) => RosterError::Unavailable(format!(
+            "cannot reach the node that has issued the token: {cause}; try again when it runs, or ask for a token with its present address"
+        )),
     };
     Err(CommandError::from(error).into())
 }

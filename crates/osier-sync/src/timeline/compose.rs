@@ -439,6 +439,7 @@ impl Composer {
             }
             Some(TimelineVerdict::Diverged) => Unproven::Diverged,
             Some(TimelineVerdict::Barred) => Unproven::NoAccess,
+            Some(TimelineVerdict::RosterNotStored) => Unproven::RosterNotStored,
             Some(TimelineVerdict::Failed { reasons }) => Unproven::Failed(reasons.clone()),
             None => Unproven::Offline,
         };

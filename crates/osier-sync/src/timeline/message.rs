@@ -60,6 +60,8 @@ pub enum Unproven {
     /// This node is not among the readers of this topic of a closed space, or the space has forked. The space's
     /// roster says which.
     NoAccess,
+    /// The disk has refused what follows from a change of the closed space's roster. The node keeps trying.
+    RosterNotStored,
 }
 
 impl Message {

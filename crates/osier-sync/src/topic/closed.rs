@@ -289,8 +289,11 @@ impl Topic {
         if self.is_barred() {
             return Some(TimelineVerdict::Barred);
         }
-        let is_behind = self.closed.as_ref()?.intake.is_behind();
-        is_behind.then(|| TimelineVerdict::Pending {
+        let intake = &self.closed.as_ref()?.intake;
+        if intake.has_failed() {
+            return Some(TimelineVerdict::RosterNotStored);
+        }
+        intake.is_behind().then(|| TimelineVerdict::Pending {
             waiting: Vec::new(),
         })
     }

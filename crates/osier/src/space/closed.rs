@@ -107,6 +107,16 @@ impl Topic {
         self.ticket.closed_space().is_some()
     }
 
+    /// Its space's roster, if that keeps the topic from this node. For the local API's status.
+    #[doc(hidden)]
+    pub fn barring_roster(&self) -> Result<Option<Roster>> {
+        let me = self.inner.id();
+        let log = self
+            .roster_log()?
+            .filter(|log| !log.may_receive(self.id(), me));
+        Ok(log.map(|log| Roster::of(&log, me)))
+    }
+
     pub(crate) fn closed_space(&self) -> Result<Option<Space>> {
         let node = Osier {
             inner: Arc::clone(&self.inner),

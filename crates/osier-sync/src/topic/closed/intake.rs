@@ -71,6 +71,10 @@ impl Intake {
         self.applied.is_none() || self.has_failed
     }
 
+    pub(super) const fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
     fn is_frozen(&self, author: NodeId) -> bool {
         self.freeze.is_total || self.freeze.devices.contains(&author)
     }

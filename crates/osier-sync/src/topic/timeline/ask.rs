@@ -87,6 +87,7 @@ impl Topic {
             TimelineVerdict::Pending { waiting } => waiting.is_empty(),
             TimelineVerdict::Diverged
             | TimelineVerdict::Barred
+            | TimelineVerdict::RosterNotStored
             | TimelineVerdict::Failed { .. } => true,
         };
         let requests = timeline.inquiries.values();

@@ -67,12 +67,7 @@ impl Osier {
         if hosting.until.is_some_and(|until| until < wall_clock()) {
             return Ok(Err(HostRefusal::Expired));
         }
-        let mut hosted = 0;
-        for space in self.spaces()? {
-            let note = store.space_note(space.id(), SpaceNote::Hosting)?;
-            hosted += u32::from(note.is_some_and(|id| id == hosting.id));
-        }
-        if hosted >= hosting.spaces {
+        if !self.make_room(&hosting).await? {
             return Ok(Err(HostRefusal::UsedUp));
         }
         // The note comes first, so that a crash cannot leave a space that no token pays for.
@@ -87,6 +82,32 @@ impl Osier {
         self.join_space_with(&known.map_or(ticket, |known| known.ticket), options)
             .await?;
         Ok(Ok(()))
+    }
+
+    /// Returns whether a token has a free place. A space without a roster gives up its place: its creation has
+    /// failed, and nobody else would ever remove it.
+    async fn make_room(&self, hosting: &Hosting) -> Result<bool> {
+        let store = self.inner.store()?;
+        let mut hosted = 0;
+        let mut empty = None;
+        for space in self.spaces()? {
+            let note = store.space_note(space.id(), SpaceNote::Hosting)?;
+            if note.is_none_or(|id| id != hosting.id) {
+                continue;
+            }
+            hosted += 1;
+            if space.control.roster_log()?.is_none() {
+                empty = Some(space);
+            }
+        }
+        if hosted < hosting.spaces {
+            return Ok(true);
+        }
+        let Some(empty) = empty else {
+            return Ok(false);
+        };
+        empty.leave().await?;
+        Ok(true)
     }
 }
 

@@ -188,7 +188,7 @@ impl RosterWatch {
 }
 
 impl Roster {
-    fn of(log: &Log, node: NodeId) -> Self {
+    pub(super) fn of(log: &Log, node: NodeId) -> Self {
         let roster = log.roster();
         let me = roster.member_of(node);
         let membership = match me {

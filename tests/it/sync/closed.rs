@@ -1,0 +1,233 @@
+//! Closed spaces, with one process for each node (`specs/23-closed-spaces.md`).
+
+use std::{thread::sleep, time::Duration};
+
+use osier_nostr::testing;
+use serde_json::{Value, json};
+
+use crate::support::{
+    client::Client,
+    fails, files_have, json as json_of,
+    node::{Folder, Node, arg, is_complete},
+    run, wait_until,
+};
+
+/// How long a node that must not get a message is given to get it.
+const QUIET: Duration = Duration::from_secs(1);
+
+/// The space `club` with the topic `general`, which has the message `first`.
+struct Club {
+    server: Node,
+    owner: Node,
+}
+
+impl Club {
+    fn found() -> Self {
+        let server = Node::start();
+        let owner = Node::start();
+        owner.ok(&[
+            "space",
+            "new",
+            "club",
+            "--closed",
+            "--server",
+            &token_of(&server),
+        ]);
+        owner.ok(&["space", "topic", "club", "general"]);
+        publish(&owner, "first");
+        wait_until("the server has the message", || has(&server, "first"));
+        Self { server, owner }
+    }
+
+    fn admit(&self) -> Node {
+        let member = Node::start();
+        member.ok(&["space", "join", &invite_of(&self.owner)]);
+        wait_until("the member reads the history", || has(&member, "first"));
+        member
+    }
+}
+
+fn token_of(server: &Node) -> String {
+    server.ok(&["space", "server-token"]).trim().to_owned()
+}
+
+fn invite_of(admin: &Node) -> String {
+    admin.ok(&["space", "invite", "club"]).trim().to_owned()
+}
+
+fn publish(node: &Node, text: &str) {
+    node.ok(&["publish", "general", "--text", text]);
+}
+
+/// False also if the node does not have the topic.
+fn has(node: &Node, text: &str) -> bool {
+    let output = run(&node.data(), &["export", "general"]);
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .any(|line| line == text)
+}
+
+fn roster(node: &Node) -> Value {
+    json_of(&node.data(), &["space", "members", "club"])
+}
+
+fn refusal(node: &Node, args: &[&str]) -> String {
+    fails(&node.data(), args).1
+}
+
+/// CLO-1, CLO-2.
+#[test]
+fn only_an_open_invite_admits() {
+    let club = Club::found();
+    let invite = invite_of(&club.owner);
+    let member = Node::start();
+    let error = refusal(&member, &["topic", "join", &invite]);
+    assert!(error.contains("osier space join"), "{error}");
+    let joined = run(&member.data(), &["space", "join", &invite]);
+    let notes = String::from_utf8_lossy(&joined.stderr);
+    assert!(notes.contains("osier space recovery-link"), "{notes}");
+    wait_until("the member reads the history", || has(&member, "first"));
+
+    let stranger = Node::start();
+    let ticket = club.owner.ok(&["space", "ticket", "club"]);
+    let error = refusal(&stranger, &["space", "join", ticket.trim()]);
+    assert!(error.contains("admits nobody"), "{error}");
+    let error = refusal(&stranger, &["space", "join", &invite]);
+    assert!(
+        error.contains("used") && !error.contains(&invite),
+        "{error}"
+    );
+    assert!(!has(&stranger, "first"));
+}
+
+/// CLO-6, CLO-7. The device sleeps through its removal with its connections open, and later starts from a copy that
+/// does not know of it.
+#[test]
+fn a_removed_device_gets_nothing_new_and_is_told() {
+    let club = Club::found();
+    let member = club.admit();
+    let id = roster(&member)["me"].as_str().unwrap().to_owned();
+    member.suspend();
+    let copy = Folder::copy_of(&member.data());
+    club.owner.ok(&["space", "remove-member", "club", &id[..8]]);
+    publish(&club.owner, "the secret plan");
+    wait_until("the server has the plan", || {
+        has(&club.server, "the secret plan")
+    });
+
+    let check = |device: Node| {
+        wait_until("the device learns of its removal", || {
+            roster(&device)["membership"] == "removed"
+        });
+        sleep(QUIET);
+        let shown = json_of(&device.data(), &["space", "show", "club"]);
+        assert_eq!(shown["complete"], false, "{shown}");
+        assert!(
+            shown["text"]
+                .as_str()
+                .unwrap()
+                .contains("no longer in the space"),
+            "{shown}"
+        );
+        let status = device.status("general");
+        assert!(
+            !is_complete(&status) && status["brief"] == "no access",
+            "{status}"
+        );
+        assert!(has(&device, "first"));
+        refusal(&device, &["publish", "general", "--text", "still here"]);
+        assert!(!files_have(&device.kill().path(), "the secret plan"));
+    };
+    member.resume();
+    check(member);
+    check(Node::start_in(copy));
+}
+
+/// CLO-6.
+#[test]
+fn no_bucket_nostr_client_or_open_space_gets_a_closed_topic() {
+    let club = Club::found();
+    let server = &club.server;
+    let bucket = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", arg(bucket.path()));
+    for name in ["general", "club"] {
+        let error = refusal(server, &["archive", name, &url]);
+        assert!(error.contains("closed space"), "{error}");
+    }
+    assert_eq!(std::fs::read_dir(bucket.path()).unwrap().count(), 0);
+
+    let mut client = Client::connect(server);
+    let (is_taken, why) = client.publish(&testing::note(1, 10, "from outside"));
+    assert!(!is_taken, "{why}");
+    assert_eq!(server.status("general")["entries"], 1);
+    let document = crate::relay::nips::document(server).to_string();
+    assert!(
+        !document.contains("general") && !document.contains("club"),
+        "{document}"
+    );
+
+    club.owner.ok(&["space", "new", "public"]);
+    let error = refusal(&club.owner, &["space", "add", "public", "general"]);
+    assert!(error.contains("closed space"), "{error}");
+    assert_eq!(
+        json_of(&club.owner.data(), &["space", "show", "public"])["topics"],
+        json!([])
+    );
+}
+
+/// CLO-10, CLO-11, ROS-17, ROS-18. The backup lacks a removal.
+#[test]
+#[ignore = "takes long"]
+fn a_restored_server_changes_nothing_until_the_owner_names_it_again() {
+    let club = Club::found();
+    let member = club.admit();
+    let id = roster(&member)["me"].as_str().unwrap().to_owned();
+    let saved = tempfile::tempdir().unwrap();
+    let backup = arg(&saved.path().join("backup"));
+    club.server.ok(&["backup", &backup]);
+    club.owner.ok(&["space", "remove-member", "club", &id]);
+    publish(&club.owner, "second");
+
+    let Club { server, owner } = club;
+    let folder = server.stop();
+    crate::support::ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let server = Node::start_in(folder);
+    wait_until("the server has the removal again", || {
+        roster(&server)["members"].as_array().map(Vec::len) == Some(1)
+    });
+    let error = refusal(&owner, &["space", "invite", "club"]);
+    assert!(error.contains("has lost part of the space"), "{error}");
+
+    let recovery = owner.ok(&["space", "recovery-link", "club"]);
+    owner.ok(&[
+        "space",
+        "replace-server",
+        recovery.trim(),
+        &token_of(&server),
+    ]);
+    let club = Club { server, owner };
+    let newcomer = club.admit();
+    wait_until("the newcomer has all", || has(&newcomer, "second"));
+    assert!(!has(&member, "second"));
+}
+
+/// CLO-2, CLO-11.
+#[test]
+fn a_saved_link_follows_a_space_that_has_moved() {
+    let Club { server, owner } = Club::found();
+    let recovery = owner.ok(&["space", "recovery-link", "club"]);
+    let next = Node::start();
+    owner.ok(&["space", "move", "club", &token_of(&next)]);
+    let ticket = next.ok(&["space", "ticket", "club"]);
+    drop((server, owner));
+
+    let device = Node::start();
+    device.ok(&[
+        "space",
+        "join",
+        recovery.trim(),
+        "--addresses-of",
+        ticket.trim(),
+    ]);
+    wait_until("the device reads the history", || has(&device, "first"));
+}
