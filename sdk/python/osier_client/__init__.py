@@ -11,7 +11,7 @@ from ._blocking.timeline import Timeline
 from ._blocking.topic import TopicHandle
 from ._blocking.values import Values
 from ._core.error import OsierError
-from ._core.events import Disconnected, EphemeralEvent, Space, SpaceEvent
+from ._core.events import Disconnected, EphemeralEvent, RosterEvent, Space, SpaceEvent
 from ._core.messages import (
     ReplayMessage,
     Sent,
@@ -26,7 +26,7 @@ from ._core.messages import (
 from ._core.replay import ReplayStatus
 from ._core.values import ValuesSnapshot, ValueStatus
 from ._core.window import Snapshot, TimelineStatus
-from .schema import Entry, Message, Status, Topic
+from .schema import Entry, Message, Roster, RosterInvite, RosterMember, RosterTopic, Status, Topic
 
 __all__ = [
     "Disconnected",
@@ -38,6 +38,11 @@ __all__ = [
     "Replay",
     "ReplayMessage",
     "ReplayStatus",
+    "Roster",
+    "RosterEvent",
+    "RosterInvite",
+    "RosterMember",
+    "RosterTopic",
     "Sent",
     "Snapshot",
     "Space",

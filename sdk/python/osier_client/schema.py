@@ -107,6 +107,14 @@ class LaggedEvent(TypedDict):
     type: Literal["lagged"]
 
 
+class LostChange(TypedDict):
+    removal: bool
+    text: str
+
+
+Membership: TypeAlias = Literal["device", "archive", "removed", "unlisted"]
+
+
 Mode: TypeAlias = Literal["equal", "empty", "resume", "heads", "ranges"]
 
 
@@ -204,6 +212,20 @@ Reason: TypeAlias = Reason2 | Reason3 | Reason4 | Reason5 | Reason6 | Reason7 | 
 
 
 Role: TypeAlias = Literal["archive", "replay", "peer"]
+
+
+RosterHalt: TypeAlias = Literal["forked", "lost_removal", "superseded"]
+
+
+class RosterInvite(TypedDict):
+    expires_ms: NotRequired[int | None]
+    key: Hex
+    maker: Hex
+    used: int
+    uses: int
+
+
+RosterRole: TypeAlias = Literal["member", "admin", "owner"]
 
 
 class SyncEndedEvent(TypedDict):
@@ -515,6 +537,19 @@ class ProviderUpMessage(ProviderUpEvent):
     topic: Hex
 
 
+class RosterMember(TypedDict):
+    devices: list[Hex]
+    id: Hex
+    role: RosterRole
+
+
+class RosterTopic(TypedDict):
+    id: Hex
+    name: str
+    readers: NotRequired[list[Hex] | None]
+    writing: Writing
+
+
 class Status(TypedDict):
     away: list[Away]
     badge: Badge
@@ -588,6 +623,19 @@ class HistoryTruncatedMessage(HistoryTruncatedEvent):
     text: str
     tone: Tone
     topic: Hex
+
+
+class Roster(TypedDict):
+    archives: list[Hex]
+    halt: NotRequired[RosterHalt | None]
+    invites: list[RosterInvite]
+    lost: list[LostChange]
+    me: NotRequired[Hex | None]
+    members: list[RosterMember]
+    membership: Membership
+    server: Hex
+    text: str
+    topics: list[RosterTopic]
 
 
 class Synced(TypedDict):

@@ -8,6 +8,10 @@ export type Entry = Schemas["Entry"];
 export type Item = Schemas["Item"];
 export type Message = Schemas["Message"];
 export type Role = Schemas["Role"];
+export type Roster = Schemas["Roster"];
+export type RosterInvite = Schemas["RosterInvite"];
+export type RosterMember = Schemas["RosterMember"];
+export type RosterTopic = Schemas["RosterTopic"];
 export type Status = Schemas["Status"];
 export type Topic = Schemas["Topic"];
 export type Writing = Schemas["Writing"];
@@ -23,6 +27,7 @@ export type Removal = "retracted" | "deleted" | "vanished" | "replaced" | "expir
 export interface RawTimelineMessage {
   hash: string;
   author: string;
+  member?: string;
   seq: number;
   time_ms: number;
   kind: number;
@@ -38,6 +43,7 @@ export interface RawTimelineMessage {
 
 export interface RawValue {
   author: string;
+  member?: string;
   key: string;
   item: Item;
   hash: string;
@@ -148,6 +154,8 @@ export interface Space extends SpaceStatus {
   name: string;
   role: Role;
   shares_grants: boolean;
+  /** Whether only its members get its topics. Absent if the node is of an earlier release. */
+  closed?: boolean;
 }
 
 interface SpaceCursor {

@@ -3,10 +3,18 @@ import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
 import { Handle } from "./handle.js";
 import { NODE_LANE, WriteQueue } from "./queue.js";
+import { post, type ServerTokenOptions } from "./roster.js";
 import { awaitList, SpaceHandle } from "./space.js";
 import { wellFormed } from "./text.js";
 import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } from "./topic.js";
 import { spacePath, type Transport, topicPath } from "./transport.js";
+
+export interface CreateSpaceOptions {
+  /** Only invited members get its topics. Its archives can read them all. */
+  closed?: boolean;
+  /** With `closed`: a token of the node that is to be its server. By default, this node is. */
+  server?: string;
+}
 
 export interface JoinOptions {
   /**
@@ -60,14 +68,20 @@ export class Client extends Handle {
   }
 
   /** Creates an empty space that this node owns. */
-  async createSpace(name: string): Promise<SpaceHandle> {
-    const space = await this.#create<Space>("/v1/spaces", { name: wellFormed(name) });
+  async createSpace(
+    name: string,
+    { closed, server }: CreateSpaceOptions = {},
+  ): Promise<SpaceHandle> {
+    // Left out unless it is set, because a node of an earlier release refuses a field that it lacks.
+    const change = post("/v1/spaces", { name, closed: closed || undefined, server });
+    const space = await this.#writes.change<Space>(NODE_LANE, change);
     return SpaceHandle.open(this.#transport, this.#writes, space);
   }
 
   /**
    * Joins a space and all its topics, and resolves once their list is here. If the list cannot be
    * synced, one from an earlier run is used. Without one, the error has the code `"no_list"`.
+   * A closed space takes an invite, a device link or a recovery link in place of the ticket.
    */
   async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
     const body = joining(ticket, options);
@@ -85,6 +99,22 @@ export class Client extends Handle {
   /** All of the node's spaces, each with its sync state. */
   async spaces(): Promise<Space[]> {
     return (await this.#transport.request<{ spaces: Space[] }>("GET", "/v1/spaces")).spaces;
+  }
+
+  /** A secret with which somebody can put closed spaces on this node. It cannot be withdrawn. */
+  async serverToken({ spaces, expiresIn }: ServerTokenOptions = {}): Promise<string> {
+    const change = post("/v1/server-tokens", { spaces, expires_in: expiresIn });
+    return (await this.#writes.change<{ token: string }>(NODE_LANE, change)).token;
+  }
+
+  /**
+   * With the owner's recovery link and a token, gives a closed space a new server without the old
+   * one. What no node in reach has is declared lost. If the old one runs, use the space's `move`.
+   */
+  async replaceServer(recoveryLink: string, server: string): Promise<SpaceHandle> {
+    const change = post("/v1/replace-server", { recovery_link: recoveryLink, server });
+    const space = await this.#writes.change<Space>(NODE_LANE, change);
+    return SpaceHandle.open(this.#transport, this.#writes, space);
   }
 
   /** Whether the history is `complete` right now. If not, `text` says why. */

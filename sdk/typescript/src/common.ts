@@ -8,6 +8,10 @@ export type {
   Message,
   Removal,
   Role,
+  Roster,
+  RosterInvite,
+  RosterMember,
+  RosterTopic,
   Space,
   SpaceMessage,
   SpaceStatus,
@@ -19,7 +23,7 @@ export type {
   ValueTotals,
   Writing,
 } from "./api.js";
-export type { JoinOptions, JoinSpaceOptions } from "./client.js";
+export type { CreateSpaceOptions, JoinOptions, JoinSpaceOptions } from "./client.js";
 export type { Content, Payload, TimelineMessage, TopicMessage, Value } from "./content.js";
 export { contents, texts } from "./content.js";
 export { OsierError } from "./error.js";
@@ -27,7 +31,14 @@ export type { Disconnected, FollowOptions, StreamOptions } from "./follow.js";
 export type { GrantOptions, LeaveOptions, RevokeOptions } from "./membership.js";
 export type { NodeState, OpenOptions, Settings, StartOptions } from "./options.js";
 export type { Replay, ReplayMessage, ReplayOptions, ReplayStatus } from "./replay.js";
-export type { SpaceHandle } from "./space.js";
+export type {
+  InviteOptions,
+  RecoveryOptions,
+  RemoveOptions,
+  RosterMessage,
+  ServerTokenOptions,
+} from "./roster.js";
+export type { CreateSpaceTopicOptions, SpaceHandle } from "./space.js";
 export type { Timeline, TimelineOptions, TimelineView } from "./timeline.js";
 export type {
   CreateTopicOptions,

@@ -30,6 +30,8 @@ export interface TopicMessage extends Payload {
 }
 
 export interface TimelineMessage extends TopicMessage {
+  /** In a closed space: the member whose device `author` is. */
+  member?: string;
   /** The place in the timeline. Marks sort as plain strings. */
   mark: string;
   /** Whether it is dated ahead of this node's clock. Such messages sort last. */
@@ -46,6 +48,8 @@ export interface TimelineMessage extends TopicMessage {
 export interface Value {
   /** The id of the node that has set it. */
   author: string;
+  /** In a closed space: the member whose device `author` is. */
+  member?: string;
   key: string;
   /** Null if the content is not UTF-8. */
   text: string | null;

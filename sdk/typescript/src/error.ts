@@ -46,6 +46,11 @@ export function unknownOutcome(why: string): OsierError {
   return new OsierError(error, hint, undefined, "unknown_outcome");
 }
 
+/** Whether a failed change may have been made, by the node or by the server of a closed space. */
+export function isInDoubt(error: unknown): boolean {
+  return hasCode(error, "unknown_outcome") || hasCode(error, "unanswered");
+}
+
 export function hasCode(error: unknown, code: string): boolean {
   return error instanceof OsierError && error.code === code;
 }

@@ -76,7 +76,7 @@ function cannotResume(): OsierError {
 }
 
 /** Opens `path()` again whenever the node is lost. A failure of the first connection is thrown. */
-export async function* reconnecting<T extends { type: string }>(
+export async function* reconnecting<T extends { type?: string }>(
   transport: Transport,
   path: () => string,
   signal?: AbortSignal,
@@ -109,6 +109,6 @@ export function isTemporary(error: unknown): error is OsierError {
   return error instanceof OsierError && [undefined, 401, 503].includes(error.status);
 }
 
-function isBroken(message: { type: string }): message is Broken {
+function isBroken(message: { type?: string }): message is Broken {
   return message.type === "broken";
 }

@@ -4,7 +4,7 @@
 // writes wait does not stop the others. Messages that have waited go out together in one request.
 
 import type { Topic } from "./api.js";
-import { closed, hasCode, OsierError, unknownOutcome } from "./error.js";
+import { closed, isInDoubt, OsierError, unknownOutcome } from "./error.js";
 import { sleep } from "./sleep.js";
 import { type Transport, topicPath } from "./transport.js";
 import { type Change, type Publication, send, sendEntries } from "./write.js";
@@ -153,7 +153,7 @@ export class WriteQueue {
           continue;
         }
         this.#fail(batch, error);
-        if (hasCode(error, "unknown_outcome")) this.#dropFollowers(lane, waiting);
+        if (isInDoubt(error)) this.#dropFollowers(lane, waiting);
       }
     }
     this.#lanes.delete(lane);

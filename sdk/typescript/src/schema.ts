@@ -548,6 +548,18 @@ export interface components {
             tone: components["schemas"]["Tone"];
             topic: components["schemas"]["Hex"];
         };
+        /** @description A change of the roster that was lost with a server. */
+        LostChange: {
+            /** @description Whether it is a reason for the halt `lost_removal`. */
+            removal: boolean;
+            /** @description What it did, for a person. */
+            text: string;
+        };
+        /**
+         * @description What a node is to a closed space.
+         * @enum {string}
+         */
+        Membership: "device" | "archive" | "removed" | "unlisted";
         /** @description One message of a stream. */
         Message: components["schemas"]["StateMessage"] | components["schemas"]["EntryMessage"] | components["schemas"]["AppendedMessage"] | components["schemas"]["SyncStartedMessage"] | components["schemas"]["ProgressMessage"] | components["schemas"]["SyncEndedMessage"] | components["schemas"]["HistorySyncedMessage"] | components["schemas"]["HistorySyncDegradedMessage"] | components["schemas"]["HistorySyncFailedMessage"] | components["schemas"]["HistoryTruncatedMessage"] | components["schemas"]["DivergedMessage"] | components["schemas"]["BehindMessage"] | components["schemas"]["CaughtUpMessage"] | components["schemas"]["AuthorForkedMessage"] | components["schemas"]["WithdrawnMessage"] | components["schemas"]["ProviderUpMessage"] | components["schemas"]["ProviderDownMessage"] | components["schemas"]["LaggedMessage"] | components["schemas"]["GapMessage"] | components["schemas"]["BrokenMessage"];
         /**
@@ -720,6 +732,76 @@ export interface components {
         };
         /** @enum {string} */
         Role: "archive" | "replay" | "peer";
+        /** @description Who may do what in a closed space, as far as this node knows. */
+        Roster: {
+            /** @description The nodes that keep every topic, and can read it. */
+            archives: components["schemas"]["Hex"][];
+            halt?: components["schemas"]["RosterHalt"] | null;
+            /** @description Those that are open. */
+            invites: components["schemas"]["RosterInvite"][];
+            /** @description The changes that this node has shown, and that were lost with a server. */
+            lost: components["schemas"]["LostChange"][];
+            me?: components["schemas"]["Hex"] | null;
+            /** @description By id. */
+            members: components["schemas"]["RosterMember"][];
+            membership: components["schemas"]["Membership"];
+            /** @description The archive that every change needs. */
+            server: components["schemas"]["Hex"];
+            /** @description `membership` and `halt` in a sentence. */
+            text: string;
+            /** @description With the private ones that this member does not read. */
+            topics: components["schemas"]["RosterTopic"][];
+        };
+        /**
+         * @description Why a node of a closed space writes nothing.
+         * @enum {string}
+         */
+        RosterHalt: "forked" | "lost_removal" | "superseded";
+        /** @description An invite that can still be used. */
+        RosterInvite: {
+            /**
+             * Format: int64
+             * @description When it expires by the server's clock, in milliseconds since 1970; null for never.
+             */
+            expires_ms?: number | null;
+            /** @description Names it for `close_invite`. It admits nobody. */
+            key: components["schemas"]["Hex"];
+            /** @description The admin who has made it. */
+            maker: components["schemas"]["Hex"];
+            /**
+             * Format: int32
+             * @description How many it has admitted.
+             */
+            used: number;
+            /**
+             * Format: int32
+             * @description How many people it admits in all.
+             */
+            uses: number;
+        };
+        /** @description A person in a closed space. */
+        RosterMember: {
+            /** @description Its nodes. */
+            devices: components["schemas"]["Hex"][];
+            /** @description The same as the id of its first device. */
+            id: components["schemas"]["Hex"];
+            role: components["schemas"]["RosterRole"];
+        };
+        /**
+         * @description What a member of a closed space may change.
+         * @enum {string}
+         */
+        RosterRole: "member" | "admin" | "owner";
+        /** @description A topic of a closed space. */
+        RosterTopic: {
+            /** @description It stays when the topic is renamed. */
+            id: components["schemas"]["Hex"];
+            name: string;
+            /** @description Null if all members read it. */
+            readers?: components["schemas"]["Hex"][] | null;
+            /** @description `granted` if only the admins among its readers write. */
+            writing: components["schemas"]["Writing"];
+        };
         /** @description A topic at one moment. */
         State: {
             /** Format: int64 */

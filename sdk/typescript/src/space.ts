@@ -1,6 +1,11 @@
-import type { Space, SpaceMessage, SpaceStatus, Topic, Unread } from "./api.js";
+import type { Roster, Space, SpaceMessage, SpaceStatus, Topic, Unread } from "./api.js";
 import { hasStatus, OsierError } from "./error.js";
-import { type Disconnected, type FollowOptions, followSpace } from "./follow.js";
+import {
+  type Disconnected,
+  type FollowOptions,
+  followSpace,
+  type StreamOptions,
+} from "./follow.js";
 import { Handle } from "./handle.js";
 import {
   type GrantOptions,
@@ -11,6 +16,16 @@ import {
   ticket,
 } from "./membership.js";
 import type { WriteQueue } from "./queue.js";
+import {
+  type Fields,
+  followRoster,
+  type InviteOptions,
+  post,
+  type RecoveryOptions,
+  type RemoveOptions,
+  type RosterMessage,
+  requireAccess,
+} from "./roster.js";
 import { sleep } from "./sleep.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import { type CreateTopicOptions, TopicHandle, type UnreadOptions } from "./topic.js";
@@ -26,31 +41,51 @@ const FAILURE_GRACE_MS = 3000;
 /** The node joins the listed topics by itself. If it has not after this time, calls on them fail. */
 const JOIN_WAIT_MS = 10_000;
 
-/** A space that the node has joined: a list of topics with common grants. */
+export interface CreateSpaceTopicOptions extends CreateTopicOptions {
+  /** In a closed space: only these members and this one get the topic. */
+  readers?: readonly string[];
+}
+
+/**
+ * A space that the node has joined: a list of topics with common grants, or with a roster if it is
+ * closed. A change of the roster needs the space's server, and resolves with the new roster.
+ */
 export class SpaceHandle extends Handle {
   readonly id: string;
   readonly name: string;
   readonly #transport: Transport;
   readonly #writes: WriteQueue;
   readonly #path: string;
+  readonly #isClosedSpace: boolean;
+  #me: string | undefined;
   #topics = new Map<string, TopicHandle>();
   /** The version of the list in `#topics`. A reply that is late must not bring back an older one. */
   #version = 0;
 
-  private constructor(transport: Transport, writes: WriteQueue, { id, name }: Space) {
+  private constructor(transport: Transport, writes: WriteQueue, { id, name, closed }: Space) {
     super();
     this.id = id;
     this.name = name;
     this.#transport = transport;
     this.#writes = writes;
     this.#path = spacePath(id);
+    this.#isClosedSpace = closed ?? false;
   }
 
   /** @internal */
   static async open(transport: Transport, writes: WriteQueue, space: Space): Promise<SpaceHandle> {
     const handle = new SpaceHandle(transport, writes, space);
     await handle.#adopt(space);
+    // The space is created or joined by now, so that call must not fail.
+    if (space.closed) await handle.roster().catch(() => {});
     return handle;
+  }
+
+  /** In a closed space: the member whose device this node is, or was. Throws if there is none. */
+  get me(): string {
+    if (this.#me !== undefined) return this.#me;
+    const error = `this node is not known as a member of the space ${JSON.stringify(this.name)}`;
+    throw new OsierError(error, "only a closed space has members; roster() says more", 404);
   }
 
   /** The listed topics, by name. `status`, `follow` and `createTopic` bring the list up to date. */
@@ -74,11 +109,10 @@ export class SpaceHandle extends Handle {
     throw new OsierError(`${space} lists no topic ${JSON.stringify(name)}`, hint, 404);
   }
 
-  /** As the owner, creates a topic and lists it. Every member then joins it. */
-  async createTopic(name: string, { writing }: CreateTopicOptions = {}): Promise<TopicHandle> {
-    const path = `${this.#path}/topics`;
-    const body = { name: wellFormed(name), writing };
-    const topic = await this.#writes.change<Topic>(this.id, { method: "POST", path, body });
+  /** As the owner or an admin, creates a topic and lists it. Its readers then join it. */
+  async createTopic(name: string, options: CreateSpaceTopicOptions = {}): Promise<TopicHandle> {
+    const { writing, readers } = options;
+    const topic = await this.#post<Topic>("topics", { name, writing, readers });
     // The topic exists, so the call must not fail if the node is lost now. The list then lags.
     await this.status().catch(() => {});
     return new TopicHandle(this.#transport, this.#writes, topic);
@@ -86,7 +120,10 @@ export class SpaceHandle extends Handle {
 
   /** Whether the list and all of its topics are `complete` right now. If not, `text` says why. */
   async status(): Promise<Space> {
+    const known = this.#version;
     const space = await this.#transport.request<Space>("GET", this.#path);
+    // This reply is not late, so a lower version means that changes were lost with a server.
+    if (this.#version === known && this.#mayHaveLostChanges(space)) this.#version = 0;
     await this.#adopt(space);
     return space;
   }
@@ -98,7 +135,10 @@ export class SpaceHandle extends Handle {
   async *follow(options: FollowOptions = {}): AsyncGenerator<SpaceMessage | Disconnected, void> {
     for await (const message of followSpace(this.#transport, this.id, options)) {
       // The stream sends a state only after it has joined the topics in it.
-      if (message.type === "state") this.#setList(message);
+      if (message.type === "state") {
+        this.#setList(message);
+        if (this.#mayHaveLostChanges(message)) await this.status().catch(() => {});
+      }
       yield message;
     }
   }
@@ -115,7 +155,7 @@ export class SpaceHandle extends Handle {
     return (await send<Counted>(this.#transport, change)).topics;
   }
 
-  /** The ticket with which others join. Whoever has it can read all topics for good. */
+  /** The ticket with which others join. It opens all topics for good, unless the space is closed. */
   ticket(): Promise<string> {
     return ticket(this.#transport, this.#path);
   }
@@ -135,6 +175,144 @@ export class SpaceHandle extends Handle {
     await this.#writes.change(this.id, leave(this.#path, options));
   }
 
+  /** The members, invites, topics and archives of a closed space, as far as this node knows. */
+  async roster(): Promise<Roster> {
+    const roster = await this.#transport.request<Roster>("GET", `${this.#path}/roster`);
+    this.#me = roster.me ?? this.#me;
+    return roster;
+  }
+
+  /** Yields the whole roster, at first and after each change, and resumes if the node restarts. */
+  followRoster({ signal }: StreamOptions = {}): AsyncGenerator<RosterMessage | Disconnected, void> {
+    return followRoster(this.#transport, this.#path, signal);
+  }
+
+  /** As an admin, makes a secret link with which people join as new members. */
+  invite({ uses, expiresIn }: InviteOptions = {}): Promise<string> {
+    return this.#link({ kind: "invite", uses, expires_in: expiresIn });
+  }
+
+  /** As an admin, ends an invite, given as its link or its `key`. Those who have used it stay. */
+  closeInvite(invite: string): Promise<Roster> {
+    return this.#change({ action: "close_invite", invite });
+  }
+
+  /** A secret link that adds one device to this member, within ten minutes. */
+  deviceLink(): Promise<string> {
+    return this.#link({ kind: "device" });
+  }
+
+  /** Removes this member's devices, except this node and those listed. */
+  keepDevices(devices: readonly string[]): Promise<Roster> {
+    return this.#change({ action: "keep_devices", devices });
+  }
+
+  /**
+   * Passes this member's recovery link to `save`, and erases it from the node once that has
+   * succeeded. Resolves with false, without calling `save`, if this node does not have the link.
+   */
+  async saveRecoveryLink(save: (link: string) => unknown): Promise<boolean> {
+    const path = `${this.#path}/recovery-link`;
+    let link: string;
+    try {
+      ({ link } = await this.#transport.request<{ link: string }>("GET", path));
+    } catch (error) {
+      if (!hasStatus(error, 404)) throw error;
+      // A space that this node has left gives 404 too, and that is an error.
+      await this.roster();
+      return false;
+    }
+    await save(link);
+    await this.#writes.change(this.id, { method: "DELETE", path, isRepeatable: true });
+    return true;
+  }
+
+  /** Ends this member's recovery link. The node keeps the new one until `saveRecoveryLink`. */
+  async replaceRecoveryLink(recoveryLink: string): Promise<void> {
+    await this.#link({ kind: "recovery", recovery_link: recoveryLink });
+  }
+
+  /** As the owner, appoints an admin, or undoes that. */
+  setRole(member: string, role: "admin" | "member"): Promise<Roster> {
+    return this.#change({ action: "set_role", member, role });
+  }
+
+  /** As an admin, removes a member with all its devices, and closes all invites. */
+  remove(member: string, { keepInvites }: RemoveOptions = {}): Promise<Roster> {
+    return this.#change({ action: "remove_member", member, keep_invites: keepInvites });
+  }
+
+  /** Ends this membership, on all its devices. Unlike `leave`, it deletes no history. */
+  quit(): Promise<Roster> {
+    return this.#change({ action: "quit" });
+  }
+
+  /** As an admin who reads a private topic, gives it to a member, with its whole history. */
+  addReader(topic: string, member: string): Promise<Roster> {
+    return this.#change({ action: "add_reader", topic, member });
+  }
+
+  /** Undoes `addReader`. The member keeps what it has. */
+  removeReader(topic: string, member: string): Promise<Roster> {
+    return this.#change({ action: "remove_reader", topic, member });
+  }
+
+  /** As an admin, renames a topic. Its id stays, and its earlier handles keep working. */
+  renameTopic(topic: string, name: string): Promise<Roster> {
+    return this.#change({ action: "rename_topic", topic, name });
+  }
+
+  /** As the owner, has the node that issued a token keep a copy. It can read every topic. */
+  addArchive(server: string): Promise<Roster> {
+    return this.#change({ action: "add_archive", server });
+  }
+
+  /** Undoes `addArchive`. That node keeps what it has. */
+  removeArchive(node: string): Promise<Roster> {
+    return this.#change({ action: "remove_archive", node });
+  }
+
+  /**
+   * As the owner, moves the space to the node that issued a token. Both servers must run. It needs
+   * the recovery link, unless this node still has that.
+   */
+  move(server: string, { recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "move", server, recovery_link: recoveryLink });
+  }
+
+  /** Makes another member the owner, for good. It needs the recovery link as `move` does. */
+  handOver(member: string, { recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "hand_over", member, recovery_link: recoveryLink });
+  }
+
+  /**
+   * Goes on without the roster's `lost` changes: on this node, or with the link on all. A device
+   * whose removal was lost gets the topics again, so repeat that removal first.
+   */
+  acceptLosses({ recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "accept_losses", recovery_link: recoveryLink });
+  }
+
+  async #change(fields: Fields): Promise<Roster> {
+    const roster = await this.#post<Roster>("roster", fields);
+    // The change is made, so the call must not fail if the node is lost now. The list then lags.
+    await this.status().catch(() => {});
+    return roster;
+  }
+
+  async #link(fields: Fields): Promise<string> {
+    return (await this.#post<{ link: string }>("links", fields)).link;
+  }
+
+  #post<T>(route: string, fields: Fields): Promise<T> {
+    return this.#writes.change(this.id, post(`${this.#path}/${route}`, fields));
+  }
+
+  /** Only the version of a closed space can fall. */
+  #mayHaveLostChanges({ version }: SpaceStatus): boolean {
+    return this.#isClosedSpace && version !== null && version < this.#version;
+  }
+
   /** Takes over the list, once the node has joined the topics that are new in it. */
   async #adopt(status: SpaceStatus): Promise<void> {
     const deadline = Date.now() + JOIN_WAIT_MS;
@@ -149,9 +327,12 @@ export class SpaceHandle extends Handle {
     if (version === null || version < this.#version) return;
     const handles = new Map<string, TopicHandle>();
     for (const topic of topics) {
+      const known = this.#topics.get(topic.id);
+      // A topic of a closed space can be renamed.
+      const isCurrent = known?.name === topic.name;
       handles.set(
         topic.id,
-        this.#topics.get(topic.id) ?? new TopicHandle(this.#transport, this.#writes, topic),
+        isCurrent ? known : new TopicHandle(this.#transport, this.#writes, topic),
       );
     }
     this.#topics = handles;
@@ -167,7 +348,15 @@ export async function awaitList(
 ): Promise<Space> {
   let space = joined;
   let failedAt: number | undefined;
+  let checkedText: string | undefined;
   for (;;) {
+    // A roster can be large, and what matters here also changes the space's text.
+    if (space.closed && space.control === "pending" && space.text !== checkedText) {
+      checkedText = space.text;
+      const roster = await transport.request<Roster>("GET", `${spacePath(space.id)}/roster`);
+      requireAccess(space.name, roster);
+      if (roster.halt) return space;
+    }
     // The list is a history too, so the first version to arrive need not be the last.
     if (space.control === "pending") {
       failedAt = undefined;

@@ -54,7 +54,7 @@ export async function sendEntries(
   return (await send<Written>(transport, plain)).hashes;
 }
 
-/** Any error other than `unknown_outcome` means that the node has not made the change. */
+/** Any error other than `unknown_outcome` and `unanswered` means that nothing has changed. */
 export async function send<T>(transport: Transport, change: Change): Promise<T> {
   try {
     return await transport.request<T>(change.method, change.path, change.body);

@@ -28,10 +28,11 @@ class Label(NamedTuple):
 
     id: str
     name: str
+    is_closed: bool = False
 
 
 def label(described: Any) -> Label:
-    return Label(described["id"], described["name"])
+    return Label(described["id"], described["name"], described.get("closed", False))
 
 
 def without_none(**fields: object) -> dict[str, object]:

@@ -35,6 +35,11 @@ def unknown_outcome(why: object) -> OsierError:
     return OsierError(f"this may or may not have been written: {why}", hint, code="unknown_outcome")
 
 
+def is_in_doubt(error: Exception) -> bool:
+    """Whether a failed change may have been made, by the node or by a closed space's server."""
+    return isinstance(error, OsierError) and error.code in ("unknown_outcome", "unanswered")
+
+
 def is_temporary(error: OsierError) -> bool:
     """The node is away, has restarted with a new token, or is busy."""
     if error.status is None:

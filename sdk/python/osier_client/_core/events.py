@@ -3,7 +3,7 @@
 import builtins
 from typing import Literal, NotRequired, TypeAlias, TypedDict
 
-from ..schema import Badge, Entry, Role, When
+from ..schema import Badge, Entry, Role, Roster, When
 
 
 class Disconnected(TypedDict):
@@ -28,6 +28,13 @@ class Ephemeral(TypedDict):
 
 
 EphemeralEvent: TypeAlias = Listening | Ephemeral | Disconnected
+
+
+class RosterState(Roster):
+    type: Literal["roster"]
+
+
+RosterEvent: TypeAlias = RosterState | Disconnected
 
 Standing: TypeAlias = Literal["pending", "synced", "degraded"]
 
@@ -62,6 +69,7 @@ class Space(SpaceStatus):
     name: str
     role: Role
     shares_grants: bool
+    closed: NotRequired[bool]
 
 
 class SpaceState(SpaceStatus):

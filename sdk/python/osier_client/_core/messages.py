@@ -56,6 +56,8 @@ class Value:
     time_ms: int
     mark: str
     pending: bool
+    member: str | None = None
+    """In a closed space: the member whose device `author` is."""
 
     @property
     def text(self) -> str | None:
@@ -107,6 +109,8 @@ class TimelineMessage(TopicMessage):
     values: tuple[Value, ...] = ()
     """If asked for: the newest 200 of its author, as many of this node, and 50 of all others."""
     value_totals: ValueTotals | None = None
+    member: str | None = None
+    """In a closed space: the member whose device `author` is."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -159,6 +163,7 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
     return TimelineMessage(
         **_entry_fields(data),
         removed=data["removed"],
+        member=data.get("member"),
         mark=data["mark"],
         future=data["future"],
         # Earlier releases of the node do not send it.

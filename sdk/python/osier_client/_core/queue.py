@@ -11,7 +11,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from .error import OsierError, closed, unknown_outcome
+from .error import OsierError, closed, is_in_doubt, unknown_outcome
 from .steps import Request, Steps, path
 from .write import Change, Publication, send, send_entries
 
@@ -107,7 +107,7 @@ class WriteQueue:
                 self._lanes[job.lane].appendleft(write)
         else:
             self._fail(job.writes, job.error)
-            if isinstance(job.error, OsierError) and job.error.code == "unknown_outcome":
+            if is_in_doubt(job.error):
                 self._drop_followers(job.lane)
         return self._advance(job.lane)
 

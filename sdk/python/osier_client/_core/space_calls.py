@@ -1,9 +1,9 @@
 """The calls on spaces. Some wait, because a space's list of topics comes from other nodes."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from ..schema import Writing
-from . import calls
+from . import calls, roster_calls
 from .calls import Label, label, without_none
 from .error import OsierError
 from .events import Space
@@ -22,6 +22,12 @@ _FAILURE_GRACE_S = 3.0
 # A list from a nearby node is here within milliseconds, so the first pauses are short.
 _PAUSE_MIN_S = 0.005
 _PAUSE_MAX_S = 0.1
+
+
+def create(name: str, closed: bool, server: str | None) -> Write:
+    token = None if server is None else without_line_end(server)
+    # Left out unless set, because a node of an earlier release refuses a field that it lacks.
+    return calls.create("spaces", name=name, closed=closed or None, server=token)
 
 
 def spaces() -> Steps[list[Space]]:
@@ -56,6 +62,7 @@ def join(
         state = yield from status(space.id)
         if (yield from _has_list(state)):
             return space
+        yield from roster_calls.require_access(space)
         if state["control"] != "pending":
             failing_s += pause.seconds
             if failing_s > _FAILURE_GRACE_S and not (yield from _is_receiving(space.id)):
@@ -73,6 +80,7 @@ def topic(space: Label, named: str) -> Steps[Label]:
         if found is not None:
             yield from _wait_until_joined(found)
             return found
+        yield from roster_calls.require_access(label(state))
         if state["control"] == "synced":
             names = ", ".join(repr(topic["name"]) for topic in state["topics"]) or "nothing"
             error = f"the space {space.name!r} has no topic {named!r}"
@@ -91,8 +99,11 @@ def topics(space: str) -> Steps[list[Label]]:
     return sorted(listed, key=lambda topic: (topic.name, topic.id))
 
 
-def create_topic(space: str, name: str, writing: Writing | None) -> Write:
-    body = without_none(name=name, writing=writing)
+def create_topic(
+    space: str, name: str, writing: Writing | None, readers: Iterable[str] | None
+) -> Write:
+    members = None if readers is None else roster_calls.ids("readers", readers)
+    body = without_none(name=name, writing=writing, readers=members)
     return Write(space, Change(Request("POST", path("spaces", space, "topics"), body)))
 
 

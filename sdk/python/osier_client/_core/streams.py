@@ -113,6 +113,15 @@ class EphemeralStream(Stream):
         return [{"type": "ephemeral", "text": None, "bytes": content or b""}]
 
 
+class RosterStream(Stream):
+    def __init__(self, space: str) -> None:
+        super().__init__(path("spaces", space, "roster", "events"))
+
+    def receive(self, event: Any) -> list[Any]:
+        # The node's events have no `type`, because they are all rosters.
+        return super().receive({"type": "roster", **event})
+
+
 class LiveStream(Stream):
     """Reopens on what its timeline or view shows by then."""
 

@@ -55,7 +55,7 @@ def send_entries(topic: str, publication: Publication) -> Steps[list[str]]:
 
 
 def send(change: Change) -> Steps[Any]:
-    """Any error other than "unknown_outcome" means that the node has not made the change."""
+    """Any error other than "unknown_outcome" and "unanswered" means that nothing has changed."""
     try:
         return (yield change.request)
     except OsierError as error:

@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, Mapping
 from pathlib import Path
 from typing import Self
 
-from .._core import calls, space_calls
+from .._core import calls, roster_calls, space_calls
 from .._core.endpoint import Endpoint, resolve_data_dir
 from .._core.events import Disconnected, Space
 from .._core.process import NodeProcess
@@ -85,9 +85,15 @@ class Osier:
         """All topics of the node, each with its sync state."""
         return await self._transport.run(calls.topics())
 
-    async def create_space(self, name: str) -> SpaceHandle:
-        created = await self._transport.writer.write(calls.create("spaces", name=name))
-        return SpaceHandle(self._transport, calls.label(created))
+    async def create_space(
+        self, name: str, *, closed: bool = False, server: str | None = None
+    ) -> SpaceHandle:
+        """Creates an empty space that this node owns. If `closed`, only members get its topics.
+
+        `server` is a token of the node that is to be a closed space's server, by default this one.
+        """
+        created = await self._transport.writer.write(space_calls.create(name, closed, server))
+        return await self._space_handle(calls.label(created))
 
     async def join_space(
         self,
@@ -101,17 +107,38 @@ class Osier:
 
         If the list cannot be fetched, or not within about `timeout` seconds, the error has the code
         "no_list" and the node's reason. The node stays in the space, and keeps trying.
+
+        A closed space takes an invite, a device link or a recovery link in place of the ticket.
         """
         label = await self._transport.run(space_calls.join(ticket, role, use_relay, timeout))
-        return SpaceHandle(self._transport, label)
+        return await self._space_handle(label)
 
     async def space(self, space: str) -> SpaceHandle:
         label = await self._transport.run(calls.find("spaces", space))
-        return SpaceHandle(self._transport, label)
+        return await self._space_handle(label)
 
     async def spaces(self) -> list[Space]:
         """All spaces of the node, each with its status."""
         return await self._transport.run(space_calls.spaces())
+
+    async def server_token(
+        self, *, spaces: int | None = None, expires_in: str | None = None
+    ) -> str:
+        """A secret with which somebody can put closed spaces on this node. It cannot be withdrawn.
+
+        By default it is for one space and does not expire. `expires_in` is like "30m" or "7d".
+        """
+        reply = await self._transport.writer.write(roster_calls.server_token(spaces, expires_in))
+        return str(reply["token"])
+
+    async def replace_server(self, recovery_link: str, server: str) -> SpaceHandle:
+        """With the owner's recovery link and a token, gives a closed space a new server.
+
+        What no node in reach has is declared lost. If the old server runs, use the space's `move`.
+        """
+        change = roster_calls.replace_server(recovery_link, server)
+        replaced = await self._transport.writer.write(change)
+        return await self._space_handle(calls.label(replaced))
 
     async def status(self, topic: str) -> Status:
         """Whether the history is `complete` right now. If not, `text` says why."""
@@ -149,3 +176,7 @@ class Osier:
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
+
+    async def _space_handle(self, label: calls.Label) -> SpaceHandle:
+        me = await self._transport.run(roster_calls.member(label))
+        return SpaceHandle(self._transport, label, me)

@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Roster, SpaceHandle, TopicHandle } from "osier-client";
+import { LIMIT, next, shown, start, until } from "./support.js";
+
+test("people join a closed space, and are removed with all their devices", LIMIT, async (t) => {
+  const [host, node, laptop, phone] = await Promise.all([start(t), start(t), start(t), start(t)]);
+  const server = await host.serverToken({ expiresIn: "1d" });
+  const club = await node.createSpace("club", { closed: true, server });
+  assert.equal(club.me, node.id);
+
+  await assert.rejects(
+    club.saveRecoveryLink(() => Promise.reject(new Error("full"))),
+    /full/,
+  );
+  await savedLink(club);
+  assert.equal(await club.saveRecoveryLink(() => assert.fail("it is erased")), false);
+
+  const general = await club.createTopic("general");
+  await general.publish("welcome");
+  const link = await club.invite({ uses: 10, expiresIn: "7d" });
+  const joined = await laptop.joinSpace(`${link}\n`);
+  const onPhone = await phone.joinSpace(await joined.deviceLink());
+  assert.equal(onPhone.me, joined.me);
+  assert.equal(roleOf(await club.setRole(joined.me, "admin"), joined.me), "admin");
+  const staff = await club.createTopic("staff", { readers: [club.me, joined.me] });
+  await staff.publish("private");
+  await untilShown(await listed(joined, "staff"), ["private"]);
+
+  const view = joined.topic("general").timeline({ newest: 50 });
+  await onPhone.topic("general").publish("hello");
+  await onPhone.topic("general").set("profile", "name", "Ann");
+  await until("both show", () => view.status.proven && view.messages.length === 2);
+  assert.deepEqual(
+    view.messages.map(({ author, member }) => [author, member]),
+    [
+      [node.id, club.me],
+      [phone.id, joined.me],
+    ],
+  );
+  const profiles = general.values("profile");
+  await until("the value has its member", () => profiles.values[0]?.member === joined.me);
+
+  const rosters = onPhone.followRoster();
+  await next(rosters, (event) => event.type === "roster" && event.members.length === 2);
+  const after = await club.remove(joined.me);
+  assert.deepEqual([after.members.length, after.invites], [1, []]);
+  await next(rosters, (event) => event.type === "roster" && event.membership === "removed");
+  await until("the timeline says why", () => /no access/.test(view.status.reason ?? ""));
+  assert.equal(view.status.proven, false);
+  await assert.rejects(laptop.joinSpace(link), { code: "link_closed" });
+});
+
+test("admins manage invites and topics, and members their devices", LIMIT, async (t) => {
+  const [node, laptop, phone] = await Promise.all([start(t), start(t), start(t)]);
+  const open = await node.createSpace("open");
+  assert.throws(() => open.me, { code: "not_found" });
+  await assert.rejects(open.createTopic("staff", { readers: [] }), { code: "invalid_input" });
+
+  const club = await node.createSpace("club", { closed: true });
+  assert.equal((await club.status()).closed, true);
+  const staff = await club.createTopic("staff", { readers: [] });
+  const withdrawn = await club.invite();
+  assert.deepEqual((await club.closeInvite(withdrawn)).invites, []);
+  await assert.rejects(laptop.joinSpace(withdrawn), { code: "link_closed" });
+
+  const joined = await laptop.joinSpace(await club.invite());
+  assert.deepEqual(joined.topics(), []);
+  await assert.rejects(joined.invite(), { code: "not_permitted" });
+  await club.addReader("staff", joined.me);
+  await listed(joined, "staff");
+  await club.renameTopic("staff", "office");
+  assert.equal(club.topic("office").id, staff.id);
+  await listed(joined, "office");
+  assert.deepEqual((await club.removeReader("office", joined.me)).topics[0]?.readers, [club.me]);
+
+  const old = await savedLink(joined);
+  await joined.replaceRecoveryLink(old);
+  await assert.rejects(phone.joinSpace(old), { code: "link_closed" });
+  const onPhone = await phone.joinSpace(await savedLink(joined));
+  const kept = await onPhone.keepDevices([]);
+  assert.deepEqual(kept.members.find(({ id }) => id === joined.me)?.devices, [phone.id]);
+  assert.equal((await onPhone.quit()).membership, "removed");
+  await onPhone.leave();
+  await assert.rejects(onPhone.saveRecoveryLink(assert.fail), { code: "not_found" });
+});
+
+test("a join at the start ends if the device was removed while it was off", LIMIT, async (t) => {
+  const [node, laptop] = await Promise.all([start(t), start(t)]);
+  const club = await node.createSpace("club", { closed: true });
+  const link = await club.invite();
+  const { me } = await laptop.joinSpace(link);
+  await laptop.close();
+  await club.remove(me);
+
+  const again = await start(t, { dataDir: laptop.dataDir });
+  // The code depends on whether the node hears of the removal before the call or during it.
+  await assert.rejects(again.joinSpace(link), { code: /^(not_permitted|link_closed)$/ });
+});
+
+test("the owner changes the servers, and hands the space over", LIMIT, async (t) => {
+  const [node, second, laptop] = await Promise.all([start(t), start(t), start(t)]);
+  const club = await node.createSpace("club", { closed: true });
+  const recoveryLink = await savedLink(club);
+  await club.createTopic("general");
+  const token = await second.serverToken({ spaces: 2 });
+  assert((await club.addArchive(token)).archives.includes(second.id));
+  assert.deepEqual((await club.removeArchive(second.id)).archives, [node.id]);
+  await assert.rejects(club.move(token), { code: "not_permitted" });
+  assert.equal((await club.move(token, { recoveryLink })).server, second.id);
+
+  const replaced = await node.replaceServer(recoveryLink, await node.serverToken());
+  assert.equal((await replaced.acceptLosses({ recoveryLink })).server, node.id);
+  const joined = await laptop.joinSpace(await replaced.invite());
+  assert.equal(roleOf(await replaced.handOver(joined.me, { recoveryLink }), joined.me), "owner");
+});
+
+async function savedLink(space: SpaceHandle): Promise<string> {
+  const saved: string[] = [];
+  assert(await space.saveRecoveryLink((link) => saved.push(link)));
+  return saved[0] ?? assert.fail("nothing was saved");
+}
+
+async function listed(space: SpaceHandle, name: string): Promise<TopicHandle> {
+  await until(`${name} is listed`, async () => {
+    return (await space.status()).topics.some((topic) => topic.name === name);
+  });
+  return space.topic(name);
+}
+
+async function untilShown(topic: TopicHandle, texts: string[]): Promise<void> {
+  const view = topic.timeline({ newest: 50 });
+  await until("it is shown", () => view.status.proven && view.messages.length === texts.length);
+  assert.deepEqual(shown(view), texts);
+  view.close();
+}
+
+function roleOf(roster: Roster, member: string): string | undefined {
+  return roster.members.find(({ id }) => id === member)?.role;
+}
