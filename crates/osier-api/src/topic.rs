@@ -18,6 +18,10 @@ pub struct Topic {
     pub writing: Writing,
     /// Whether this node may write, according to the grants it has seen.
     pub may_write: bool,
+    /// Present if it belongs to a closed space. It then has no owner, and the space's roster says who reads and writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub closed: Option<bool>,
     pub role: Role,
     /// Whether this node has joined as a light node. `role` is then `replay`.
     #[serde(default)]
@@ -99,6 +103,7 @@ impl Topic {
             owned: info.owned,
             writing: info.writing.into(),
             may_write: info.may_write,
+            closed: context.is_closed.then_some(true),
             role: info.role.into(),
             light: context.is_light,
             light_members: context.detail.light_members,

@@ -39,6 +39,12 @@ pub(crate) fn recovery_link(text: &str) -> ApiResult<SpaceLink> {
 
 pub(crate) fn server_token(text: &str) -> ApiResult<ServerToken> {
     let hint = "the server's operator gets one from `osier space server-token`";
+    if text.parse::<SpaceLink>().is_ok() || text.parse::<Ticket>().is_ok() {
+        return Err(ApiError::bad(
+            "this is a link or a ticket, and no server token",
+            hint,
+        ));
+    }
     text.parse()
         .map_err(|error| ApiError::bad(format!("cannot read the server token: {error}"), hint))
 }

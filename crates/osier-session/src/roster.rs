@@ -17,7 +17,10 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use osier_core::{EnvelopeError, Instant, KeyCache, Malformed, NodeSecret, RequestId};
-use osier_roster::{Exchange, LinkProof, Position, Record, limit::EXCHANGE_BYTES_MAX};
+use osier_roster::{
+    Exchange, LinkProof, Position, Record,
+    limit::{EXCHANGE_BYTES_MAX, RECORDS_MAX},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -63,6 +66,8 @@ pub struct RosterStream {
     /// The rest of the message that is being sent.
     sending: Bytes,
     received: Vec<u8>,
+    /// The longest message that the peer may send.
+    received_max: usize,
     /// The messages that the engine has yet to take.
     waiting: usize,
     is_over: bool,
@@ -97,7 +102,14 @@ impl RosterStream {
     /// Checks the client's proof, or returns the refusal to send.
     pub fn accept(config: &ProviderConfig, hello: &Hello) -> Result<Self, Refuse> {
         config.require_proof(hello)?;
-        Ok(Self::new(None, config.binding))
+        let mut stream = Self::new(None, config.binding);
+        if let Some(bytes) = config
+            .upload_max
+            .and_then(|bytes| usize::try_from(bytes).ok())
+        {
+            stream.received_max = bytes;
+        }
+        Ok(stream)
     }
 
     const fn new(request: Option<RequestId>, binding: [u8; 32]) -> Self {
@@ -108,6 +120,7 @@ impl RosterStream {
             unsent: VecDeque::new(),
             sending: Bytes::new(),
             received: Vec::new(),
+            received_max: EXCHANGE_BYTES_MAX,
             waiting: 0,
             is_over: false,
         }
@@ -115,11 +128,11 @@ impl RosterStream {
 
     fn on_part(&mut self, part: &RosterPart) -> Result<(), Malformed> {
         let bytes = self.received.len() + part.bytes.len();
-        if bytes > EXCHANGE_BYTES_MAX {
+        if bytes > self.received_max {
             return Err(Malformed::TooLong {
                 what: WHAT,
                 bytes,
-                limit: EXCHANGE_BYTES_MAX,
+                limit: self.received_max,
             });
         }
         self.received.extend_from_slice(&part.bytes);
@@ -197,7 +210,13 @@ impl Session for RosterStream {
     }
 
     fn exchange(&mut self, message: Exchange) {
-        if self.unsent.len() >= ROSTER_MESSAGES_UNSENT_MAX {
+        let records_in = |unsent: &Unsent| match unsent {
+            Unsent::Message(_) => 0,
+            Unsent::Records(records) => records.len(),
+        };
+        // A peer could ask for the whole roster again and again, and read none of it.
+        let records: usize = self.unsent.iter().map(records_in).sum();
+        if self.unsent.len() >= ROSTER_MESSAGES_UNSENT_MAX || records > RECORDS_MAX {
             return self.end(ClientEnd::Silent, ProviderEnd::Silent);
         }
         self.unsent.push_back(match message {

@@ -139,6 +139,12 @@ pub const ROSTER_STRANGER_STAY: Duration = Duration::from_secs(120);
 /// Such streams in one space. Further ones are refused.
 pub const ROSTER_STRANGERS_MAX: usize = 1_024;
 
+/// Those of them that may bring the largest record, as the owner does to a new server.
+pub const ROSTER_STRANGERS_UNLIMITED_MAX: usize = 16;
+
+/// A message in any further one. It holds a page of records or a join, and all together hold 128 MiB.
+pub const ROSTER_STRANGER_MESSAGE_BYTES_MAX: u64 = 128 * 1024;
+
 /// The streams that one peer has opened for one space. A further one replaces the oldest.
 pub const ROSTER_STREAMS_PER_PEER_MAX: usize = 2;
 

@@ -167,6 +167,10 @@ impl Topic {
 
     pub(crate) async fn may_write(&self) -> Result<bool> {
         let me = self.inner.id();
+        if self.is_closed() {
+            let log = self.roster_log()?;
+            return Ok(log.is_some_and(|log| log.may_publish(self.id(), me)));
+        }
         if self.ticket.writing() == Writing::Open || self.ticket.owner() == me {
             return Ok(true);
         }

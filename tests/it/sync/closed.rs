@@ -131,7 +131,7 @@ fn a_removed_device_gets_nothing_new_and_is_told() {
         );
         let status = device.status("general");
         assert!(
-            !is_complete(&status) && status["brief"] == "no access",
+            !is_complete(&status) && status["status"]["brief"] == "no access",
             "{status}"
         );
         assert!(has(&device, "first"));
@@ -157,8 +157,8 @@ fn no_bucket_nostr_client_or_open_space_gets_a_closed_topic() {
     assert_eq!(std::fs::read_dir(bucket.path()).unwrap().count(), 0);
 
     let mut client = Client::connect(server);
-    let (is_taken, why) = client.publish(&testing::note(1, 10, "from outside"));
-    assert!(!is_taken, "{why}");
+    client.publish_all([&testing::note(1, 10, "from outside")]);
+    assert_eq!(server.status("lobby")["entries"], 1);
     assert_eq!(server.status("general")["entries"], 1);
     let document = crate::relay::nips::document(server).to_string();
     assert!(

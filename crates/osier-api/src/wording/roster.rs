@@ -30,9 +30,10 @@ pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
             "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
              If that lasts, this device's join was lost, and it needs a new link.",
         ),
-        (Membership::Unlisted, None) => {
-            Some("The roster does not list this node, so it gets nothing new. It needs a new link.")
-        }
+        (Membership::Unlisted, None) => Some(
+            "The roster does not list this node, so it gets nothing new. \
+             A former server can leave the space, and a device needs a new link.",
+        ),
         (_, None) => None,
     }
 }

@@ -19,14 +19,21 @@ const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 pub(super) fn require_none(node: &Client, topic: &Topic) -> Result {
-    let Some(pending) = describe(count_after_waiting(node, topic)?) else {
+    let Some(pending) = describe(topic, count_after_waiting(node, topic)?) else {
         return Ok(());
     };
     let name = one_line(&topic.name);
+    let archive = if topic.closed.is_some() {
+        "the space's server"
+    } else {
+        "an archive"
+    };
     Err(
         Failure::usage(format!("leaving would delete pending messages in {name}"))
             .because(pending)
-            .hint("Let the node sync with an archive first, or pass --delete-history"),
+            .hint(format!(
+                "Let the node sync with {archive} first, or pass --delete-history"
+            )),
     )
 }
 
@@ -49,9 +56,14 @@ pub(super) fn require_none_in_space(node: &Client, space: &Space) -> Result {
     Ok(())
 }
 
-pub(super) fn describe(count: u64) -> Option<String> {
+pub(super) fn describe(topic: &Topic, count: u64) -> Option<String> {
     let noun = if count == 1 { "message" } else { "messages" };
-    (count > 0).then(|| format!("no archive has confirmed {count} {noun} that this node wrote"))
+    let nobody = if topic.closed.is_some() {
+        "the space's server has not"
+    } else {
+        "no archive has"
+    };
+    (count > 0).then(|| format!("{nobody} confirmed {count} {noun} that this node wrote"))
 }
 
 /// A script that publishes and then leaves must not fail only because the confirmation is on its way.

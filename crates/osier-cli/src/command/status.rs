@@ -149,6 +149,10 @@ pub(super) fn topic_table(out: Output, node: &Client, topics: &[Topic]) -> Resul
 
 pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
     let own = if topic.owned { " (this node)" } else { "" };
+    let owner = match topic.closed {
+        Some(_) => "none: it belongs to a closed space".to_owned(),
+        None => format!("{}{own}", topic.owner),
+    };
     let read_only = if topic.may_write {
         ""
     } else {
@@ -158,7 +162,7 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
     let mut facts = vec![
         ("topic", one_line(&topic.name)),
         ("id", topic.id.to_string()),
-        ("owner", format!("{}{own}", topic.owner)),
+        ("owner", owner),
         ("writing", format!("{}{read_only}", topic.writing)),
         ("role", topic.role.joined_as(topic.light)),
         ("rule", topic.rule.clone()),
@@ -242,7 +246,7 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         warnings.retain(|(label, text)| *label != "recovery" && !told.contains(text));
     }
     [
-        ("pending", pending::describe(topic.status.pending)),
+        ("pending", pending::describe(topic, topic.status.pending)),
         ("bucket", bucket),
         ("away", away),
         ("declared", declared),

@@ -89,7 +89,7 @@ fn by_prefix<Id: Copy + Ord + Display>(
     match found[..] {
         [id] => Ok(id),
         [] => Err(ApiError::not_found(
-            format!("the roster has no {what} with the id {prefix}"),
+            format!("the roster has no {what} with the id {prefix}, or not any more"),
             list,
         )),
         _ => {

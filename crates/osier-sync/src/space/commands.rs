@@ -305,7 +305,10 @@ impl Space {
     /// Takes the first command as far as it goes. Returns its record once that is here.
     fn try_command(&mut self, cx: &mut Context<'_>) -> Result<Option<RecordHash>, RosterError> {
         let target = self.target();
-        let stream = target.and_then(|target| self.level_stream(target));
+        let stream = target.and_then(|target| match self.commands.link() {
+            Some(link) => self.level_stream_with(target, key_of(link)),
+            None => self.level_stream(target),
+        });
         let awaits_witness = self
             .streams
             .values()

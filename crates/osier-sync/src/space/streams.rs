@@ -3,7 +3,9 @@
 use osier_core::{
     Completeness, Instant, LinkKey, NodeId, RecordHash, RefuseReason, Role, SessionId, StoreId,
 };
-use osier_roster::{Exchange, Log, Position, Recipient, Record, Refusal, Staged, Submission};
+use osier_roster::{
+    Exchange, Handover, Log, Position, Recipient, Record, Refusal, Rejection, Staged, Submission,
+};
 use osier_session::Hello;
 
 use super::{
@@ -33,6 +35,8 @@ pub(super) struct Stream {
     theirs: Position,
     /// The link that the peer has proved.
     link: Option<LinkKey>,
+    /// Whether the roster has listed the peer since. A link that stays open must not outlast the peer's removal.
+    has_joined: bool,
     told: Told,
     /// The first part of a rival branch.
     branch: Vec<Record>,
@@ -65,6 +69,7 @@ impl Stream {
             is_due: false,
             theirs: Position::default(),
             link: None,
+            has_joined: false,
             told: Told {
                 position: origin != Origin::Peer,
                 term: last_term(log),
@@ -85,12 +90,14 @@ impl Space {
         sx: &mut SpaceContext<'_>,
     ) {
         let cx = &mut sx.cx;
-        let is_stranger = |stream: &&Stream| !self.lists(stream.peer);
+        // A listed peer has a place whatever their number.
+        let mut strangers = 0;
+        if !self.lists(peer) {
+            strangers = self.streams_where(|stream| !self.lists(stream.peer)).len();
+        }
         let refusal = if self.is_stopping {
             Some(RefuseReason::Restarting)
-        } else if !self.lists(peer)
-            && self.streams.values().filter(is_stranger).count() >= limit::ROSTER_STRANGERS_MAX
-        {
+        } else if strangers >= limit::ROSTER_STRANGERS_MAX {
             Some(RefuseReason::Overloaded)
         } else {
             None
@@ -125,7 +132,8 @@ impl Space {
             runs: None,
             records: Vec::new(),
             peers: Vec::new(),
-            upload_max: None,
+            upload_max: (strangers >= limit::ROSTER_STRANGERS_UNLIMITED_MAX)
+                .then_some(limit::ROSTER_STRANGER_MESSAGE_BYTES_MAX),
         }));
     }
 
@@ -146,6 +154,15 @@ impl Space {
     pub(super) fn level_stream(&self, peer: NodeId) -> Option<SessionKey> {
         self.streams_where(|stream| stream.peer == peer && stream.is_level)
             .pop()
+    }
+
+    /// The same, among those in which this node has proved a link.
+    pub(super) fn level_stream_with(&self, peer: NodeId, link: LinkKey) -> Option<SessionKey> {
+        let origin = Origin::Own(Some(link));
+        self.streams_where(|stream| {
+            stream.peer == peer && stream.is_level && stream.origin == origin
+        })
+        .pop()
     }
 
     pub(super) fn on_stream_event(
@@ -206,7 +223,13 @@ impl Space {
             withheld: Vec::new(),
         });
         let sequel = match message {
-            Exchange::Submit { id, submission } => return Some((id, submission)),
+            Exchange::Submit { id, submission } if stream.may_submit(&submission) => {
+                return Some((id, submission));
+            }
+            Exchange::Submit { id, .. } => {
+                let stream = Some(key);
+                Sequel::Answer(Submitter { stream, id }, Err(Refusal::NotOwnerKey))
+            }
             Exchange::Link(proof) => {
                 stream.link = Some(proof.link());
                 return None;
@@ -251,8 +274,11 @@ impl Space {
             return None;
         }
         let head = staged.log().map(|log| log.roster().head());
-        // A peer on a branch that loses is sent this one, so no rejection needs an answer.
-        let _ = staged.offer(&records);
+        // A peer on a branch that loses is sent this one, so no rejection needs an answer. But no honest node has an
+        // invalid record, and each try costs a copy of the log.
+        if let Err(Rejection::Invalid { .. }) = staged.offer(&records) {
+            self.close_stream(key, cx);
+        }
         if staged.log().map(|log| log.roster().head()) != head && !is_last {
             self.commands.note_progress(cx.now);
         }
@@ -313,6 +339,7 @@ impl Space {
         let mut messages = Vec::new();
         let mut link = None;
         if let Some(log) = &self.log {
+            stream.has_joined |= log.roster().live_member_of(stream.peer).is_some();
             let permitted;
             (permitted, link) = permitted_records(log, stream, heir, cx);
             messages = stream.records_due(log, permitted);
@@ -338,6 +365,18 @@ impl Space {
 }
 
 impl Stream {
+    /// Anybody with the ticket can read a term and submit it again, as to a server that has lost it. Its signature
+    /// does not cover the handover, so a term that declares anything complete must come from the owner.
+    fn may_submit(&self, submission: &Submission) -> bool {
+        let Submission::Term(term, handover) = submission else {
+            return true;
+        };
+        if term.draft().continues.is_none() {
+            return term.draft().owner.as_bytes() == self.peer.as_bytes();
+        }
+        *handover == Handover::Drained || self.link == Some(term.signer())
+    }
+
     fn records_due(&mut self, log: &Log, permitted: &[Record]) -> Vec<Exchange> {
         let whole = |records: Vec<Record>| Exchange::Records {
             records,
@@ -371,8 +410,7 @@ fn permitted_records<'a>(
         return (log.records(), None);
     }
     let as_node = log.records_for(Recipient::Node(stream.peer));
-    let is_listed = log.roster().live_member_of(stream.peer).is_some();
-    let Some(link) = stream.link.filter(|_| !is_listed) else {
+    let Some(link) = stream.link.filter(|_| !stream.has_joined) else {
         return (as_node, None);
     };
     // Only the sequencer's clock judges expiry.

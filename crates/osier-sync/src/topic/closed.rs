@@ -15,7 +15,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::{CompletenessRecord, Instant, NodeId, Role, TopicId, WriteAccess};
 use osier_policy::{Outcome, Rank, Standing};
-use osier_roster::Log;
+use osier_roster::{Halt, Log};
 use osier_status::{BehindCause, RosterError};
 
 use self::intake::Intake;
@@ -186,6 +186,7 @@ impl Topic {
                 || before.halt() != log.halt()
         });
         if is_decided || was_barred {
+            self.facts_changed = true;
             self.locate_archives(cx);
             self.timelines.retry_refused(cx.now);
         }
@@ -284,9 +285,15 @@ impl Topic {
         closed.is_some_and(|closed| closed.audience.is_empty())
     }
 
+    /// Whether the space may go on without this node, so that what it holds proves nothing.
+    pub(super) fn is_cut_off(&self) -> bool {
+        let log = self.closed.as_ref().and_then(|closed| closed.log.as_ref());
+        self.is_barred() || log.is_some_and(|log| log.halt() == Some(Halt::Superseded))
+    }
+
     /// What the roster leaves of any timeline's verdict.
     pub(super) fn verdict_of_roster(&self) -> Option<TimelineVerdict> {
-        if self.is_barred() {
+        if self.is_cut_off() {
             return Some(TimelineVerdict::Barred);
         }
         let intake = &self.closed.as_ref()?.intake;

@@ -111,9 +111,9 @@ impl Topic {
     #[doc(hidden)]
     pub fn barring_roster(&self) -> Result<Option<Roster>> {
         let me = self.inner.id();
-        let log = self
-            .roster_log()?
-            .filter(|log| !log.may_receive(self.id(), me));
+        let log = self.roster_log()?.filter(|log| {
+            !log.may_receive(self.id(), me) || log.halt() == Some(osier_roster::Halt::Superseded)
+        });
         Ok(log.map(|log| Roster::of(&log, me)))
     }
 

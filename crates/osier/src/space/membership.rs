@@ -40,11 +40,13 @@ impl Osier {
         mut options: JoinOptions,
     ) -> Result<Space> {
         let _guard = self.inner.spaces.membership.lock().await;
+        let known = self.inner.store()?.topic(ticket.topic())?;
+        // A change of role can delete history, so a forged link must not get that far.
+        super::closed::check_closed_ticket(ticket, known.as_ref(), options)?;
         if let Some(role) = options.role {
             // The space's own role changes last, because it tells which topics are still to change.
             self.change_listed_roles(ticket.topic(), role).await?;
         }
-        let known = self.inner.store()?.topic(ticket.topic())?;
         let role = options
             .role
             .map(JoinRole::reported)
@@ -170,7 +172,17 @@ impl Space {
     /// Joins a listed topic if it is new, with the space's role, addresses and buckets.
     pub(super) async fn join_listed(&self, listed: &Ticket) -> Result<Topic> {
         if let Ok(known) = self.node.topic(listed.topic()) {
-            return Ok(known);
+            if known.ticket.closed_space() == listed.closed_space() {
+                return Ok(known);
+            }
+            // Ids are hashes, so this is an empty space that somebody has made up with the topic's id.
+            let Some(made_up) = known
+                .closed_space()?
+                .filter(|space| space.id() == known.id())
+            else {
+                return Ok(known);
+            };
+            made_up.leave().await?;
         }
         let _guard = self.node.inner.spaces.membership.lock().await;
         match self.node.topic(listed.topic()) {

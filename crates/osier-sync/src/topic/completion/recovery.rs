@@ -145,7 +145,10 @@ impl Topic {
         let is_answering = |peer: &Peer| {
             peer.is_reached() || peer.is_connected() && peer.reported_outcome().is_open()
         };
-        if self.peers.get(&node).is_some_and(|peer| is_answering(peer)) {
+        if !self.is_barred() && !self.admits(node) {
+            // No session with a device that a roster has removed can take place.
+            false
+        } else if self.peers.get(&node).is_some_and(|peer| is_answering(peer)) {
             true
         } else if self.is_archive(node) {
             self.account(node) != Account::Settled || self.ledger.since(node).is_none()

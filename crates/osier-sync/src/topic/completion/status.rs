@@ -27,7 +27,10 @@ impl Topic {
         } else {
             None
         };
-        let peers = self.peers.iter().filter(|(node, _)| **node != me);
+        let peers = self
+            .peers
+            .iter()
+            .filter(|(node, _)| **node != me && self.admits(**node));
         TopicState {
             phase,
             role: self.role,

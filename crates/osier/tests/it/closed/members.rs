@@ -69,6 +69,7 @@ async fn a_removed_member_is_told_and_gets_nothing_new() {
     let before = theirs.publish("before").await.unwrap();
     let general = club.owner.topic("general").await;
     shows(&general, &["before"]).await;
+    assert!(theirs.info().await.unwrap().may_write);
     let mut overheard = theirs.ephemeral().await.unwrap();
 
     let refused = refusal(stays.space.remove_member(gone.id()).await);
@@ -99,6 +100,7 @@ async fn a_removed_member_is_told_and_gets_nothing_new() {
     assert_eq!(texts(&screen), ["before"]);
     assert_eq!(theirs.info().await.unwrap().entries, 1);
     assert!(gone.node.topic(later.id()).is_err());
+    assert!(!theirs.info().await.unwrap().may_write);
     assert!(theirs.publish("still here").await.is_err());
     club.close(&[&gone.node, &stays.node]).await;
 }
@@ -196,4 +198,23 @@ async fn an_admin_retracts_any_message_and_streams_say_so() {
         2
     );
     club.close(&[&admin.node, &newcomer.node]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forged_link_changes_no_role() {
+    let club = Club::found().await;
+    let space = &club.owner.space;
+    let id = osier_core::RecordHash::from_bytes(*space.id().as_bytes());
+    let ticket = osier::Ticket::closed(id, osier_core::TopicSecret::from_bytes([1; 32]), "club");
+    let forged = osier::SpaceLink::new(ticket.unwrap(), id, [2; 32]);
+    let role = Some("replay".parse().unwrap());
+    assert!(
+        club.owner
+            .node
+            .join_link_in(&forged, role, false)
+            .await
+            .is_err()
+    );
+    assert_eq!(club.owner.topic("general").await.role(), osier::Role::Peer);
+    club.close(&[]).await;
 }

@@ -1,8 +1,11 @@
 //! A space outlives its server and its owner's device.
 
-use osier::{MemberRole, RosterError, Writing};
+use std::time::Duration;
 
-use super::{Club, Person, refusal, shows, token_of};
+use osier::{MemberRole, RosterError, Writing};
+use tokio::time::sleep;
+
+use super::{Club, Person, in_time, refusal, shows, token_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_changes_while_the_server_is_away_and_all_goes_on_after_its_restart() {
@@ -68,6 +71,13 @@ async fn a_space_moves_and_is_handed_over() {
         .unwrap();
     heir.until_roster(|roster| roster.sequencer == next.id())
         .await;
+    let former = club.server.space(heir.space.id()).unwrap();
+    let unproven = async {
+        while former.completion().await.unwrap().is_complete() {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    in_time("the end of the former server's claim", unproven).await;
     club.server.shutdown().await;
 
     club.owner.space.hand_over(heir.id(), None).await.unwrap();
