@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
 import { launch, open } from "./support/browser.js";
-import { logIn, openTab, openTopic } from "./support/dashboard.js";
+import { logIn, openSpace, openTab, openTopic } from "./support/dashboard.js";
 import { Node, lines } from "./support/node.js";
 import { FlakyProxy } from "./support/proxy.js";
 import { until } from "./support/wait.js";
@@ -222,10 +222,14 @@ test("several topics as one", async (t) => {
   const page = await open(t, browser);
   await page.goto(joiner.link);
   await joiner.osier("space", "join", await archive.ticket("team"));
-  const space = page.getByRole("region", { name: "Spaces" }).getByRole("listitem");
+  const space = page.getByRole("region", { name: "Spaces" }).getByRole("link", { name: /^team/ });
   await space.filter({ hasText: "team" }).filter({ hasText: "All topics are synced" }).waitFor();
   await space.locator(".badge", { hasText: "synced" }).waitFor();
-  await openTopic(page, "team");
+  const listed = page.getByRole("list", { name: "Topics of team" }).locator(".name");
+  await until("both topics are under the space", async () => (await listed.count()) === 2);
+  assert.deepEqual(await page.locator("#topics .name").allTextContents(), ["lobby"]);
+  await openSpace(page, "team");
+  await page.getByRole("link", { name: "Ticket, access and sync" }).click();
   await openTab(page, "Invite");
   await page.getByText("gives access to all of its topics").waitFor();
 });

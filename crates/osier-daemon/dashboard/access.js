@@ -3,6 +3,7 @@
 import { at, dialog, field, find, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
 import { ROLES, sentence, short } from "./format.js";
+import * as grouping from "./grouping.js";
 import * as node from "./node.js";
 
 const SOURCES = { owner: "the owner", grant: "granted by the owner", own: "set on this node" };
@@ -26,6 +27,8 @@ export function show(next) {
     field("trust-scope").value = next.owned ? "grants" : "trust";
   }
   topic = next;
+  at("own-writing").hidden = grouping.isClosed(topic);
+  at("trust-closed").hidden = !grouping.isClosed(topic);
   rows(at("known-nodes"), topic.providers, (it) => it.node, (row, it) => {
     set(row, { value: it.node });
   });
@@ -46,7 +49,9 @@ function fill(row, it) {
   text(find(row, ".name"), isMe ? "this node" : short(it.node));
   set(find(row, ".name"), { title: it.node });
   const standing = it.role ? `${ROLES[it.role]}, priority ${it.rank}` : "not trusted";
-  text(find(row, ".standing"), sentence(`${standing}; ${SOURCES[it.source]}`));
+  const isListed = grouping.isClosed(topic) && it.source !== "own";
+  const source = isListed ? "named by the space" : SOURCES[it.source];
+  text(find(row, ".standing"), sentence(`${standing}; ${source}`));
   const isOurGrant = topic.owned && it.source === "grant";
   /** @param {string} selector @param {boolean} offered @param {() => void} action */
   const button = (selector, offered, action) => {

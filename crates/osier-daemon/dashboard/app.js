@@ -5,16 +5,19 @@
 
 import * as access from "./access.js";
 import * as chart from "./chart.js";
+import * as confirm from "./confirm.js";
 import { KIND } from "./content.js";
 import { at, field, set, text } from "./dom.js";
 import * as form from "./form.js";
 import { short } from "./format.js";
 import * as graph from "./graph.js";
+import * as grouping from "./grouping.js";
 import * as invite from "./invite.js";
 import * as messages from "./messages.js";
 import * as moderation from "./moderation.js";
 import * as node from "./node.js";
 import * as sidebar from "./sidebar.js";
+import * as space from "./space.js";
 import * as status from "./status.js";
 
 /** The pause between polls: in a flood of events, while a topic syncs, and otherwise. */
@@ -37,6 +40,8 @@ const LOGIN_WAIT = "Waiting for the node to check the link…";
 let topics = [];
 /** @type {Topic | undefined} */
 let selected;
+/** Shown in place of a topic. @type {Space | undefined} */
+let selectedSpace;
 let tab = TABS[0];
 let stream = new AbortController();
 /** The last position received. Infinite while connecting, which must not count as lag. */
@@ -67,6 +72,8 @@ async function autoLogIn() {
 
 function showLogin() {
   selected = undefined;
+  selectedSpace = undefined;
+  space.select();
   connect();
   for (const dialog of document.querySelectorAll("dialog")) dialog.close();
   at("board").hidden = true;
@@ -106,12 +113,13 @@ async function refresh() {
   try {
     const paths = ["/v1/topics", "/v1/spaces", "/v1/relay"];
     const [list, { spaces }, { relay }] = await Promise.all(paths.map(node.read));
+    const groups = await grouping.read(spaces);
     // A list from before a topic was added must not replace a newer one.
     if (turn < poller.applied) return;
     poller.applied = turn;
     topics = list.topics.sort(sidebar.byUrgency);
     chart.record(topics, Date.now());
-    sidebar.spaces(spaces);
+    grouping.apply(groups);
     render();
     sidebar.relay(relay);
     if (selected && tab === "access") await access.load();
@@ -129,23 +137,33 @@ async function refresh() {
 }
 
 const requestedId = () => /^#topic=([0-9a-f]{64})$/.exec(location.hash)?.[1];
+const requestedSpace = () => grouping.byId(/^#space=(.+)$/.exec(location.hash)?.[1])?.space;
 const isModerating = () => location.hash === "#moderation";
-const mainView = () => at(isModerating() ? "moderation" : "detail");
+
+function mainView() {
+  if (isModerating()) return at("moderation");
+  return at(selectedSpace ? "space" : "detail");
+}
 
 function render() {
   const previous = selected?.id;
+  const previousSpace = selectedSpace?.id;
   const requested = topics.find((it) => it.id === requestedId());
-  const first = topics.find((it) => !sidebar.isSpace(it.id)) ?? topics[0];
+  const first = topics.find((it) => !grouping.byId(it.id)) ?? topics[0];
   selected = requested ?? topics.find((it) => it.id === previous) ?? first;
+  selectedSpace = requestedSpace();
+  const isElsewhere = isModerating() || selectedSpace !== undefined;
   // Returning to a topic then reads it afresh, without what was removed meanwhile.
-  if (isModerating()) selected = undefined;
+  if (isElsewhere) selected = undefined;
   at("moderation").hidden = !isModerating();
   set(at("moderation-open"), { "aria-current": isModerating() ? "page" : undefined });
   // A narrow screen shows either the list or one topic.
-  set(at("board"), { "data-view": requested || isModerating() ? "topic" : "list" });
+  set(at("board"), { "data-view": requested || isElsewhere ? "topic" : "list" });
   at("detail").hidden = !selected;
-  sidebar.topics(topics, selected?.id);
-  if (selected?.id !== previous) {
+  sidebar.show(topics, selected?.id ?? selectedSpace?.id);
+  if (selectedSpace?.id !== previousSpace) space.select(selectedSpace);
+  if (selectedSpace) space.show(selectedSpace);
+  if (selected?.id !== previous || selectedSpace?.id !== previousSpace) {
     at("activity").replaceChildren();
     if (selected) messages.select(selected);
     connect();
@@ -160,13 +178,16 @@ function render() {
 }
 
 /**
- * Opens the selected topic's two streams. A hidden page opens none, because all pages of a browser
- * share six connections to the node.
+ * Opens the selected topic's two streams, or the selected space's one. A hidden page opens none,
+ * because all pages of a browser share six connections to the node.
  */
 function connect() {
   follow();
   messages.disconnect();
-  if (selected && !document.hidden) messages.connect();
+  space.disconnect();
+  if (document.hidden) return;
+  if (selected) messages.connect();
+  if (selectedSpace) space.connect(poll);
 }
 
 /** Restarts the event stream for the selected topic. */
@@ -225,12 +246,15 @@ function navigate() {
   if (LOGIN_HASH.test(location.hash)) {
     autoLogIn();
   } else if (!at("board").hidden) {
+    const link = document.querySelector("a:focus");
     render();
     poll();
     scrollTo(0, 0);
-    // On a narrow screen the link that had the focus has just been hidden.
-    if (!at("topics").offsetParent) mainView().focus({ preventScroll: true });
-    if (!mainView().offsetParent) at("topics").querySelector("a")?.focus();
+    // The link that had the focus has just been hidden, if the screen is narrow or the link led
+    // between a topic and its space.
+    const hasLostFocus = link instanceof HTMLElement && !link.offsetParent;
+    if (!at("lists").offsetParent || hasLostFocus) mainView().focus({ preventScroll: true });
+    if (!mainView().offsetParent) at("lists").querySelector("a")?.focus();
   }
 }
 
@@ -246,7 +270,9 @@ form.init();
 sidebar.init(refresh);
 messages.init();
 access.init();
+confirm.init();
 moderation.init();
+space.init();
 graph.init();
 TABS.forEach((name, index) => {
   at(`${name}-tab`).addEventListener("click", () => openTab(name));

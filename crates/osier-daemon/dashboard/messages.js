@@ -4,6 +4,7 @@ import { describe, KIND, RETRACTED } from "./content.js";
 import { announce, at, dialog, field, find, prose, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
 import { moment, sentence, short } from "./format.js";
+import * as grouping from "./grouping.js";
 import * as node from "./node.js";
 
 /** Messages shown at first, and added by "Show older messages". */
@@ -68,6 +69,22 @@ export function select(next) {
 /** @param {Topic} current The selected topic, as the latest poll describes it. */
 export function show(current) {
   at("read-only").hidden = current.may_write;
+  at("composer").hidden = grouping.isClosed(current) && grouping.byId(current.id) !== undefined;
+  if (!current.may_write) text(at("read-only"), whyReadOnly(current));
+}
+
+/** @param {Topic} current */
+function whyReadOnly(current) {
+  const readOnly = "This node can read here but not write.";
+  if (!grouping.isClosed(current)) {
+    return `${readOnly} Send the owner its id, shown under Access, and ask for a grant.`;
+  }
+  if (grouping.byId(current.id)) return "A closed space has no messages of its own.";
+  const isArchive = grouping.ofTopic(current.id)?.roster?.membership === "archive";
+  if (isArchive) return `${readOnly} It is an archive, and no member.`;
+  // The topic's summary names a removal or a halt.
+  const isForAdmins = grouping.writingInRoster(current.id) === "granted";
+  return isForAdmins ? "Only admins can write here." : "This node cannot write here.";
 }
 
 export function connect() {
@@ -104,7 +121,8 @@ function apply(update) {
     const growth = Math.min(message.items.length, view.slack);
     view.limit += growth;
     view.slack -= growth;
-    if (message.author !== node.me.node) announce(`New message from ${short(message.author)}`);
+    const sender = short(message.member ?? message.author);
+    if (message.author !== node.me.node) announce(`New message from ${sender}`);
   }
   onChange();
   drawSoon();
@@ -155,7 +173,7 @@ function fill(row, message, item) {
   const content = message.removed === "retracted" ? RETRACTED : describe(message, item);
   const { body, label = "", raw = "", time = message.time_ms } = content;
   const isOwn = message.author === node.me.node;
-  const author = isOwn ? "this node" : short(message.author);
+  const author = isOwn ? "this node" : short(message.member ?? message.author);
   text(find(row, ".author"), raw ? `via ${author}` : author);
   set(find(row, ".author"), { title: message.author });
   text(find(row, "time"), message.future ? `${moment(time)} (in the future)` : moment(time));

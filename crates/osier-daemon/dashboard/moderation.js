@@ -1,7 +1,8 @@
 // The Moderation view: reports, the rules in force, and the log. It spans all of the relay's topics.
 
+import { ask } from "./confirm.js";
 import { printable } from "./content.js";
-import { at, dialog, field, find, make, rows, set, text } from "./dom.js";
+import { at, field, find, make, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
 import { count, moment, plural, short } from "./format.js";
 import * as node from "./node.js";
@@ -23,9 +24,6 @@ const WARNINGS = {
   "allow kind": "The relay will refuse every kind that is not allowed.",
   "follow node": "Its past and future actions will apply here. It can erase any event for good.",
 };
-
-/** The action that the dialog confirms. @type {Action} */
-let pending;
 
 /** Counts loads, so that a slow response cannot overwrite a newer one. */
 let loads = 0;
@@ -114,14 +112,15 @@ function offer(row, label, it) {
 async function request(it) {
   const warning = WARNINGS[`${it.action} ${it.type}`];
   if (!warning) return apply(it);
-  pending = it;
   const verb = it.action[0].toUpperCase() + it.action.slice(1);
-  form.reset("confirm-form");
-  text(at("confirm-title"), `${verb} this ${it.type}?`);
-  text(at("confirm-subject"), it.subject);
-  text(at("confirm-effect"), warning);
-  text(at("confirm-submit"), verb);
-  dialog("confirm").showModal();
+  ask({
+    title: `${verb} this ${it.type}?`,
+    subject: it.subject,
+    effect: warning,
+    verb,
+    waiting: WAITING,
+    action: async () => form.report(at("moderation-status"), await apply(it)),
+  });
 }
 
 /** @param {Action} it */
@@ -141,9 +140,5 @@ export function init() {
     const [action, type] = field("act-action").value.split(" ");
     const [subject, reason] = [field("act-subject").value, field("act-reason").value];
     return request({ action, type, subject, reason });
-  });
-  form.onSubmit("confirm-form", WAITING, async () => {
-    form.report(at("moderation-status"), await apply(pending));
-    dialog("confirm").close();
   });
 }

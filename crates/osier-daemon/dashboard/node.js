@@ -19,6 +19,9 @@ export class ApiError extends Error {
 /** The node that serves this page, once logged in. @type {NodeInfo} */
 export const me = { node: "", version: "", addresses: [] };
 
+/** Whether other computers cannot reach this node. */
+export const isLocalOnly = () => me.addresses.every((address) => /^(127\.|\[::1\])/.test(address));
+
 export const token = () => sessionStorage.getItem(TOKEN_KEY);
 
 export const logOut = () => sessionStorage.removeItem(TOKEN_KEY);
@@ -123,13 +126,29 @@ export async function follow(topic, tail, signal, on) {
  * @param {(update: TimelineUpdate) => void} on.update
  * @param {(problem: string) => void} on.lost
  */
-export async function timeline(topic, signal, on) {
+export const timeline = (topic, signal, on) =>
+  watch(() => `/v1/topics/${topic}/timeline?newest=${on.size()}`, signal, on);
+
+/**
+ * Follows the roster of a closed space until `signal` aborts, reopening it after errors.
+ * @param {string} space @param {AbortSignal} signal
+ * @param {{update: (roster: Roster) => void, lost: (problem: string) => void}} on
+ */
+export const roster = (space, signal, on) =>
+  watch(() => `/v1/spaces/${space}/roster/events`, signal, on);
+
+/**
+ * Follows a stream that starts with its whole state, and so needs no cursor.
+ * @template T
+ * @param {() => string} path @param {AbortSignal} signal
+ * @param {{update: (update: T) => void, lost: (problem: string) => void}} on
+ */
+async function watch(path, signal, on) {
   let wait = RETRY_MS.min;
   while (!signal.aborted) {
     let problem = "the connection to this node was lost";
     try {
-      const path = `/v1/topics/${topic}/timeline?newest=${on.size()}`;
-      const { body } = await request(path, { signal });
+      const { body } = await request(path(), { signal });
       for await (const update of body ? events(body) : []) {
         if (signal.aborted) return;
         if (update.type === "broken") throw new ApiError(update.error);

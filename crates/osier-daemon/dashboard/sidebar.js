@@ -2,73 +2,94 @@
 
 import { announce, at, badge, dialog, facts, field, find, prose, rows, set, text } from "./dom.js";
 import * as form from "./form.js";
-import { count } from "./format.js";
+import { count, plural, short } from "./format.js";
+import * as grouping from "./grouping.js";
 import * as node from "./node.js";
 
 /** Badge kinds, the most urgent first. */
 const ORDER = ["failed", "diverged", "degraded", "behind", "syncing", "floor", "offline", "synced"];
 
+/** @param {Badge} value */
+const urgency = (value) => ORDER.indexOf(value.kind);
+
 /** @param {Topic} a @param {Topic} b */
-export const byUrgency = (a, b) =>
-  ORDER.indexOf(a.status.badge.kind) - ORDER.indexOf(b.status.badge.kind);
+export const byUrgency = (a, b) => urgency(a.status.badge) - urgency(b.status.badge);
 
-/** A space's list is a topic of the same name and id. @type {Set<string>} */
-let spaceIds = new Set();
-
-/** @param {Topic[]} all Sorted by urgency. @param {string} [selected] */
-export function topics(all, selected) {
-  /** @type {Map<string, number>} */
-  const uses = new Map();
-  for (const { name } of all) uses.set(name, (uses.get(name) ?? 0) + 1);
+/**
+ * Lists the topics that are in no space, and then each space with its topics.
+ * @param {Topic[]} all Sorted by urgency.
+ * @param {string} [selected] A topic or a space.
+ */
+export function show(all, selected) {
+  // The row of a space stands for its control topic.
+  const ordinary = all.filter((topic) => !grouping.byId(topic.id));
+  const groups = grouping.all().toSorted((a, b) => urgency(a.space.badge) - urgency(b.space.badge));
+  const spaces = groups.map((group) => group.space);
   at("no-topics").hidden = all.length > 0;
-  const complete = all.filter((it) => it.status.complete);
-  text(at("topics-sum"), all.length ? `${complete.length} of ${all.length} complete` : "");
-  /** @type {string[]} */
-  const changes = [];
-  rows(
-    at("topics"),
-    all,
-    (it) => it.id,
-    (row, topic, isNew) => {
-      const { id, name, status } = topic;
-      if (!isNew && find(row, ".badge").textContent !== status.badge.text) {
-        changes.push(`${name}: ${status.badge.text}`);
-      }
-      const heading = status.complete ? "Complete" : "Not complete";
-      set(row, { "data-part": topic === all[0] || topic === complete[0] ? heading : "" });
-      const current = id === selected ? "page" : undefined;
-      set(find(row, "a"), { href: `#topic=${id}`, "aria-current": current });
-      set(find(row, ".name"), { title: name });
-      const hasNamesake = (uses.get(name) ?? 0) > 1;
-      const note = spaceIds.has(id) ? " (list of the space)" : hasNamesake && ` (${id.slice(0, 8)})`;
-      text(find(row, ".name"), name + (note || ""));
-      badge(find(row, ".badge"), status.badge);
-      prose(find(row, ".brief"), status.brief);
-      const bar = find(row, "progress");
-      bar.hidden = !status.progress;
-      set(bar, { max: status.progress?.expected, value: status.progress?.received });
-    },
-  );
-  if (changes.length) announce(changes.join(". "));
+  at("spaces").hidden = groups.length === 0;
+  text(at("topics-sum"), summary(ordinary, spaces));
+  const loose = ordinary.filter((topic) => !grouping.ofTopic(topic.id));
+  const changes = topics(at("topics"), loose, selected);
+  rows(at("spaces-list"), groups, (group) => group.space.id, (row, group) => {
+    const { id, name, closed, ...state } = group.space;
+    const link = find(row, "a");
+    set(link, { href: `#space=${id}`, "aria-current": id === selected ? "page" : undefined });
+    label(link, { id, name }, spaces);
+    badge(find(link, ".badge"), state.badge);
+    prose(find(link, ".brief"), `${closed ? "Closed" : "Open"} space. ${state.text}`);
+    set(find(row, "ul"), { "aria-label": `Topics of ${name}` });
+    const listed = ordinary.filter((topic) => group.topics.has(topic.id));
+    changes.push(...topics(find(row, "ul"), listed, selected));
+  });
+  // Several spaces may list one topic.
+  if (changes.length) announce([...new Set(changes)].join(". "));
 }
 
-/** Whether a topic is only the list of a space. @param {string} id */
-export const isSpace = (id) => spaceIds.has(id);
+/** @param {Topic[]} ordinary @param {Space[]} spaces */
+function summary(ordinary, spaces) {
+  const complete = ordinary.filter((topic) => topic.status.complete).length;
+  if (ordinary.length === 0) return "";
+  const sum = `${complete} of ${ordinary.length} complete`;
+  // A space that is not complete may have topics that this node does not know yet.
+  const unsure = spaces.filter((space) => !space.complete).length;
+  return unsure && complete === ordinary.length ? `${sum}, ${plural(unsure, "space")} not` : sum;
+}
 
-/** @param {Space[]} all */
-export function spaces(all) {
-  spaceIds = new Set(all.map((it) => it.id));
-  at("spaces").hidden = all.length === 0;
-  rows(
-    at("spaces-list"),
-    all,
-    (it) => it.id,
-    (row, space) => {
-      text(find(row, ".name"), space.name);
-      badge(find(row, ".badge"), space.badge);
-      prose(find(row, ".faint"), space.text);
-    },
-  );
+/**
+ * Fills a list, and returns the changes of state to announce.
+ * @param {HTMLElement} list @param {Topic[]} listed @param {string} [selected]
+ */
+function topics(list, listed, selected) {
+  const firstComplete = listed.find((topic) => topic.status.complete);
+  /** @type {string[]} */
+  const changes = [];
+  rows(list, listed, (topic) => topic.id, (row, topic, isNew) => {
+    const { id, name, status } = topic;
+    if (!isNew && find(row, ".badge").textContent !== status.badge.text) {
+      changes.push(`${name}: ${status.badge.text}`);
+    }
+    const heading = status.complete ? "Complete" : "Not complete";
+    set(row, { "data-part": topic === listed[0] || topic === firstComplete ? heading : "" });
+    const current = id === selected ? "page" : undefined;
+    set(find(row, "a"), { href: `#topic=${id}`, "aria-current": current });
+    label(row, topic, listed);
+    badge(find(row, ".badge"), status.badge);
+    prose(find(row, ".brief"), status.brief);
+    const bar = find(row, "progress");
+    bar.hidden = !status.progress;
+    set(bar, { max: status.progress?.expected, value: status.progress?.received });
+  });
+  return changes;
+}
+
+/**
+ * Shows a name, with the start of the id if a neighbour has the same name.
+ * @param {HTMLElement} row @param {Named} named @param {Named[]} neighbours
+ */
+function label(row, { id, name }, neighbours) {
+  const hasNamesake = neighbours.some((other) => other.name === name && other.id !== id);
+  set(find(row, ".name"), { title: name });
+  text(find(row, ".name"), hasNamesake ? `${name} (${short(id)})` : name);
 }
 
 /** The previous sample, for rates. @type {{time: number, figures: Relay} | undefined} */
@@ -104,37 +125,49 @@ export function relay(figures) {
   previous = { time, figures };
 }
 
+function create() {
+  const body = { name: field("create-name").value.trim(), writing: field("create-writing").value };
+  return node.write("POST", "/v1/topics", body);
+}
+
+async function join() {
+  const body = {
+    // Mail and chat programs wrap long tickets.
+    ticket: field("join-ticket").value.replace(/\s/g, ""),
+    // Without a role, a topic that is already here keeps its own.
+    role: field("join-role").value || undefined,
+  };
+  try {
+    return await node.write("POST", "/v1/topics", body);
+  } catch (error) {
+    // Only the node can tell a space's ticket or link from a topic's. Its hint names the route.
+    if (!(error instanceof node.ApiError && error.hint.includes("POST /v1/spaces"))) throw error;
+    form.report(at("join-form"), "Waiting for this node to join the space…");
+    return node.write("POST", "/v1/spaces", body);
+  }
+}
+
 /** @param {() => Promise<void>} reload Fetches the topics again. */
 export function init(reload) {
-  const bodies = {
-    create: () => ({
-      name: field("create-name").value.trim(),
-      writing: field("create-writing").value,
-    }),
-    join: () => ({
-      // Mail and chat programs wrap long tickets.
-      ticket: field("join-ticket").value.replace(/\s/g, ""),
-      // Without a role, a topic that is already here keeps its own.
-      role: field("join-role").value || undefined,
-    }),
-  };
-  for (const [verb, body] of Object.entries(bodies)) {
+  for (const [verb, add] of Object.entries({ create, join })) {
     at(`${verb}-open`).addEventListener("click", () => {
       form.reset(`${verb}-form`);
       dialog(verb).showModal();
     });
     form.onSubmit(`${verb}-form`, `Waiting for this node to ${verb} the topic…`, async () => {
-      const { id } = await node.write("POST", "/v1/topics", body());
+      const { id } = await add();
       await reload();
       dialog(verb).close();
-      location.hash = `topic=${id}`;
+      // A link is a secret, and may still be valid.
+      form.reset(`${verb}-form`);
+      location.hash = `${grouping.byId(id) ? "space" : "topic"}=${id}`;
     });
   }
-  at("topics").addEventListener("keydown", (event) => {
+  at("lists").addEventListener("keydown", (event) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (!step) return;
     event.preventDefault();
-    const links = [...at("topics").querySelectorAll("a")];
+    const links = [...at("lists").querySelectorAll("a")];
     links[links.findIndex((it) => it.matches(":focus")) + step]?.focus();
   });
 }

@@ -2,6 +2,8 @@
 
 import { at, badge, facts, find, make, prose, rows, set, text } from "./dom.js";
 import { count, duration, moment, plural, ROLES, sentence, short } from "./format.js";
+import * as grouping from "./grouping.js";
+import { hasTrouble } from "./roster.js";
 
 /** Lines kept in the activity list. */
 const ACTIVITY_MAX = 60;
@@ -23,16 +25,18 @@ export function show(topic) {
   at("badge-more").hidden = !(failing && topic.phase === "synced");
   badge(at("badge-more"), { kind: "degraded", text: `${plural(failing, "provider")} failing` });
   prose(at("verdict"), topic.status.text);
+  showSpace(topic);
   historyBar(topic.status);
   const forks = topic.forks.map((it) => `${short(it.author)} at entry ${count(it.seq)}`);
   if (topic.more_forks) forks.push(`${count(topic.more_forks)} more`);
   const { pending, withheld_items: withheld } = topic.status;
+  const owner = topic.owned ? "this node" : short(topic.owner);
   facts(at("facts"), {
     authors: count(topic.authors),
-    owner: topic.owned ? "this node" : short(topic.owner),
+    // A closed topic has no owner.
+    owner: grouping.isClosed(topic) ? "" : owner,
     "this node's role": ROLES[topic.role],
-    "who can write":
-      topic.writing === "open" ? "anyone with the ticket" : "owner and granted nodes",
+    "who can write": writers(topic),
     "own messages that no archive has confirmed": pending ? count(pending) : "",
     "items without their text": withheld ? count(withheld) : "",
     "bucket problems": topic.buckets.flatMap((bucket) => bucket.problem ?? []).join("; "),
@@ -47,6 +51,32 @@ export function show(topic) {
     "history fingerprint": topic.state_hash,
   });
   providers(topic);
+}
+
+/** @param {Topic} topic */
+function writers(topic) {
+  if (!grouping.isClosed(topic)) {
+    return topic.writing === "open" ? "anyone with the ticket" : "owner and granted nodes";
+  }
+  const writing = grouping.writingInRoster(topic.id);
+  if (!writing) return "";
+  return writing === "open" ? "members who read it" : "admins who read it";
+}
+
+/** @param {Topic} topic */
+function showSpace(topic) {
+  const group = grouping.ofTopic(topic.id);
+  const trouble = group?.roster && hasTrouble(group.roster) ? group.roster.text : "";
+  // A topic that this node no longer gets says so in its own text.
+  at("topic-trouble").hidden = !trouble || topic.status.text.includes(trouble);
+  prose(at("topic-trouble"), trouble);
+  at("in-space").hidden = !group;
+  if (!group) return;
+  const { id, name, closed } = group.space;
+  const relation = id === topic.id ? `Holds the ${closed ? "roster" : "list of topics"} of` : "In";
+  text(find(at("in-space"), "span"), `${relation} the ${closed ? "closed space" : "space"}`);
+  text(find(at("in-space"), "a"), name);
+  set(find(at("in-space"), "a"), { href: `#space=${id}` });
 }
 
 /** @param {Topic["status"]} status */

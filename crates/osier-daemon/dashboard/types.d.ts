@@ -69,11 +69,45 @@ interface Trusted {
   source: "owner" | "grant" | "own";
 }
 
-interface Space {
+interface Named {
   id: string;
   name: string;
+}
+
+interface Space extends Named {
+  closed: boolean;
+  complete: boolean;
   badge: Badge;
   text: string;
+  version: number | null;
+  topics: Named[];
+}
+
+interface Roster {
+  membership: "device" | "archive" | "removed" | "unlisted";
+  me: string | null;
+  text: string;
+  members: RosterMember[];
+  invites: RosterInvite[];
+  topics: (Named & { writing: Topic["writing"] })[];
+  archives: string[];
+  server: string;
+  halt: "forked" | "lost_removal" | "superseded" | null;
+  lost: { text: string }[];
+}
+
+interface RosterMember {
+  id: string;
+  role: "owner" | "admin" | "member";
+  devices: string[];
+}
+
+interface RosterInvite {
+  key: string;
+  maker: string;
+  uses: number;
+  used: number;
+  expires_ms: number | null;
 }
 
 interface Relay {
@@ -106,6 +140,7 @@ interface Item {
 interface TimelineMessage {
   hash: string;
   author: string;
+  member?: string;
   time_ms: number;
   kind: number;
   items: Item[];

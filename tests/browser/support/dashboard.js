@@ -20,7 +20,12 @@ export const press = (page, name) => page.getByRole("button", { name, exact: tru
 export const openTab = (page, name) => page.getByRole("tab", { name }).click();
 
 export async function openTopic(page, name) {
-  await page.locator("#topics a", { hasText: name }).click();
+  await page.locator("nav a[href^='#topic=']", { hasText: name }).click();
+  await page.getByRole("heading", { name }).waitFor();
+}
+
+export async function openSpace(page, name) {
+  await page.locator("nav a[href^='#space=']", { hasText: name }).click();
   await page.getByRole("heading", { name }).waitFor();
 }
 

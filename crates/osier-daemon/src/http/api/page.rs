@@ -15,8 +15,9 @@ macro_rules! embed {
 
 /// Names and contents.
 const FILES: &[(&str, &str)] = embed! {
-    "access.js" "app.js" "chart.js" "content.js" "dom.js" "form.js" "format.js" "graph.js"
-    "icon.svg" "invite.js" "messages.js" "moderation.js" "node.js" "sidebar.js" "status.js"
+    "access.js" "app.js" "chart.js" "confirm.js" "content.js" "dom.js" "form.js" "format.js"
+    "graph.js" "grouping.js" "icon.svg" "invite.js" "members.js" "messages.js" "moderation.js"
+    "node.js" "recovery.js" "roster.js" "sidebar.js" "space.js" "space-invites.js" "status.js"
     "style.css"
 };
 

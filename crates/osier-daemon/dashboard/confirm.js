@@ -1,0 +1,41 @@
+// The dialog that asks before a drastic action.
+
+import { at, dialog, text } from "./dom.js";
+import * as form from "./form.js";
+
+/**
+ * @typedef {object} Question
+ * @property {string} title
+ * @property {string} subject The whole id or name of what the action applies to.
+ * @property {string} effect
+ * @property {string} verb The label of the button.
+ * @property {string} waiting Says what the action waits for.
+ * @property {() => Promise<void>} action The dialog stays open and shows the error if this fails.
+ * @property {HTMLElement} [focus] Gets the focus afterwards, if the action removes its own button.
+ */
+
+/** @type {Question} */
+let pending;
+
+/** @param {Question} question */
+export function ask(question) {
+  pending = question;
+  form.reset("confirm-form");
+  text(at("confirm-title"), question.title);
+  text(at("confirm-subject"), question.subject);
+  text(at("confirm-effect"), question.effect);
+  text(at("confirm-submit"), question.verb);
+  dialog("confirm").showModal();
+}
+
+export function init() {
+  form.onSubmit("confirm-form", "", async () => {
+    const question = pending;
+    form.report(at("confirm-form"), question.waiting);
+    await question.action();
+    // The dialog may have been cancelled, and opened for something else.
+    if (question !== pending) return;
+    dialog("confirm").close();
+    question.focus?.focus({ preventScroll: true });
+  });
+}

@@ -1,0 +1,140 @@
+// Closed spaces in the dashboard: inviting, joining, roles and removal.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { launch } from "./support/browser.js";
+import {
+  audit, logIn, message, openSpace, openTab, openTopic, press, send,
+} from "./support/dashboard.js";
+import { Node } from "./support/node.js";
+
+let browser;
+before(async () => {
+  browser = await launch();
+});
+after(async () => {
+  await browser?.close();
+});
+
+const NAME = "<b>club</b>";
+const PHONE = { viewport: { width: 360, height: 700 }, colorScheme: "dark" };
+
+/** A node that owns and serves a closed space with the topic "general". */
+async function found(t) {
+  const owner = await Node.start(t);
+  const { id } = await owner.api("POST", "/v1/spaces", { name: NAME, closed: true });
+  const path = `/v1/spaces/${id}`;
+  await owner.api("POST", `${path}/topics`, { name: "general" });
+  return { owner, path };
+}
+
+async function join(page, link) {
+  await press(page, "Join a topic");
+  await page.keyboard.insertText(link);
+  await page.keyboard.press("Enter");
+}
+
+const controls = (page) => page.locator("#roster").getByRole("button").allTextContents();
+
+test("an owner invites a person, changes their role, and removes them", async (t) => {
+  const [{ owner, path }, guest] = await Promise.all([found(t), Node.start(t)]);
+  const id = guest.id.slice(0, 8);
+  const mine = await logIn(t, browser, owner, { permissions: ["clipboard-read", "clipboard-write"] });
+  const theirs = await logIn(t, browser, guest, PHONE);
+  assert.deepEqual(await mine.locator("#topics .name").allTextContents(), ["lobby"]);
+  assert.deepEqual(await mine.locator("#spaces .name").allTextContents(), [NAME, "general"]);
+
+  await openSpace(mine, NAME);
+  await mine.getByLabel("How many people").fill("3");
+  await press(mine, "Make invite");
+  await press(mine, "Copy invite");
+  await mine.locator("#invite-made").getByText("Copied.").waitFor();
+  const link = await mine.evaluate(() => navigator.clipboard.readText());
+  await join(theirs, link);
+  await theirs.getByRole("heading", { name: "Save your recovery link" }).waitFor();
+  assert.deepEqual(await controls(theirs), []);
+  await mine.locator("#invites").getByText("1 of 3 used; expires").waitFor();
+  await audit(mine, "closed-owner");
+
+  await press(theirs, "Show recovery link");
+  await theirs.getByText((await guest.api("GET", `${path}/recovery-link`)).link).waitFor();
+  await audit(theirs, "closed-member-phone");
+  await press(theirs, "Erase it here");
+  await press(theirs, "Erase");
+  await theirs.locator("#recovery").waitFor({ state: "hidden" });
+  assert.equal((await guest.api("GET", `${path}/recovery-link`)).code, "not_found");
+
+  await press(mine, `Make admin: ${id}`);
+  await press(mine, "Change role");
+  await theirs.getByRole("button", { name: "Make invite" }).waitFor();
+  assert.deepEqual(await controls(theirs), ["Make invite", "Close invite"]);
+  await press(mine, `Make ordinary member: ${id}`);
+  await press(mine, "Change role");
+  await theirs.locator("#new-invite").waitFor({ state: "hidden" });
+
+  await press(mine, `Remove: ${id}`);
+  await mine.getByRole("dialog").getByText("They keep the history that they have.").waitFor();
+  assert.equal((await owner.api("GET", `${path}/roster`)).members.length, 2);
+  await press(mine, "Remove");
+  await mine.locator("#invites-none").waitFor();
+  assert.equal(await mine.locator("#members li").count(), 1);
+  assert.equal(await mine.locator("#invite-link").textContent(), "", "the invite is closed");
+  await theirs.getByRole("alert").getByText("no longer in the space").waitFor();
+
+  await theirs.getByRole("link", { name: "All topics" }).click();
+  await theirs.locator("#spaces").getByRole("link", { name: /^general/ }).click();
+  await theirs.locator("#verdict").getByText("no longer in the space").waitFor();
+});
+
+test("a closed topic offers no ticket and no grant, but leads to the invites", async (t) => {
+  const { owner, path } = await found(t);
+  const page = await logIn(t, browser, owner);
+  await openTopic(page, "general");
+  await send(page, "hello");
+  await message(page, "hello").waitFor();
+  await page.getByText("members who read it").waitFor();
+  await openTab(page, "Access");
+  await page.locator("#trusted-wait").waitFor({ state: "hidden" });
+  assert.doesNotMatch(await page.locator("#detail").innerText(), /grant|ticket/i);
+  await openTab(page, "Invite");
+  assert.doesNotMatch(await page.locator("#detail").innerText(), /grant|ticket/i);
+
+  await page.getByRole("link", { name: "the space's page" }).click();
+  await press(page, "Make invite");
+  await page.locator("#invite-link", { hasText: "osier1" }).waitFor();
+  await page.getByRole("button", { name: "Close invite" }).click();
+  await page.locator("#invites-none").waitFor();
+  assert.deepEqual((await owner.api("GET", `${path}/roster`)).invites, []);
+
+  await owner.api("DELETE", `${path}/topics/general`);
+  await page.locator("#topics a", { hasText: "general" }).click();
+  await page.getByText("Only the members of its closed space").waitFor();
+  assert.doesNotMatch(await page.locator("#detail").innerText(), /grant|ticket/i);
+});
+
+test("a halted space says why, and offers only what can end the halt", async (t) => {
+  const { owner, path } = await found(t);
+  const real = await owner.api("GET", `${path}/roster`);
+  const other = "ab".repeat(32);
+  const roster = {
+    ...real,
+    members: [...real.members, { id: other, role: "member", devices: [other] }],
+    halt: "lost_removal",
+    text: "A removal was lost.",
+    lost: [{ text: "removed <i>abababab</i>", removal: true }],
+  };
+  const page = await logIn(t, browser, owner);
+  // Each answer ends the stream, so the page reconnects and gets the present `roster`.
+  await page.route("**/roster/events", (route) =>
+    route.fulfill({ contentType: "text/event-stream", body: `data: ${JSON.stringify(roster)}\n\n` }),
+  );
+  await openSpace(page, NAME);
+  await page.getByRole("alert").getByText(roster.text).waitFor();
+  await page.getByText("removed <i>abababab</i>").waitFor();
+  await page.getByText("The members may have changed").waitFor();
+  assert.deepEqual(await controls(page), ["Remove"]);
+  Object.assign(roster, { halt: "forked", text: "The roster has forked." });
+  await page.getByRole("alert").getByText(roster.text).waitFor();
+  assert.deepEqual(await controls(page), []);
+});
