@@ -295,6 +295,9 @@ impl SpaceState {
         {
             trouble.clone_into(&mut described.text);
         }
+        if matches!(space.control().barring_roster(), Ok(Some(_))) {
+            described.badge = crate::BadgeKind::Failed.badge("no access");
+        }
         described
     }
 

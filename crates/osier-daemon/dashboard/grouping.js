@@ -52,11 +52,10 @@ export const byId = (id) => groups.find(({ space }) => space.id === id);
 export const ofTopic = (id) => byId(id) ?? groups.find(({ topics }) => topics.has(id));
 
 /**
- * Also holds for a topic that was removed from its space, which no list names any more. Only a
- * closed topic has granted writing and no owner (CLO-1).
+ * Also holds for a topic that was removed from its space, which no list names any more.
  * @param {Topic} topic
  */
-export const isClosed = (topic) => topic.writing === "granted" && /^0+$/.test(topic.owner);
+export const isClosed = (topic) => topic.closed === true;
 
 /** Who writes in a closed topic. Only the roster says so. @param {string} id */
 export const writingInRoster = (id) =>

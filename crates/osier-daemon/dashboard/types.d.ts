@@ -20,6 +20,7 @@ interface Topic {
   owned: boolean;
   writing: "open" | "granted";
   may_write: boolean;
+  closed?: boolean;
   role: Role;
   rule: string;
   phase: string;

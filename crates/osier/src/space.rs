@@ -85,6 +85,9 @@ pub(crate) struct SpaceTasks {
     ownership: tokio::sync::Mutex<()>,
     /// Serialises joining listed topics, changing their role and leaving them.
     membership: tokio::sync::Mutex<()>,
+    /// Serialises entering a closed space, by the start of its id, because a failed try leaves it again. It is taken
+    /// before the others.
+    entering: [tokio::sync::Mutex<()>; 32],
     /// The task of [`Space::follow`], for each space.
     followers: parking_lot::Mutex<BTreeMap<TopicId, AbortHandle>>,
 }

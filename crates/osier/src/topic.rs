@@ -233,7 +233,7 @@ impl Topic {
             name: self.name().to_owned(),
             owner: self.ticket.owner(),
             owned: self.ticket.owner() == self.inner.id(),
-            writing: self.ticket.writing(),
+            writing: self.writing()?,
             may_write: self.may_write().await?,
             role: self.role,
             rule: state.as_ref().map_or(self.rule, |state| state.rule),

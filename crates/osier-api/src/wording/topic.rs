@@ -15,7 +15,7 @@ use crate::{Badge, BadgeKind, DUPLICATE_KEY, Progress, Status, TopicContext};
 impl Status {
     pub fn new(context: &TopicContext, state: &TopicState) -> Self {
         let Wording {
-            badge,
+            mut badge,
             mut brief,
             headline,
             causes,
@@ -27,6 +27,9 @@ impl Status {
             (TopicPhase::Diverged, _) => diverged(context, state),
             (TopicPhase::Failed, _) => failed(context, state),
         };
+        if context.no_access.is_some() {
+            badge = BadgeKind::Failed.badge("no access");
+        }
         let complete = badge.kind == BadgeKind::Synced;
         let completion = context.completion();
         if context.no_access.is_some() {

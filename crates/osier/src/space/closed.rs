@@ -23,8 +23,8 @@ mod servers;
 
 use std::sync::Arc;
 
-use osier_core::{Manifest, NodeId, RecordHash, Ticket};
-use osier_roster::{Change, Log};
+use osier_core::{Manifest, NodeId, RecordHash, Ticket, Writing};
+use osier_roster::{Change, Log, Writers};
 use osier_runtime::{stored_roster, topic_ticket};
 use osier_status::{CommandError, RosterError};
 use osier_store::TopicRecord;
@@ -117,6 +117,15 @@ impl Topic {
         Ok(log.map(|log| Roster::of(&log, me)))
     }
 
+    /// In a closed space, [`Writing::Open`] means that all its readers write.
+    pub(crate) fn writing(&self) -> Result<Writing> {
+        let log = self.roster_log()?;
+        let listed = log
+            .as_ref()
+            .and_then(|log| log.roster().topics().get(&self.id()));
+        Ok(listed.map_or(self.ticket.writing(), |topic| writing_of(topic.writers)))
+    }
+
     pub(crate) fn closed_space(&self) -> Result<Option<Space>> {
         let node = Osier {
             inner: Arc::clone(&self.inner),
@@ -193,6 +202,13 @@ pub(crate) fn check_closed_ticket(
         )));
     }
     Ok(())
+}
+
+const fn writing_of(writers: Writers) -> Writing {
+    match writers {
+        Writers::Readers => Writing::Open,
+        Writers::Admins => Writing::Granted,
+    }
 }
 
 fn refused(error: RosterError) -> Error {

@@ -126,6 +126,10 @@ impl Osier {
     ) -> Result<Space> {
         // An offline node starts here, so that it opens the topic.
         self.inner.node().await?;
+        let locks = &self.inner.spaces.entering;
+        let _guard = locks[usize::from(ticket.topic().as_bytes()[0]) % locks.len()]
+            .lock()
+            .await;
         let is_new = self.topic(ticket.topic()).is_err();
         let options = JoinOptions {
             role,

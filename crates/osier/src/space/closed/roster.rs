@@ -3,7 +3,7 @@
 use std::future::pending;
 
 use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId, Writing};
-use osier_roster::{Body, Change, LinkKind, Log, Readers, Record, Writers};
+use osier_roster::{Body, Change, LinkKind, Log, Readers, Record};
 use osier_runtime::Rosters;
 use tokio::sync::watch;
 
@@ -258,10 +258,7 @@ impl RosterTopic {
                 Readers::All => None,
                 Readers::Listed(members) => Some(members.iter().copied().collect()),
             },
-            writing: match topic.writers {
-                Writers::Readers => Writing::Open,
-                Writers::Admins => Writing::Granted,
-            },
+            writing: super::writing_of(topic.writers),
         }
     }
 }

@@ -45,6 +45,8 @@ async fn an_invite_works_with_only_the_server_online_and_as_often_as_it_says() {
         .expect("a member uses up nothing");
 
     let late = club.node("late").await;
+    let (one, other) = tokio::join!(late.join_link(&once), late.join_link(&once));
+    assert_eq!(refusal(one), refusal(other));
     for link in [&once, &brief, &closed] {
         let refused = refusal(late.join_link(link).await);
         assert!(matches!(refused, RosterError::LinkClosed(_)), "{refused:?}");
@@ -69,7 +71,8 @@ async fn a_removed_member_is_told_and_gets_nothing_new() {
     let before = theirs.publish("before").await.unwrap();
     let general = club.owner.topic("general").await;
     shows(&general, &["before"]).await;
-    assert!(theirs.info().await.unwrap().may_write);
+    let info = theirs.info().await.unwrap();
+    assert!(info.may_write && info.writing == Writing::Open);
     let mut overheard = theirs.ephemeral().await.unwrap();
 
     let refused = refusal(stays.space.remove_member(gone.id()).await);
