@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{EntryHash, KeyCache, NodeId, RecordHash, TopicId};
+use osier_core::{EntryHash, KeyCache, LinkKey, NodeId, RecordHash, TopicId};
 use osier_roster::{Change, Exchange, Log, MemberRole, Record, Roster, Writers};
 use osier_session::Message;
 use osier_status::{CommandError, RosterError};
@@ -309,16 +309,23 @@ impl Club {
         }
     }
 
-    /// A node that the roster does not list gets no record that follows its removal, unless it has shown a link or
-    /// the owner is moving the space to it.
-    fn check_records_sent(&mut self, (from, to): (NodeIndex, NodeIndex), frame: &[u8]) {
-        let is_excused = self.promises.calls.values().any(|call| match &call.what {
-            RosterCommand::Join { .. } => call.node == to,
+    /// Whether a node has come with a link that is still open, or the sender is moving the space to it.
+    fn is_entitled(&self, from: NodeIndex, to: NodeIndex, roster: &Roster) -> bool {
+        self.promises.calls.values().any(|call| match &call.what {
+            RosterCommand::Join { link, .. } => {
+                let key = LinkKey::from_bytes(*link.node_id().as_bytes());
+                call.node == to && roster.links().contains_key(&key)
+            }
             RosterCommand::Term { plan, .. } => {
-                call.node == from && plan.sequencer.as_ref().is_some_and(|server| server.node == self.hosts[to].id)
+                let server = plan.sequencer.as_ref().map(|server| server.node);
+                call.node == from && server == Some(self.hosts[to].id)
             }
             _ => false,
-        } && call.at + 130 * SEC > self.now && (call.node == from || !self.hosts[to].is_stolen));
+        })
+    }
+
+    /// Otherwise a node that the roster does not list gets no record that follows its removal.
+    fn check_records_sent(&mut self, (from, to): (NodeIndex, NodeIndex), frame: &[u8]) {
         let Message::Roster(part) = decode(frame) else {
             return;
         };
@@ -327,10 +334,12 @@ impl Club {
         else {
             return;
         };
-        let (Some(last), Some(log), false) = (records.last(), self.hosts[from].shown(), is_excused)
-        else {
+        let (Some(last), Some(log)) = (records.last(), self.hosts[from].shown()) else {
             return;
         };
+        if self.is_entitled(from, to, log.roster()) {
+            return;
+        }
         let Some(at @ 1..) = log.records().iter().position(|record| record == last) else {
             return;
         };
