@@ -656,6 +656,7 @@ class Topic(TypedDict):
     behind: NotRequired[Behind | None]
     buckets: NotRequired[list[Bucket]]
     camps: list[Camp]
+    closed: NotRequired[bool]
     coverage: Coverage
     declared_complete: NotRequired[int | None]
     entries: int

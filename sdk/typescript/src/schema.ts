@@ -982,6 +982,8 @@ export interface components {
             buckets?: components["schemas"]["Bucket"][];
             /** @description While trusted providers disagree: who holds which state. */
             camps: components["schemas"]["Camp"][];
+            /** @description Present if it belongs to a closed space. It then has no owner, and the space's roster says who reads and writes. */
+            closed?: boolean;
             /** @description How far back this node itself holds history. */
             coverage: components["schemas"]["Coverage"];
             /**
