@@ -1,6 +1,7 @@
 //! `osier-bindgen MODULE DIR` does what `wasm-bindgen --target web` does. That program takes several
 //! times as long to compile. It then reorders the module for a smaller download.
 
+mod likeness;
 mod order;
 
 use std::{env, fs, path::Path};

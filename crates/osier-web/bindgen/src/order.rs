@@ -1,5 +1,5 @@
-//! Merges a module's equal functions, and sorts the others by their instructions. The copies of a generic
-//! function then lie within gzip's window of 32 KiB, which makes the download about a tenth smaller.
+//! Merges a module's equal functions, and puts similar ones side by side. The copies of a generic function then lie
+//! within gzip's window of 32 KiB, which makes the download about a seventh smaller.
 
 use std::{collections::HashMap, convert::Infallible, hash::Hash};
 
@@ -12,8 +12,11 @@ use wasmparser::{
     CodeSectionReader, FunctionBody, FunctionSectionReader, Parser, Payload, TypeRef,
 };
 
+use crate::likeness;
+
 /// A function that the module defines.
 struct Function {
+    code: Vec<u8>,
     /// Its instructions without their operands, in which copies for different types agree.
     opcodes: Vec<u8>,
     /// Its code with zeros for the functions that it names, and its type.
@@ -42,6 +45,14 @@ pub(crate) fn merge_and_sort_functions(module: &[u8]) -> Result<Vec<u8>> {
         (&function.opcodes, &function.shape, classes[imports + place])
     });
     places.dedup_by_key(|place| classes[imports + *place]);
+    let codes: Vec<&[u8]> = places
+        .iter()
+        .map(|place| &functions[*place].code[..])
+        .collect();
+    let places: Vec<usize> = likeness::order(&codes)
+        .iter()
+        .map(|at| places[*at])
+        .collect();
 
     let mut index_of_class: Vec<u32> = (0..).take(classes.len()).collect();
     for (new, place) in places.iter().enumerate() {
@@ -114,16 +125,18 @@ impl Function {
             let (_, offset) = operator?;
             opcodes.push(module[offset]);
         }
+        let code = body.as_bytes().to_vec();
         let mut callees = Callees::default();
         let mut section = CodeSection::new();
         callees
             .parse_function_body(&mut section, body)
             .map_err(|error| anyhow!("cannot read a function: {error}"))?;
-        let mut code = Vec::new();
-        section.encode(&mut code);
+        let mut without_callees = Vec::new();
+        section.encode(&mut without_callees);
         Ok(Self {
+            code,
             opcodes,
-            shape: (code, type_index),
+            shape: (without_callees, type_index),
             callees: callees.0,
         })
     }
