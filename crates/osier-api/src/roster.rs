@@ -10,6 +10,7 @@ use crate::{Hex, Writing, hex, wording};
 pub struct Roster {
     pub membership: Membership,
     /// The member whose device this node is, or was.
+    #[schema(required = true)]
     pub me: Option<Hex>,
     /// `membership` and `halt` in a sentence.
     pub text: String,
@@ -24,6 +25,7 @@ pub struct Roster {
     /// The archive that every change needs.
     pub server: Hex,
     /// Why this node cannot write; null unless the space waits for a person.
+    #[schema(required = true)]
     pub halt: Option<RosterHalt>,
     /// The changes that this node has shown, and that were lost with a server.
     pub lost: Vec<LostChange>,
@@ -78,6 +80,7 @@ pub struct RosterInvite {
     /// How many it has admitted.
     pub used: u32,
     /// When it expires by the server's clock, in milliseconds since 1970; null for never.
+    #[schema(required = true)]
     pub expires_ms: Option<u64>,
 }
 
@@ -88,6 +91,7 @@ pub struct RosterTopic {
     pub id: Hex,
     pub name: String,
     /// Null if all members read it.
+    #[schema(required = true)]
     pub readers: Option<Vec<Hex>>,
     /// `granted` if only the admins among its readers write.
     pub writing: Writing,

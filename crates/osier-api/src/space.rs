@@ -166,7 +166,7 @@ pub struct SpaceStreamQuery {
 #[schema(as = Listed)]
 pub struct SpaceVersion {
     pub space: Hex,
-    /// Grows with each change.
+    /// Grows with each change. In a closed space, it falls if changes are lost with a server.
     pub version: u64,
 }
 

@@ -342,3 +342,54 @@ async fn a_node_that_writes_all_the_time_joins_again() {
     };
     timeout(LIMIT, waiting).await.expect("a neighbour");
 }
+
+/// What an engine says of a closed topic for which it has no roster.
+fn audience_of_nobody() -> Audience {
+    let first = osier_core::RecordHash::from_bytes(*topic().as_bytes());
+    let ticket =
+        osier_core::Ticket::closed(first, osier_core::TopicSecret::from_bytes([5; 32]), "club")
+            .unwrap();
+    let (role, retention) = (osier_core::Role::Peer, osier_store::Retention::All);
+    let record = crate::topic_record(&ticket, role, retention, osier_sync::Rule::default());
+    let store = osier_store::Store::in_memory(osier_session::StoreId::from_bytes([1; 16])).unwrap();
+    let setup = crate::topic::save(&store, secret(1).node_id(), None, &record).unwrap();
+    let config = osier_sync::EngineConfig {
+        secret: secret(1),
+        seed: [1; 32],
+        is_evictable: false,
+        cache_bytes: crate::CACHE_BYTES_DEFAULT,
+    };
+    let now = crate::clock::Clock::start().now();
+    let mut engine = osier_sync::Engine::new(config, now);
+    engine.handle(now, Input::Open(Box::new(setup)));
+    let audience = std::iter::from_fn(|| engine.poll()).find_map(|output| match output {
+        osier_sync::Output::Audience(audience) => Some(audience),
+        _ => None,
+    });
+    audience.unwrap()
+}
+
+/// `CLO-6`. The other node ignores its removal: it keeps its connection, and asks to be a neighbour again.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_outside_the_audience_neither_hears_nor_is_heard() {
+    let mut one = Node::start(1).await;
+    let mut removed = Node::start(2).await;
+    one.join(&[]);
+    removed.join(&[&one]);
+    one.neighbor().await;
+    one.say(b"before");
+    removed.hear(b"before").await;
+
+    one.swarms.set_audience(audience_of_nobody());
+    for round in 0..20 {
+        removed.join(&[&one]);
+        one.say(&[1, round]);
+        removed.say(&[2, round]);
+        sleep(Duration::from_millis(50)).await;
+    }
+    for node in [&mut one, &mut removed] {
+        while let Ok(input) = node.inputs.try_recv() {
+            assert!(!matches!(input, Input::Gossip { .. }), "{input:?}");
+        }
+    }
+}
