@@ -27,7 +27,8 @@ fn a_few_runs_keep_the_promises() {
 #[test]
 #[ignore = "takes long"]
 fn many_runs_keep_the_promises_and_put_each_to_the_test() {
-    let tallies = hold(3..=40);
+    // In 76 a term is sent again during its own takeover, and 85 loses records with a server.
+    let tallies = hold((3..=28).chain([76, 85]));
     let any = |count: fn(&Tally) -> u64| tallies.iter().any(|tally| count(tally) > 0);
     assert!(any(|tally| tally.refusals));
     assert!(any(|tally| tally.screens_after_removal));

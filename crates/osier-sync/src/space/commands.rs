@@ -79,6 +79,8 @@ struct Command {
     sent: Option<Submitter>,
     /// Whether it may have reached the sequencer without an answer.
     is_in_doubt: bool,
+    /// Whether it was in doubt already when it was last sent.
+    is_repeated: bool,
     attempts: u32,
     /// It is neither signed nor sent before this.
     not_before: Instant,
@@ -238,6 +240,7 @@ impl Space {
             signed: None,
             sent: None,
             is_in_doubt: false,
+            is_repeated: false,
             attempts: 0,
             not_before: cx.now,
             witnesses_until: cx.now,
@@ -350,6 +353,7 @@ impl Space {
         let id = self.commands.last_id;
         let to = Submitter { stream, id };
         command.sent = Some(to);
+        command.is_repeated = command.is_in_doubt;
         command.is_in_doubt = true;
         self.submit(to, submission, cx);
         Ok(None)
@@ -391,6 +395,12 @@ impl Space {
             return;
         }
         command.sent = None;
+        let retry_at = cx.now.after(Duration::from_millis(limit::ROSTER_RETRY_MS));
+        // The server may be busy with the earlier copy, so this refusal leaves the doubt.
+        if command.is_repeated && *refusal == Refusal::Busy {
+            command.not_before = retry_at;
+            return;
+        }
         command.signed = None;
         command.is_in_doubt = false;
         command.attempts += 1;
@@ -401,7 +411,7 @@ impl Space {
             }
             // A sequencer that has just handed over sends the term first.
             Refusal::Busy | Refusal::NotSequencer(_) => {
-                command.not_before = cx.now.after(Duration::from_millis(limit::ROSTER_RETRY_MS));
+                command.not_before = retry_at;
                 command.obstacle = Some(error);
             }
             _ => self.commands.finish(Err(error), cx),
