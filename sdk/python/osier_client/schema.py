@@ -218,7 +218,7 @@ RosterHalt: TypeAlias = Literal["forked", "lost_removal", "superseded"]
 
 
 class RosterInvite(TypedDict):
-    expires_ms: NotRequired[int | None]
+    expires_ms: int | None
     key: Hex
     maker: Hex
     used: int
@@ -546,7 +546,7 @@ class RosterMember(TypedDict):
 class RosterTopic(TypedDict):
     id: Hex
     name: str
-    readers: NotRequired[list[Hex] | None]
+    readers: list[Hex] | None
     writing: Writing
 
 
@@ -627,10 +627,10 @@ class HistoryTruncatedMessage(HistoryTruncatedEvent):
 
 class Roster(TypedDict):
     archives: list[Hex]
-    halt: NotRequired[RosterHalt | None]
+    halt: RosterHalt | None
     invites: list[RosterInvite]
     lost: list[LostChange]
-    me: NotRequired[Hex | None]
+    me: Hex | None
     members: list[RosterMember]
     membership: Membership
     server: Hex

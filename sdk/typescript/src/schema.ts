@@ -736,12 +736,12 @@ export interface components {
         Roster: {
             /** @description The nodes that keep every topic, and can read it. */
             archives: components["schemas"]["Hex"][];
-            halt?: components["schemas"]["RosterHalt"] | null;
+            halt: components["schemas"]["RosterHalt"] | null;
             /** @description Those that are open. */
             invites: components["schemas"]["RosterInvite"][];
             /** @description The changes that this node has shown, and that were lost with a server. */
             lost: components["schemas"]["LostChange"][];
-            me?: components["schemas"]["Hex"] | null;
+            me: components["schemas"]["Hex"] | null;
             /** @description By id. */
             members: components["schemas"]["RosterMember"][];
             membership: components["schemas"]["Membership"];
@@ -763,7 +763,7 @@ export interface components {
              * Format: int64
              * @description When it expires by the server's clock, in milliseconds since 1970; null for never.
              */
-            expires_ms?: number | null;
+            expires_ms: number | null;
             /** @description Names it for `close_invite`. It admits nobody. */
             key: components["schemas"]["Hex"];
             /** @description The admin who has made it. */
@@ -798,7 +798,7 @@ export interface components {
             id: components["schemas"]["Hex"];
             name: string;
             /** @description Null if all members read it. */
-            readers?: components["schemas"]["Hex"][] | null;
+            readers: components["schemas"]["Hex"][] | null;
             /** @description `granted` if only the admins among its readers write. */
             writing: components["schemas"]["Writing"];
         };
