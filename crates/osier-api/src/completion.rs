@@ -92,7 +92,6 @@ pub struct TopicContext {
     pub is_cache: bool,
     pub detail: CompletionDetail,
     pub relays: osier::internal::RelayUse,
-    pub is_closed: bool,
     /// Why a closed space keeps the topic from this node.
     pub no_access: Option<&'static str>,
 }
@@ -130,7 +129,6 @@ impl TopicContext {
             revocable,
             detail,
             relays: topic.relay_use(),
-            is_closed: topic.is_closed(),
             no_access: topic
                 .barring_roster()
                 .ok()

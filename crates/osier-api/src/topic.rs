@@ -87,7 +87,10 @@ impl Topic {
             detail.pending_entries = topic.pending_entries().await?;
         }
         let context = TopicContext::new(topic, me, detail);
-        Ok(Self::new(&info, &context))
+        Ok(Self {
+            closed: topic.is_closed().then_some(true),
+            ..Self::new(&info, &context)
+        })
     }
 
     pub fn new(info: &TopicInfo, context: &TopicContext) -> Self {
@@ -103,7 +106,7 @@ impl Topic {
             owned: info.owned,
             writing: info.writing.into(),
             may_write: info.may_write,
-            closed: context.is_closed.then_some(true),
+            closed: None,
             role: info.role.into(),
             light: context.is_light,
             light_members: context.detail.light_members,
