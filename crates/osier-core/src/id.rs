@@ -165,6 +165,14 @@ impl TopicId {
     pub const MIN: Self = Self([0; 32]);
 }
 
+impl RecordHash {
+    /// The first record of a closed space, whose id has the same bytes (`ROS-2`).
+    #[doc(hidden)]
+    pub const fn first_of(space: TopicId) -> Self {
+        Self(space.0)
+    }
+}
+
 impl EntryHash {
     /// The smallest hash; only used as the lower end of a scan.
     pub const MIN: Self = Self([0; 32]);

@@ -198,7 +198,7 @@ impl Space {
 
     /// The hash of the first record.
     fn first_record(&self) -> RecordHash {
-        RecordHash::from_bytes(*self.ticket.topic().as_bytes())
+        RecordHash::first_of(self.ticket.topic())
     }
 
     pub(crate) const fn log(&self) -> Option<&Arc<Log>> {

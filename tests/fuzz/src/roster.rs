@@ -142,7 +142,7 @@ fn member(n: u8) -> MemberId {
 }
 
 fn link(n: u8) -> LinkKey {
-    LinkKey::from_bytes(*secret(n).node_id().as_bytes())
+    LinkKey::of(&secret(n))
 }
 
 fn server(n: u8) -> Server {

@@ -60,7 +60,7 @@ impl SpaceLink {
 
     /// Its public key, by which the roster lists it.
     pub fn key(&self) -> LinkKey {
-        LinkKey::from_bytes(*self.secret().node_id().as_bytes())
+        LinkKey::of(&self.secret())
     }
 
     /// The same link with the addresses of `ticket`, for a space that has moved since the link was made.
@@ -88,6 +88,14 @@ impl SpaceLink {
     #[doc(hidden)]
     pub fn secret(&self) -> NodeSecret {
         Self::secret_of(self.0.seed.as_bytes())
+    }
+}
+
+impl LinkKey {
+    /// The public key of the link that signs with `secret`.
+    #[doc(hidden)]
+    pub fn of(secret: &NodeSecret) -> Self {
+        Self::from_bytes(*secret.node_id().as_bytes())
     }
 }
 

@@ -345,7 +345,7 @@ async fn a_node_that_writes_all_the_time_joins_again() {
 
 /// What an engine says of a closed topic for which it has no roster.
 fn audience_of_nobody() -> Audience {
-    let first = osier_core::RecordHash::from_bytes(*topic().as_bytes());
+    let first = osier_core::RecordHash::first_of(topic());
     let ticket =
         osier_core::Ticket::closed(first, osier_core::TopicSecret::from_bytes([5; 32]), "club")
             .unwrap();

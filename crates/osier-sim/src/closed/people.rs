@@ -61,7 +61,7 @@ impl Club {
                 addresses: vec!["sim:0".to_owned()],
             },
             owner: MemberId::from_bytes(*id(FOUNDER).as_bytes()),
-            owner_key: key_of(&owner_key),
+            owner_key: LinkKey::of(&owner_key),
         };
         let term = draft.sign(&owner_key).expect("one short address");
         let secret = TopicSecret::from_bytes(rng.bytes());
@@ -126,7 +126,7 @@ impl Club {
         let link = self.new_secret();
         let uses = NonZeroU32::new(9).expect("not zero");
         let invite = Change::Invite {
-            key: key_of(&link),
+            key: LinkKey::of(&link),
             uses,
             lifetime_ms,
         };
@@ -343,7 +343,7 @@ impl Club {
         let command = self.call(
             admin,
             change(Change::Invite {
-                key: key_of(&link),
+                key: LinkKey::of(&link),
                 uses,
                 lifetime_ms,
             }),
@@ -384,7 +384,7 @@ impl Club {
         RosterCommand::Join {
             link: link.clone(),
             record: *record,
-            recovery: key_of(&recovery),
+            recovery: LinkKey::of(&recovery),
         }
     }
 
@@ -392,7 +392,7 @@ impl Club {
         match self.rng.below(5) {
             0 | 1 => {
                 let link = self.new_secret();
-                let command = self.call(node, change(Change::OpenDeviceLink(key_of(&link))));
+                let command = self.call(node, change(Change::OpenDeviceLink(LinkKey::of(&link))));
                 self.people.unconfirmed.insert(command, link);
             }
             2 => {
@@ -417,7 +417,7 @@ impl Club {
         self.hosts[node].is_gone = true;
         self.crash(node);
         let device = self.add_host(Kind::Light);
-        let first = RecordHash::from_bytes(*self.ticket.topic().as_bytes());
+        let first = RecordHash::first_of(self.ticket.topic());
         let join = self.join_with(device, &(link, first));
         self.call(device, join);
     }
@@ -521,8 +521,4 @@ pub(super) const fn change(change: Change) -> RosterCommand {
         change,
         signer: None,
     }
-}
-
-fn key_of(link: &NodeSecret) -> LinkKey {
-    LinkKey::from_bytes(*link.node_id().as_bytes())
 }

@@ -313,8 +313,7 @@ impl Club {
     fn is_entitled(&self, from: NodeIndex, to: NodeIndex, roster: &Roster) -> bool {
         self.promises.calls.values().any(|call| match &call.what {
             RosterCommand::Join { link, .. } => {
-                let key = LinkKey::from_bytes(*link.node_id().as_bytes());
-                call.node == to && roster.links().contains_key(&key)
+                call.node == to && roster.links().contains_key(&LinkKey::of(link))
             }
             RosterCommand::Term { plan, .. } => {
                 let server = plan.sequencer.as_ref().map(|server| server.node);

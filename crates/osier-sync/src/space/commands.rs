@@ -126,7 +126,7 @@ impl RosterCommand {
             (Self::Join { link, recovery, .. }, Some(log)) => {
                 let roster = log.roster();
                 let known = roster
-                    .open_link(key_of(link))
+                    .open_link(LinkKey::of(link))
                     .map_err(|refusal| roster_refusal(&refusal))?;
                 Submission::Request(match known.kind {
                     LinkKind::Invite { .. } => Request::join(cx.secret, roster, link, *recovery),
@@ -309,7 +309,7 @@ impl Space {
     fn try_command(&mut self, cx: &mut Context<'_>) -> Result<Option<RecordHash>, RosterError> {
         let target = self.target();
         let stream = target.and_then(|target| match self.commands.link() {
-            Some(link) => self.level_stream_with(target, key_of(link)),
+            Some(link) => self.level_stream_with(target, LinkKey::of(link)),
             None => self.level_stream(target),
         });
         let awaits_witness = self
@@ -430,7 +430,7 @@ impl Space {
         let Some(command) = self.commands.queue.front_mut() else {
             return;
         };
-        if command.what.link().map(key_of) != Some(link) || command.is_in_doubt || is_listed {
+        if command.what.link().map(LinkKey::of) != Some(link) || command.is_in_doubt || is_listed {
             return;
         }
         if is_sequencer || matches!(refusal, Refusal::LinkClosed(_)) {
@@ -484,8 +484,4 @@ impl Space {
         };
         first.flat_map(times).collect()
     }
-}
-
-fn key_of(link: &NodeSecret) -> LinkKey {
-    LinkKey::from_bytes(*link.node_id().as_bytes())
 }

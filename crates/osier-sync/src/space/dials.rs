@@ -155,9 +155,7 @@ impl Space {
             open.addresses.extend(server.addresses.iter().cloned());
         }
         let link = self.commands.link().cloned();
-        let proved = link
-            .as_ref()
-            .map(|link| LinkKey::from_bytes(*link.node_id().as_bytes()));
+        let proved = link.as_ref().map(LinkKey::of);
         let position = position_for(log, peer);
         self.streams
             .insert(key, Stream::new(peer, Origin::Own(proved), log, cx.now));
