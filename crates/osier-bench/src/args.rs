@@ -85,7 +85,9 @@ pub(crate) enum Row {
     LightSpace,
     /// A light node reads an old profile, a screen with its reactions, and the unread counts of a space.
     Values,
-    /// Many light members of a space chat through one server, and see it restart.
+    /// A new light node shows its first screen in a closed space with many members, and in an open one.
+    Newcomer,
+    /// Many light members of an open and of a closed space chat through one server, and see it restart.
     Community,
     /// A timeline adds a page of messages that the node holds.
     PageBack,

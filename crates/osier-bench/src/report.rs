@@ -10,6 +10,8 @@ use crate::args::Row;
 
 /// The program that thresholds apply to.
 pub(crate) const OSIER: &str = "osier";
+/// The same program in a closed space. Thresholds apply to it too.
+pub(crate) const CLOSED: &str = "closed";
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Threshold {
@@ -45,11 +47,16 @@ impl Measurement {
     }
 
     fn is_missed(&self) -> bool {
+        let mut peers = self.peers();
+        self.is_missed_by(self.value())
+            || peers.any(|(name, value)| name == CLOSED && self.is_missed_by(value))
+    }
+
+    fn is_missed_by(&self, value: f64) -> bool {
         let Some(threshold) = self.threshold else {
             return false;
         };
         // The value is NaN if Osier has no sample. NaN fails each comparison, so that is a miss.
-        let value = self.value();
         let is_met = match threshold {
             Threshold::AtLeast(bound) => value >= bound,
             Threshold::AtMost(bound) => value <= bound,
@@ -74,13 +81,20 @@ impl Measurement {
             unit,
             ..
         } = self;
-        let mark = if self.is_missed() { "MISSED" } else { "" };
+        let mark = if self.is_missed_by(self.value()) {
+            "MISSED"
+        } else {
+            ""
+        };
         let value = number(self.value());
         print!("{row:<18} {size:>8}  {what:<48} {value:>9} {unit:<9} {target:<11} {mark:<6}");
         for (name, peer) in self.peers() {
             print!("  {name} {}", number(peer));
             if peer > 0.0 {
                 print!(" (x{:.2})", self.value() / peer);
+            }
+            if name == CLOSED && self.is_missed_by(peer) {
+                print!(" MISSED");
             }
         }
         println!();
@@ -289,6 +303,20 @@ mod tests {
         }
         assert!(report.check_targets(true).is_ok());
         report.column("fast", 1).add("rate", 11.0, "1/s");
+        assert!(report.check_targets(true).is_err());
+    }
+
+    #[test]
+    fn a_closed_space_has_the_same_target_and_a_peer_has_none() {
+        let mut report = Report::default();
+        for (name, seconds) in [(OSIER, 1.0), ("slow", 9.0)] {
+            report
+                .column(name, 1)
+                .add("time", seconds, "s")
+                .require(Threshold::AtMost(2.0));
+        }
+        assert!(report.check_targets(true).is_ok());
+        report.column(CLOSED, 1).add("time", 3.0, "s");
         assert!(report.check_targets(true).is_err());
     }
 

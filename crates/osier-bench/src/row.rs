@@ -1,10 +1,12 @@
 //! The benchmark rows. Each module is named after its row. [`relay`] has all `relay-*` rows, and
-//! [`timeline`] those of an application.
+//! [`timeline`] those of an application. [`closed_space`] is a set-up that two rows share.
 
+mod closed_space;
 pub(crate) mod cold_join;
 mod community;
 pub(crate) mod idle_topics;
 mod many_topics;
+mod newcomer;
 mod open_after_kill;
 mod order_index;
 mod relay;
@@ -51,6 +53,7 @@ impl Row {
             }
             Self::LightSpace => on_all_cores(timeline::light_space(&[50_000], args, report)),
             Self::Values => on_all_cores(values::run(&[10_000, 1_000_000], args, report)),
+            Self::Newcomer => on_all_cores(newcomer::run(&[1_000], args, report)),
             Self::Community => on_all_cores(community::run(&[10, 100, 1_000], args, report)),
             Self::PageBack => on_all_cores(timeline::page_back(&[1_000_000], args, report)),
             Self::LinkJoin => on_all_cores(timeline::link_join(&[200_000], args, report)),

@@ -2,6 +2,9 @@
 //!
 //! The server is the `osier` program, and the members share this process. Each shows one channel. The
 //! baseline is the same program as a Nostr relay, with one WebSocket for each member.
+//!
+//! The column `closed` repeats it in a closed space. Its roster lists the history's authors and the members from the
+//! start, so each member downloads it once. The row `newcomer` measures a join.
 
 mod chat;
 mod member;
@@ -21,11 +24,14 @@ use super::timeline::{screen, until_synced};
 use crate::{
     args::Args,
     proxy::Proxy,
-    report::{Column, OSIER, Report, Threshold},
+    report::{CLOSED, Column, OSIER, Report, Threshold},
 };
 
 /// The members whose traffic is counted. A proxy for all would take CPU from the server.
 const COUNTED: u64 = 10;
+/// The numbers of two members who come after the chat. No roster lists them before.
+const RETURNING: u64 = COUNTED;
+const DOWNLOADING: u64 = COUNTED + 1;
 /// Full peers each verify the whole history, so one machine runs only so many.
 const PEERS_MAX: u64 = 10;
 const JOINING_AT_ONCE: usize = 4;
@@ -37,13 +43,23 @@ const TIMEOUT: Duration = Duration::from_mins(3);
 pub(super) async fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
     for size in args.sizes(sizes) {
         ensure!(size >= COUNTED, "the row needs at least {COUNTED} members");
-        measure(JoinRole::Light, size, &mut report.column(OSIER, size)).await?;
+        for (name, is_closed) in [(OSIER, false), (CLOSED, true)] {
+            let server = Server::start(is_closed.then_some(size)).await?;
+            measure(
+                server,
+                JoinRole::Light,
+                size,
+                &mut report.column(name, size),
+            )
+            .await?;
+        }
         if args.alone {
             continue;
         }
         nostr::measure(size, &mut report.column("Nostr", size)).await?;
         if size <= PEERS_MAX {
             measure(
+                Server::start(None).await?,
                 JoinRole::Replica(Role::Peer),
                 size,
                 &mut report.column("full peers", size),
@@ -54,17 +70,19 @@ pub(super) async fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Resu
     Ok(())
 }
 
-async fn measure(role: JoinRole, size: u64, column: &mut Column<'_>) -> Result<()> {
-    let mut server = Server::start().await?;
+async fn measure(
+    mut server: Server,
+    role: JoinRole,
+    size: u64,
+    column: &mut Column<'_>,
+) -> Result<()> {
     let proxy = Proxy::to(server.address, None).await?;
     let chat = Chat::new(size);
+    let counted = server.invitation(proxy.address)?;
+    let direct = server.invitation(server.address)?;
     let joins = stream::iter(0..size).map(|n| {
-        let relay = if n < COUNTED {
-            proxy.address
-        } else {
-            server.address
-        };
-        Member::join(server.space_ticket(relay), role, &chat)
+        let invitation = if n < COUNTED { &counted } else { &direct };
+        Member::join(n, invitation, role, &chat)
     });
     let members: Vec<Member> = joins
         .buffer_unordered(JOINING_AT_ONCE)
@@ -99,10 +117,13 @@ async fn returning(
     column: &mut Column<'_>,
 ) -> Result<()> {
     let proxy = Proxy::to(server.address, None).await?;
-    let ticket = server.space_ticket(proxy.address);
-    let folder = Member::join(ticket.clone(), role, chat).await?.stop().await;
+    let invitation = server.invitation(proxy.address)?;
+    let folder = Member::join(RETURNING, &invitation, role, chat)
+        .await?
+        .stop()
+        .await;
     let before = proxy.bytes();
-    let member = Member::open(folder, ticket, role, chat).await?;
+    let member = Member::open(folder, RETURNING, &invitation, role, chat).await?;
     sleep(SUBSCRIBING_TAKES).await;
     column
         .add(
@@ -146,7 +167,8 @@ async fn beside_a_download(
     column: &mut Column<'_>,
 ) -> Result<()> {
     let proxy = Proxy::to(server.address, Some(SLOW_LINK_BYTES_PER_SECOND)).await?;
-    let member = Member::join(server.space_ticket(proxy.address), role, chat).await?;
+    let invitation = server.invitation(proxy.address)?;
+    let member = Member::join(DOWNLOADING, &invitation, role, chat).await?;
     let [large, unseen] = server.other_tickets(proxy.address);
     let download = member.node.join_as(&large, Role::Peer).await?;
     sleep(Duration::from_secs(5)).await;

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
 use osier::{
-    Mark, Osier, Role, Ticket, Timeline, TimelineUpdate, Timestamp, Topic, Window,
+    Mark, Osier, Role, Space, Ticket, Timeline, TimelineUpdate, Timestamp, Topic, Window,
     internal::JoinRole,
 };
 use tempfile::TempDir;
@@ -27,9 +27,11 @@ use crate::{
 pub(super) const AUTHORS: u64 = 1_000;
 pub(super) const SCREEN: u32 = 50;
 pub(super) const CHANNELS: usize = 20;
+/// More than a light node keeps of a channel.
+pub(super) const HISTORY: u64 = 1_100;
 const MANY_AUTHORS: u64 = 20_000;
 const PAGES: u32 = 20;
-const TIMEOUT: Duration = Duration::from_mins(5);
+pub(super) const TIMEOUT: Duration = Duration::from_mins(5);
 
 pub(super) const NEAR: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub(super) const FAR: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
@@ -109,16 +111,7 @@ pub(super) async fn light_space(sizes: &[u64], args: &Args, report: &mut Report)
 
 async fn join_space(size: u64, authors: u64, args: &Args, report: &mut Report) -> Result<()> {
     let archive = Node::open(FAR).await?;
-    let space = archive.osier.create_space("bench").await?;
-    for n in 0..CHANNELS {
-        space
-            .add(
-                &archive
-                    .filled_topic(&format!("channel {n}"), size, authors)
-                    .await?,
-            )
-            .await?;
-    }
+    let space = archive.filled_space(size, authors).await?;
     for _ in 0..args.rounds {
         let light = Node::open(FAR).await?;
         let begun = Instant::now();
@@ -227,20 +220,31 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) async fn open(listen: IpAddr) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
+        Self::open_in(tempfile::tempdir()?, (listen, 0).into()).await
+    }
+
+    pub(super) async fn open_in(folder: TempDir, listen: SocketAddr) -> Result<Self> {
         let builder = Osier::builder().data_dir(folder.path());
         Ok(Self {
-            osier: builder
-                .listen((listen, 0).into())
-                .mdns(false)
-                .open()
-                .await?,
+            osier: builder.listen(listen).mdns(false).open().await?,
             folder,
         })
     }
 
     pub(super) fn address(&self) -> Result<SocketAddr> {
         self.osier.listens_on().context("the node is running")
+    }
+
+    /// Creates an open space whose channels have `size` messages each.
+    pub(super) async fn filled_space(&self, size: u64, authors: u64) -> Result<Space> {
+        let space = self.osier.create_space("bench").await?;
+        for n in 0..CHANNELS {
+            let name = format!("channel {n}");
+            space
+                .add(&self.filled_topic(&name, size, authors).await?)
+                .await?;
+        }
+        Ok(space)
     }
 
     /// Creates a topic, and fills its store directly.

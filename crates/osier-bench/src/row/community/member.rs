@@ -9,12 +9,15 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use osier::{Osier, SpaceEvent, Ticket, Timeline, Topic, internal::JoinRole};
+use osier::{NodeKey, Osier, SpaceEvent, Timeline, Topic, internal::JoinRole};
 use tempfile::TempDir;
 use tokio::{task::JoinSet, time::timeout};
 
-use super::{TIMEOUT, chat::Chat};
-use crate::row::timeline::screen;
+use super::{TIMEOUT, chat::Chat, server::Invitation};
+use crate::{
+    dataset::secret,
+    row::timeline::{AUTHORS, screen},
+};
 
 pub(super) struct Member {
     pub(super) node: Osier,
@@ -31,21 +34,36 @@ struct Proof {
 }
 
 impl Member {
-    pub(super) async fn join(ticket: Ticket, role: JoinRole, chat: &Chat) -> Result<Self> {
+    pub(super) async fn join(
+        number: u64,
+        invitation: &Invitation,
+        role: JoinRole,
+        chat: &Chat,
+    ) -> Result<Self> {
         // Real members do not wait for each other's disks.
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())?;
-        Self::open(folder, ticket, role, chat).await
+        Self::open(folder, number, invitation, role, chat).await
     }
 
     /// Returns once all channels are synced.
     pub(super) async fn open(
         folder: TempDir,
-        ticket: Ticket,
+        number: u64,
+        invitation: &Invitation,
         role: JoinRole,
         chat: &Chat,
     ) -> Result<Self> {
-        let node = Osier::builder().data_dir(folder.path()).open().await?;
-        let space = node.join_space_in(&ticket, Some(role), true).await?;
+        // A closed space's roster lists these keys after the authors'.
+        let key = NodeKey::from_bytes(&secret(AUTHORS + number).to_bytes());
+        let node = Osier::builder()
+            .data_dir(folder.path())
+            .key(key)
+            .open()
+            .await?;
+        let space = match invitation {
+            Invitation::Ticket(ticket) => node.join_space_in(ticket, Some(role), true).await?,
+            Invitation::Link(link) => node.join_link_in(link, Some(role), true).await?,
+        };
         let mut watch = space.watch().await?;
         let synced = async {
             while watch

@@ -8,41 +8,46 @@ use std::{
 };
 
 use anyhow::Result;
-use osier::Ticket;
+use osier::{NodeId, SpaceLink, Ticket};
 use tempfile::TempDir;
 
 use super::until;
 use crate::{
     process,
-    row::timeline::{AUTHORS, CHANNELS, FAR, Node},
+    row::{
+        closed_space::{ClosedSpace, Population},
+        timeline::{AUTHORS, FAR, HISTORY, Node},
+    },
 };
 
-/// More than a light node keeps of a channel.
-const HISTORY: u64 = 1_100;
 /// Takes about a minute at 1 Mbit/s.
 const DOWNLOAD: u64 = 20_000;
 
 pub(super) struct Server {
     pub(super) address: SocketAddr,
-    space: Ticket,
+    id: NodeId,
+    space: Hosted,
     others: [Ticket; 2],
     process: process::Server,
     folder: TempDir,
 }
 
+enum Hosted {
+    Open(Ticket),
+    Closed(ClosedSpace),
+}
+
+/// What a member joins with.
+pub(super) enum Invitation {
+    Ticket(Ticket),
+    Link(SpaceLink),
+}
+
 impl Server {
-    pub(super) async fn start() -> Result<Self> {
+    /// With `listed`, the space is closed, and its roster has that many members beside the history's authors.
+    pub(super) async fn start(listed: Option<u64>) -> Result<Self> {
         let node = Node::open(FAR).await?;
-        let space = node.osier.create_space("bench").await?;
-        for n in 0..CHANNELS {
-            space
-                .add(
-                    &node
-                        .filled_topic(&format!("channel {n}"), HISTORY, AUTHORS)
-                        .await?,
-                )
-                .await?;
-        }
+        let id = node.osier.id();
         let others = [
             node.filled_topic("large", DOWNLOAD, AUTHORS)
                 .await?
@@ -52,12 +57,23 @@ impl Server {
                 .ticket()?,
         ];
         node.osier.create_topic("lobby").await?;
-        let space = space.ticket()?;
-        node.osier.shutdown().await;
+        let space = if let Some(listed) = listed {
+            let population = Population {
+                members: AUTHORS + listed,
+                authors: AUTHORS,
+                messages: HISTORY,
+            };
+            Hosted::Closed(ClosedSpace::create(&node, &population).await?)
+        } else {
+            let ticket = node.filled_space(HISTORY, AUTHORS).await?.ticket()?;
+            node.osier.shutdown().await;
+            Hosted::Open(ticket)
+        };
         let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
         let process = run(node.folder.path(), address)?;
         Ok(Self {
             address,
+            id,
             space,
             others,
             process,
@@ -80,8 +96,13 @@ impl Server {
         Ok(())
     }
 
-    pub(super) fn space_ticket(&self, relay: SocketAddr) -> Ticket {
-        through(&self.space, relay)
+    pub(super) fn invitation(&self, relay: SocketAddr) -> Result<Invitation> {
+        Ok(match &self.space {
+            Hosted::Open(ticket) => Invitation::Ticket(through(ticket, relay)),
+            Hosted::Closed(space) => {
+                Invitation::Link(space.invite_through(self.id, &url_of(relay))?)
+            }
+        })
     }
 
     /// A large and a small topic outside the space.
@@ -93,7 +114,11 @@ impl Server {
 fn through(ticket: &Ticket, relay: SocketAddr) -> Ticket {
     let bare = Ticket::new(ticket.owner(), ticket.secret().clone(), ticket.name())
         .expect("the name is valid");
-    bare.with_address(ticket.owner(), &format!("http://{relay}/"))
+    bare.with_address(ticket.owner(), &url_of(relay))
+}
+
+fn url_of(relay: SocketAddr) -> String {
+    format!("http://{relay}/")
 }
 
 fn run(folder: &Path, address: SocketAddr) -> Result<process::Server> {
