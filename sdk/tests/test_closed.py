@@ -39,10 +39,11 @@ def test_people_join_and_are_removed_with_all_their_devices(start: Start) -> Non
     assert (hello.author, hello.member) == (phone.id, joined.me)
     profiles = next(snapshot for snapshot in general.values("profile") if snapshot.values)
     assert profiles.values[0].member == joined.me
+    assert (found := general.message(hello.hash)) and found.member == joined.me
 
     assert club.remove(joined.me)["invites"] == []
     until_roster(on_phone, lambda roster: roster["membership"] == "removed")
-    barred = next(snapshot for snapshot in view if "no access" in (snapshot.status.reason or ""))
+    barred = next(snapshot for snapshot in view if snapshot.status.reason_code == "no_access")
     assert not barred.status.proven
     assert code_of(lambda: joined.topic("general")) == "not_permitted"
     assert code_of(lambda: laptop.join_space(link)) == "link_closed"
@@ -64,6 +65,8 @@ def test_admins_manage_topics_and_members_their_devices(start: Start) -> None:
     club.rename_topic("staff", "office")
     assert club.topic("office").id == staff.id
     assert club.remove_reader("office", joined.me)["topics"][0]["readers"] == [club.me]
+    club.remove_topic("office")
+    assert club.roster()["topics"] == []
 
     joined.replace_recovery_link(saved_link(joined))
     on_phone = phone.join_space(saved_link(joined))
@@ -80,9 +83,10 @@ def test_the_owner_changes_the_servers_and_hands_over(start: Start) -> None:
     assert club.remove_archive(second.id)["archives"] == [node.id]
     assert club.move(token, recovery_link=link)["server"] == second.id
 
+    early = club.invite()
     club = node.replace_server(link, node.server_token())
     assert club.accept_losses(recovery_link=link)["server"] == node.id
-    joined = laptop.join_space(club.invite())
+    joined = laptop.join_space(early, addresses_of=club.ticket())
     assert role_of(club.hand_over(joined.me, recovery_link=link), joined.me) == "owner"
 
 

@@ -130,10 +130,10 @@ impl TopicContext {
             detail,
             relays: topic.relay_use(),
             no_access: topic
-                .barring_roster()
+                .roster_access()
                 .ok()
                 .flatten()
-                .as_ref()
+                .filter(|access| access.is_barred)
                 .map(crate::wording::roster::no_access),
         }
     }

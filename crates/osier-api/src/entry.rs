@@ -9,6 +9,10 @@ use crate::{Hex, hex};
 pub struct Entry {
     pub hash: Hex,
     pub author: Hex,
+    /// In a closed space: the member whose device `author` is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub member: Option<Hex>,
     /// The sequence number in the author's chain, from 1.
     pub seq: u64,
     /// The author's entry before it.
@@ -52,6 +56,7 @@ impl Entry {
         Self {
             hash: hex(entry.hash()),
             author: hex(header.author()),
+            member: None,
             seq: header.seq().get(),
             prev: header.prev().map(hex),
             deps: header.deps().iter().map(hex).collect(),

@@ -191,6 +191,10 @@ pub enum Event {
     Withdrawn {
         entries: u64,
     },
+    /// An admin of a closed space has retracted this message. A resumed stream repeats these.
+    Retracted {
+        hash: Hex,
+    },
     ProviderUp {
         provider: Hex,
     },

@@ -110,6 +110,10 @@ pub struct ErrorBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub code: Option<String>,
+    /// If the request was sent to the wrong route: the path that takes it, such as `/v1/spaces`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub route: Option<String>,
 }
 
 impl ErrorBody {

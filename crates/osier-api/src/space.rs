@@ -1,6 +1,8 @@
 //! Spaces: several topics as one.
 
-use osier::{EntryPhase, Manifest, SpaceCompletion, SpaceEvent, SpaceMember};
+use osier::{
+    EntryPhase, Manifest, SpaceCompletion, SpaceEvent, SpaceMember, internal::RosterAccess,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -110,7 +112,7 @@ pub enum Shortfall {
 }
 
 /// Creates a space from `name`, or joins one by `ticket`.
-#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddSpace {
     pub name: Option<String>,
@@ -284,26 +286,18 @@ fn peer() -> Role {
 }
 
 impl SpaceState {
-    /// Like `new`. If a closed space does not admit this node, or waits for a person, its text says so.
     fn of(space: &osier::Space, state: &osier::SpaceState, completion: &SpaceCompletion) -> Self {
-        let mut described = Self::new(state, completion);
-        if let Some(trouble) = space
-            .roster()
-            .ok()
-            .as_ref()
-            .and_then(wording::roster::trouble)
-        {
-            trouble.clone_into(&mut described.text);
-        }
-        if matches!(space.control().barring_roster(), Ok(Some(_))) {
-            described.badge = crate::BadgeKind::Failed.badge("no access");
-        }
-        described
+        let access = space.control().roster_access().ok().flatten();
+        Self::new(state, completion, access)
     }
 
-    fn new(state: &osier::SpaceState, completion: &SpaceCompletion) -> Self {
+    fn new(
+        state: &osier::SpaceState,
+        completion: &SpaceCompletion,
+        access: Option<RosterAccess>,
+    ) -> Self {
         let incomplete = IncompleteTopic::all(completion);
-        let (badge, text) = wording::space::describe(state, &incomplete);
+        let (badge, text) = wording::space::describe(state, &incomplete, access);
         Self {
             complete: completion.is_complete(),
             incomplete,
@@ -363,7 +357,7 @@ impl SpaceMessage {
 
     pub fn new(event: &SpaceEvent, completion: &SpaceCompletion) -> Self {
         match event {
-            SpaceEvent::State(state) => Self::State(SpaceState::new(state, completion)),
+            SpaceEvent::State(state) => Self::State(SpaceState::new(state, completion, None)),
             SpaceEvent::Synced {
                 version,
                 topics,

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Hex, hex};
+use crate::{AddSpace, Hex, hex};
 
 /// Makes a link to a closed space.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
@@ -90,4 +90,10 @@ macro_rules! debug_without_fields {
     )+};
 }
 
-debug_without_fields!(AddSpaceLink, SpaceLink, ServerToken, ReplaceServer);
+debug_without_fields!(
+    AddSpace,
+    AddSpaceLink,
+    SpaceLink,
+    ServerToken,
+    ReplaceServer
+);

@@ -58,7 +58,7 @@ impl TimelineMessage {
             removed: removed.map(str::to_owned),
             hash: shown.hash,
             author: shown.author,
-            member: message.member.map(crate::hex),
+            member: shown.member,
             seq: shown.seq,
             time_ms: shown.time_ms,
             kind: shown.kind,
@@ -87,6 +87,10 @@ pub struct TimelineStatus {
     /// Why the window is not proven.
     #[schema(required = true)]
     pub reason: Option<String>,
+    /// `no_access` if the reason is that a closed space keeps the topic from this node. Its roster says why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reason_code: Option<String>,
     /// Whether there are, or may be, messages before the window.
     pub has_older: bool,
     /// Whether there are, or may be, messages after the window.
@@ -114,6 +118,7 @@ impl TimelineStatus {
             proven: status.is_proven(),
             loading: status.is_loading(),
             reason: status.unproven.as_ref().map(reason),
+            reason_code: wording::reason_code(status.unproven.as_ref()),
             has_older: status.has_older,
             has_newer: status.has_newer,
             complete: status.is_topic_complete,

@@ -23,6 +23,10 @@ pub struct Unread {
     /// Why the count is not proven.
     #[schema(required = true)]
     pub reason: Option<String>,
+    /// `no_access` if the reason is that a closed space keeps the topic from this node. Its roster says why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reason_code: Option<String>,
 }
 
 impl Unread {
@@ -36,6 +40,7 @@ impl Unread {
             by_date: unread.is_by_date,
             proven: unread.unproven.is_none(),
             reason: unread.unproven.as_ref().map(reason),
+            reason_code: wording::reason_code(unread.unproven.as_ref()),
         }
     }
 }

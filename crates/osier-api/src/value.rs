@@ -76,6 +76,10 @@ pub struct ValueStatus {
     /// Why they are not proven.
     #[schema(required = true)]
     pub reason: Option<String>,
+    /// `no_access` if the reason is that a closed space keeps the topic from this node. Its roster says why.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reason_code: Option<String>,
     /// The archives that are out of reach. A proof leaves out what they took after their `since`.
     pub away: Vec<Away>,
     /// The topic's values that have come without their label, and so may be about any subject.
@@ -91,6 +95,7 @@ impl ValueStatus {
             proven: update.is_proven(),
             loading: update.is_loading(),
             reason: update.unproven.as_ref().map(reason),
+            reason_code: wording::reason_code(update.unproven.as_ref()),
             away: update.away.iter().map(Away::new).collect(),
             withheld_labels: update.withheld_labels,
             text: wording::values_text(update, relays),

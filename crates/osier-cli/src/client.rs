@@ -203,7 +203,9 @@ fn success_body(response: Response) -> Result<Box<dyn Read>> {
         _ => Exit::Failure,
     };
     Err(match read_json(body) {
-        Ok(ErrorBody { error, hint, code }) => match code.as_deref() {
+        Ok(ErrorBody {
+            error, hint, code, ..
+        }) => match code.as_deref() {
             Some(ErrorBody::RECOVERING) => Failure::new(Exit::Incomplete, error).hint(hint),
             _ => Failure::new(exit, error).hint(hint),
         },

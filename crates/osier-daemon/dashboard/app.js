@@ -215,7 +215,7 @@ function follow() {
       status.logActivity(event);
       // The graph may show what has just been removed. `lagged` may have hidden a revocation.
       const isRetraction = event.entry?.kind === KIND.retraction && streamed > settled;
-      if (isRetraction || event.type === "withdrawn" || event.type === "lagged") follow();
+      if (isRetraction || ["retracted", "withdrawn", "lagged"].includes(event.type)) follow();
       poll();
     },
     health: (problem) => showHealth("stream", problem),

@@ -8,11 +8,15 @@ const READ_TIMEOUT_MS = 10000;
 const RETRY_MS = { min: 250, max: 5000 };
 
 export class ApiError extends Error {
-  /** `status` is 0 if there was no response. @param {string} message */
-  constructor(message, hint = "", status = 0) {
+  /**
+   * `status` is 0 if there was no response. `route` is the path that takes the request instead.
+   * @param {string} message
+   */
+  constructor(message, hint = "", status = 0, route = "") {
     super(message);
     this.hint = hint;
     this.status = status;
+    this.route = route;
   }
 }
 
@@ -50,7 +54,7 @@ async function request(path, options) {
   const response = await fetch(path, { ...options, headers, cache: "no-store" });
   if (response.ok) return response;
   const body = await response.json().catch(() => ({ error: `HTTP error ${response.status}` }));
-  throw new ApiError(body.error, body.hint, response.status);
+  throw new ApiError(body.error, body.hint, response.status, body.route);
 }
 
 /** Returns parsed JSON, or else text. @param {string} path @param {RequestInit} init */

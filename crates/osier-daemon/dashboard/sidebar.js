@@ -140,8 +140,8 @@ async function join() {
   try {
     return await node.write("POST", "/v1/topics", body);
   } catch (error) {
-    // Only the node can tell a space's ticket or link from a topic's. Its hint names the route.
-    if (!(error instanceof node.ApiError && error.hint.includes("POST /v1/spaces"))) throw error;
+    // Only the node can tell a space's ticket or link from a topic's.
+    if (!(error instanceof node.ApiError && error.route === "/v1/spaces")) throw error;
     form.report(at("join-form"), "Waiting for this node to join the space…");
     return node.write("POST", "/v1/spaces", body);
   }

@@ -20,6 +20,7 @@ pub struct ApiError {
     error: String,
     hint: String,
     code: &'static str,
+    route: Option<&'static str>,
 }
 
 pub type ApiResult<T> = Result<T, ApiError>;
@@ -31,11 +32,18 @@ impl ApiError {
             error: error.into(),
             hint: hint.into(),
             code: code::of_status(status),
+            route: None,
         }
     }
 
     pub(crate) fn with_code(self, code: &'static str) -> Self {
         Self { code, ..self }
+    }
+
+    /// Names the route that takes the request.
+    pub(crate) fn with_route(self, route: &'static str) -> Self {
+        let route = Some(route);
+        Self { route, ..self }
     }
 
     pub fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
@@ -82,6 +90,7 @@ impl IntoResponse for ApiError {
             error: self.error,
             hint: self.hint,
             code: Some(self.code.to_owned()),
+            route: self.route.map(str::to_owned),
         };
         (self.status, Json(body)).into_response()
     }

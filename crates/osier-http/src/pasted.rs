@@ -12,11 +12,7 @@ use crate::{
 pub(crate) fn ticket(text: &str) -> ApiResult<Ticket> {
     if let Ok(link) = text.parse::<SpaceLink>() {
         let error = format!("this is a link to the closed space {:?}", link.name());
-        let hint = by_platform(
-            "join it with `osier space join` (POST /v1/spaces)",
-            "join it with `joinSpace`",
-        );
-        return Err(ApiError::bad(error, hint));
+        return Err(is_for_a_space(error));
     }
     if text.parse::<ServerToken>().is_ok() {
         let hint = by_platform(
@@ -29,6 +25,15 @@ pub(crate) fn ticket(text: &str) -> ApiResult<Ticket> {
         ));
     }
     text.parse().map_err(invalid(""))
+}
+
+/// Refuses a space's ticket or link where a topic's ticket is expected.
+pub(crate) fn is_for_a_space(error: String) -> ApiError {
+    let hint = by_platform(
+        "join it with `osier space join` (POST /v1/spaces)",
+        "join it with `joinSpace`",
+    );
+    ApiError::bad(error, hint).with_route("/v1/spaces")
 }
 
 pub(crate) fn recovery_link(text: &str) -> ApiResult<SpaceLink> {

@@ -3,8 +3,8 @@
 //! The log can be behind a removal: a deleted Nostr event stays there until the next purge, and an
 //! entry may have been read before its retraction arrived.
 
-use osier::{DropReason, Kind, Position, internal::core::Retraction};
-use osier_api::{Entry, Item};
+use osier::{DropReason, Kind, MemberId, Position, Topic, internal::core::Retraction};
+use osier_api::{Entry, Item, hex};
 
 use crate::shared::Shared;
 
@@ -31,19 +31,23 @@ pub(crate) enum Hide {
 /// An entry without its retracted or deleted text. It need not be in the store.
 pub(crate) fn show(
     shared: &Shared,
+    topic: &Topic,
     entry: &osier::Entry,
     at: Option<Position>,
 ) -> osier::Result<Entry> {
-    show_without(shared, entry, at, Hide::Deleted)
+    let member = topic.member_of(entry.header().author())?;
+    show_without(shared, entry, member, at, Hide::Deleted)
 }
 
 pub(crate) fn show_without(
     shared: &Shared,
     entry: &osier::Entry,
+    member: Option<MemberId>,
     at: Option<Position>,
     hide: Hide,
 ) -> osier::Result<Entry> {
     let mut shown = Entry::new(entry, at);
+    shown.member = member.map(hex);
     for (index, reason) in hidden_items(shared, entry, hide)? {
         shown.items[index] = Item::dropped(&entry.items()[index], reason);
     }

@@ -94,7 +94,7 @@ impl Default for ReadMark {
 }
 
 impl UnreadQuery {
-    /// Counts the messages of others than `reader`. `store` names the log of `view`, if its positions last.
+    /// Counts the messages of others than `reader` and its member. `store` names the log of `view`, if its positions last.
     pub fn count(
         &self,
         view: &dyn View,
@@ -102,7 +102,7 @@ impl UnreadQuery {
         reader: NodeId,
     ) -> Result<UnreadCount, ViewError> {
         let mut tally = Tally {
-            reader,
+            own: view.devices_of_member(reader)?,
             limit: self.limit.min(UNREAD_COUNTED_MAX),
             examined: 0,
             found: UnreadCount::default(),
@@ -117,7 +117,8 @@ impl UnreadQuery {
 }
 
 struct Tally {
-    reader: NodeId,
+    /// The reader's devices.
+    own: Vec<NodeId>,
     limit: u32,
     examined: u32,
     found: UnreadCount,
@@ -161,7 +162,10 @@ impl Tally {
     }
 
     fn add(&mut self, outline: &Outline) {
-        let is_unread = outline.is_readable && outline.author != Some(self.reader);
+        let is_own = outline
+            .author
+            .is_some_and(|author| self.own.contains(&author));
+        let is_unread = outline.is_readable && !is_own;
         self.examined += 1;
         if self.examined > UNREAD_EXAMINED_MAX || (is_unread && self.found.count == self.limit) {
             self.found.has_more = true;

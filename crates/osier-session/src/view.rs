@@ -206,6 +206,11 @@ pub trait View: Send {
     /// Up to `max` entries in log order from `after`. Never waits for a bucket.
     fn outlines(&self, after: Lsn, max: usize) -> Result<Vec<Outline>, ViewError>;
 
+    /// This node and, in a closed space, all other devices that its member has had (`CLO-9`).
+    fn devices_of_member(&self, node: NodeId) -> Result<Vec<NodeId>, ViewError> {
+        Ok(vec![node])
+    }
+
     /// How much text is missing; O(1).
     fn missing_text(&self) -> Result<MissingText, ViewError> {
         Ok(MissingText::default())

@@ -107,6 +107,9 @@ pub enum SyncEvent {
     },
     /// A revocation removed entries that were already delivered (`ENT-212`), so read the log again.
     /// A later grant delivers them again, at new positions.
+    ///
+    /// A topic's watch also reports an admin's retraction in a closed space this way. `Watch::retracted`
+    /// then names the message, so that the log need not be read again.
     Withdrawn {
         /// How many.
         entries: u64,

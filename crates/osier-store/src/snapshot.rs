@@ -351,6 +351,12 @@ impl View for Snapshot {
         })
     }
 
+    fn devices_of_member(&self, node: NodeId) -> Result<Vec<NodeId>, ViewError> {
+        view("reading a member's devices", || {
+            self.tables.devices_of_member(self.no, node)
+        })
+    }
+
     fn missing_text(&self) -> Result<MissingText, ViewError> {
         view("counting missing text", || {
             self.tables.missing_text(self.no)

@@ -11,4 +11,7 @@ pub use osier_store as store;
 pub use osier_sync::limit::{AWAKE_CHECK_EVERY, SLEEP_MIN};
 pub use redb;
 
-pub use crate::light::{JoinRole, JoinRoleTextInvalid};
+pub use crate::{
+    light::{JoinRole, JoinRoleTextInvalid},
+    space::RosterAccess,
+};

@@ -44,7 +44,7 @@ impl Topic {
         let mut from = Position::START;
         // A watch also ends when the topic is joined again.
         loop {
-            let mut watch = self.kept_whole().await?.watch(from).await?;
+            let mut watch = self.kept_whole().await?.watch_resumed(from).await?;
             while let Some(event) = watch.next().await {
                 let is_last = matches!(&event, Event::Sync(SyncEvent::HistorySynced(synced)) if is_complete(synced));
                 match event {

@@ -14,7 +14,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 pub(crate) use closed::check_closed_ticket;
 pub use closed::{
-    Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
+    Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterAccess, RosterTopic,
+    RosterWatch,
 };
 pub use completion::{IncompleteTopic, SpaceCompletion};
 pub use cursor::SpaceCursor;

@@ -7,6 +7,7 @@
 
 mod delivered;
 mod gaps;
+mod retractions;
 
 use std::{
     collections::VecDeque,
@@ -16,13 +17,13 @@ use std::{
 };
 
 use futures_util::{FutureExt, Stream, StreamExt};
-use osier_core::TopicId;
+use osier_core::{EntryHash, TopicId};
 use osier_runtime::EventStream;
 use osier_session::Lsn;
 use osier_status::{CompletionDetail, EntryPhase, SyncEvent, TopicPhase};
 
 use self::gaps::{Link, Progress};
-pub(crate) use self::{delivered::Delivered, gaps::Gaps};
+pub(crate) use self::{delivered::Delivered, gaps::Gaps, retractions::Retractions};
 use crate::{
     cursor::Cursor,
     error::{Error, Result},
@@ -46,12 +47,14 @@ pub struct Watch {
     cursor: Cursor,
     completion: Arc<CompletionDetail>,
     follows_gap: bool,
+    retracted: Option<EntryHash>,
 }
 
 struct Step {
     position: Position,
     event: Event,
     follows_gap: bool,
+    retracted: Option<EntryHash>,
     /// Set with each sync event.
     completion: Option<Arc<CompletionDetail>>,
 }
@@ -63,8 +66,8 @@ impl Watch {
         cursor: Cursor,
         events: EventStream,
         entries: bool,
-        delivered: Option<Delivered>,
-        gaps: Option<Gaps>,
+        (delivered, gaps): (Option<Delivered>, Option<Gaps>),
+        retractions: Option<Retractions>,
     ) -> Self {
         let from = cursor.position();
         let completion = Arc::clone(events.completion());
@@ -76,6 +79,8 @@ impl Watch {
             delivered,
             gaps,
             has_gap: false,
+            retractions,
+            retracted: None,
             confirmation: None,
             at: from,
             read: from,
@@ -88,13 +93,15 @@ impl Watch {
         let events = futures_util::stream::unfold(reader, |mut reader| async move {
             let (position, event) = reader.next().await?;
             // The reader takes no further event while a sync event waits.
-            let is_sync = matches!(event, Event::Sync(_));
+            let retracted = reader.retracted.take();
+            let is_sync = matches!(event, Event::Sync(_)) && retracted.is_none();
             let completion = is_sync.then(|| Arc::clone(reader.events.completion()));
             Some((
                 Step {
                     position,
                     event,
                     follows_gap: std::mem::take(&mut reader.has_gap),
+                    retracted,
                     completion,
                 },
                 reader,
@@ -105,6 +112,7 @@ impl Watch {
             cursor,
             completion,
             follows_gap: false,
+            retracted: None,
         }
     }
 
@@ -131,6 +139,12 @@ impl Watch {
         self.follows_gap
     }
 
+    /// The message that an admin of a closed space has retracted, if the last event was about that. No entry records
+    /// it, so it comes as [`SyncEvent::Withdrawn`]. It is enough to drop this message, which may not have been delivered.
+    pub fn retracted(&self) -> Option<EntryHash> {
+        self.retracted
+    }
+
     /// The evidence behind the last event that reported a phase.
     pub fn completion(&self) -> &CompletionDetail {
         &self.completion
@@ -151,6 +165,7 @@ impl Stream for Watch {
         };
         self.cursor = self.cursor.advanced(step.position, entry);
         self.follows_gap = step.follows_gap;
+        self.retracted = step.retracted;
         if let Some(completion) = step.completion {
             self.completion = completion;
         }
@@ -176,6 +191,10 @@ struct Reader {
     gaps: Option<Gaps>,
     /// Whether the next event follows a gap.
     has_gap: bool,
+    /// Only in a closed space.
+    retractions: Option<Retractions>,
+    /// The message whose retraction the next event reports.
+    retracted: Option<EntryHash>,
     /// Repeats that a state was synced, once the entries that it counts are delivered.
     confirmation: Option<SyncEvent>,
     /// The last position delivered or skipped.
@@ -214,6 +233,10 @@ impl Reader {
                 if let Err(error) = self.read_page().await {
                     return self.fail(error);
                 }
+            } else if let Some(message) = self.retractions.as_mut().and_then(Retractions::next) {
+                // The page is empty, so no copy of the message that still has its text can follow.
+                self.retracted = Some(message);
+                return Some((self.at, Event::Sync(SyncEvent::Withdrawn { entries: 1 })));
             } else if let Some(event) = self.waiting.take().or_else(|| self.confirmation.take()) {
                 if let (SyncEvent::Withdrawn { .. }, Some(delivered)) =
                     (&event, &mut self.delivered)
@@ -228,7 +251,10 @@ impl Reader {
                 }
                 return Some((self.at, Event::Sync(event)));
             } else {
-                let (upto, event) = self.events.next().await?;
+                let (upto, event) = tokio::select! {
+                    next = self.events.next() => next?,
+                    () = Retractions::changed(self.retractions.as_mut()) => continue,
+                };
                 if let Some(state) = self.take(upto, event) {
                     return Some((self.at, Event::Sync(state)));
                 }
@@ -244,6 +270,9 @@ impl Reader {
         match event {
             // A state is a summary, so it need not wait for entries.
             SyncEvent::State(ref state) => {
+                if let Some(retractions) = &mut self.retractions {
+                    retractions.begin();
+                }
                 if self.entries && state.phase == TopicPhase::Synced {
                     self.confirmation = state.synced.clone().map(SyncEvent::HistorySynced);
                 }

@@ -19,7 +19,7 @@ use crate::{
     page::{self, LogReader, Order, Page, blocking},
     position::Position,
     record,
-    stream::{Delivered, Gaps, Watch},
+    stream::{Delivered, Gaps, Retractions, Watch},
 };
 
 /// A topic that this node has joined. The handle is cheap to clone.
@@ -381,7 +381,7 @@ impl Topic {
     /// // To go on after a restart without repeating an entry, save the cursor as text.
     /// let saved = watch.cursor().to_string();
     /// let from = topic.resume(saved.parse()?).await?;
-    /// let watch = topic.watch(from).await?;
+    /// let watch = topic.watch_resumed(from).await?;
     /// # node.shutdown().await;
     /// # member.shutdown().await;
     /// # Ok(())
@@ -391,17 +391,37 @@ impl Topic {
     /// # Errors
     /// If the node is offline, the position is beyond the log, or there are too many watchers.
     pub async fn watch(&self, from: Position) -> Result<Watch> {
+        self.watch_after(from, false).await
+    }
+
+    /// Like [`Topic::watch`], for a reader that has kept the entries up to `from`. In a closed space, it also reports
+    /// all that admins have [retracted](Watch::retracted) so far, because a position does not say which are new.
+    ///
+    /// # Errors
+    /// As [`Topic::watch`].
+    pub async fn watch_resumed(&self, from: Position) -> Result<Watch> {
+        self.watch_after(from, from != Position::START).await
+    }
+
+    async fn watch_after(&self, from: Position, is_resumed: bool) -> Result<Watch> {
         let demand = if from == Position::START {
             Demand::Recent
         } else {
             Demand::New
         };
         self.raise_demand(demand).await?;
-        self.watch_stored(from).await
+        let closed = self.inner.running().zip(self.ticket.closed_space());
+        let retractions = closed
+            .map(|(node, space)| Retractions::new(node.rosters(), space, self.id, is_resumed));
+        self.watch_stored(from, retractions).await
     }
 
     /// Like [`Topic::watch`], and leaves a light node's cache as it is.
-    pub(crate) async fn watch_stored(&self, from: Position) -> Result<Watch> {
+    pub(crate) async fn watch_stored(
+        &self,
+        from: Position,
+        retractions: Option<Retractions>,
+    ) -> Result<Watch> {
         let node = self.inner.running().ok_or(Error::Offline)?;
         let mut delivered = None;
         if self.is_light()? {
@@ -420,8 +440,8 @@ impl Topic {
             from,
             events,
             true,
-            delivered,
-            gaps,
+            (delivered, gaps),
+            retractions,
         ))
     }
 
@@ -439,7 +459,7 @@ impl Topic {
             end,
             events,
             false,
-            None,
+            (None, None),
             None,
         ))
     }

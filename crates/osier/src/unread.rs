@@ -16,7 +16,8 @@ use crate::{
 /// Topics that are counted at once. An archive serves a few more requests than this to one node.
 const TOPICS_AT_ONCE: usize = 32;
 
-/// The messages of others that have arrived since a [`ReadMark`], without the retracted ones.
+/// The messages of others that have arrived since a [`ReadMark`], without the retracted ones. In a closed
+/// space, those of this member's other devices do not count either.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Unread {

@@ -211,6 +211,11 @@ class Reason8(TypedDict):
 Reason: TypeAlias = Reason2 | Reason3 | Reason4 | Reason5 | Reason6 | Reason7 | Reason8
 
 
+class RetractedEvent(TypedDict):
+    hash: Hex
+    type: Literal["retracted"]
+
+
 Role: TypeAlias = Literal["archive", "replay", "peer"]
 
 
@@ -537,6 +542,14 @@ class ProviderUpMessage(ProviderUpEvent):
     topic: Hex
 
 
+class RetractedMessage(RetractedEvent):
+    cursor: str
+    position: str
+    text: str
+    tone: Tone
+    topic: Hex
+
+
 class RosterMember(TypedDict):
     devices: list[Hex]
     id: Hex
@@ -591,6 +604,7 @@ class Entry(TypedDict):
     hash: Hex
     items: list[Item]
     kind: int
+    member: NotRequired[Hex]
     position: NotRequired[str]
     prev: NotRequired[Hex | None]
     seq: int
@@ -750,6 +764,7 @@ Message: TypeAlias = (
     | CaughtUpMessage
     | AuthorForkedMessage
     | WithdrawnMessage
+    | RetractedMessage
     | ProviderUpMessage
     | ProviderDownMessage
     | LaggedMessage

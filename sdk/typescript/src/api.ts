@@ -70,6 +70,8 @@ export interface ValueStatus {
   loading: boolean;
   /** Why they are not proven. */
   reason: string | null;
+  /** `"no_access"` if a closed space keeps the topic from this node. Its roster says why. */
+  reason_code?: string;
   /** The archives that are out of reach. */
   away: Schemas["Away"][];
   /** The topic's values that have come without their label, and so may be about any subject. */
@@ -100,6 +102,8 @@ export interface Unread {
   proven: boolean;
   /** Why the count is not proven. */
   reason: string | null;
+  /** `"no_access"` if a closed space keeps the topic from this node. Its roster says why. */
+  reason_code?: string;
 }
 
 export interface TimelineStatus {
@@ -109,6 +113,8 @@ export interface TimelineStatus {
   loading: boolean;
   /** Why the window is not proven. */
   reason: string | null;
+  /** `"no_access"` if a closed space keeps the topic from this node. Its roster says why. */
+  reason_code?: string;
   has_older: boolean;
   has_newer: boolean;
   /** Whether the whole topic is here. */

@@ -29,6 +29,8 @@ export interface JoinOptions {
 export interface JoinSpaceOptions extends JoinOptions {
   /** Ends the wait for the list of topics. The space stays joined. */
   signal?: AbortSignal;
+  /** With a link to a closed space that has moved: the space's present ticket. */
+  addressesOf?: string;
 }
 
 /** The calls on a node, however it is reached. Topics and spaces go by name, id or id prefix. */
@@ -84,7 +86,8 @@ export class Client extends Handle {
    * A closed space takes an invite, a device link or a recovery link in place of the ticket.
    */
   async joinSpace(ticket: string, options: JoinSpaceOptions = {}): Promise<SpaceHandle> {
-    const body = joining(ticket, options);
+    const present = options.addressesOf && wellFormed(options.addressesOf);
+    const body = { ...joining(ticket, options), addresses_of: present };
     const joined = await this.#transport.request<Space>("POST", "/v1/spaces", body);
     const listed = await awaitList(this.#transport, joined, options.signal);
     return SpaceHandle.open(this.#transport, this.#writes, listed);

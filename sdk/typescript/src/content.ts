@@ -19,6 +19,8 @@ export interface TopicMessage extends Payload {
   hash: string;
   /** The id of the node that wrote it. */
   author: string;
+  /** In a closed space: the member whose device `author` is. */
+  member?: string;
   seq: number;
   /** The author's clock, in milliseconds since 1970. */
   time_ms: number;
@@ -30,8 +32,6 @@ export interface TopicMessage extends Payload {
 }
 
 export interface TimelineMessage extends TopicMessage {
-  /** In a closed space: the member whose device `author` is. */
-  member?: string;
   /** The place in the timeline. Marks sort as plain strings. */
   mark: string;
   /** Whether it is dated ahead of this node's clock. Such messages sort last. */
@@ -83,10 +83,12 @@ export function isMessage({ kind }: Pick<Entry, "kind">): boolean {
   return kind === PLAIN_KIND || kind === NOSTR_KIND;
 }
 
-export function topicMessage({ hash, author, seq, time_ms, kind, items }: Entry): TopicMessage {
+export function topicMessage(entry: Entry): TopicMessage {
+  const { hash, author, member, seq, time_ms, kind, items } = entry;
   const payload = decode(items);
   const removed = payload.bytes ? null : removal(kind, items);
-  return { hash, author, seq, time_ms, kind, items, removed, ...payload };
+  const message = { hash, author, seq, time_ms, kind, items, removed, ...payload };
+  return member ? { ...message, member } : message;
 }
 
 export function timelineMessage({ values, ...raw }: RawTimelineMessage): TimelineMessage {

@@ -295,6 +295,8 @@ export interface components {
             items: components["schemas"]["Item"][];
             /** Format: int64 */
             kind: number;
+            /** @description In a closed space: the member whose device `author` is. */
+            member?: components["schemas"]["Hex"];
             /** @description The log position. Present only in order of arrival. */
             position?: string;
             prev?: components["schemas"]["Hex"] | null;
@@ -561,7 +563,7 @@ export interface components {
          */
         Membership: "device" | "archive" | "removed" | "unlisted";
         /** @description One message of a stream. */
-        Message: components["schemas"]["StateMessage"] | components["schemas"]["EntryMessage"] | components["schemas"]["AppendedMessage"] | components["schemas"]["SyncStartedMessage"] | components["schemas"]["ProgressMessage"] | components["schemas"]["SyncEndedMessage"] | components["schemas"]["HistorySyncedMessage"] | components["schemas"]["HistorySyncDegradedMessage"] | components["schemas"]["HistorySyncFailedMessage"] | components["schemas"]["HistoryTruncatedMessage"] | components["schemas"]["DivergedMessage"] | components["schemas"]["BehindMessage"] | components["schemas"]["CaughtUpMessage"] | components["schemas"]["AuthorForkedMessage"] | components["schemas"]["WithdrawnMessage"] | components["schemas"]["ProviderUpMessage"] | components["schemas"]["ProviderDownMessage"] | components["schemas"]["LaggedMessage"] | components["schemas"]["GapMessage"] | components["schemas"]["BrokenMessage"];
+        Message: components["schemas"]["StateMessage"] | components["schemas"]["EntryMessage"] | components["schemas"]["AppendedMessage"] | components["schemas"]["SyncStartedMessage"] | components["schemas"]["ProgressMessage"] | components["schemas"]["SyncEndedMessage"] | components["schemas"]["HistorySyncedMessage"] | components["schemas"]["HistorySyncDegradedMessage"] | components["schemas"]["HistorySyncFailedMessage"] | components["schemas"]["HistoryTruncatedMessage"] | components["schemas"]["DivergedMessage"] | components["schemas"]["BehindMessage"] | components["schemas"]["CaughtUpMessage"] | components["schemas"]["AuthorForkedMessage"] | components["schemas"]["WithdrawnMessage"] | components["schemas"]["RetractedMessage"] | components["schemas"]["ProviderUpMessage"] | components["schemas"]["ProviderDownMessage"] | components["schemas"]["LaggedMessage"] | components["schemas"]["GapMessage"] | components["schemas"]["BrokenMessage"];
         /**
          * @description How a session finds the difference.
          * @enum {string}
@@ -729,6 +731,25 @@ export interface components {
             cause: string;
             /** @enum {string} */
             kind: "local_disk";
+        };
+        /** @description An admin of a closed space has retracted this message. A resumed stream repeats these. */
+        RetractedEvent: {
+            hash: components["schemas"]["Hex"];
+            /** @enum {string} */
+            type: "retracted";
+        };
+        RetractedMessage: components["schemas"]["RetractedEvent"] & {
+            /**
+             * @description The resume point, for `from` or `Last-Event-ID`. After a restore it is refused with the code
+             *     `start_over`.
+             */
+            cursor: string;
+            /** @description The place in this node's log. A restore gives it another meaning. */
+            position: string;
+            /** @description The event in words; empty for entries. */
+            text: string;
+            tone: components["schemas"]["Tone"];
+            topic: components["schemas"]["Hex"];
         };
         /** @enum {string} */
         Role: "archive" | "replay" | "peer";

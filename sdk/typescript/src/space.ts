@@ -29,7 +29,7 @@ import {
 import { sleep } from "./sleep.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
 import { type CreateTopicOptions, TopicHandle, type UnreadOptions } from "./topic.js";
-import { spacePath, type Transport, topicPath } from "./transport.js";
+import { escapeValue, spacePath, type Transport, topicPath } from "./transport.js";
 import { type Change, send } from "./write.js";
 
 /** The pause between two looks at a space that is being joined. */
@@ -116,6 +116,14 @@ export class SpaceHandle extends Handle {
     // The topic exists, so the call must not fail if the node is lost now. The list then lags.
     await this.status().catch(() => {});
     return new TopicHandle(this.#transport, this.#writes, topic);
+  }
+
+  /** As the owner or an admin, takes a topic off the list. Nodes keep what they have of it. */
+  async removeTopic(topic: string): Promise<void> {
+    const path = `${this.#path}/topics/${escapeValue(topic)}`;
+    await this.#writes.change(this.id, { method: "DELETE", path });
+    // The topic is removed, so the call must not fail if the node is lost now. The list then lags.
+    await this.status().catch(() => {});
   }
 
   /** Whether the list and all of its topics are `complete` right now. If not, `text` says why. */

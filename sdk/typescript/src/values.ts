@@ -64,7 +64,8 @@ export class Values extends Handle {
         status: update.status,
       }),
       disconnect: (view, text) => {
-        const status = { ...view.status, proven: false, loading: false, reason: text, text };
+        const { reason_code: _outdated, ...last } = view.status;
+        const status = { ...last, proven: false, loading: false, reason: text, text };
         return { ...view, status };
       },
     });

@@ -39,7 +39,8 @@ export function applyUpdate(
 }
 
 /** Without the node nothing is proven, because messages may arrive or be retracted unseen. */
-export function disconnected(last: TimelineStatus, text: string): TimelineStatus {
+export function disconnected(status: TimelineStatus, text: string): TimelineStatus {
+  const { reason_code: _outdated, ...last } = status;
   return {
     ...last,
     proven: false,

@@ -41,12 +41,18 @@ test("people join a closed space, and are removed with all their devices", LIMIT
   const profiles = general.values("profile");
   await until("the value has its member", () => profiles.values[0]?.member === joined.me);
 
+  const entries = joined.topic("general").follow();
+  await next(entries, (event) => event.type === "entry" && event.entry.member === joined.me);
+  const hash = view.messages[1]?.hash ?? "";
+  await general.retract(hash);
+  await next(entries, (event) => event.type === "retracted" && event.hash === hash);
+
   const rosters = onPhone.followRoster();
   await next(rosters, (event) => event.type === "roster" && event.members.length === 2);
   const after = await club.remove(joined.me);
   assert.deepEqual([after.members.length, after.invites], [1, []]);
   await next(rosters, (event) => event.type === "roster" && event.membership === "removed");
-  await until("the timeline says why", () => /no access/.test(view.status.reason ?? ""));
+  await until("the timeline says why", () => view.status.reason_code === "no_access");
   assert.equal(view.status.proven, false);
   await assert.rejects(laptop.joinSpace(link), { code: "link_closed" });
 });
@@ -73,6 +79,8 @@ test("admins manage invites and topics, and members their devices", LIMIT, async
   assert.equal(club.topic("office").id, staff.id);
   await listed(joined, "office");
   assert.deepEqual((await club.removeReader("office", joined.me)).topics[0]?.readers, [club.me]);
+  await club.removeTopic("office");
+  assert.deepEqual(club.topics(), []);
 
   const old = await savedLink(joined);
   await joined.replaceRecoveryLink(old);
@@ -109,9 +117,10 @@ test("the owner changes the servers, and hands the space over", LIMIT, async (t)
   await assert.rejects(club.move(token), { code: "not_permitted" });
   assert.equal((await club.move(token, { recoveryLink })).server, second.id);
 
+  const early = await club.invite();
   const replaced = await node.replaceServer(recoveryLink, await node.serverToken());
   assert.equal((await replaced.acceptLosses({ recoveryLink })).server, node.id);
-  const joined = await laptop.joinSpace(await replaced.invite());
+  const joined = await laptop.joinSpace(early, { addressesOf: await replaced.ticket() });
   assert.equal(roleOf(await replaced.handOver(joined.me, { recoveryLink }), joined.me), "owner");
 });
 

@@ -83,6 +83,7 @@ impl Display for Event {
                 write!(f, "author {author:.8} signed two entries at one position")
             }
             Self::Withdrawn { entries: n } => write!(f, "a revocation removed {}", entries(*n)),
+            Self::Retracted { hash } => write!(f, "an admin has retracted {hash}"),
             Self::ProviderUp { provider } => write!(f, "{provider:.8} can be reached"),
             Self::ProviderDown { provider } => write!(f, "{provider:.8} cannot be reached"),
             Self::Gap => f.write_str(

@@ -1,10 +1,10 @@
 //! What a closed space's roster means for this node.
 
-use osier::{Halt, Membership, Roster};
+use osier::{Halt, Membership, Roster, internal::RosterAccess};
 
 /// What this node is to the space, or its [`trouble`].
 pub(crate) const fn describe(roster: &Roster) -> &'static str {
-    match (trouble(roster), roster.membership) {
+    match (trouble(roster.membership, roster.halt), roster.membership) {
         (Some(trouble), _) => trouble,
         (None, Membership::Archive) => "This node is an archive of the space, and no member.",
         (None, _) => "This node is a device of a member.",
@@ -12,8 +12,8 @@ pub(crate) const fn describe(roster: &Roster) -> &'static str {
 }
 
 /// Why this node gets nothing new or writes nothing, if that is so.
-pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
-    match (roster.membership, roster.halt) {
+pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Option<&'static str> {
+    match (membership, halt) {
         (Membership::Removed, _) => Some(
             "This device is no longer in the space. It keeps what it has, and gets nothing new. \
              To come back, it needs a new invite for one person, or a link of its member.",
@@ -39,8 +39,8 @@ pub(crate) const fn trouble(roster: &Roster) -> Option<&'static str> {
 }
 
 /// Why a topic is kept from this node.
-pub(crate) const fn no_access(roster: &Roster) -> &'static str {
-    match trouble(roster) {
+pub(crate) const fn no_access(access: RosterAccess) -> &'static str {
+    match trouble(access.membership, access.halt) {
         Some(trouble) => trouble,
         None => {
             "This member does not read the topic any more, or the topic was removed from its space. \

@@ -2,12 +2,31 @@
 
 use std::fmt;
 
-use osier::{SpaceStanding, SpaceState, SpaceVerdict};
+use osier::{SpaceStanding, SpaceState, SpaceVerdict, internal::RosterAccess};
 
-use super::{HAS_COMMANDS, join, short_list, status_text};
+use super::{HAS_COMMANDS, join, roster, short_list, status_text};
 use crate::{Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, WithdrawReason};
 
-pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (Badge, String) {
+/// If a closed space does not admit this node, or waits for a person, that matters more than how far it has synced.
+pub(crate) fn describe(
+    state: &SpaceState,
+    incomplete: &[IncompleteTopic],
+    access: Option<RosterAccess>,
+) -> (Badge, String) {
+    let (badge, text) = describe_sync(state, incomplete);
+    let Some(access) = access else {
+        return (badge, text);
+    };
+    let badge = if access.is_barred {
+        BadgeKind::Failed.badge("no access")
+    } else {
+        badge
+    };
+    let trouble = roster::trouble(access.membership, access.halt);
+    (badge, trouble.map_or(text, str::to_owned))
+}
+
+fn describe_sync(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (Badge, String) {
     let names = |standing| {
         let topics = state.topics.iter().filter(|topic| topic.state == standing);
         short_list(topics.map(|topic| format!("{:?}", topic.name)))

@@ -121,6 +121,11 @@ pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> Strin
     }
 }
 
+/// Only the reason that an app must treat differently has a code: waiting does not end it.
+pub(crate) fn reason_code(unproven: Option<&Unproven>) -> Option<String> {
+    matches!(unproven, Some(Unproven::NoAccess)).then(|| "no_access".to_owned())
+}
+
 /// The topic's status is read a moment after the timeline's, and may be complete by then.
 pub(crate) fn incomplete(topic: Option<&Topic>) -> String {
     if let Some(why) = topic.and_then(|topic| topic.why.clone()) {

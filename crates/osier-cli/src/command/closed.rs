@@ -5,11 +5,17 @@
 mod link;
 mod members;
 
-use osier_api::{ReplaceServer, Roster, RosterAction as Action, RosterChange as Change, Space};
+use osier_api::{
+    Hex, ReplaceServer, Roster, RosterAction as Action, RosterChange as Change, Space,
+};
 
-pub(super) use self::link::{advise_saving, read_secret};
+pub(super) use self::link::{advise_saving, is_device, note_unused_invite, read_secret};
 use super::{Context, space};
-use crate::{args::ClosedCommand, failure::Result, text::one_line};
+use crate::{
+    args::ClosedCommand,
+    failure::Result,
+    text::{list, one_line},
+};
 
 #[expect(clippy::too_many_lines, reason = "one short arm for each command")]
 pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
@@ -126,10 +132,16 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
         }
     };
     let node = context.connect_running()?;
-    let roster: Roster = node.post_slow(&(space::path(&space) + "/roster"), &change)?;
-    context
-        .out
-        .print(&roster, one_line(&outcome(&space, &change, &roster)))
+    let path = space::path(&space) + "/roster";
+    let mut devices = Vec::new();
+    if change.action == Action::KeepDevices {
+        devices = own_devices(&node.get(&path)?).to_vec();
+    }
+    let roster: Roster = node.post_slow(&path, &change)?;
+    context.out.print(
+        &roster,
+        one_line(&outcome(&space, &change, &devices, &roster)),
+    )
 }
 
 fn about(member: String, action: Action) -> Change {
@@ -139,8 +151,15 @@ fn about(member: String, action: Action) -> Change {
     }
 }
 
-/// What a change has done. `roster` is the one after it.
-fn outcome(space: &str, change: &Change, roster: &Roster) -> String {
+fn own_devices(roster: &Roster) -> &[Hex] {
+    let mut members = roster.members.iter();
+    let me = members.find(|member| Some(&member.id) == roster.me.as_ref());
+    me.map(|member| member.devices.as_slice())
+        .unwrap_or_default()
+}
+
+/// What a change has done. `devices` are this member's before it, and `roster` is the one after it.
+fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> String {
     let [member, topic, role, name, node] = [
         &change.member,
         &change.topic,
@@ -157,9 +176,16 @@ fn outcome(space: &str, change: &Change, roster: &Roster) -> String {
             format!("removed {member} from {space}; the person can come back with an open invite")
         }
         Action::SetRole => format!("{member} has the role {role} in {space}"),
-        Action::KeepDevices => format!(
-            "removed your other devices from {space}; if one had your recovery link, replace that with `osier space recovery-link SPACE --replace LINK`"
-        ),
+        Action::KeepDevices => {
+            let kept = own_devices(roster);
+            let removed = devices.iter().filter(|device| !kept.contains(device));
+            // This node may not have heard of a device that was just added.
+            let named =
+                list(removed.map(Hex::short)).map_or_else(String::new, |ids| format!(" ({ids})"));
+            format!(
+                "removed your other devices{named} from {space}; if one had your recovery link, replace that with `osier space recovery-link SPACE --replace LINK`"
+            )
+        }
         Action::Quit => {
             format!("you are no longer in {space}; `osier space leave` deletes its history here")
         }

@@ -33,6 +33,10 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
                 entry.position = Some(message.position);
                 print(&[*entry])
             }
+            // Other retractions are entries, and are printed as such.
+            Event::Retracted { .. } => out
+                .print(&message, text::event(out, &message))
+                .map(|()| false),
             _ => print(&[]),
         });
     }

@@ -153,6 +153,7 @@ fn join(context: &Context, request: &AddSpace) -> Result {
         None => context.connect_or_create()?,
     };
     let out = context.out;
+    let needless = link.as_ref().filter(|link| closed::is_device(&node, link));
     let space: Space = node.post("/v1/spaces", request)?;
     let text = format!(
         "joined space {} as {}",
@@ -160,6 +161,9 @@ fn join(context: &Context, request: &AddSpace) -> Result {
         space.role.joined_as(space.light)
     );
     out.print(&space, text)?;
+    if let Some(link) = needless {
+        closed::note_unused_invite(context, &node, link);
+    }
     if request.use_relay == Some(true)
         && let Some(ticket) = link
             .map(|link| link.ticket().clone())

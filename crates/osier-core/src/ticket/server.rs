@@ -43,16 +43,21 @@ impl Payload for Hosting {
 }
 
 impl ServerToken {
-    /// Leaves out the addresses that a ticket would.
     #[doc(hidden)]
-    pub fn sign(server: &NodeSecret, hosting: &Hosting, mut addresses: Vec<String>) -> Self {
-        addresses.retain(|address| address.len() <= TICKET_ADDRESS_BYTES_MAX);
-        addresses.truncate(TICKET_ADDRESSES_MAX);
+    pub fn sign(server: &NodeSecret, hosting: &Hosting, addresses: Vec<String>) -> Self {
         Self(Fields {
             version: SERVER_TOKEN,
             hosting: Signed::sign(server, hosting),
-            addresses,
+            addresses: Self::trim_addresses(addresses),
         })
+    }
+
+    /// Keeps those of a server's addresses that a token, a term and a ticket have room for.
+    #[doc(hidden)]
+    pub fn trim_addresses(mut addresses: Vec<String>) -> Vec<String> {
+        addresses.retain(|address| address.len() <= TICKET_ADDRESS_BYTES_MAX);
+        addresses.truncate(TICKET_ADDRESSES_MAX);
+        addresses
     }
 
     /// The node that has issued it.

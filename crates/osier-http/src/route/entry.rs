@@ -52,8 +52,10 @@ pub(crate) async fn page(
         Some(false) | None => Hide::Nothing,
     };
     let mut entries = Vec::with_capacity(found.entries.len());
+    let authors = topic.authors()?;
     for (at, entry) in &found.entries {
-        entries.push(visible::show_without(&shared, entry, *at, hide)?);
+        let member = authors.member_of(entry.signer());
+        entries.push(visible::show_without(&shared, entry, member, *at, hide)?);
     }
     let next = match found.next {
         Order::Arrival { after } => after.to_string(),

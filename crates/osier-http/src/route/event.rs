@@ -13,7 +13,7 @@ use futures_util::{
     stream::{iter, unfold},
 };
 use osier::{Position, Topic, Watch};
-use osier_api::{Event, Message, StreamQuery};
+use osier_api::{Event, Message, StreamQuery, hex};
 use serde::Serialize;
 
 use crate::{
@@ -41,11 +41,18 @@ pub(crate) async fn stream(
         .get("last-event-id")
         .and_then(|value| value.to_str().ok());
     let is_whole = from.whole == Some(true);
+    let is_resumed = last
+        .or(from.from.as_deref())
+        .is_some_and(|from| from != "now");
     let from = position(&topic, last, &from).await?;
     if is_whole {
         topic = topic.kept_whole().await?;
     }
-    let watch = topic.watch(from).await?;
+    let watch = if is_resumed {
+        topic.watch_resumed(from).await?
+    } else {
+        topic.watch(from).await?
+    };
     let events = unfold(Some((shared.clone(), topic, watch)), |state| async move {
         let (shared, topic, mut watch) = state?;
         let before = watch.cursor();
@@ -69,13 +76,20 @@ async fn next_message(shared: &Shared, topic: &Topic, watch: &mut Watch) -> Opti
     let me = shared.osier.id();
     let before = watch.cursor();
     let event = watch.next().await?;
+    if let Some(hash) = watch.retracted().map(hex) {
+        return Some(Message::of(
+            topic.id(),
+            watch.cursor(),
+            Event::Retracted { hash },
+        ));
+    }
     let mut message = Message::read(topic, me, watch.cursor(), watch.completion(), &event).await;
     let (osier::Event::Entry { entry, .. }, Event::Entry { entry: shown, .. }) =
         (&event, &mut message.event)
     else {
         return Some(message);
     };
-    match visible::show(shared, entry, None) {
+    match visible::show(shared, topic, entry, None) {
         Ok(visible) => **shown = visible,
         Err(osier::Error::Stopped) => return None,
         // The entry is not delivered, so the client must resume before it.

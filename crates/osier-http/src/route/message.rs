@@ -85,7 +85,7 @@ pub(crate) async fn entry(
 ) -> ApiResult<Json<Entry>> {
     let found = topic.entry(hash).await?;
     let found = found.ok_or(osier::Error::UnknownEntry(hash))?;
-    Ok(Json(visible::show(&shared, &found, None)?))
+    Ok(Json(visible::show(&shared, &topic, &found, None)?))
 }
 
 /// Removes the content of a message and its values, or of one value, on every node. Only its author and the topic's
@@ -138,7 +138,13 @@ pub(super) fn show(
     message: &Message,
     with_values: bool,
 ) -> osier::Result<TimelineMessage> {
-    let entry = visible::show(shared, &message.entry, None)?;
+    let entry = visible::show_without(
+        shared,
+        &message.entry,
+        message.member,
+        None,
+        visible::Hide::Deleted,
+    )?;
     let mut shown = TimelineMessage::new(message, entry);
     if with_values {
         shown.add_values(&message.values);

@@ -150,7 +150,7 @@ async fn join(
             "join it with `osier topic join` (POST /v1/topics)",
             "join it with `joinTopic`",
         );
-        return Err(ApiError::bad(error, hint));
+        return Err(ApiError::bad(error, hint).with_route("/v1/topics"));
     }
     let role = role.map(parse_join_role).transpose()?;
     if let Some(role) = role.filter(|role| role.reported() == Role::Replay)
@@ -386,7 +386,12 @@ async fn next_message(
             _ => {}
         }
     };
-    match visible::show(shared, &message.entry, Some(message.position)) {
+    match visible::show(
+        shared,
+        &message.topic,
+        &message.entry,
+        Some(message.position),
+    ) {
         Ok(entry) => Some(SpaceMessage::Entry {
             topic: hex(message.topic.id()),
             name: message.topic.name().to_owned(),

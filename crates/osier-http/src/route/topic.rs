@@ -96,11 +96,7 @@ async fn join(
     // A member of the space may rejoin its control topic, to change its role there.
     if ticket.kind() == Some(TicketKind::Space) && shared.osier.space(ticket.topic()).is_err() {
         let error = format!("this ticket is for the space {:?}", ticket.name());
-        let hint = by_platform(
-            "join it with `osier space join` (POST /v1/spaces)",
-            "join it with `joinSpace`",
-        );
-        return Err(ApiError::bad(error, hint));
+        return Err(pasted::is_for_a_space(error));
     }
     let role = role.map(parse_join_role).transpose()?;
     if let Some(role) = role.filter(|role| role.reported() == Role::Replay)

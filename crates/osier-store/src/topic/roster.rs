@@ -92,6 +92,24 @@ impl<T: Transaction> TableSet<T> {
         let row = self.device.get(&key::node(space, &device))?;
         Ok(row.map_or(*device.as_bytes(), |row| *row.value()))
     }
+
+    /// All devices that the member of `node` has had. Outside a closed space, that is only `node`.
+    pub(crate) fn devices_of_member(&self, topic: TopicNo, node: NodeId) -> Result<Vec<NodeId>> {
+        let Some(space) = self.ticket(topic)?.and_then(|ticket| ticket.closed_space()) else {
+            return Ok(vec![node]);
+        };
+        let space = self.number_or_unknown(&space)?;
+        let member = self.member_of(space, node)?;
+        // A member has the id of its first device.
+        let mut devices = vec![NodeId::from_bytes(member)];
+        for row in self.device.scan(key::prefix(space))? {
+            let (key, row) = row?;
+            if *row.value() == member {
+                devices.push(key::fields(key.value())?);
+            }
+        }
+        Ok(devices)
+    }
 }
 
 fn note_key(no: TopicNo, name: SpaceNote) -> [u8; 5] {

@@ -23,7 +23,7 @@ mod servers;
 
 use std::sync::Arc;
 
-use osier_core::{Manifest, NodeId, RecordHash, Ticket, Writing};
+use osier_core::{Manifest, MemberId, NodeId, RecordHash, Ticket, Writing};
 use osier_roster::{Change, Log, Writers};
 use osier_runtime::{stored_roster, topic_ticket};
 use osier_status::{CommandError, RosterError};
@@ -35,6 +35,16 @@ pub use self::roster::{
     Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
 };
 use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinOptions};
+
+/// What the roster of a closed space means for this node in one topic.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct RosterAccess {
+    pub membership: Membership,
+    pub halt: Option<Halt>,
+    /// Whether the roster keeps the topic from this node.
+    pub is_barred: bool,
+}
 
 impl Space {
     /// Whether only the members in a [`Roster`] get its topics. See [`Osier::create_closed_space`].
@@ -107,14 +117,26 @@ impl Topic {
         self.ticket.closed_space().is_some()
     }
 
-    /// Its space's roster, if that keeps the topic from this node. For the local API's status.
+    /// In a closed space: the member whose device an entry's author is.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn member_of(&self, author: NodeId) -> Result<Option<MemberId>> {
+        Ok(self.authors()?.member_of(author))
+    }
+
+    /// `None` without a roster. For the local API's status.
     #[doc(hidden)]
-    pub fn barring_roster(&self) -> Result<Option<Roster>> {
+    pub fn roster_access(&self) -> Result<Option<RosterAccess>> {
         let me = self.inner.id();
-        let log = self.roster_log()?.filter(|log| {
-            !log.may_receive(self.id(), me) || log.halt() == Some(osier_roster::Halt::Superseded)
-        });
-        Ok(log.map(|log| Roster::of(&log, me)))
+        Ok(self.roster_log()?.map(|log| {
+            let halt = Halt::of(&log);
+            RosterAccess {
+                membership: Membership::of(&log, me),
+                halt,
+                is_barred: !log.may_receive(self.id(), me) || halt == Some(Halt::Superseded),
+            }
+        }))
     }
 
     /// In a closed space, [`Writing::Open`] means that all its readers write.
@@ -148,7 +170,9 @@ impl Topic {
         }
     }
 
-    pub(crate) fn authors(&self) -> Result<Authors> {
+    /// For many entries, because an offline node reads the whole roster for each call.
+    #[doc(hidden)]
+    pub fn authors(&self) -> Result<Authors> {
         Ok(self
             .roster_log()?
             .map_or(Authors::Nodes(self.owner()), Authors::Members))

@@ -451,7 +451,8 @@ impl SpaceWatch {
             }
         }
         topic.raise_demand(osier_session::Demand::New).await?;
-        topic.watch_stored(from).await
+        // This stream reads an admin's retractions itself, for all topics.
+        topic.watch_stored(from, None).await
     }
 
     /// Follows a topic, or retries later if it is being left or reopened.
@@ -473,7 +474,7 @@ impl SpaceWatch {
         let control = self.space.control.clone();
         let end = control.info().await?.end;
         self.read_manifest().await?;
-        control.watch_stored(end).await
+        control.watch_stored(end, None).await
     }
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {

@@ -115,6 +115,7 @@ class Osier:
         role: calls.JoinRole | None = None,
         use_relay: bool = False,
         timeout: float = space_calls.LIST_TIMEOUT_S,
+        addresses_of: str | None = None,
     ) -> SpaceHandle:
         """Joins a space and its topics, and returns once the list of topics is here.
 
@@ -122,8 +123,10 @@ class Osier:
         "no_list" and the node's reason. The node stays in the space, and keeps trying.
 
         A closed space takes an invite, a device link or a recovery link in place of the ticket.
+        If the space has moved since the link was made, `addresses_of` takes its present ticket.
         """
-        label = self._transport.run(space_calls.join(ticket, role, use_relay, timeout))
+        joining = space_calls.join(ticket, role, use_relay, timeout, addresses_of)
+        label = self._transport.run(joining)
         return self._space_handle(label)
 
     def space(self, space: str) -> SpaceHandle:

@@ -53,9 +53,17 @@ def create(collection: Collection, **fields: object) -> Write:
     return Write(NODE_LANE, Change(Request("POST", path(collection), without_none(**fields))))
 
 
-def join(collection: Collection, ticket: str, role: str | None, use_relay: bool) -> Steps[Label]:
+def join(
+    collection: Collection,
+    ticket: str,
+    role: str | None,
+    use_relay: bool,
+    addresses_of: str | None = None,
+) -> Steps[Label]:
     # Left out unless set, because a node of an earlier release refuses a field that it lacks.
-    body = without_none(ticket=ticket, role=role, use_relay=use_relay or None)
+    body = without_none(
+        ticket=ticket, role=role, use_relay=use_relay or None, addresses_of=addresses_of
+    )
     described = yield Request("POST", path(collection), body)
     return label(described)
 

@@ -31,6 +31,8 @@ class TopicMessage:
     kind: int
     items: list[Item]
     removed: Removal | None
+    member: str | None = None
+    """In a closed space: the member whose device `author` is."""
 
     @property
     def text(self) -> str | None:
@@ -94,6 +96,8 @@ class Unread:
     """It has only the messages that are dated after the mark, and so lacks back-dated ones."""
     proven: bool
     reason: str | None
+    reason_code: str | None = None
+    """It is "no_access" if a closed space keeps the topic from this node. Its roster says why."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -109,8 +113,6 @@ class TimelineMessage(TopicMessage):
     values: tuple[Value, ...] = ()
     """If asked for: the newest 200 of its author, as many of this node, and 50 of all others."""
     value_totals: ValueTotals | None = None
-    member: str | None = None
-    """In a closed space: the member whose device `author` is."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -163,7 +165,6 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
     return TimelineMessage(
         **_entry_fields(data),
         removed=data["removed"],
-        member=data.get("member"),
         mark=data["mark"],
         future=data["future"],
         # Earlier releases of the node do not send it.
@@ -208,7 +209,8 @@ def decode_item(item: Mapping[str, Any]) -> str | bytes | None:
 
 
 def _entry_fields(data: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: data[name] for name in ("hash", "author", "seq", "time_ms", "kind", "items")}
+    names = ("hash", "author", "seq", "time_ms", "kind", "items")
+    return {"member": data.get("member"), **{name: data[name] for name in names}}
 
 
 def _first_content(items: Sequence[Mapping[str, Any]]) -> str | bytes | None:

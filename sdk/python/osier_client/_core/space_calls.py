@@ -49,11 +49,15 @@ def unread(space: str, marks: Mapping[str, str], limit: int | None) -> Steps[lis
 
 
 def join(
-    ticket: str, role: calls.JoinRole | None, use_relay: bool, timeout_s: float
+    ticket: str,
+    role: calls.JoinRole | None,
+    use_relay: bool,
+    timeout_s: float,
+    addresses_of: str | None,
 ) -> Steps[Label]:
     before = yield from spaces()
     have_list = {space["id"] for space in before if space["version"] is not None}
-    space = yield from calls.join("spaces", ticket, role, use_relay)
+    space = yield from calls.join("spaces", ticket, role, use_relay, addresses_of)
     # An app joins at every start, and must not wait for an owner who is away.
     if space.id in have_list:
         return space
@@ -105,6 +109,10 @@ def create_topic(
     members = None if readers is None else roster_calls.ids("readers", readers)
     body = without_none(name=name, writing=writing, readers=members)
     return Write(space, Change(Request("POST", path("spaces", space, "topics"), body)))
+
+
+def remove_topic(space: str, topic: str) -> Write:
+    return Write(space, Change(Request("DELETE", path("spaces", space, "topics", topic))))
 
 
 def share_grants(space: str) -> Write:

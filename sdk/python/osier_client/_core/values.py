@@ -20,6 +20,8 @@ class ValueStatus:
     loading: bool
     """The node is still asking. If neither this nor `proven` holds, it failed and will retry."""
     reason: str | None
+    reason_code: str | None = None
+    """It is "no_access" if a closed space keeps the topic from this node. Its roster says why."""
     away: list[Away]
     withheld_labels: int
     """The topic's values that have come without their label, and so may be about any subject."""
@@ -88,7 +90,12 @@ class ValuesState(LiveState[ValuesSnapshot]):
     def _disconnect(self, sentence: str) -> None:
         self._is_connected = False
         status = replace(
-            self.snapshot.status, proven=False, loading=False, reason=sentence, text=sentence
+            self.snapshot.status,
+            proven=False,
+            loading=False,
+            reason=sentence,
+            reason_code=None,
+            text=sentence,
         )
         self.snapshot = replace(self.snapshot, status=status)
 

@@ -33,6 +33,8 @@ class TimelineStatus:
     loading: bool
     """The node is still asking. If neither this nor `proven` holds, it failed and will retry."""
     reason: str | None
+    reason_code: str | None = None
+    """It is "no_access" if a closed space keeps the topic from this node. Its roster says why."""
     has_older: bool
     has_newer: bool
     complete: bool
@@ -186,6 +188,7 @@ class Window(LiveState[Snapshot]):
             proven=False,
             loading=False,
             reason=sentence,
+            reason_code=None,
             complete=False,
             incomplete_reason=sentence,
             text=sentence,

@@ -59,6 +59,10 @@ class SpaceHandle:
         )
         return TopicHandle(self._transport, calls.label(created))
 
+    async def remove_topic(self, topic: str) -> None:
+        """As the owner or an admin, takes a topic off the list. Nodes keep what they have of it."""
+        await self._transport.writer.write(space_calls.remove_topic(self.id, topic))
+
     async def status(self) -> Space:
         """Whether the list and all topics are `complete` right now. If not, `text` says why."""
         return await self._transport.run(space_calls.status(self.id))

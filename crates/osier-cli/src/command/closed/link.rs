@@ -3,7 +3,8 @@
 use std::io;
 
 use osier_api::{
-    AddServerToken, AddSpaceLink, Roster, ServerToken, Space, SpaceLink, SpaceLinkKind,
+    AddServerToken, AddSpaceLink, Membership, Roster, ServerToken, Space, SpaceLink, SpaceLinkKind,
+    hex,
 };
 
 use crate::{
@@ -88,6 +89,28 @@ pub(crate) fn advise_saving(context: &Context, node: &Client, space: &Space) {
             space.id.short()
         ));
     }
+}
+
+/// Whether this node is a device in the space of a link.
+pub(crate) fn is_device(node: &Client, link: &osier::SpaceLink) -> bool {
+    roster_of(node, link).is_some_and(|roster| roster.membership == Membership::Device)
+}
+
+/// For a node that was a device before it joined. Its user may think that the invite is spent, and leave it open.
+pub(crate) fn note_unused_invite(context: &Context, node: &Client, link: &osier::SpaceLink) {
+    let key = hex(link.key());
+    let invites = roster_of(node, link).map(|roster| roster.invites);
+    if invites.iter().flatten().any(|invite| invite.key == key) {
+        context.out.note(format!(
+            "this node was a device of the space already, so invite {} was not used and is still open",
+            key.short()
+        ));
+    }
+}
+
+fn roster_of(node: &Client, link: &osier::SpaceLink) -> Option<Roster> {
+    node.get(&(path(&link.space().to_string()) + "/roster"))
+        .ok()
 }
 
 /// `-` stands for a line of standard input, which keeps a secret out of the shell's history and the process list.

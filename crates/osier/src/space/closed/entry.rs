@@ -1,12 +1,12 @@
 //! Founding a closed space, and joining one by a link.
 
-use osier_core::{MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
+use osier_core::{LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
 use osier_roster::{Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
 use osier_sync::RosterCommand;
 
-use super::{links::key_of, roster_error, servers::server_of};
+use super::{roster_error, servers::server_of};
 use crate::{Error, Osier, Result, Space, light::JoinRole, node::JoinOptions};
 
 impl Osier {
@@ -56,7 +56,7 @@ impl Osier {
         let node = self.inner.node().await?;
         let own = || Server {
             node: self.id(),
-            addresses: advertised(node.addresses()),
+            addresses: ServerToken::trim_addresses(node.addresses()),
         };
         let sequencer = server.map_or_else(own, server_of);
         let seed = random_bytes()?;
@@ -66,7 +66,7 @@ impl Osier {
             continues: None,
             sequencer: sequencer.clone(),
             owner: MemberId::from_bytes(*self.id().as_bytes()),
-            owner_key: key_of(&owner_key),
+            owner_key: LinkKey::of(&owner_key),
         };
         let term = draft
             .sign(&owner_key)
@@ -167,15 +167,8 @@ impl Space {
         let join = RosterCommand::Join {
             link: link.secret(),
             record: link.record(),
-            recovery: key_of(&SpaceLink::secret_of(&seed)),
+            recovery: LinkKey::of(&SpaceLink::secret_of(&seed)),
         };
         self.command(join).await.map(drop)
     }
-}
-
-/// As many as a term has room for.
-fn advertised(mut addresses: Vec<String>) -> Vec<String> {
-    addresses.retain(|address| address.len() <= osier_core::limit::TICKET_ADDRESS_BYTES_MAX);
-    addresses.truncate(osier_core::limit::TICKET_ADDRESSES_MAX);
-    addresses
 }

@@ -124,3 +124,51 @@ pub(super) async fn serve(node: Weak<Inner>, mut asks: mpsc::Receiver<HostAsk>) 
         let _ = answer.send(hosted);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use osier_core::{RecordHash, TopicSecret};
+
+    use super::*;
+
+    /// `CLO-3`. The first creator stops after the server has agreed, and before it has sent a roster.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_failed_creation_frees_its_place() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = async |name: &str| {
+            let builder = Osier::builder().data_dir(folder.path().join(name));
+            let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
+            builder.mdns(false).listen(loopback).open().await.unwrap()
+        };
+        let server = open("server").await;
+        let owner = open("owner").await;
+        let token = server.server_token(1, None).unwrap();
+        let hosted = || -> Vec<_> {
+            server
+                .spaces()
+                .unwrap()
+                .iter()
+                .map(crate::Space::id)
+                .collect()
+        };
+
+        let request = HostRequest {
+            hosting: token.hosting().clone(),
+            space: RecordHash::from_bytes([1; 32]),
+            secret: TopicSecret::from_bytes([2; 32]),
+            name: "failed".to_owned(),
+        };
+        assert!(server.host(request).await.unwrap().is_ok());
+        assert_eq!(hosted().len(), 1);
+
+        let club = owner
+            .create_closed_space("club", Some(&token))
+            .await
+            .unwrap();
+        assert_eq!(hosted(), [club.id()]);
+        owner.shutdown().await;
+        server.shutdown().await;
+    }
+}

@@ -54,7 +54,7 @@ impl Space {
     async fn open_link(&self, change: impl FnOnce(LinkKey) -> Change) -> Result<SpaceLink> {
         let seed = random_bytes()?;
         let record = self
-            .change(change(key_of(&SpaceLink::secret_of(&seed))))
+            .change(change(LinkKey::of(&SpaceLink::secret_of(&seed))))
             .await?;
         Ok(SpaceLink::new(self.ticket()?, record, seed))
     }
@@ -71,7 +71,7 @@ impl Space {
         let member = log.roster().member_of(self.node.id());
         let current = member.and_then(|member| log.roster().member(member));
         let is_current = |seed: &Seed| {
-            Some(key_of(&SpaceLink::secret_of(seed))) == current.map(|member| member.recovery)
+            Some(LinkKey::of(&SpaceLink::secret_of(seed))) == current.map(|member| member.recovery)
         };
         let seed = self.seeds()?.into_iter().find(is_current);
         seed.map(|seed| self.recovery_link_of(seed)).transpose()
@@ -95,7 +95,7 @@ impl Space {
         let signer = self.signer(Some(old))?;
         let seed = random_bytes()?;
         self.keep_seed(seed).await?;
-        let key = key_of(&SpaceLink::secret_of(&seed));
+        let key = LinkKey::of(&SpaceLink::secret_of(&seed));
         let command = if self.log()?.roster().owner_key() == old.key() {
             RosterCommand::Term {
                 owner_key: signer,
@@ -133,7 +133,7 @@ impl Space {
 
     /// It names the first record, so it outlasts any loss that its member does.
     fn recovery_link_of(&self, seed: Seed) -> Result<SpaceLink> {
-        let first = RecordHash::from_bytes(*self.id().as_bytes());
+        let first = RecordHash::first_of(self.id());
         Ok(SpaceLink::new(self.ticket()?, first, seed))
     }
 
@@ -152,7 +152,7 @@ impl Space {
         let mut seeds = self.seeds()?;
         // The present link must survive any number of failed calls.
         let present = self.recovery_link().ok().flatten().map(|link| link.key());
-        seeds.sort_by_cached_key(|seed| Some(key_of(&SpaceLink::secret_of(seed))) == present);
+        seeds.sort_by_cached_key(|seed| Some(LinkKey::of(&SpaceLink::secret_of(seed))) == present);
         seeds.push(seed);
         seeds.drain(..seeds.len().saturating_sub(SEEDS_KEPT_MAX));
         self.write_seeds(Some(seeds.concat())).await
@@ -164,8 +164,4 @@ impl Space {
         blocking(move || Ok(store.set_space_note(id, SpaceNote::RecoverySeed, seeds.as_deref())?))
             .await
     }
-}
-
-pub(super) fn key_of(link: &NodeSecret) -> LinkKey {
-    LinkKey::from_bytes(*link.node_id().as_bytes())
 }

@@ -92,7 +92,7 @@ impl Space {
         name: &str,
         readers: Option<&[MemberId]>,
     ) -> Result<Topic> {
-        let first = RecordHash::from_bytes(*self.id().as_bytes());
+        let first = RecordHash::first_of(self.id());
         // The server refuses a node that is no member, and says so.
         let unlisted = MemberId::from_bytes(*self.node.id().as_bytes());
         let me = self

@@ -1,4 +1,4 @@
-//! An admin's retractions in a space's stream (`CLO-9`). They are records of the roster, so no topic's stream has them.
+//! An admin's retractions in a space's stream (`CLO-9`). They are records of the roster, so no topic's log has them.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -11,6 +11,8 @@ use crate::{Result, Space, SpaceCursor};
 pub(in crate::space) struct AdminRetractions {
     /// Where the stream has begun.
     from: SpaceCursor,
+    /// How many records have been read, and the last of them.
+    read: Option<(usize, RecordHash)>,
     /// The records that have been queued, or that came before `from`.
     known: BTreeSet<RecordHash>,
     /// The messages that they name.
@@ -31,6 +33,7 @@ impl AdminRetractions {
     pub(in crate::space) const fn new(from: SpaceCursor) -> Self {
         Self {
             from,
+            read: None,
             known: BTreeSet::new(),
             targets: BTreeSet::new(),
             due: VecDeque::new(),
@@ -42,8 +45,12 @@ impl AdminRetractions {
         let Some(log) = space.control.roster_log()? else {
             return Ok(());
         };
+        // A record keeps its position. If a term has dropped the last one, any part of the roster may be new.
+        let kept = self.read.filter(|(_, last)| log.contains(*last));
+        let records = log.records();
+        self.read = records.last().map(|last| (records.len(), last.hash()));
         let mut found = Vec::new();
-        for record in log.records() {
+        for record in &records[kept.map_or(0, |(count, _)| count)..] {
             let change = record.request().map(osier_roster::Request::change);
             let Some(&Change::Retract { topic, message }) = change else {
                 continue;

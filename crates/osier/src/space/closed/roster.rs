@@ -188,35 +188,46 @@ impl RosterWatch {
 }
 
 impl Roster {
-    pub(super) fn of(log: &Log, node: NodeId) -> Self {
+    fn of(log: &Log, node: NodeId) -> Self {
         let roster = log.roster();
-        let me = roster.member_of(node);
-        let membership = match me {
-            _ if roster.live_member_of(node).is_some() => Membership::Device,
-            _ if roster.archives().contains_key(&node) => Membership::Archive,
-            Some(_) => Membership::Removed,
-            None => Membership::Unlisted,
-        };
         let removals = log.lost_removals();
         let lost = |record: &Record| LostChange {
             text: describe(record),
             is_removal: removals.contains(&record),
         };
         Self {
-            membership,
-            me,
+            membership: Membership::of(log, node),
+            me: roster.member_of(node),
             members: roster.members().iter().map(Member::of).collect(),
             invites: roster.links().iter().filter_map(Invite::of).collect(),
             topics: roster.topics().iter().map(RosterTopic::of).collect(),
             archives: roster.archives().keys().copied().collect(),
             sequencer: roster.sequencer(),
-            halt: log.halt().map(|halt| match halt {
-                osier_roster::Halt::Forked => Halt::Forked,
-                osier_roster::Halt::LostRemoval => Halt::LostRemoval,
-                osier_roster::Halt::Superseded => Halt::Superseded,
-            }),
+            halt: Halt::of(log),
             lost: log.lost_records().into_iter().map(lost).collect(),
         }
+    }
+}
+
+impl Membership {
+    pub(super) fn of(log: &Log, node: NodeId) -> Self {
+        let roster = log.roster();
+        match roster.member_of(node) {
+            _ if roster.live_member_of(node).is_some() => Self::Device,
+            _ if roster.archives().contains_key(&node) => Self::Archive,
+            Some(_) => Self::Removed,
+            None => Self::Unlisted,
+        }
+    }
+}
+
+impl Halt {
+    pub(super) fn of(log: &Log) -> Option<Self> {
+        Some(match log.halt()? {
+            osier_roster::Halt::Forked => Self::Forked,
+            osier_roster::Halt::LostRemoval => Self::LostRemoval,
+            osier_roster::Halt::Superseded => Self::Superseded,
+        })
     }
 }
 

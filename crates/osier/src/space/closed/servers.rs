@@ -149,7 +149,7 @@ impl Space {
             .await;
         let request = HostRequest {
             hosting: token.hosting().clone(),
-            space: RecordHash::from_bytes(*self.id().as_bytes()),
+            space: RecordHash::first_of(self.id()),
             secret: self.control.ticket.secret().clone(),
             name: self.name().to_owned(),
         };

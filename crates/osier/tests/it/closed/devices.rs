@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use osier::{Membership, Osier, RosterError, Value};
+use osier::{Membership, Osier, ReadMark, RosterError, Value};
 
 use super::{Club, Person, in_time, refusal, shows};
 
@@ -44,6 +44,20 @@ async fn messages_and_values_belong_to_the_member() {
         }
     };
     assert_eq!(in_time("one vote", counted_once).await, Some(laptop.id()));
+
+    // The server counts for the phone, and the laptop counts for itself.
+    on_phone.publish("mine").await.unwrap();
+    shows(&general, &["kept", "mine"]).await;
+    general.publish("theirs").await.unwrap();
+    for topic in [&general, &on_laptop, &on_phone] {
+        shows(topic, &["kept", "mine", "theirs"]).await;
+    }
+    for (topic, count) in [(&on_phone, 1), (&on_laptop, 1), (&general, 2)] {
+        let unread = topic.unread(&ReadMark::START, 10).await.unwrap();
+        assert_eq!(unread.count, count);
+    }
+    let writer = general.member_of(phone.node.id()).unwrap();
+    assert_eq!(writer, Some(laptop.id()));
     club.close(&[&laptop.node, &phone.node]).await;
 }
 

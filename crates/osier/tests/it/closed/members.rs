@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use osier::{
-    Kind, Membership, Removal, RosterError, SpaceCursor, SpaceMessageWatch, SpaceUpdate, Unproven,
-    Writing,
+    Event, Kind, Membership, Position, Removal, RosterError, SpaceCursor, SpaceMessageWatch,
+    SpaceUpdate, SyncEvent, Unproven, Watch, Writing,
 };
 use tokio::time::{sleep, timeout};
 
@@ -203,11 +203,91 @@ async fn an_admin_retracts_any_message_and_streams_say_so() {
     club.close(&[&admin.node, &newcomer.node]).await;
 }
 
+async fn next_withdrawal(watch: &mut Watch) -> Option<osier::EntryHash> {
+    loop {
+        if let Event::Sync(SyncEvent::Withdrawn { .. }) = watch.next().await.expect("the node runs")
+        {
+            return watch.retracted();
+        }
+    }
+}
+
+/// `CLO-9`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topics_stream_reports_an_admins_retraction_and_repeats_it_when_resumed() {
+    let club = Club::found().await;
+    let member = club.admit("member").await;
+    let theirs = member.topic("general").await;
+    shows(&theirs, &[]).await;
+    let first = theirs.publish("first").await.unwrap();
+    let second = theirs.publish("second").await.unwrap();
+    let general = club.owner.topic("general").await;
+    shows(&general, &["first", "second"]).await;
+
+    let mut watch = theirs.watch(Position::START).await.unwrap();
+    general.retract(first).await.unwrap();
+    assert_eq!(
+        in_time("the first", next_withdrawal(&mut watch)).await,
+        Some(first)
+    );
+
+    let end = theirs.info().await.unwrap().end;
+    let mut resumed = theirs.watch_resumed(end).await.unwrap();
+    assert!(matches!(
+        resumed.next().await,
+        Some(Event::Sync(SyncEvent::State(_)))
+    ));
+    assert_eq!(
+        in_time("its repeat", next_withdrawal(&mut resumed)).await,
+        Some(first)
+    );
+
+    let mut fresh = theirs.watch(end).await.unwrap();
+    general.retract(second).await.unwrap();
+    assert_eq!(
+        in_time("the second", next_withdrawal(&mut fresh)).await,
+        Some(second)
+    );
+    club.close(&[&member.node]).await;
+}
+
+/// `CLO-1`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_made_up_ticket_or_link_with_the_id_of_a_held_topic_is_refused() {
+    let club = Club::found().await;
+    let node = &club.owner.node;
+    let open = node.create_topic("open").await.unwrap();
+    let general = club.owner.topic("general").await;
+    for held in [&open, &general, club.owner.space.control()] {
+        let before = held.ticket().unwrap();
+        let id = osier_core::RecordHash::first_of(held.id());
+        let mut secrets = vec![osier_core::TopicSecret::from_bytes([1; 32])];
+        // Every holder of the real ticket has its secret, and could name another space with it.
+        if held.id() != club.owner.space.id() {
+            secrets.push(before.secret().clone());
+        }
+        for secret in secrets {
+            let ticket = osier::Ticket::closed(id, secret, "made up").unwrap();
+            let link = osier::SpaceLink::new(ticket.clone(), id, [2; 32]);
+            for error in [
+                node.join(&ticket).await.unwrap_err(),
+                node.join_space(&ticket).await.unwrap_err(),
+                node.join_link(&link).await.unwrap_err(),
+            ] {
+                assert!(error.to_string().contains("has the id of"), "{error}");
+            }
+        }
+        let after = node.topic(held.id()).unwrap().ticket().unwrap();
+        assert_eq!(after.without_addresses(), before.without_addresses());
+    }
+    club.close(&[]).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forged_link_changes_no_role() {
     let club = Club::found().await;
     let space = &club.owner.space;
-    let id = osier_core::RecordHash::from_bytes(*space.id().as_bytes());
+    let id = osier_core::RecordHash::first_of(space.id());
     let ticket = osier::Ticket::closed(id, osier_core::TopicSecret::from_bytes([1; 32]), "club");
     let forged = osier::SpaceLink::new(ticket.unwrap(), id, [2; 32]);
     let role = Some("replay".parse().unwrap());
