@@ -3,6 +3,7 @@
 pub(crate) mod cleanup;
 pub(crate) mod clock;
 mod closed;
+mod closed_bucket;
 mod closed_removal;
 pub(crate) mod complete;
 pub(crate) mod false_alarm;

@@ -52,6 +52,11 @@ pub enum BucketError {
 }
 
 impl BucketError {
+    pub(crate) fn only_for_writer() -> Self {
+        let why = "only the node that uploads a closed space can read it from a bucket";
+        Self::Invalid(why.to_owned())
+    }
+
     /// Whether an object is gone or unreadable, as opposed to out of reach.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Missing(_) | Self::Corrupt(..))

@@ -7,6 +7,7 @@
 //! | `rebuild` | finds its segments without the head |
 //! | `offload` | fetches single entries that a store has offloaded |
 //! | `checkpoint` | the writer's checkpoint and runs beside it |
+//! | `roster` | a closed space's roster beside it |
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
 //! | `manifest`, `segment`, `seal` | the format, without I/O |
@@ -34,6 +35,7 @@ mod merge;
 mod offload;
 mod rebuild;
 mod recovery;
+mod roster;
 mod seal;
 mod segment;
 #[cfg(feature = "service")]
@@ -56,6 +58,7 @@ pub use self::{
         lookup::{Lookup, Origin},
     },
     recovery::Recovery,
+    roster::{RosterCopy, StoredRoster},
     seal::{Hash, VERSION as FORMAT_VERSION},
     segment::{Block, Extent, Segment, Span},
     topic_copy::TopicCopy,

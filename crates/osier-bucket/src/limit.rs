@@ -38,6 +38,9 @@ pub(crate) const OBJECT_BYTES_MAX: u64 = 16 * MIB as u64;
 /// A block, index, list or head after decompression.
 pub(crate) const PLAIN_BYTES_MAX: usize = 2 * MIB;
 
+/// Bytes of a roster's journal per object: the most that a small change uploads again.
+pub(crate) const ROSTER_PART_BYTES: usize = 256 * 1024;
+
 /// Tips listed per segment. With more, none are listed and readers cannot skip the segment.
 pub(crate) const SEGMENT_TIPS_MAX: usize = 256;
 

@@ -67,6 +67,8 @@ pub(crate) enum Purpose {
     Audit = 8,
     Successor = 9,
     Runs = 10,
+    Roster = 11,
+    RosterPart = 12,
 }
 
 /// The keys of one directory.

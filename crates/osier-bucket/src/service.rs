@@ -11,6 +11,7 @@
 //! | `offload`, `lookups` | moving a replay node's old entries out, and reading them back |
 //! | `reader` | reading a bucket for the engine |
 //! | `restore`, `members` | rebuilding a lost node |
+//! | `roster` | uploading and restoring the roster of a closed space |
 //! | `rounds`, `advice`, `error` | recurring jobs, and how their failures are worded |
 
 mod advice;
@@ -22,6 +23,7 @@ mod members;
 mod offload;
 mod reader;
 mod restore;
+mod roster;
 mod rounds;
 mod schedule;
 mod settings;
@@ -170,29 +172,10 @@ impl Buckets {
     /// Where this node keeps a topic.
     fn destination(&self, topic: TopicId, role: Role) -> Result<Option<Destination>> {
         let chosen = self.choices.destination(topic)?;
-        if chosen.is_none()
-            && role == Role::Archive
-            && self.has_default_destination()
-            && !self.is_closed(topic)?
-        {
+        if chosen.is_none() && role == Role::Archive {
             return Ok(self.settings.destination.clone());
         }
         Ok(chosen)
-    }
-
-    /// Whether the operator has named a bucket for all archived topics.
-    pub const fn has_default_destination(&self) -> bool {
-        self.settings.destination.is_some()
-    }
-
-    /// A removed member keeps the ticket, from which a bucket's keys come (`CLO-6`).
-    fn is_closed(&self, topic: TopicId) -> Result<bool> {
-        let Some(record) = self.store()?.topic(topic)? else {
-            return Ok(false);
-        };
-        Ok(osier_runtime::topic_ticket(&record)?
-            .closed_space()
-            .is_some())
     }
 
     /// Opens the copy that a ticket or grant places at `url`, or the operator's replacement.
@@ -254,7 +237,7 @@ impl Buckets {
             &self.copies,
             COPIES_MAX,
             (ticket.topic(), writer, access.clone()),
-            || Ok(TopicCopy::new(&self.client(access)?, ticket, writer)),
+            || TopicCopy::for_node(&self.client(access)?, ticket, writer, &self.secret),
         )
     }
 

@@ -1,6 +1,7 @@
 //! Topic copies in a directory, with small segments. `tests/it/bucket/` covers the network.
 
 mod checkpoint;
+mod closed;
 mod reader;
 mod repair;
 mod text;

@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream, stream::BoxStream};
-use osier_core::{Domain, NodeId, Ticket, TopicId, WireEntry};
+use osier_core::{Domain, NodeId, NodeSecret, Ticket, TopicId, WireEntry, keyed_hash};
 use osier_session::Lsn;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -45,12 +45,41 @@ pub struct TopicCopy {
 }
 
 impl TopicCopy {
+    /// The copy that every holder of the ticket can read. The topic must not be closed.
     pub fn new(bucket: &Bucket, ticket: &Ticket, writer: NodeId) -> Self {
+        assert!(
+            ticket.closed_space().is_none(),
+            "a removed member keeps the ticket"
+        );
         let topic = ticket.topic();
         let secret = ticket.secret();
         let root =
             Domain::BucketKey.hash(&[secret.as_bytes(), topic.as_bytes(), writer.as_bytes()]);
-        let keys = Keys::derive(&root);
+        Self::with_root(bucket, topic, writer, &root)
+    }
+
+    /// The copy of any topic, as the node with the key `secret` can use it. The keys of a closed topic
+    /// come from its writer's key, so this fails for another writer (`BKT-209`).
+    pub fn for_node(
+        bucket: &Bucket,
+        ticket: &Ticket,
+        writer: NodeId,
+        secret: &NodeSecret,
+    ) -> Result<Self> {
+        if ticket.closed_space().is_none() {
+            return Ok(Self::new(bucket, ticket, writer));
+        }
+        if writer != secret.node_id() {
+            return Err(BucketError::only_for_writer());
+        }
+        let topic = ticket.topic();
+        let recovery = secret.derive(Domain::BucketRecovery);
+        let root = keyed_hash(&recovery, &[b"closed", topic.as_bytes()]);
+        Ok(Self::with_root(bucket, topic, writer, &root))
+    }
+
+    fn with_root(bucket: &Bucket, topic: TopicId, writer: NodeId, root: &[u8; 32]) -> Self {
+        let keys = Keys::derive(root);
         Self {
             bucket: bucket.child(&keys.name(b"")),
             keys: Arc::new(keys),

@@ -8,6 +8,7 @@
 //! | `handle` | [`Node`], the entry point |
 //! | `config`, `start`, `shutdown` | the node's lifecycle |
 //! | `topic` | stored topic records |
+//! | `journal` | what a stored roster lacks of a copy |
 //! | `driver`, `driver_event` | the event loop around the engine, and its messages |
 //! | `disk`, `store_writer` | the thread that batches commits into the store |
 //! | `net` | connections, streams, sessions, reads of buckets |
@@ -26,6 +27,7 @@ mod ephemeral;
 mod error;
 mod gossip;
 mod handle;
+mod journal;
 mod limit;
 mod log_throttle;
 mod metric;
@@ -44,6 +46,7 @@ pub use entropy::{new_secret, random_bytes};
 pub use ephemeral::EphemeralStream;
 pub use error::NodeError;
 pub use handle::{BucketSnapshot, Node, Rosters};
+pub use journal::{removed_topics, roster_step_to};
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
 pub use net::{BucketContents, BucketSource, EntryStream, HostAsk, RelayUse};

@@ -225,15 +225,17 @@ fn load(
 
 /// `None` if the store has no record of this closed space.
 pub fn stored_roster(store: &Store, space: TopicId) -> Result<Option<Arc<Log>>, NodeError> {
-    let doing = "reading a roster";
-    let rows = store.roster_journal(space).map_err(failed(doing))?;
-    match Log::replay(&rows) {
-        Ok(log) => Ok(log.map(Arc::new)),
-        Err(damage) => {
-            let cause = damage.to_string();
-            Err(NodeError::StoreUnusable { doing, cause })
-        }
-    }
+    let rows = store
+        .roster_journal(space)
+        .map_err(failed("reading a roster"))?;
+    Ok(replay(&rows)?.map(Arc::new))
+}
+
+pub(crate) fn replay(journal: &[Vec<u8>]) -> Result<Option<Log>, NodeError> {
+    Log::replay(journal).map_err(|damage| NodeError::StoreUnusable {
+        doing: "reading a roster",
+        cause: damage.to_string(),
+    })
 }
 
 /// Also turns the cache of a topic that has taken another role into a replica.

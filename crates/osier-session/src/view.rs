@@ -1,7 +1,8 @@
 //! The read-only store interface that sessions use.
 
 use osier_core::{
-    Entry, EntryHash, Head, NodeId, OrderKey, Seq, StoreId, SubjectId, TopicId, WireEntry,
+    Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, StoreId, SubjectId, TopicId,
+    WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
@@ -115,6 +116,16 @@ pub trait View: Send {
         let local = |(lsn, entry)| (lsn, LogRow::Local(entry));
         let rows = entries.into_iter().map(local).collect();
         Ok(RowPage { rows, done })
+    }
+
+    /// The `prev` of a stored entry. In a granted topic, it never waits for a bucket.
+    fn prev(&self, hash: &EntryHash) -> Result<Option<EntryHash>, ViewError> {
+        let parsed = self.entry(hash)?.map(SignedEntry::parse).transpose();
+        let entry = parsed.map_err(|error| ViewError {
+            doing: "reading a chain",
+            cause: error.to_string(),
+        })?;
+        Ok(entry.and_then(|entry| entry.claimed_prev()))
     }
 
     /// Whether any entry is only in a bucket.

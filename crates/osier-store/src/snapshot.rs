@@ -170,6 +170,11 @@ impl View for Snapshot {
         })
     }
 
+    fn prev(&self, hash: &EntryHash) -> Result<Option<EntryHash>, ViewError> {
+        let header = view("reading a chain", || self.tables.find_header(self.no, hash))?;
+        Ok(header.and_then(|header| header.prev()))
+    }
+
     fn has_offloaded(&self) -> Result<bool, ViewError> {
         view("reading the log", || {
             offload::has_stubs(&self.tables, self.no)

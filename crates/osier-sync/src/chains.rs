@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, KeyCache, NodeId, Seq, SignedEntry, TopicId, WireEntry};
-use osier_session::{LogRow, Source, View, ViewError};
+use osier_session::{Source, View, ViewError};
 
 /// The end of the gapless chain of each device in each topic, if it has one.
 pub type ChainEnds = BTreeMap<(TopicId, NodeId), Option<(Seq, EntryHash)>>;
@@ -21,7 +21,7 @@ pub struct Chains {
 }
 
 impl Chains {
-    /// Reads each of the author's entries that is on this disk.
+    /// Reads the header of each of the author's entries. Those of offloaded entries are on this disk too.
     pub fn read(view: &dyn View, author: NodeId) -> Result<Self, ViewError> {
         let mut chains = Self {
             author,
@@ -78,14 +78,8 @@ fn is_gapless(
         return Ok(true);
     }
     let below = seq.get() - 1;
-    let prev = match view.row(&hash)? {
-        Some(LogRow::Local(entry)) => parse(entry)?.claimed_prev(),
-        // A revocation must not wait for a download of all that the author has written.
-        Some(LogRow::Offloaded(_)) | None => None,
-    };
-    let Some(prev) = prev else {
-        let mut candidates = gapless.range((below, EntryHash::MIN)..=(below, EntryHash::MAX));
-        return Ok(is_pruned || candidates.next().is_some());
+    let Some(prev) = view.prev(&hash)? else {
+        return Ok(is_pruned);
     };
     if gapless.contains(&(below, prev)) {
         return Ok(true);

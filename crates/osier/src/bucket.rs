@@ -20,15 +20,15 @@ use crate::{
     topic::Topic,
 };
 
-/// A bucket's keys come from the ticket, which a removed member keeps.
-pub(crate) const NO_BUCKET: &str = "a closed space cannot be kept in a bucket yet, because removed members could read it there; back up the node, or add a second archive";
-
 impl Topic {
     /// Uploads the history to a bucket, and keeps it up to date whenever this node runs. `None` means
     /// the present destination.
     ///
     /// Tickets then name the bucket, so a new member can get the history while no node is online. The
     /// bucket's content is encrypted with the topic's secret, and signed by this node.
+    ///
+    /// In a closed space, no ticket names the bucket, and only this node's key can read it. Archive the
+    /// space's control topic first, which uploads the roster, and then its topics at the same URL.
     ///
     /// ```
     /// # #[tokio::main]
@@ -69,9 +69,6 @@ impl Topic {
     /// # Errors
     /// If this node lacks part of the history, or the bucket fails. The next call resumes.
     pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
-        if self.is_closed() {
-            return Err(Error::invalid(NO_BUCKET));
-        }
         Ok(self.buckets().archive(to).await?)
     }
 
@@ -123,7 +120,8 @@ impl Home {
     /// or else for the owner's. [`Topic::archive`] has an example.
     ///
     /// # Errors
-    /// If the data directory cannot be written, or this build lacks the feature `object-storage`.
+    /// If the topic is closed, the data directory cannot be written, or this build lacks the feature
+    /// `object-storage`.
     pub fn allow_bucket(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
         feature::OBJECT_STORAGE.require("using a bucket")?;
         self.create()?;

@@ -16,14 +16,17 @@ use crate::support::{
 const QUIET: Duration = Duration::from_secs(1);
 
 /// The space `club` with the topic `general`, which has the message `first`.
-struct Club {
-    server: Node,
-    owner: Node,
+pub(super) struct Club {
+    pub(super) server: Node,
+    pub(super) owner: Node,
 }
 
 impl Club {
-    fn found() -> Self {
-        let server = Node::start();
+    pub(super) fn found() -> Self {
+        Self::on(Node::start())
+    }
+
+    pub(super) fn on(server: Node) -> Self {
         let owner = Node::start();
         owner.ok(&[
             "space",
@@ -39,7 +42,7 @@ impl Club {
         Self { server, owner }
     }
 
-    fn admit(&self) -> Node {
+    pub(super) fn admit(&self) -> Node {
         let member = Node::start();
         member.ok(&["space", "join", &invite_of(&self.owner)]);
         wait_until("the member reads the history", || has(&member, "first"));
@@ -47,31 +50,31 @@ impl Club {
     }
 }
 
-fn token_of(server: &Node) -> String {
+pub(super) fn token_of(server: &Node) -> String {
     server.ok(&["space", "server-token"]).trim().to_owned()
 }
 
-fn invite_of(admin: &Node) -> String {
+pub(super) fn invite_of(admin: &Node) -> String {
     admin.ok(&["space", "invite", "club"]).trim().to_owned()
 }
 
-fn publish(node: &Node, text: &str) {
+pub(super) fn publish(node: &Node, text: &str) {
     node.ok(&["publish", "general", "--text", text]);
 }
 
 /// False also if the node does not have the topic.
-fn has(node: &Node, text: &str) -> bool {
+pub(super) fn has(node: &Node, text: &str) -> bool {
     let output = run(&node.data(), &["export", "general"]);
     String::from_utf8_lossy(&output.stdout)
         .lines()
         .any(|line| line == text)
 }
 
-fn roster(node: &Node) -> Value {
+pub(super) fn roster(node: &Node) -> Value {
     json_of(&node.data(), &["space", "members", "club"])
 }
 
-fn refusal(node: &Node, args: &[&str]) -> String {
+pub(super) fn refusal(node: &Node, args: &[&str]) -> String {
     fails(&node.data(), args).1
 }
 
@@ -145,17 +148,9 @@ fn a_removed_device_gets_nothing_new_and_is_told() {
 
 /// CLO-6.
 #[test]
-fn no_bucket_nostr_client_or_open_space_gets_a_closed_topic() {
+fn no_nostr_client_or_open_space_gets_a_closed_topic() {
     let club = Club::found();
     let server = &club.server;
-    let bucket = tempfile::tempdir().unwrap();
-    let url = format!("file://{}", arg(bucket.path()));
-    for name in ["general", "club"] {
-        let error = refusal(server, &["archive", name, &url]);
-        assert!(error.contains("closed space"), "{error}");
-    }
-    assert_eq!(std::fs::read_dir(bucket.path()).unwrap().count(), 0);
-
     let mut client = Client::connect(server);
     client.publish_all([&testing::note(1, 10, "from outside")]);
     assert_eq!(server.status("lobby")["entries"], 1);

@@ -167,11 +167,11 @@ impl TopicBuckets {
         let buckets = &self.buckets;
         let known = self.urls()?;
         let preference = |writer: &NodeId| (*writer == buckets.me, *writer == self.owner());
-        let writer = known
-            .keys()
-            .copied()
-            .max_by_key(preference)
-            .unwrap_or(self.owner());
+        let preferred = known.keys().copied().max_by_key(preference);
+        let writer = match self.ticket.closed_space() {
+            Some(_) => buckets.me,
+            None => preferred.unwrap_or(self.owner()),
+        };
         let chosen = url.cloned().or(buckets.chosen(self.id(), writer)?);
         let (url, copy) = match (chosen, known.get(&writer)) {
             (Some(url), _) => (
@@ -187,11 +187,22 @@ impl TopicBuckets {
         report
             .faults
             .extend(checked.faults.iter().map(ToString::to_string));
+        if self.holds_roster() {
+            match copy.roster().await {
+                Ok(_) => {}
+                Err(fault) if fault.is_damage() => report.faults.push(fault.to_string()),
+                Err(error) => return Err(error.into()),
+            }
+        }
         Ok(report)
     }
 
-    /// Names this topic's buckets in a ticket, as far as they fit.
+    /// Names this topic's buckets in a ticket, as far as they fit. That of a closed topic names none
+    /// (`BKT-209`).
     pub fn name_in(&self, mut ticket: Ticket) -> Result<Ticket> {
+        if self.ticket.closed_space().is_some() {
+            return Ok(ticket);
+        }
         let mut buckets = Vec::from_iter(self.urls()?);
         // A new member trusts only the owner at first.
         buckets.sort_by_key(|(writer, _)| (*writer != self.owner(), *writer != self.buckets.me));

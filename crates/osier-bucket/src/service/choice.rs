@@ -97,6 +97,9 @@ impl Choices {
     /// Records the operator's consent to read a topic at `url`, and returns a ticket that names
     /// the bucket.
     pub fn allow(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
+        if ticket.closed_space().is_some() {
+            return Err(BucketError::only_for_writer().into());
+        }
         let named: Vec<_> = ticket.buckets().collect();
         let same_url = named.iter().find(|(_, named)| *named == url.0.as_str());
         let writer = match (same_url, &named[..]) {

@@ -1,9 +1,13 @@
 //! Rebuilds a lost node from its key and its bucket (`BKT-7`).
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use osier_core::{NodeId, NodeSecret, Role, Timestamp, TopicId};
-use osier_runtime::{NodeError, topic_ticket};
+use osier_runtime::{NodeError, removed_topics, topic_ticket};
 use osier_status::{BucketOutcome, CommandError, TopicPhase};
 use osier_store::{TopicRecord, TrustRow};
 use serde::{Deserialize, Serialize};
@@ -13,8 +17,9 @@ use super::{
     BucketSettings, BucketUrl, Buckets, Destination, ServiceError, TopicBuckets,
     error::{Result, blocking},
     members::Members,
+    roster,
 };
-use crate::{Bucket, BucketError, Recovery};
+use crate::{Bucket, BucketError, Recovery, RosterCopy, TopicCopy};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -61,7 +66,7 @@ impl RecoveryRecord {
         })
     }
 
-    /// Joins the topic with a ticket that names the node's own bucket.
+    /// Joins the topic with a ticket that names the node's own bucket, unless the topic is closed.
     fn install(
         self,
         buckets: &Arc<Buckets>,
@@ -75,7 +80,10 @@ impl RecoveryRecord {
         } = self;
         let store = buckets.store()?;
         let destination = Destination { url, read_url };
-        let ticket = topic_ticket(&topic)?.with_bucket(buckets.me, destination.announced())?;
+        let mut ticket = topic_ticket(&topic)?;
+        if ticket.closed_space().is_none() {
+            ticket = ticket.with_bucket(buckets.me, destination.announced())?;
+        }
         let id = ticket.topic();
         buckets.choices.set_destination(id, Some(&destination))?;
         match store.topic(id)? {
@@ -101,6 +109,8 @@ pub struct Restore {
     url: BucketUrl,
     /// One topic that cannot be read does not hide the others.
     records: Vec<Result<(RecoveryRecord, Members)>>,
+    /// Of the closed spaces that those topics belong to.
+    rosters: BTreeMap<TopicId, Result<RosterCopy>>,
 }
 
 impl Restore {
@@ -127,10 +137,41 @@ impl Restore {
             let why = format!("node {node} has archived nothing at {url}");
             return Err(BucketError::Invalid(why).into());
         }
-        Ok(Self {
+        let mut restore = Self {
             url: url.clone(),
             records,
-        })
+            rosters: BTreeMap::new(),
+        };
+        restore.find_rosters(&bucket, secret).await?;
+        Ok(restore)
+    }
+
+    /// Also leaves out the topics that a roster has removed. It no longer says which of their entries
+    /// count.
+    async fn find_rosters(&mut self, bucket: &Bucket, secret: &NodeSecret) -> Result<()> {
+        let mut removed = BTreeSet::new();
+        for (record, _) in self.records.iter().flatten() {
+            let ticket = topic_ticket(&record.topic)?;
+            let space = ticket.closed_space();
+            let Some(space) = space.filter(|space| !self.rosters.contains_key(space)) else {
+                continue;
+            };
+            let control = ticket.sibling(space, ticket.name())?;
+            let copy = TopicCopy::for_node(bucket, &control, secret.node_id(), secret)?;
+            let found = copy.roster().await.map_err(ServiceError::from);
+            let found = found.and_then(|roster| {
+                removed.extend(removed_topics(&roster.journal)?);
+                Ok(roster)
+            });
+            self.rosters.insert(space, found);
+        }
+        self.records.retain(|found| {
+            let Ok((record, _)) = found else {
+                return true;
+            };
+            !topic_ticket(&record.topic).is_ok_and(|ticket| removed.contains(&ticket.topic()))
+        });
+        Ok(())
     }
 
     /// Restores each topic into a node that was opened offline.
@@ -149,6 +190,13 @@ impl Restore {
                 Ok(topic) => topics.push(topic),
                 Err(error) => results.push(Err(error)),
             }
+        }
+        // No entry is read before this. A space whose roster is lost admits nobody, and gets the
+        // roster from its members.
+        for (space, found) in self.rosters {
+            let buckets = Arc::clone(buckets);
+            let install = move || roster::install(&buckets.store()?, space, &found?);
+            results.extend(blocking(install).await.err().map(Err));
         }
         for topic in topics {
             results.push(topic.until_restored(&self.url).await);
@@ -211,9 +259,10 @@ impl TopicBuckets {
             return Err(ServiceError::NotRestored { name, why });
         }
         // A bucket speaks of the past. If no other archive can speak of the present, restoring is
-        // the operator's decision that the bucket and the members have all there is.
+        // the operator's decision that the bucket and the members have all there is. In a closed
+        // space that is the owner's decision: a sequencer may have signed records since (`BKT-211`).
         let mut declared = false;
-        if verified.is_some() {
+        if verified.is_some() && self.ticket.closed_space().is_none() {
             match node.declare_restored(self.id()).await {
                 Ok(()) => declared = true,
                 Err(NodeError::Command(CommandError::Invalid(_))) => {}

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc, time::Duration};
 
-use osier_core::{Completeness, Control, TopicId, Writing};
+use osier_core::{Completeness, Control, TopicId, WriteAccess, Writing};
 use osier_runtime::{BucketSnapshot, Health};
 use osier_session::{Source, View, ViewError};
 use osier_status::{BucketOutcome, BucketState, TopicPhase, TopicState};
@@ -35,6 +35,8 @@ const PART: &str = "upload";
 pub(super) struct Uploads {
     /// Locked during an upload.
     pub(super) sent: tokio::sync::Mutex<Sent>,
+    /// Of a closed space's control topic. Locked while any of its topics uploads the roster.
+    pub(super) roster: tokio::sync::Mutex<()>,
     /// Set while scheduled uploads fail.
     failure: Mutex<Option<BucketState>>,
 }
@@ -51,6 +53,8 @@ pub(super) struct Sent {
 struct Records {
     topic: RecoveryRecord,
     members: Option<Members>,
+    /// The length of the journal, if this topic holds a roster. It only grows.
+    roster_rows: usize,
 }
 
 /// Takes the store anew for each snapshot, so that a request that hangs does not keep it open.
@@ -262,7 +266,7 @@ impl TopicBuckets {
         let writer = self.buckets.me;
         let url = Some(to.announced().to_owned());
         let uploader = self.uploader(to, sent)?;
-        let history = self.upload(uploader, audit).await?;
+        let history = self.upload(to, uploader, audit).await?;
         // An empty topic stays empty, so that it still yields its name to a joined one.
         if self.owner() != writer
             || history.manifest.segments.is_empty()
@@ -271,12 +275,17 @@ impl TopicBuckets {
             return Ok(history);
         }
         self.announce(url).await?;
-        let mut all = self.upload(uploader, Audit::Later).await?;
+        let mut all = self.upload(to, uploader, Audit::Later).await?;
         all.sent_bytes += history.sent_bytes;
         Ok(all)
     }
 
-    async fn upload(&self, uploader: &mut Uploader, audit: Audit) -> Result<Uploaded> {
+    async fn upload(
+        &self,
+        to: &Destination,
+        uploader: &mut Uploader,
+        audit: Audit,
+    ) -> Result<Uploaded> {
         for _ in 0..ATTEMPTS_MAX {
             let source = Arc::clone(&self.buckets);
             let upload = Upload {
@@ -285,6 +294,8 @@ impl TopicBuckets {
                 revocations: self.revocations()?,
                 audit,
             };
+            // After the statement, so that the roster has all that its entries depend on.
+            self.save_roster(to).await?;
             match uploader.upload(&self.buckets.secret, upload).await {
                 Err(BucketError::Changed) => {}
                 result => return Ok(result?),
@@ -316,10 +327,18 @@ impl TopicBuckets {
         })
     }
 
-    /// The revocations that no later grant has taken back. Only they remove entries (`ENT-40`).
+    /// The revocations that no later grant has taken back, or the cuts of a closed topic. Only they
+    /// remove entries (`ENT-40`, `CLO-7`).
     fn revocations(&self) -> Result<Arc<[Revocation]>> {
         let mut in_force = BTreeMap::new();
-        if self.ticket.writing() == Writing::Granted {
+        if self.ticket.closed_space().is_some() {
+            for (author, access) in self.store()?.notes(self.id())?.access {
+                if let WriteAccess::UpTo(last) = access {
+                    let last = last.map(|(_, hash)| hash);
+                    in_force.insert(author, Revocation { author, last });
+                }
+            }
+        } else if self.ticket.writing() == Writing::Granted {
             for row in self.store()?.control(self.id())? {
                 match Control::parse(&row.bytes) {
                     Ok(Control::Revoke { node, last }) => {
@@ -341,13 +360,19 @@ impl TopicBuckets {
             .await?
             .is_some_and(|detail| detail.is_recovering);
         let members = Members::of(&self.store()?, self.id())?;
+        let mut roster_rows = 0;
+        if self.holds_roster() {
+            roster_rows = self.store()?.roster_journal(self.id())?.len();
+        }
         Ok(Records {
             topic: RecoveryRecord::of(self, to)?,
             members: (!is_recovering).then_some(members),
+            roster_rows,
         })
     }
 
     async fn save_records(&self, to: &Destination, records: &Records) -> Result<()> {
+        self.save_roster(to).await?;
         let recovery = self.recovery(to)?;
         recovery.save(self.id(), &records.topic).await?;
         if let Some(members) = &records.members {

@@ -46,7 +46,12 @@ pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
     out.print(&report, describe(topic, &report, "sent"))?;
     if args.url.is_some() {
         let key = context.home().key_path();
-        out.note("new tickets name the bucket, and this node updates it whenever it runs");
+        out.note(if node.topic(topic)?.closed.is_some() {
+            "only this node can read the bucket, and it updates it whenever it runs; each topic of \
+             the space needs this command, unless bucket.url is set"
+        } else {
+            "new tickets name the bucket, and this node updates it whenever it runs"
+        });
         out.note(format!(
             "keep a copy of {}: `osier restore` needs it",
             key.display()

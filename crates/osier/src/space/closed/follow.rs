@@ -7,14 +7,11 @@ use std::{
     time::Duration,
 };
 
-use osier_core::{RecordHash, Role, TopicId};
+use osier_core::{RecordHash, TopicId};
 use osier_runtime::{Rosters, uses_relays};
 use tokio::sync::watch;
 
-use crate::{
-    Error, Osier, Result, Space, bucket::NO_BUCKET, node::Inner, page::blocking,
-    topic::with_addresses,
-};
+use crate::{Error, Osier, Result, Space, node::Inner, page::blocking, topic::with_addresses};
 
 /// The wait after a topic could not be joined, as on a full disk.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
@@ -84,12 +81,6 @@ impl Space {
             let bare = self.control.ticket.clone().without_addresses();
             let ticket = with_addresses(bare, &self.control.listed_archives()?);
             node.adopt_relays(&ticket, uses_relays(&record)).await;
-        }
-        if record.role == Role::Archive && inner.buckets.has_default_destination() {
-            inner
-                .problems
-                .health("upload", Some(self.id()), "")
-                .fail(NO_BUCKET);
         }
         for listed in self.listed()? {
             if self.join_listed(&listed).await?.name() != listed.name() {
