@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Archive } from "./support/archive.js";
-import { chromiumOnly, freezable, visitor } from "./support/browser.js";
+import { chromiumOnly, firefoxOnly, freezable, IS_FIREFOX, visitor } from "./support/browser.js";
 import { WebServer } from "./support/server.js";
 import {
   blankTab,
@@ -22,6 +22,7 @@ import { LIMIT, until } from "./support/wait.js";
 const IN_WORKER = chromiumOnly("only Chromium's protocol evaluates code in a worker");
 const FREEZE = chromiumOnly("only Chromium freezes tabs");
 const CACHE = chromiumOnly("only Chromium's protocol reaches a page that returns from the cache");
+const EXIT = firefoxOnly("only Firefox crashes if a worker is terminated while it uses a file");
 
 /** @param {import("node:test").TestContext} t */
 async function twoTabs(t, launch = visitor) {
@@ -33,18 +34,19 @@ async function twoTabs(t, launch = visitor) {
   return { archive, web, browser, leader, other };
 }
 
-/** Runs in a worker, which then panics or hangs when a page tells it to. */
+/** Runs in a worker, which then panics, hangs or ends when a page tells it to. */
 function obeyMishaps() {
   globalThis.mishaps = new BroadcastChannel("mishaps");
   mishaps.onmessage = ({ data }) => {
     if (data === "panic") osierPanicked("on purpose");
+    if (data === "end") close();
     if (data === "hang") for (const end = Date.now() + 120_000; Date.now() < end; );
   };
 }
 
 /**
  * @param {Page} tab
- * @param {"panic" | "hang"} mishap
+ * @param {"panic" | "hang" | "end"} mishap
  */
 function cause(tab, mishap) {
   return tab.evaluate((mishap) => new BroadcastChannel("mishaps").postMessage(mishap), mishap);
@@ -236,12 +238,59 @@ test("a leader in the back-forward cache counts as stopped, and rejoins", CACHE,
   assert((await evaluate("app.history")).includes("pageshow false"));
 });
 
+test("a worker that uses a file is not interrupted by a reload", EXIT, async (t) => {
+  const web = await WebServer.of(t);
+  web.inWorkers(() => {
+    globalThis.orders = new BroadcastChannel("write");
+    orders.onmessage = async ({ data: name }) => {
+      const root = await navigator.storage.getDirectory();
+      const handle = await root.getFileHandle(name, { create: true });
+      const file = await handle.createSyncAccessHandle();
+      const write = (text) => file.write(new TextEncoder().encode(text), { at: 0 });
+      orders.postMessage("begun");
+      for (const end = Date.now() + 500; Date.now() < end; ) write("busy");
+      write("done");
+    };
+  });
+  const tab = await blankTab(await visitor(t), web.origin);
+
+  for (const name of ["open", "closing"]) {
+    await tab.evaluate(() => app.open());
+    const reloaded = tab.waitForEvent("load");
+    await tab.evaluate((name) => {
+      app.orders = new BroadcastChannel("write");
+      app.orders.onmessage = () => {
+        if (name === "closing") void app.node.close();
+        location.reload();
+      };
+      app.orders.postMessage(name);
+    }, name);
+    await reloaded;
+    const text = await tab.evaluate(async (name) => {
+      const handle = await (await navigator.storage.getDirectory()).getFileHandle(name);
+      return (await handle.getFile()).text();
+    }, name);
+    assert.equal(text, "done", `with a node that is ${name}`);
+  }
+
+  // The page must notice the worker's end, and not wait out its limit of 3 s.
+  const blockedMs = await tab.evaluate(async () => {
+    await app.open();
+    const start = performance.now();
+    dispatchEvent(new Event("pagehide"));
+    return performance.now() - start;
+  });
+  assert(blockedMs < 2900, `the page was blocked for ${blockedMs} ms`);
+});
+
 test("a killed worker is replaced, and a panic is reported", LIMIT, async (t) => {
   const archive = await Archive.of(t);
   const web = await WebServer.of(t);
   web.inWorkers(obeyMishaps);
   const tab = await joinedTab(await visitor(t), archive.ticket, web.origin);
-  await writeThrough(tab, archive, () => tab.evaluate(() => app.killWorker()));
+  // Terminating a worker that writes can crash Firefox.
+  const kill = () => (IS_FIREFOX ? cause(tab, "end") : tab.evaluate(() => app.killWorker()));
+  await writeThrough(tab, archive, kill);
   await untilState(tab, "crashed");
 
   await tab.evaluate(() => app.states.splice(0));

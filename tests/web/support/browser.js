@@ -63,6 +63,14 @@ export function chromiumOnly(reason) {
   return { ...LIMIT, skip: IS_FIREFOX && `not in Firefox: ${reason}` };
 }
 
+/**
+ * The options of a test that Chromium leaves out.
+ * @param {string} reason
+ */
+export function firefoxOnly(reason) {
+  return { ...LIMIT, skip: !IS_FIREFOX && `not in Chromium: ${reason}` };
+}
+
 /** @returns {string} */
 function executable() {
   const { variable, names } = PROGRAMS[BROWSER];

@@ -35,8 +35,8 @@ export type Running = { type: "running"; version: number; worker: string; node: 
 /** `wasRunning` is false if the node did not even start. */
 export type Failed = { type: "failed"; worker: string; failure: Failure; wasRunning: boolean };
 
-/** From a tab to its own worker. */
-export type Order = Start | { type: "stop" };
+/** From a tab to its own worker. `stop` hands the node over, and `exit` ends the worker at once. */
+export type Order = Start | { type: "stop" } | { type: "exit" };
 
 export type Start = {
   type: "start";

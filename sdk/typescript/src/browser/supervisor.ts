@@ -1,6 +1,7 @@
 import { sleep } from "../sleep.js";
 import type { Files } from "./assets.js";
 import { Download } from "./download.js";
+import { exitBeforeTermination } from "./exit.js";
 import { crash, type Failure, FailureError, storageFailure } from "./failure.js";
 import { hold, onReleased } from "./locks.js";
 import { Progress, type Step } from "./progress.js";
@@ -108,7 +109,10 @@ export class Supervisor {
     // Whatever phase the worker has last reported, it may be serving other tabs by now.
     if (child?.worker) {
       child.worker.postMessage({ type: "stop" } satisfies Order);
-      await sleep(STOP_WAIT_MS, child.ended.signal);
+      const { signal } = child.ended;
+      // The tab no longer listens, and the worker still writes.
+      globalThis.addEventListener("pagehide", () => this.terminate(), { signal });
+      await sleep(STOP_WAIT_MS, signal);
     }
     this.terminate();
   }
@@ -117,6 +121,7 @@ export class Supervisor {
   terminate(): void {
     this.#isWanted = false;
     clearTimeout(this.#restart);
+    if (this.#child?.worker) exitBeforeTermination(this.#child.worker);
     this.#child?.ended.abort();
     this.#child = undefined;
   }

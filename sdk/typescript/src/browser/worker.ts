@@ -21,12 +21,17 @@ import { Server } from "./server.js";
 /** The pause between two looks at whether the site's data was cleared. Each write looks too. */
 const EVICTION_CHECK_MS = 2000;
 
+let access: FileSystemSyncAccessHandle | undefined;
 let server: Server | undefined;
 let hasEnded = false;
 
 self.onmessage = ({ data: order }: MessageEvent<Order>): void => {
   if (order.type === "start") {
     run(order).then(end, (cause) => end(crash(describe(cause))));
+  } else if (order.type === "exit") {
+    // Firefox may still run callbacks after `close`, and they must not reach the file.
+    access?.close();
+    self.close();
   } else if (server) {
     server.stop(HANDED_OVER);
   } else {
@@ -54,6 +59,7 @@ async function run({ worker, tab, store, settings, module }: Start): Promise<Fai
     await hold(store);
     report({ type: "phase", phase: "opening" });
     file = await StoreFile.open(store);
+    access = file.access;
   } catch (cause) {
     return storageFailure(cause);
   }
