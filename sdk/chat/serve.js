@@ -19,7 +19,8 @@ const { values: options } = parseArgs({
   },
 });
 
-// This node owns the space and keeps all of its history. Browsers have no UDP, so it is also their relay.
+// This node is the space's server and its owner's first device, and keeps all of its history.
+// Browsers have no UDP, so it is also their relay.
 const node = await Osier.start({
   dataDir: String(options.data),
   binary: process.env.OSIER_BIN ?? join(target, "release/osier"),
@@ -28,16 +29,44 @@ const node = await Osier.start({
 });
 
 const isKnown = (await node.spaces()).some(({ name }) => name === SPACE);
-const space = isKnown ? await node.space(SPACE) : await node.createSpace(SPACE);
+const space = isKnown ? await node.space(SPACE) : await node.createSpace(SPACE, { closed: true });
 const listed = space.topics().map(({ name }) => name);
 for (const name of CHANNELS) {
   if (!listed.includes(name)) await space.createTopic(name);
 }
 
-// Browsers send no fragment to a server, so the ticket stays out of its logs.
 const site = await serveSite(CHAT, Number(options.port));
-console.log("Open this link. Each browser profile that opens it is another member.\n");
-console.log(`${site.origin}/#${await space.ticket()}`);
+if ((await space.status()).closed) {
+  await printLink(
+    "Open this link yourself, to be the owner. It works once, within ten minutes.",
+    space.deviceLink(),
+  );
+  await printLink(
+    "Invite others with this link. It admits 100 people, within a week.",
+    space.invite({ uses: 100, expiresIn: "7d" }),
+  );
+  console.log(`A browser that has joined needs no link, and opens ${site.origin}/`);
+} else {
+  // An earlier version of this example has made the space, and an open one cannot be closed.
+  await printLink(
+    "This space is open to all who have this link. For a closed one, pass another --data.",
+    space.ticket(),
+  );
+}
+
+/**
+ * Browsers send no fragment to a server, so the secret stays out of its logs.
+ * @param {string} advice
+ * @param {Promise<string>} secret
+ */
+async function printLink(advice, secret) {
+  try {
+    console.log(`${advice}\n\n${site.origin}/#${await secret}\n`);
+  } catch (error) {
+    // A roster has limits on links. Its members need this server even without a new one.
+    console.error(`Cannot make a link: ${error}\n`);
+  }
+}
 
 /** @param {string} path */
 function fromHere(path) {

@@ -8,48 +8,109 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import axe from "axe-core";
+import { Osier } from "../../sdk/typescript/dist/index.js";
 import { Archive, binary } from "./support/archive.js";
 import { visitor } from "./support/browser.js";
-import { openChat, pending, say, texts, untilLast, untilStatus } from "./support/chat.js";
+import {
+  openChat,
+  pending,
+  pressInMembers,
+  say,
+  takeLink,
+  texts,
+  untilLast,
+  untilMembers,
+  untilStatus,
+} from "./support/chat.js";
 import { emptyDir } from "./support/files.js";
 import { WebServer } from "./support/server.js";
-import { joinedTab, publish } from "./support/site.js";
+import { joinedTab, publish, site } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
 /**
  * @param {import("node:test").TestContext} t
- * @returns {Promise<{ link: string, stop: () => Promise<void> }>} `link` is what the command prints.
+ * @param {string} data
+ * @param {number} count How many links the command must print.
+ * @returns {Promise<{ links: string[], stop: () => Promise<void> }>}
  */
-async function serve(t) {
+async function serve(t, data, count) {
   const script = fileURLToPath(new URL("../../sdk/chat/serve.js", import.meta.url));
-  const child = spawn(
-    process.execPath,
-    [script, "--port=0", `--data=${join(emptyDir(), "data")}`],
-    {
-      env: { ...process.env, OSIER_BIN: binary },
-      stdio: ["ignore", "pipe", "inherit"],
-    },
-  );
+  const child = spawn(process.execPath, [script, "--port=0", `--data=${data}`], {
+    env: { ...process.env, OSIER_BIN: binary },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   const ended = once(child, "exit");
   const stop = async () => {
     child.kill();
     await ended;
   };
   t.after(stop);
+  const links = [];
   for await (const line of createInterface(child.stdout)) {
-    if (line.startsWith("http://127.0.0.1:")) return { link: line, stop };
+    if (line.startsWith("http://127.0.0.1:")) links.push(line);
+    if (links.length === count) return { links, stop };
   }
-  return assert.fail("the command has printed no link");
+  return assert.fail(`the command has printed ${links.length} links`);
+}
+
+/** The space of the command that runs on a data directory. */
+async function servedSpace(t, dataDir) {
+  const node = await Osier.connect({ dataDir });
+  t.after(() => node.close());
+  return node.space("Osier chat");
+}
+
+/**
+ * The same link on another origin. There a browser has another node, at less cost than a new browser.
+ * @param {string} link
+ */
+function elsewhere(link) {
+  return `${site.origin}/${new URL(link).hash}`;
+}
+
+function last(page) {
+  return page.locator("#messages li").last();
+}
+
+async function press(page, name) {
+  await last(page).locator("article").hover();
+  await last(page).getByRole("button", { name }).click();
+}
+
+async function assertRefused(page, link, reason) {
+  await page.goto(link);
+  await page.locator("#status[data-state=failed]", { hasText: reason }).waitFor();
+}
+
+async function assertAccessible(page) {
+  await page.evaluate(axe.source);
+  const { violations } = await page.evaluate(() => window.axe.run());
+  assert.deepEqual(
+    violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`),
+    [],
+  );
+  assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
 }
 
 test("the chat", LIMIT, async (t) => {
-  const { link, stop } = await serve(t);
-  const one = await openChat(await visitor(t), link);
+  const data = join(emptyDir(), "data");
+  const { links, stop } = await serve(t, data, 2);
+  const [ownerLink, invite] = links;
+  const home = `${new URL(invite).origin}/`;
+  const one = await openChat(await visitor(t), ownerLink);
   const narrow = { colorScheme: "dark", viewport: { width: 360, height: 640 } };
-  const two = await openChat(await visitor(t, narrow), link);
+  const two = await openChat(await visitor(t, narrow), invite);
+
+  await t.test("one link makes the owner's device, and the other a member", async () => {
+    for (const page of [one, two]) {
+      await untilMembers(page, ["owner, 2 devices", "member"]);
+      assert.equal(page.url(), home);
+    }
+  });
 
   await t.test("the first message asks the browser to keep the data", async () => {
-    const page = await openChat(one.context(), link);
+    const page = await openChat(one.context(), invite);
+    assert.match(await page.textContent("#problem"), /link was not used/);
     await page.evaluate(() => {
       globalThis.requests = 0;
       navigator.storage.persist = async () => {
@@ -97,7 +158,7 @@ test("the chat", LIMIT, async (t) => {
     assert.equal(await two.locator("#messages .text *").count(), 0);
   });
 
-  await t.test("only the author can retract, also with the keyboard", async () => {
+  await t.test("a member retracts only its own messages, also with the keyboard", async () => {
     await say(one, "a mistake");
     await untilLast(two, "a mistake");
     const buttons = two.locator("#messages li").last().getByRole("button");
@@ -118,11 +179,6 @@ test("the chat", LIMIT, async (t) => {
       one.once("dialog", (dialog) => dialog.accept("<b>first</b>"));
       await one.getByRole("button", { name: "Set your name" }).click();
       await say(one, "on Monday");
-      const last = (page) => page.locator("#messages li").last();
-      const press = async (page, name) => {
-        await last(page).locator("article").hover();
-        await last(page).getByRole("button", { name }).click();
-      };
       await until("it is archived", async () => (await pending(one)) === 0);
       one.once("dialog", (dialog) => dialog.accept("on Friday"));
       await press(one, "Edit");
@@ -143,15 +199,12 @@ test("the chat", LIMIT, async (t) => {
   );
 
   await t.test("both layouts are accessible, and fit their windows", async () => {
-    for (const page of [one, two]) {
-      await page.evaluate(axe.source);
-      const { violations } = await page.evaluate(() => window.axe.run());
-      assert.deepEqual(
-        violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`),
-        [],
-      );
-      assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
-    }
+    await assertAccessible(one);
+    await assertAccessible(two);
+    await pressInMembers(two, "Save your recovery link");
+    await two.locator("#link").waitFor();
+    await assertAccessible(two);
+    await two.getByRole("button", { name: "Close" }).click();
   });
 
   await t.test("each channel has its own messages, and an unread count", async () => {
@@ -167,13 +220,61 @@ test("the chat", LIMIT, async (t) => {
     assert.equal(await two.locator("nav .unread").count(), 0);
   });
 
-  await t.test("a link without a valid ticket says so", async () => {
-    for (const fragment of ["", "#nonsense"]) {
-      const page = await one.context().newPage();
-      await page.goto(`${new URL(link).origin}/${fragment}`);
-      await untilStatus(page, "failed");
-      assert.match(await page.textContent("#status"), /ticket/);
-    }
+  await t.test("a link that admits nobody says why", async () => {
+    const page = await one.context().newPage();
+    await assertRefused(page, `${site.origin}/`, /needs an invite/);
+    await assertRefused(page, `${site.origin}/#nonsense`, /Cannot join: .*(ticket|link)/);
+    await assertRefused(page, elsewhere(ownerLink), /the link is used up/);
+    await page.close();
+  });
+
+  await t.test("a member's devices share its name, messages and reactions", async () => {
+    const phone = await openChat(two.context(), elsewhere(await takeLink(two, "Link another")));
+    await untilMembers(one, ["owner, 2 devices", "member, 2 devices"]);
+    phone.once("dialog", (dialog) => dialog.accept("second"));
+    await phone.getByRole("button", { name: "Set your name" }).click();
+    await phone.getByRole("button", { name: "ideas" }).click();
+    await untilLast(phone, "another idea");
+    await say(phone, "from the phone");
+    await press(phone, "👍");
+    await last(phone).getByRole("button", { name: "👍 1", pressed: true }).waitFor();
+    await until("an archive has it", async () => (await pending(phone)) === 0);
+    await last(one).getByRole("button", { name: "👍 1" }).waitFor();
+    await phone.close();
+
+    await last(two).getByRole("button", { name: "👍 1", pressed: true }).click();
+    await last(one).getByRole("button", { name: "👍 1" }).waitFor({ state: "detached" });
+    two.once("dialog", (dialog) => dialog.accept("edited on the laptop"));
+    await press(two, "Edit");
+    await untilLast(one, "edited on the laptop");
+    await press(two, "Retract");
+    await untilLast(one, "This message was retracted.");
+    await say(two, "from the laptop");
+    await untilLast(one, "from the laptop");
+    await last(one).locator("b", { hasText: "second" }).waitFor({ state: "attached" });
+  });
+
+  await t.test("the recovery link stays until the member has saved it", async () => {
+    assert.match(await takeLink(two, "Save your recovery link", "I have saved it"), /#./);
+    await until("it is erased", async () => !(await takeLink(two, "Save your recovery link")));
+  });
+
+  await t.test("an admin retracts any message, removes a member, and invites", async () => {
+    assert.equal(await two.locator("#members li button:not([hidden])").count(), 0);
+    await press(one, "Retract");
+    await untilLast(two, "This message was retracted.");
+
+    one.once("dialog", (dialog) => dialog.accept());
+    await pressInMembers(one, "Remove");
+    await untilMembers(one, ["owner, 2 devices"]);
+    await two.locator("#notice", { hasText: "has been removed" }).waitFor();
+    assert(!(await two.isVisible("#text")));
+
+    await say(one, "while you were out");
+    await two.goto(await takeLink(one, "Invite somebody"));
+    await two.getByText("while you were out").waitFor();
+    await untilStatus(two, "proven");
+    assert.equal(await two.textContent("#notice"), "");
   });
 
   await t.test("a tab that was frozen writes after the command has ended", async () => {
@@ -183,6 +284,13 @@ test("the chat", LIMIT, async (t) => {
       document.dispatchEvent(new Event("resume"));
     });
     await say(two, "without a server");
+  });
+
+  await t.test("after a restart, the command invites to the same space", async (t) => {
+    await serve(t, data, 2);
+    const { members, invites } = await (await servedSpace(t, data)).roster();
+    assert.equal(members.length, 2);
+    assert.equal(invites.length, 1);
   });
 });
 
@@ -206,4 +314,13 @@ test("the chat folds messages from the future into one line", LIMIT, async (t) =
   await untilLast(page, "ahead 40");
   await page.getByRole("button", { name: "Hide 40 messages dated in the future" }).click();
   await untilLast(page, "now");
+  assert(!(await page.isVisible("#members")));
+
+  await t.test("the command goes on with the open space of an earlier version", async (t) => {
+    await archive.node.close();
+    const { links } = await serve(t, archive.node.dataDir, 1);
+    const space = await servedSpace(t, archive.node.dataDir);
+    assert.equal(space.id, archive.space.id);
+    assert.equal(new URL(links[0]).hash, `#${await space.ticket()}`);
+  });
 });

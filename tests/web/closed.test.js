@@ -45,9 +45,12 @@ test("browsers create, join and are removed from a closed space", SLOW, async (t
   assert.equal(saved.length, 1);
   assert.equal(phone, members[0]);
 
-  await until("both timelines are proven", () => {
-    return tab.evaluate(() => app.views.every((view) => view.status.proven && view.messages[0]));
-  });
+  const untilProven = () => {
+    return until("both timelines are proven", () => {
+      return tab.evaluate(() => app.views.every((view) => view.status.proven && view.messages[0]));
+    });
+  };
+  await untilProven();
   const shown = await tab.evaluate(() => {
     return app.views.flatMap((view) => view.messages).map(({ text, member }) => [text, member]);
   });
@@ -55,6 +58,27 @@ test("browsers create, join and are removed from a closed space", SLOW, async (t
     ["hello", members[0]],
     ["private", members[1]],
   ]);
+
+  // The server is out of reach, so all that the nodes show after the reload is from their stores.
+  const id = await tab.evaluate(() => app.club.id);
+  const roster = await tab.evaluate(() => app.joined.roster());
+  archive.network.cut();
+  await tab.reload();
+  const reopened = await tab.evaluate(async (id) => {
+    const open = async (name) => (await app.Osier.open({ name })).space(id);
+    const [club, joined, onPhone] = await Promise.all(["owner", "laptop", "phone"].map(open));
+    Object.assign(app, { club, joined, onPhone });
+    const pages = joined.topics().map((topic) => topic.messages({ local: true }));
+    const messages = (await Promise.all(pages)).flatMap((page) => page.messages);
+    const shown = messages.map(({ text, member }) => [text, member]);
+    return { me: joined.me, roster: await joined.roster(), shown };
+  }, id);
+  assert.deepEqual(reopened, { me: members[0], roster, shown });
+  archive.network.mend();
+  await tab.evaluate(() => {
+    app.views = app.joined.topics().map((topic) => topic.timeline({ newest: 50 }));
+  });
+  await untilProven();
 
   await tab.evaluate(async () => {
     await app.club.remove(app.joined.me);

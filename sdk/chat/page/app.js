@@ -1,8 +1,11 @@
-// Opens the node, joins the space whose ticket is in the link, and switches between its channels.
+// Opens the node, shows the space, and switches between its channels.
 
-import { Osier, OsierError } from "osier-client";
+import { Osier } from "osier-client";
 import { find, showProblem, showStatus } from "./dom.js";
 import { showHistory } from "./history.js";
+import { openSpace } from "./join.js";
+import { offerLinks } from "./links.js";
+import { showMembers } from "./members.js";
 import { showAuthor, showNames } from "./names.js";
 import { showTyping } from "./typing.js";
 import { UnreadCounts } from "./unread.js";
@@ -22,23 +25,32 @@ let current;
 let unread;
 
 let hasAskedToPersist = false;
+let hasFailed = false;
 
 addEventListener("hashchange", () => location.reload());
-main().catch((error) => showStatus("failed", error.message));
+main().catch((error) => {
+  hasFailed = true;
+  showStatus("failed", error.message);
+});
 
 async function main() {
-  const ticket = location.hash.slice(1);
-  if (!ticket) throw new Error("This page needs a link with a ticket. The server has printed one.");
   const node = await Osier.open({ onState });
-  showAuthor(find("#me", HTMLElement), node.id);
+  const space = await openSpace(node);
+  const { closed } = await space.status();
+  // In an open space, each node is a member of its own.
+  const me = closed ? space.me : node.id;
+  showAuthor(find("#me", HTMLElement), me);
   find("#me", HTMLElement).hidden = false;
+  if (closed) {
+    showMembers(space).catch(showProblem);
+    offerLinks(space);
+  }
 
-  const space = await join(node, ticket);
   find("#space", HTMLElement).textContent = space.name;
   unread = new UnreadCounts(space, buttons, node.id);
-  listChannels(space, node.id);
+  listChannels(space, me);
   for await (const event of space.follow()) {
-    if (event.type === "state") listChannels(space, node.id);
+    if (event.type === "state") listChannels(space, me);
     if (!("topic" in event) || event.topic !== current?.topic.id) unread.refresh();
   }
 }
@@ -46,30 +58,8 @@ async function main() {
 /** @param {NodeState} state */
 function onState({ running, text }) {
   // Once a channel is open, its timeline says what is known.
-  if (!current) showStatus("loading", running ? "Asking an archive for the channels." : text);
-}
-
-/**
- * A space that the node has already opens at once, also offline. Joining waits for an archive.
- * @param {Osier} node
- * @param {string} ticket
- */
-async function join(node, ticket) {
-  const key = `${node.id} ${ticket}`;
-  const id = localStorage.getItem(key);
-  if (id) return node.space(id);
-  for (;;) {
-    try {
-      const space = await node.joinSpace(ticket);
-      localStorage.setItem(key, space.id);
-      showProblem("");
-      return space;
-    } catch (error) {
-      if (!(error instanceof OsierError) || error.code !== "no_list") throw error;
-      showStatus("unproven", "No archive of this space can be reached. Trying again.");
-      showProblem(error);
-    }
-  }
+  if (current || hasFailed) return;
+  showStatus("loading", running ? "Asking an archive for the channels." : text);
 }
 
 /**
@@ -79,7 +69,8 @@ async function join(node, ticket) {
 function listChannels(space, me) {
   const topics = space.topics();
   const isSame = topics.length === buttons.size && topics.every(({ id }) => buttons.has(id));
-  if (topics.length === 0) showStatus("unproven", "This space has no channels yet.");
+  // The list is also empty for a member who has been removed.
+  if (topics.length === 0) showStatus("unproven", "There is no channel that you can read.");
   if (isSame) return;
   // All members must choose the same topic, also after the owner has added one.
   const general = topics.find(({ id, name }) => name === "general" && !buttons.has(id));

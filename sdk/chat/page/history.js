@@ -2,6 +2,7 @@
 
 import { find, showProblem, showStatus } from "./dom.js";
 import { createRow } from "./message.js";
+import { memberOf } from "./names.js";
 
 /** @import { Timeline, TimelineMessage, TimelineStatus, TopicHandle } from "osier-client" */
 
@@ -15,7 +16,7 @@ const PREFETCH_PX = 400;
 /** A reader this close to the last message follows new ones. */
 const END_PX = 4;
 
-/** An author's messages share one heading while they follow each other within this time. */
+/** A member's messages share one heading while they follow each other within this time. */
 const GROUP_MS = 5 * 60_000;
 
 // The last message stays in view when a keyboard or a growing text box takes room from the list.
@@ -67,8 +68,8 @@ export function showHistory(topic, timeline, me, signal) {
     const row = rows.get(message) ?? createRow(topic, message, me);
     rows.set(message, row);
     const isNewDay = !before || dayOf(before) !== dayOf(message);
-    const isClose =
-      before?.author === message.author && message.time_ms - before.time_ms < GROUP_MS;
+    const isSameMember = before !== undefined && memberOf(before) === memberOf(message);
+    const isClose = isSameMember && message.time_ms - before.time_ms < GROUP_MS;
     row.classList.toggle("new-day", isNewDay);
     row.classList.toggle("continued", isClose && !isNewDay);
     return row;

@@ -1,7 +1,7 @@
 // One message, with its edit and its reactions. Both are values whose subject is the message.
 
 import { find, showProblem } from "./dom.js";
-import { showAuthor } from "./names.js";
+import { memberOf, showAuthor } from "./names.js";
 
 /** @import { TimelineMessage, TopicHandle } from "osier-client" */
 
@@ -19,15 +19,16 @@ const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
  * @param {string} me
  */
 export function createRow(topic, message, me) {
-  const { hash, author, time_ms, removed, values = [] } = message;
-  // Anybody can set the key `edit`, and only the author's counts.
-  const edit = values.find((value) => value.key === "edit" && value.author === author);
+  const { hash, time_ms, removed, values = [] } = message;
+  const member = memberOf(message);
+  // Anybody can set the key `edit`, and only that of the message's member counts.
+  const edit = values.find((value) => value.key === "edit" && memberOf(value) === member);
   const text = edit?.text ?? message.text;
   const row = find("li", HTMLLIElement, document.importNode(template.content, true));
   row.id = hash;
-  row.classList.toggle("own", author === me);
+  row.classList.toggle("own", member === me);
   row.classList.toggle("removed", text === null);
-  showAuthor(row, author);
+  showAuthor(row, member);
   // An author can state any time, also one that no calendar has.
   const date = new Date(time_ms);
   const isDate = !Number.isNaN(date.getTime());
@@ -42,8 +43,7 @@ export function createRow(topic, message, me) {
 
   const change = find(".edit", HTMLButtonElement, row);
   const retract = find(".retract", HTMLButtonElement, row);
-  change.hidden = author !== me;
-  retract.hidden = author !== me;
+  change.hidden = member !== me;
   change.onclick = () => {
     const edited = prompt("Edit the message", text ?? "")?.trim();
     // A mark works offline too, for a message that this browser does not store.
@@ -64,16 +64,16 @@ function showReactions(row, topic, { mark, values = [], value_totals }, me) {
   const offered = [];
   for (const emoji of REACTIONS) {
     const key = `reaction/${emoji}`;
-    const authors = values.filter((value) => value.key === key).map((value) => value.author);
-    const isMine = authors.includes(me);
+    const members = values.filter((value) => value.key === key).map(memberOf);
+    const isMine = members.includes(me);
     const button = document.createElement("button");
     button.name = key;
     button.ariaPressed = String(isMine);
     button.onclick = () => topic.set(mark, key, isMine ? null : "").catch(showProblem);
     // A timeline brings only the newest of a crowd's reactions.
-    const count = `${authors.length}${value_totals?.has_more ? "+" : ""}`;
-    button.textContent = authors.length === 0 ? emoji : `${emoji} ${count}`;
-    if (authors.length === 0) offered.push(button);
+    const count = `${members.length}${value_totals?.has_more ? "+" : ""}`;
+    button.textContent = members.length === 0 ? emoji : `${emoji} ${count}`;
+    if (members.length === 0) offered.push(button);
     else shown.append(button);
   }
   find(".actions", HTMLElement, row).prepend(...offered);

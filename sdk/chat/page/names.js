@@ -10,17 +10,31 @@ const NAME_CHARS_MAX = 32;
 const names = new Map();
 
 /**
- * A member without a name is known by its node's id, which also gives it a colour.
+ * The member who has written a message or a value. Its `author` is only one of the member's devices.
+ * @param {{ author: string, member?: string }} written An open space has no `member`.
+ */
+export function memberOf({ author, member }) {
+  return member ?? author;
+}
+
+/**
+ * A member without a name is known by its id.
+ * @param {string} id
+ */
+export function nameOf(id) {
+  return names.get(id) ?? shortId(id);
+}
+
+/**
  * @param {HTMLElement} element
  * @param {string} id
  */
 export function showAuthor(element, id) {
-  const name = names.get(id);
   element.dataset.author = id;
   element.style.setProperty("--hue", String(Number.parseInt(id.slice(0, 4), 16) % 360));
   find(".avatar", HTMLElement, element).textContent = id.slice(0, 2);
   const label = find("b", HTMLElement, element);
-  label.textContent = name ?? shortId(id);
+  label.textContent = nameOf(id);
   // Anybody can take any name.
   label.title = shortId(id);
 }
@@ -32,8 +46,9 @@ export function showAuthor(element, id) {
 export function showNames(topic, me) {
   topic.values("profile").subscribe(({ values }) => {
     names.clear();
-    for (const { author, key, text } of values) {
-      if (key === "name" && text) names.set(author, [...text].slice(0, NAME_CHARS_MAX).join(""));
+    for (const value of values) {
+      if (value.key !== "name" || !value.text) continue;
+      names.set(memberOf(value), [...value.text].slice(0, NAME_CHARS_MAX).join(""));
     }
     for (const element of document.querySelectorAll("[data-author]")) {
       if (element instanceof HTMLElement) showAuthor(element, element.dataset.author ?? "");

@@ -1,6 +1,7 @@
 // Typing indicators. They are ephemeral items: never stored, and any member can forge one.
 
-import { find, shortId } from "./dom.js";
+import { find } from "./dom.js";
+import { memberOf, nameOf } from "./names.js";
 
 /** @import { Timeline, TopicHandle } from "osier-client" */
 
@@ -24,12 +25,13 @@ export async function showTyping(topic, timeline, me, signal) {
   signal.addEventListener("abort", () => clearInterval(timer));
   find("#text", HTMLElement).addEventListener("input", send, { signal });
   timeline.subscribe(({ live }) => {
-    for (const { author } of live) typists.delete(shortId(author));
+    for (const message of live) typists.delete(memberOf(message));
     show();
   });
   for await (const item of topic.ephemeral({ signal })) {
-    if (item.type !== "ephemeral" || !item.text?.match(/^[0-9a-f]{8}$/)) continue;
-    typists.set(item.text, performance.now());
+    if (item.type !== "ephemeral" || !item.text?.match(/^[0-9a-f]{64}$/)) continue;
+    // This member may be typing on another device.
+    if (item.text !== me) typists.set(item.text, performance.now());
     show();
   }
 
@@ -37,14 +39,15 @@ export async function showTyping(topic, timeline, me, signal) {
     if (performance.now() - sentAt < REPEAT_MS) return;
     sentAt = performance.now();
     // An indicator that is lost does no harm.
-    topic.sendEphemeral(shortId(me)).catch(() => {});
+    topic.sendEphemeral(me).catch(() => {});
   }
 
   function show() {
-    for (const [name, heardAt] of typists) {
-      if (performance.now() - heardAt > 2 * REPEAT_MS) typists.delete(name);
+    for (const [member, heardAt] of typists) {
+      if (performance.now() - heardAt > 2 * REPEAT_MS) typists.delete(member);
     }
-    const who = typists.size > NAMES_MAX ? "Several members" : [...typists.keys()].join(", ");
+    const names = [...typists.keys()].map(nameOf);
+    const who = names.length > NAMES_MAX ? "Several members" : names.join(", ");
     const verb = typists.size === 1 ? "is" : "are";
     find("#typing", HTMLElement).textContent = who && `${who} ${verb} typing…`;
   }

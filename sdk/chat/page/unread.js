@@ -19,12 +19,12 @@ export class UnreadCounts {
   /**
    * @param {SpaceHandle} space
    * @param {Map<string, HTMLButtonElement>} buttons By topic id.
-   * @param {string} me
+   * @param {string} node This device, which has its own read marks.
    */
-  constructor(space, buttons, me) {
+  constructor(space, buttons, node) {
     this.#space = space;
     this.#buttons = buttons;
-    this.#key = `read ${me} ${space.id}`;
+    this.#key = `read ${node} ${space.id}`;
   }
 
   /**

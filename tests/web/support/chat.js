@@ -51,6 +51,41 @@ export async function say(page, text) {
 }
 
 /**
+ * Presses a button of the member list, which a narrow window shows only on request.
+ * @param {Page} page
+ * @param {string} name
+ */
+export async function pressInMembers(page, name) {
+  if (!(await page.isVisible("#members"))) await page.click("#show-members");
+  await page.locator("#members").getByRole("button", { name }).click();
+}
+
+/**
+ * Has the page show a link, and closes the dialog with the button `answer`.
+ * @param {Page} page
+ * @param {string} name
+ */
+export async function takeLink(page, name, answer = "Close") {
+  await pressInMembers(page, name);
+  await page.locator("#link").waitFor();
+  const link = await page.inputValue("#link input");
+  await page.getByRole("button", { name: answer }).click();
+  if (await page.isVisible("#members:popover-open")) await page.keyboard.press("Escape");
+  return link;
+}
+
+/**
+ * @param {Page} page
+ * @param {string[]} expected Each member's role and number of devices, as the list has them.
+ */
+export function untilMembers(page, expected) {
+  return until(`the members are ${expected.join("; ")}`, async () => {
+    const shown = await page.locator("#members small").allTextContents();
+    return shown.join() === expected.join();
+  });
+}
+
+/**
  * How many messages have the mark that no archive has them.
  * @param {Page} page
  */
