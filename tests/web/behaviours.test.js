@@ -65,16 +65,7 @@ async function inTab(tab) {
 function injectFaults() {
   globalThis.faults = [];
 
-  const workers = [];
-  globalThis.Worker = class extends Worker {
-    constructor(...args) {
-      super(...args);
-      workers.push(this);
-    }
-  };
-  const kill = () => {
-    for (const worker of workers.splice(0)) worker.terminate();
-  };
+  const kill = () => app.killWorker();
 
   /** The fault of each call that has one. A connection's channel is named after it. */
   const doomed = new Map();

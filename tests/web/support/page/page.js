@@ -1,5 +1,6 @@
 // Gives the tests a node, a channel and its timeline as `app`, and records what happens to them.
 
+import { exitBeforeTermination } from "../osier/dist/browser/exit.js";
 import { Osier, OsierError } from "../osier/dist/browser.js";
 
 /** @type {Map<number, () => void>} The SDK counts its seconds with these. */
@@ -56,7 +57,10 @@ const app = {
 
   /** Ends the worker behind the SDK's back, as a browser that is short of memory does. */
   killWorker() {
-    for (const worker of app.workers) worker.terminate();
+    for (const worker of app.workers) {
+      exitBeforeTermination(worker);
+      worker.terminate();
+    }
   },
 
   /** @param {number} seconds */
