@@ -12,7 +12,7 @@ use crate::{client::Client, corpus::author, proxy::Proxy, report::Column};
 const KIND: u16 = 9;
 
 pub(super) async fn measure(size: u64, column: &mut Column<'_>) -> Result<()> {
-    let server = Server::start().await?;
+    let server = Server::start(None).await?;
     let proxy = Proxy::to(server.address, None).await?;
     let chat = Chat::new(size);
     let mut readers = JoinSet::new();
