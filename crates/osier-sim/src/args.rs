@@ -38,10 +38,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     set: Vec<(String, u64)>,
     /// Run a closed space: invites, removals, devices and moves.
-    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "seconds", "jobs", "storage", "groups"])]
+    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "storage", "groups"])]
     pub(crate) closed: bool,
     /// Run one node against a faulty bucket, instead of a network of nodes.
-    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "seconds", "jobs"])]
+    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice"])]
     pub(crate) storage: bool,
     /// Run three relays that host a group, instead of a random network.
     #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "storage"])]

@@ -13,7 +13,7 @@ use std::{
 
 use args::Args;
 use clap::Parser;
-use osier_sim::{Knobs, Outcome, TraceMode, groups, run_knobs, run_twice, shrink, storage};
+use osier_sim::{Knobs, Outcome, TraceMode, closed, groups, run_knobs, run_twice, shrink, storage};
 use parking_lot::Mutex;
 use report::Totals;
 
@@ -60,53 +60,63 @@ fn main() -> ExitCode {
 }
 
 fn run_storage(args: &Args) -> ExitCode {
-    let mut seeds = 0;
-    let mut violations = 0;
-    for seed in (args.from..).take_while(|seed| seed - args.from < args.seeds) {
+    count_violations(args, |seed| {
         let outcome = storage::run(seed, None);
-        seeds += 1;
         if args.trace {
             println!("{}", outcome.trace.join("\n"));
         }
-        if let Some(violation) = outcome.violation {
-            println!("seed {seed} fails: {violation}");
-            violations += 1;
-            if !args.keep_going {
-                break;
-            }
-        }
-    }
-    println!("{seeds} seeds run, violations {violations}");
-    ExitCode::from(u8::from(violations > 0))
+        outcome.violation
+    })
 }
 
 fn run_closed(args: &Args) -> ExitCode {
-    let mode = if args.trace {
-        TraceMode::Print
-    } else {
-        TraceMode::Off
-    };
-    let mut seeds = 0;
-    let mut violations = 0;
-    for seed in (args.from..).take_while(|seed| seed - args.from < args.seeds) {
-        seeds += 1;
-        if let Some(violation) = osier_sim::closed::run(seed, None, mode).violation {
-            println!("seed {seed} fails {violation}");
-            violations += 1;
-            if !args.keep_going {
-                break;
-            }
-        }
-    }
-    println!("{seeds} seeds run, violations {violations}");
+    count_violations(args, |seed| {
+        closed::run(seed, None, trace_mode(args)).violation
+    })
+}
+
+/// `run` returns a seed's violation.
+fn count_violations(args: &Args, run: impl Fn(u64) -> Option<String> + Sync) -> ExitCode {
+    let seeds = AtomicU64::new(0);
+    let violations = AtomicU64::new(0);
+    for_each_seed(args, |seed| {
+        seeds.fetch_add(1, Ordering::Relaxed);
+        let Some(violation) = run(seed) else {
+            return false;
+        };
+        println!("seed {seed} fails: {violation}");
+        violations.fetch_add(1, Ordering::Relaxed);
+        true
+    });
+    let violations = violations.into_inner();
+    println!("{} seeds run, violations {violations}", seeds.into_inner());
     ExitCode::from(u8::from(violations > 0))
 }
 
 fn run_all(args: &Args) -> Totals {
     let start = Instant::now();
+    let totals = Mutex::new(Totals::default());
+    for_each_seed(args, |seed| {
+        let outcome = run_one(args, seed, &args.knobs(seed));
+        let has_failed = outcome.violation.is_some();
+        if args.keep_going
+            && let Some(violation) = &outcome.violation
+        {
+            println!("seed {seed} fails {violation}");
+        }
+        totals.lock().add(seed, outcome);
+        has_failed
+    });
+    let mut totals = totals.into_inner();
+    totals.took(start.elapsed());
+    totals
+}
+
+/// Runs the seeds side by side, until they or the time are used up. `fails` runs one.
+fn for_each_seed(args: &Args, fails: impl Fn(u64) -> bool + Sync) {
+    let start = Instant::now();
     let next = AtomicU64::new(0);
     let stop = AtomicBool::new(false);
-    let totals = Mutex::new(Totals::default());
     let work = || {
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
@@ -116,18 +126,9 @@ fn run_all(args: &Args) -> Totals {
             if at >= args.seeds || over || stop.load(Ordering::Relaxed) {
                 return;
             }
-            let seed = args.from.wrapping_add(at);
-            let outcome = run_one(args, seed, &args.knobs(seed));
-            if args.keep_going
-                && let Some(violation) = &outcome.violation
-            {
-                println!("seed {seed} fails {violation}");
+            if fails(args.from.wrapping_add(at)) && !args.keep_going {
+                stop.store(true, Ordering::Relaxed);
             }
-            stop.fetch_or(
-                outcome.violation.is_some() && !args.keep_going,
-                Ordering::Relaxed,
-            );
-            totals.lock().add(seed, outcome);
         }
     };
     std::thread::scope(|scope| {
@@ -135,19 +136,19 @@ fn run_all(args: &Args) -> Totals {
             scope.spawn(work);
         }
     });
-    let mut totals = totals.into_inner();
-    totals.took(start.elapsed());
-    totals
+}
+
+const fn trace_mode(args: &Args) -> TraceMode {
+    if args.trace {
+        TraceMode::Print
+    } else {
+        TraceMode::Off
+    }
 }
 
 fn run_one(args: &Args, seed: u64, knobs: &Knobs) -> Outcome {
     if args.groups {
-        let mode = if args.trace {
-            TraceMode::Print
-        } else {
-            TraceMode::Off
-        };
-        groups::run(seed, None, mode)
+        groups::run(seed, None, trace_mode(args))
     } else if args.trace {
         run_knobs(seed, knobs, TraceMode::Print)
     } else if seed.is_multiple_of(TWICE_EVERY) || args.twice {
