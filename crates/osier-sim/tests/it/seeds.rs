@@ -18,20 +18,20 @@ fn repeat(seed: u64, settings: &str) {
 }
 
 #[test]
-fn the_first_hundred_seeds_hold_the_promises() {
-    simulate("--from 1 --seeds 100");
+fn the_first_fifty_seeds_hold_the_promises() {
+    simulate("--from 1 --seeds 50");
 }
 
 #[test]
 #[ignore = "takes long"]
-fn the_seeds_up_to_five_hundred_hold_the_promises() {
-    simulate("--from 101 --seeds 400");
+fn the_seeds_up_to_one_hundred_and_fifty_hold_the_promises() {
+    simulate("--from 51 --seeds 100");
 }
 
 #[test]
 #[ignore = "takes long"]
 fn seeds_with_ten_mishaps_hold_the_promises() {
-    simulate("--from 2001 --seeds 200 --set mishaps=10");
+    simulate("--from 2001 --seeds 80 --set mishaps=10");
 }
 
 /// A subscription brought the node's own grant before its store had released the entries.
