@@ -183,7 +183,7 @@ impl Topic {
         Facts {
             providers: providers.collect(),
             me: LocalFacts {
-                has_everything: self.vouches_for_itself(me) && !self.is_cut_off(),
+                has_everything: self.is_own_evidence(me),
                 account: self.account(me),
                 is_checking_bucket: self.own_bucket.check.is_some(),
                 is_behind: self.completion.is_behind(),
@@ -515,9 +515,7 @@ impl Topic {
         let Some(session) = synced.session else {
             let is_missed =
                 |node, peer: &Peer| !peer.is_connected() && self.account(node) == Account::Open;
-            return self.vouches_for_itself(cx.me)
-                && !self.is_cut_off()
-                && self.peers_where(is_missed).is_empty();
+            return self.is_own_evidence(cx.me) && self.peers_where(is_missed).is_empty();
         };
         // The evidence must be from the very session that was reported, and counts only while its
         // provider is connected and trusted (`CMP-33`).

@@ -47,6 +47,11 @@ impl Topic {
         self.acts_as_archive(me) && self.has_everything() && !self.has_lost_entries()
     }
 
+    /// Whether what this node holds proves the topic complete. A closed space may go on without one of its archives.
+    pub(super) fn is_own_evidence(&self, me: NodeId) -> bool {
+        self.vouches_for_itself(me) && !self.is_cut_off()
+    }
+
     /// A trusted archive stays one when it moves its old entries to its own bucket (`TIE-1`).
     pub(crate) fn acts_as_archive(&self, me: NodeId) -> bool {
         match self.role {
