@@ -12,7 +12,7 @@ use std::{
 use osier_core::{
     Entry, EntryHash, Kind, NodeId, Note, TopicId, TopicNotes, Verified, WriteAccess,
 };
-use osier_roster::Log;
+use osier_roster::{Log, Record, Request};
 use osier_status::BehindCause;
 
 use super::Freeze;
@@ -86,15 +86,34 @@ impl Intake {
             return Vec::new();
         };
         let mut notes = Vec::new();
-        for (author, stored) in &self.access {
-            let access = log.roster().write_access(topic, *author);
-            if *stored != Some(access) {
-                notes.push(Note::Access(*author, access));
+        for author in self.affected_authors(log) {
+            let access = log.roster().write_access(topic, author);
+            if self.access[&author] != Some(access) {
+                notes.push(Note::Access(author, access));
             }
         }
         let retracted = listed.retracted.difference(&self.retracted);
         notes.extend(retracted.copied().map(Note::Retracted));
         notes
+    }
+
+    /// The authors whose access a roster may have changed. A record that is no decision affects only its signer, so
+    /// a join costs the same however many have written.
+    fn affected_authors(&self, log: &Log) -> BTreeSet<NodeId> {
+        let applied = self.applied.as_ref().filter(|applied| {
+            !self.has_failed
+                && applied.roster().last_decision() == log.roster().last_decision()
+                && log.contains(applied.roster().head())
+        });
+        let Some(applied) = applied else {
+            return self.access.keys().copied().collect();
+        };
+        let added = &log.records()[applied.records().len()..];
+        let requests = added.iter().filter_map(Record::request);
+        let signers = requests.map(Request::signer);
+        signers
+            .filter(|signer| self.access.contains_key(signer))
+            .collect()
     }
 }
 
