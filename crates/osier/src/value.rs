@@ -23,6 +23,14 @@ use crate::{
     topic::Topic,
 };
 
+/// Which values of a member's other devices a write does away with.
+#[derive(Debug, Clone, Copy)]
+enum Replaced {
+    All,
+    /// Those that this node has, and that are dated after this entry, as by a clock that was ahead.
+    Hiding(EntryHash),
+}
+
 impl Topic {
     /// Sets this node's own value for a subject and a key, and returns the hash of the entry that does it.
     ///
@@ -59,8 +67,12 @@ impl Topic {
         key: &str,
         bytes: impl Into<Bytes>,
     ) -> Result<EntryHash> {
-        self.write_value(subject.into(), key, Some(bytes.into()))
-            .await
+        let subject = subject.into();
+        let bytes = Some(bytes.into());
+        let hash = self.write_value(subject.clone(), key, bytes).await?;
+        self.retract_from_other_devices(&subject, key, Replaced::Hiding(hash))
+            .await?;
+        Ok(hash)
     }
 
     /// Clears this node's own value for a subject and a key. Its earlier values stay in the history, unless
@@ -71,24 +83,38 @@ impl Topic {
     pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
         let subject = subject.into();
         let hash = self.write_value(subject.clone(), key, None).await?;
-        self.retract_from_other_devices(&subject, key).await?;
+        self.retract_from_other_devices(&subject, key, Replaced::All)
+            .await?;
         Ok(hash)
     }
 
     /// In a closed space a value is its member's, and a device cannot clear the slot of another (`CLO-9`).
-    async fn retract_from_other_devices(&self, subject: &Subject, key: &str) -> Result<()> {
+    async fn retract_from_other_devices(
+        &self,
+        subject: &Subject,
+        key: &str,
+        replaced: Replaced,
+    ) -> Result<()> {
         let me = self.inner.id();
         let mut others = self.devices_of_members(&[me])?;
         others.retain(|device| *device != me);
+        let own = match replaced {
+            Replaced::Hiding(hash) if !others.is_empty() => self.stored_mark(hash).await?,
+            Replaced::Hiding(_) | Replaced::All => None,
+        };
         for devices in others.chunks(QUERY_MEMBERS_MAX) {
             let mut retracted = Vec::new();
             loop {
                 // A view shows only the latest of them, so an earlier one appears once that is gone.
-                let view = self
+                let mut view = self
                     .values_of_devices(subject.clone(), devices.to_vec())
                     .await?;
-                let values = view.loaded().await?.values;
-                let mut standing = values.list.iter().filter(|value| value.key == key);
+                let update = match replaced {
+                    Replaced::All => view.loaded().await?,
+                    Replaced::Hiding(_) => view.next().await.ok_or(Error::Stopped)??,
+                };
+                let is_replaced = |value: &&Value| value.key == key && Some(value.mark) > own;
+                let mut standing = update.values.list.iter().filter(is_replaced);
                 let Some(value) = standing.find(|value| !retracted.contains(&value.mark)) else {
                     break;
                 };
@@ -97,6 +123,11 @@ impl Topic {
             }
         }
         Ok(())
+    }
+
+    async fn stored_mark(&self, hash: EntryHash) -> Result<Option<Mark>> {
+        let stored = self.read(move |view| stored_entry(view, &hash).map_err(Error::read));
+        Ok(stored.await?.map(|entry| Mark::of(&entry)))
     }
 
     async fn write_value(

@@ -5,13 +5,14 @@ use std::{env, thread, time::Duration};
 use osier_nostr::{Event, testing};
 use serde_json::json;
 
+use super::closed::Club;
 use crate::support::{
     client::{Client, now},
     json,
     node::{Folder, Node, arg, is_complete, lines},
     ok,
     program::Program,
-    wait_until,
+    run, wait_until,
 };
 
 const TOPIC: &str = "lobby";
@@ -103,4 +104,37 @@ fn a_backup_from_a_clock_that_was_ahead_is_restored() {
     let key = arg(&owner.data().join("key"));
     ok(&restored.path(), &["restore", &url, "--key", &key]);
     assert_eq!(ok(&restored.path(), &["log", TOPIC]).lines().count(), 6);
+}
+
+/// CLO-9.
+#[test]
+#[ignore = "needs libfaketime"]
+fn a_value_from_a_fast_clock_does_not_hide_that_of_another_device() {
+    let club = Club::found();
+    let phone = Node::start();
+    let link = club.owner.ok(&["space", "device-link", "club"]);
+    phone.ok(&["space", "join", link.trim()]);
+    let shows = |node: &Node, text| {
+        let listed = node.ok(&["value", "list", "general", "profile"]);
+        listed.contains(text)
+    };
+    let _phone = after_a_moment_ahead(phone, "+3d", |ahead| {
+        wait_until("it may write", || {
+            let args = [
+                "value",
+                "set",
+                "general",
+                "profile",
+                "name",
+                "from the future",
+            ];
+            run(&ahead.data(), &args).status.success()
+        });
+    });
+    wait_until("the value arrives", || {
+        shows(&club.owner, "from the future")
+    });
+    club.owner
+        .ok(&["value", "set", "general", "profile", "name", "of today"]);
+    wait_until("the new value counts", || shows(&club.server, "of today"));
 }
