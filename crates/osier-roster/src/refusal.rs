@@ -66,20 +66,20 @@ pub enum Refusal {
         "the roster lists another recovery link for the new owner; a transfer that is repeated must keep its key, so have that member bring the link back first"
     )]
     WrongHeirKey,
-    #[error("node {0} is not the sequencer")]
+    #[error("node {0} is not the space's server")]
     NotSequencer(NodeId),
     #[error("its cuts are not those of the write access that it ends")]
     WrongCuts,
     #[error(
-        "the sequencer has signed two records for one position; the owner must sign a new term"
+        "the space's server has signed two versions of its roster; the owner must name a server again"
     )]
     Forked,
     #[error("the server is busy with another change, or is still fetching the space; try again")]
     Busy,
-    #[error("the sequencer cannot use its store; tell its operator")]
+    #[error("the space's server cannot use its store; tell its operator")]
     Storage,
     #[error(
-        "the sequencer has lost part of the space, and has not got it back; wait for the members that have it, or have the owner declare it lost"
+        "the server has lost part of the space, and has not got it back; wait for the members that have it, or have the owner declare it lost"
     )]
     Incomplete,
     #[error(

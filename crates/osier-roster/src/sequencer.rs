@@ -3,7 +3,7 @@
 use osier_core::{EntryHash, NodeId, NodeSecret, Seq, Timestamp, TopicId};
 
 use crate::{
-    log::Log,
+    log::{Log, Rejection},
     record::{Cut, Record},
     refusal::Refusal,
     request::Request,
@@ -76,6 +76,24 @@ impl Sequencer<'_> {
         }
         self.log.roster().permit_term(term)?;
         Ok(Sequenced::New(record))
+    }
+
+    /// Accepts a term that continues the other side of a fork. Returns the records that take this node there.
+    pub fn begin_term_on(
+        &self,
+        mut branch: Vec<Record>,
+        term: &Term,
+    ) -> Result<Vec<Record>, Refusal> {
+        let me = self.secret.node_id();
+        if term.draft().sequencer.node != me {
+            return Err(Refusal::NotSequencer(me));
+        }
+        branch.push(Record::of_term(self.secret, term.clone()));
+        match self.log.clone().offer(&branch) {
+            Ok(()) => Ok(branch),
+            Err(Rejection::Invalid { refusal, .. }) => Err(refusal),
+            Err(_) => Err(Refusal::Stale),
+        }
     }
 
     /// Checks a term for which this node is to stop sequencing (`CLO-11`).

@@ -76,7 +76,10 @@ pub struct RosterStream {
 enum Unsent {
     Message(Box<Exchange>),
     /// They are encoded page by page, so a slow peer costs only a pointer for each.
-    Records(VecDeque<Record>),
+    Records {
+        rest: VecDeque<Record>,
+        ends_branch: bool,
+    },
 }
 
 impl RosterStream {
@@ -158,9 +161,9 @@ impl RosterStream {
     }
 
     fn next_message(&mut self) -> Option<Exchange> {
-        let mut rest = match self.unsent.pop_front()? {
+        let (mut rest, ends_branch) = match self.unsent.pop_front()? {
             Unsent::Message(message) => return Some(*message),
-            Unsent::Records(rest) => rest,
+            Unsent::Records { rest, ends_branch } => (rest, ends_branch),
         };
         let mut records = Vec::new();
         let mut bytes = 0;
@@ -170,9 +173,10 @@ impl RosterStream {
             bytes += record.size();
             records.push(record);
         }
-        let is_last = rest.is_empty();
-        if !is_last {
-            self.unsent.push_front(Unsent::Records(rest));
+        let is_last = ends_branch && rest.is_empty();
+        if !rest.is_empty() {
+            self.unsent
+                .push_front(Unsent::Records { rest, ends_branch });
         }
         Some(Exchange::Records { records, is_last })
     }
@@ -212,7 +216,7 @@ impl Session for RosterStream {
     fn exchange(&mut self, message: Exchange) {
         let records_in = |unsent: &Unsent| match unsent {
             Unsent::Message(_) => 0,
-            Unsent::Records(records) => records.len(),
+            Unsent::Records { rest, .. } => rest.len(),
         };
         // A peer could ask for the whole roster again and again, and read none of it.
         let records: usize = self.unsent.iter().map(records_in).sum();
@@ -220,7 +224,10 @@ impl Session for RosterStream {
             return self.end(ClientEnd::Silent, ProviderEnd::Silent);
         }
         self.unsent.push_back(match message {
-            Exchange::Records { records, .. } => Unsent::Records(records.into()),
+            Exchange::Records { records, is_last } => Unsent::Records {
+                rest: records.into(),
+                ends_branch: is_last,
+            },
             other => Unsent::Message(Box::new(other)),
         });
     }

@@ -144,10 +144,10 @@ pub(crate) fn halted(halt: Halt) -> RosterError {
             "the space's server has signed two versions of its roster; the owner must set the server again"
         }
         Halt::LostRemoval => {
-            "the space has lost a removal, so a removed device could read this; an admin must repeat the removal, or you can accept the loss"
+            "the space has lost a removal, so a removed device could read this; an admin must repeat the removal; if this lasts, accept the losses"
         }
         Halt::Superseded => {
-            "the space has a new term, whose records this node lacks; if they do not arrive, join again with a link"
+            "the space has a new server, whose roster this node lacks; if that does not arrive, join again with a link"
         }
     };
     RosterError::Halted(text.to_owned())

@@ -226,3 +226,47 @@ fn a_saved_link_follows_a_space_that_has_moved() {
     ]);
     wait_until("the device reads the history", || has(&device, "first"));
 }
+
+/// ROS-16, CLO-11. The server forgets a removal, and records another change in its place.
+#[test]
+#[ignore = "takes long"]
+fn the_owner_ends_a_fork_in_favour_of_its_own_version() {
+    let club = Club::found();
+    let [removed, member] = [club.admit(), club.admit()];
+    let id = roster(&removed)["me"].as_str().unwrap().to_owned();
+    let [removed, member] = [removed.stop(), member.stop()];
+    let Club { server, owner } = club;
+    let folder = server.stop();
+    let before = Folder::copy_of(&folder.path());
+    let server = Node::start_in(folder);
+    wait_until("the server is back", || {
+        let args = ["space", "remove-member", "club", &id];
+        run(&owner.data(), &args).status.success()
+    });
+    publish(&owner, "the secret plan");
+    let owner = owner.stop();
+    drop(server.stop());
+
+    let server = Node::start_in(before);
+    let member = Node::start_in(member);
+    wait_until("the server records another change", || {
+        let args = ["space", "device-link", "club"];
+        run(&member.data(), &args).status.success()
+    });
+    let owner = Node::start_in(owner);
+    wait_until("the owner sees the fork", || {
+        roster(&owner)["halt"] == "forked"
+    });
+    let error = refusal(&owner, &["space", "accept-losses", "club"]);
+    assert!(error.contains("forked"), "{error}");
+    let recovery = owner.ok(&["space", "recovery-link", "club"]);
+    let token = token_of(&server);
+    owner.ok(&["space", "replace-server", recovery.trim(), &token]);
+
+    wait_until("the member goes on", || has(&member, "the secret plan"));
+    let removed = Node::start_in(removed);
+    wait_until("the removal stands", || {
+        roster(&removed)["membership"] == "removed"
+    });
+    assert!(!has(&removed, "the secret plan"));
+}

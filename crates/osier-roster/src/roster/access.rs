@@ -34,6 +34,12 @@ impl Roster {
             || self.reliable_member_of(node, relies_on).is_some_and(reads)
     }
 
+    /// Whether this chain gives a node a topic. A node joins such a topic even while a halt keeps it away, so that
+    /// its application sees what is missing.
+    pub fn lists_reader(&self, topic: TopicId, node: NodeId) -> bool {
+        self.admits(topic, node, &|_| true)
+    }
+
     fn is_archive(&self, node: NodeId, relies_on: ReliesOn<'_>) -> bool {
         self.archives.contains_key(&node) && relies_on(Grant::Archive(node))
     }

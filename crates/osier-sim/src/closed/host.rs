@@ -241,7 +241,7 @@ impl Club {
             let control = host.ticket.clone().expect("it has a roster");
             let screens = &mut host.running().screens;
             if screens.iter().any(|screen| screen.topic == *id)
-                || !is_joined && !log.may_receive(*id, me)
+                || !is_joined && !log.roster().lists_reader(*id, me)
             {
                 continue;
             }

@@ -146,6 +146,8 @@ impl Club {
                 70..76 => self.manage_devices(node),
                 76..80 => self.steal(node),
                 80..83 => self.move_space(),
+                83..85 if self.people.loses_stores => self.abandon_server(node),
+                85..87 if self.people.loses_stores => self.fork_roster(node),
                 _ => self.mishap(),
             }
             let stolen = (0..self.hosts.len()).filter(|node| self.hosts[*node].is_stolen);
@@ -455,6 +457,51 @@ impl Club {
         };
         let what = self.term(to, handover);
         self.call(FOUNDER, what);
+    }
+
+    /// The sequencer and one member are cut off from all others, and go on changing the roster. The owner takes the
+    /// sequencer for dead and replaces it, which drops those changes.
+    fn abandon_server(&mut self, member: NodeIndex) {
+        let Some(sequencer) = self.owners_sequencer().filter(|_| member != FOUNDER) else {
+            return;
+        };
+        let span = self.draw(4_000, 12_000);
+        self.split_off([sequencer, member], span);
+        self.write(member);
+        self.manage_devices(member);
+        self.run_for(SEC);
+        let heir = (sequencer + 1 + self.rng.index(SERVERS - 1)) % SERVERS;
+        let term = self.term(heir, Handover::Skipped);
+        self.call(FOUNDER, term);
+    }
+
+    /// The sequencer records a change for the owner, and is rolled back without knowing it. It then records another
+    /// for a member that has not heard of the first.
+    fn fork_roster(&mut self, member: NodeIndex) {
+        let Some(sequencer) = self.owners_sequencer().filter(|_| member != FOUNDER) else {
+            return;
+        };
+        let seed = self.rng.bits();
+        self.hosts[sequencer].storage.back_up(seed);
+        self.split_off([sequencer, FOUNDER], 2 * SEC);
+        self.administer(FOUNDER);
+        self.run_for(2 * SEC);
+        self.split_off([sequencer, member], 8 * SEC);
+        self.roll_back(sequencer, false);
+        self.run_for(3 * SEC);
+        self.manage_devices(member);
+    }
+
+    fn owners_sequencer(&self) -> Option<NodeIndex> {
+        self.index_of(self.hosts[FOUNDER].shown()?.latest_sequencer().node)
+    }
+
+    /// Two nodes reach only each other for a while.
+    fn split_off(&mut self, pair: [NodeIndex; 2], span: Time) {
+        for other in (0..self.hosts.len()).filter(|other| !pair.contains(other)) {
+            self.cut(pair[0], other, span);
+            self.cut(pair[1], other, span);
+        }
     }
 
     pub(super) fn term(&mut self, server: NodeIndex, handover: Handover) -> RosterCommand {

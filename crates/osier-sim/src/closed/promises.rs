@@ -51,6 +51,7 @@ pub struct Tally {
     /// Confirmed messages that were kept after their author's removal.
     pub messages_kept: u64,
     pub records_lost: u64,
+    pub forks: u64,
     pub moves: u64,
 }
 
@@ -237,6 +238,7 @@ impl Club {
             .any(|hash| !log.contains(*hash) && !named.contains(hash));
         shown.extend(log.records().iter().map(Record::hash));
         self.promises.tally.records_lost += named.len() as u64;
+        self.promises.tally.forks += u64::from(log.fork().is_some());
         if is_silent && !is_accepting {
             self.fail(format!(
                 "reset: n{node} has dropped a record without naming it"

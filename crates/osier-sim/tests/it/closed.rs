@@ -27,13 +27,13 @@ fn a_few_runs_keep_the_promises() {
 #[test]
 #[ignore = "takes long"]
 fn many_runs_keep_the_promises_and_put_each_to_the_test() {
-    // In 76 a term is sent again during its own takeover, and 85 loses records with a server.
-    let tallies = hold((3..=28).chain([76, 85]));
+    let tallies = hold(3..=40);
     let any = |count: fn(&Tally) -> u64| tallies.iter().any(|tally| count(tally) > 0);
     assert!(any(|tally| tally.refusals));
     assert!(any(|tally| tally.screens_after_removal));
     assert!(any(|tally| tally.messages_kept));
     assert!(any(|tally| tally.records_lost));
+    assert!(any(|tally| tally.forks));
     assert!(any(|tally| tally.moves));
 }
 

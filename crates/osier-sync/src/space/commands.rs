@@ -65,6 +65,8 @@ pub(super) struct Commands {
     /// When a command was last answered, or a part of the roster arrived.
     progress: Instant,
     last_id: u64,
+    /// Whether the sequencer has sent all that it has, since this node's start and its last command in doubt.
+    is_resolved: bool,
 }
 
 #[derive(Debug)]
@@ -190,6 +192,15 @@ impl Command {
 impl Commands {
     pub(super) fn is_waiting(&self) -> bool {
         !self.queue.is_empty()
+    }
+
+    /// Whether the sequencer may have made this node a device, as by a join that a crash or a timeout has left in doubt.
+    pub(super) fn may_be_recorded(&self) -> bool {
+        self.is_waiting() || !self.is_resolved
+    }
+
+    pub(super) const fn note_level_with_sequencer(&mut self) {
+        self.is_resolved = true;
     }
 
     pub(super) fn link(&self) -> Option<&NodeSecret> {
@@ -362,7 +373,18 @@ impl Space {
     fn submit(&mut self, to: Submitter, submission: Submission, cx: &mut Context<'_>) {
         let id = to.id;
         match to.stream {
-            Some(key) => self.send(key, Exchange::Submit { id, submission }, cx),
+            Some(key) => {
+                // The server may be on the other side of a fork. The term then ends the branch that it continues.
+                if let (Submission::Term(_, Handover::Skipped), Some(log)) =
+                    (&submission, &self.log)
+                    && log.fork().is_some()
+                {
+                    let records = log.records().to_vec();
+                    let is_last = false;
+                    self.send(key, Exchange::Records { records, is_last }, cx);
+                }
+                self.send(key, Exchange::Submit { id, submission }, cx);
+            }
             None => self.inbox.push_back(Item::Submission(
                 to,
                 Box::new(submission),
@@ -455,6 +477,7 @@ impl Space {
                     RosterError::SequencerUnreachable(cause.to_owned()).into()
                 }
             };
+            self.commands.is_resolved &= !command.is_in_doubt;
             self.commands.finish(Err(error), cx);
             if let Some(key) = silent {
                 self.close_stream(key, cx);

@@ -10,7 +10,7 @@ use osier_session::{ClientEnd, RosterOrder};
 
 use super::{
     Space, SpaceContext,
-    streams::{Origin, Stream, position_for},
+    streams::{Listing, Origin, Stream, position_for},
 };
 use crate::{
     context::Context,
@@ -52,7 +52,7 @@ impl Space {
     fn followed(&self, me: NodeId) -> Vec<NodeId> {
         let mut nodes = Vec::from_iter(self.commands.named_server());
         if let Some(log) = &self.log
-            && (self.lists(me) || self.commands.is_waiting())
+            && (self.lists(me) || self.commands.may_be_recorded())
         {
             nodes.extend(log.roster().archives().keys());
             nodes.push(log.latest_sequencer().node);
@@ -61,7 +61,7 @@ impl Space {
         nodes
     }
 
-    /// A node that was removed asks once, because a term may have dropped its removal. A node of the ticket that
+    /// A node that was removed asks too, because a term may have dropped its removal. A node of the ticket that
     /// the roster does not know may be where the space has moved.
     pub(super) fn plan_first_visits(&mut self, cx: &Context<'_>) {
         let mut nodes: Vec<NodeId> = self.ticket.bootstrap().map(|(node, _)| node).collect();
@@ -217,7 +217,7 @@ impl Space {
     /// When to close a stream, unless it is to stay.
     pub(super) fn idle_at(&self, stream: &Stream, me: NodeId) -> Option<Instant> {
         match stream.origin {
-            Origin::Peer if self.lists(stream.peer) => None,
+            Origin::Peer if stream.listing == Listing::Listed => None,
             Origin::Peer => Some(stream.opened.after(limit::ROSTER_STRANGER_STAY)),
             Origin::Own(_) if !stream.is_level => {
                 Some(stream.heard.after(limit::ROSTER_ANSWER_WAIT))

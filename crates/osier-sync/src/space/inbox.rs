@@ -134,10 +134,10 @@ impl Space {
         let (from, submission, preparation) = match item {
             Item::Submission(from, submission, preparation) => (from, *submission, preparation),
             Item::Message(key, message) => {
-                let (id, submission) =
+                let (id, submission, preparation) =
                     self.take_message(key, *message, staged, effects, &mut sx.cx)?;
                 let stream = Some(key);
-                (Submitter { stream, id }, submission, Preparation::None)
+                (Submitter { stream, id }, submission, preparation)
             }
             Item::Expiry => {
                 Self::record_expiry(staged, &sx.cx);
@@ -150,8 +150,8 @@ impl Space {
         };
         let answer = match self.decide(staged.log(), (&submission, preparation), effects, sx) {
             Ok(Decision::Known) => Ok(()),
-            Ok(Decision::Append(record)) => {
-                let appended = staged.offer(&[record]);
+            Ok(Decision::Append(records)) => {
+                let appended = staged.offer(&records);
                 assert!(appended.is_ok(), "a sequencer writes only valid records");
                 Ok(())
             }
@@ -230,7 +230,7 @@ impl Space {
         if let Err(error) = result {
             return self.on_commit_failed(effects.sequels, &error, &mut sx.cx);
         }
-        self.log = Some(Arc::clone(&log));
+        self.set_log(Arc::clone(&log));
         self.direct_all(&Directive::Follow(log), sx);
         for (topic, directive) in effects.directives {
             sx.direct(topic, directive);

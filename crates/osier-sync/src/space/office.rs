@@ -25,13 +25,15 @@ pub(super) enum Preparation {
     Cuts(ChainEnds),
     /// The former sequencer has resigned, and was drained.
     Drained,
+    /// The owner has sent the side of a fork that its term continues.
+    Branch(Vec<Record>),
 }
 
 #[derive(Debug)]
 pub(super) enum Decision {
     /// It is a retry.
     Known,
-    Append(Record),
+    Append(Vec<Record>),
     /// These chains must be read first.
     Cut(Request, Vec<(TopicId, NodeId)>),
     /// The present sequencer must be drained first.
@@ -57,8 +59,7 @@ impl Space {
                 self.decide_request(log, (request, preparation), effects, sx)
             }
             (Submission::Term(term, handover), Some(log)) => {
-                let is_drained = matches!(preparation, Preparation::Drained);
-                self.decide_term(log, (term, *handover, is_drained), effects, sx)
+                self.decide_term(log, (term, *handover, preparation), effects, sx)
             }
         }
     }
@@ -75,7 +76,7 @@ impl Space {
         }
         effects.created.push(cx.topic);
         effects.directives.push((cx.topic, Directive::Found));
-        Ok(Decision::Append(record))
+        Ok(Decision::Append(vec![record]))
     }
 
     fn decide_request(
@@ -88,7 +89,7 @@ impl Space {
         let sequencer = sequencer(log, &sx.cx);
         let ends = match preparation {
             Preparation::Cuts(ends) => ends,
-            Preparation::None | Preparation::Drained => ChainEnds::new(),
+            Preparation::None | Preparation::Drained | Preparation::Branch(_) => ChainEnds::new(),
         };
         let end_of = |topic, device| ends.get(&(topic, device)).copied().flatten();
         let sequenced = sequencer.sequence(request, &end_of);
@@ -113,18 +114,26 @@ impl Space {
         {
             effects.created.push(topic.id(self.first_record(), maker));
         }
-        Ok(Decision::Append(record))
+        Ok(Decision::Append(vec![record]))
     }
 
     fn decide_term(
         &self,
         log: &Log,
-        (term, handover, is_drained): (&Term, Handover, bool),
+        (term, handover, preparation): (&Term, Handover, Preparation),
         effects: &mut Effects,
         sx: &SpaceContext<'_>,
     ) -> Result<Decision, Refusal> {
-        let Sequenced::New(record) = sequencer(log, &sx.cx).begin_term(term)? else {
-            return Ok(Decision::Known);
+        let sequencer = sequencer(log, &sx.cx);
+        let is_drained = matches!(preparation, Preparation::Drained);
+        let records = match preparation {
+            Preparation::Branch(branch) if handover == Handover::Skipped => {
+                sequencer.begin_term_on(branch, term)?
+            }
+            _ => match sequencer.begin_term(term)? {
+                Sequenced::New(record) => vec![record],
+                Sequenced::Known(_) => return Ok(Decision::Known),
+            },
         };
         if self.takeover.is_some() || self.resignation.is_some() {
             return Err(Refusal::Busy);
@@ -153,7 +162,7 @@ impl Space {
                     .extend(topics().map(|topic| (topic, Directive::Declare)));
             }
         }
-        Ok(Decision::Append(record))
+        Ok(Decision::Append(records))
     }
 
     /// A sequencer that may have lost records would sign a second one for their position.

@@ -1,5 +1,7 @@
 //! Roster streams: what arrives in them, and what each peer is sent (`CLO-5`).
 
+use std::sync::Arc;
+
 use osier_core::{
     Completeness, Instant, LinkKey, NodeId, RecordHash, RefuseReason, Role, SessionId, StoreId,
 };
@@ -11,6 +13,7 @@ use osier_session::Hello;
 use super::{
     Space, SpaceContext,
     inbox::{Effects, Item, Sequel, Submitter},
+    office::Preparation,
 };
 use crate::{
     context::Context,
@@ -24,6 +27,8 @@ use crate::{
 pub(super) struct Stream {
     pub(super) peer: NodeId,
     pub(super) origin: Origin,
+    /// Kept here, because every event looks at it in every stream.
+    pub(super) listing: Listing,
     /// When it began, or last brought a message.
     pub(super) heard: Instant,
     pub(super) opened: Instant,
@@ -35,8 +40,6 @@ pub(super) struct Stream {
     theirs: Position,
     /// The link that the peer has proved.
     link: Option<LinkKey>,
-    /// Whether the roster has listed the peer since. A link that stays open must not outlast the peer's removal.
-    has_joined: bool,
     told: Told,
     /// The first part of a rival branch.
     branch: Vec<Record>,
@@ -49,6 +52,15 @@ pub(super) enum Origin {
     Own(Option<LinkKey>),
 }
 
+/// Whether the roster has a stream's peer as a live device or an archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listing {
+    Unlisted,
+    Listed,
+    /// It was removed during this stream. A link that stays open must not outlast that.
+    Removed,
+}
+
 #[derive(Debug, Clone, Copy, Default)]
 struct Told {
     position: bool,
@@ -57,19 +69,29 @@ struct Told {
     fork: bool,
 }
 
+impl Listing {
+    fn after(self, log: &Log, peer: NodeId) -> Self {
+        match (self, lists(log, peer)) {
+            (_, true) => Self::Listed,
+            (Self::Unlisted, false) => Self::Unlisted,
+            (Self::Listed | Self::Removed, false) => Self::Removed,
+        }
+    }
+}
+
 impl Stream {
     /// A stream of this node's own begins with its position.
     pub(super) fn new(peer: NodeId, origin: Origin, log: Option<&Log>, now: Instant) -> Self {
         Self {
             peer,
             origin,
+            listing: log.map_or(Listing::Unlisted, |log| Listing::Unlisted.after(log, peer)),
             heard: now,
             opened: now,
             is_level: false,
             is_due: false,
             theirs: Position::default(),
             link: None,
-            has_joined: false,
             told: Told {
                 position: origin != Origin::Peer,
                 term: last_term(log),
@@ -93,7 +115,9 @@ impl Space {
         // A listed peer has a place whatever their number.
         let mut strangers = 0;
         if !self.lists(peer) {
-            strangers = self.streams_where(|stream| !self.lists(stream.peer)).len();
+            strangers = self
+                .streams_where(|stream| stream.listing != Listing::Listed)
+                .len();
         }
         let refusal = if self.is_stopping {
             Some(RefuseReason::Restarting)
@@ -139,10 +163,14 @@ impl Space {
 
     /// Whether the roster has a node as a live device or an archive.
     pub(super) fn lists(&self, node: NodeId) -> bool {
-        self.log.as_ref().is_some_and(|log| {
-            let roster = log.roster();
-            roster.live_member_of(node).is_some() || roster.archives().contains_key(&node)
-        })
+        self.log.as_ref().is_some_and(|log| lists(log, node))
+    }
+
+    pub(super) fn set_log(&mut self, log: Arc<Log>) {
+        for stream in self.streams.values_mut() {
+            stream.listing = stream.listing.after(&log, stream.peer);
+        }
+        self.log = Some(log);
     }
 
     pub(super) fn streams_where(&self, matches: impl Fn(&Stream) -> bool) -> Vec<SessionKey> {
@@ -214,7 +242,7 @@ impl Space {
         staged: &mut Staged<'_>,
         effects: &mut Effects,
         cx: &mut Context<'_>,
-    ) -> Option<(u64, Submission)> {
+    ) -> Option<(u64, Submission, Preparation)> {
         let stream = self.streams.get_mut(&key)?;
         cx.push(Output::SessionDurable {
             key,
@@ -224,7 +252,13 @@ impl Space {
         });
         let sequel = match message {
             Exchange::Submit { id, submission } if stream.may_submit(&submission) => {
-                return Some((id, submission));
+                let branch = std::mem::take(&mut stream.branch);
+                let preparation = if branch.is_empty() {
+                    Preparation::None
+                } else {
+                    Preparation::Branch(branch)
+                };
+                return Some((id, submission, preparation));
             }
             Exchange::Submit { id, .. } => {
                 let stream = Some(key);
@@ -312,8 +346,11 @@ impl Space {
         let peer = stream.peer;
         if let Origin::Own(proved) = stream.origin {
             self.on_dial_answered(peer, cx.now);
+            let is_sequencer = sequencer.as_ref().is_some_and(|server| server.node == peer);
+            if is_sequencer {
+                self.commands.note_level_with_sequencer();
+            }
             if let (Some(proved), Some(refusal)) = (proved, link) {
-                let is_sequencer = sequencer.as_ref().is_some_and(|server| server.node == peer);
                 self.on_link_refused(proved, &refusal, is_sequencer, cx);
             }
         }
@@ -324,8 +361,10 @@ impl Space {
         }
     }
 
+    /// The newest stream comes first, because a joiner waits for its record.
     pub(super) fn inform_peers(&mut self, cx: &mut Context<'_>) {
-        for key in self.streams_where(|stream| stream.is_due && stream.is_level) {
+        let due = self.streams_where(|stream| stream.is_due && stream.is_level);
+        for key in due.into_iter().rev() {
             self.inform(key, cx);
         }
     }
@@ -339,7 +378,6 @@ impl Space {
         let mut messages = Vec::new();
         let mut link = None;
         if let Some(log) = &self.log {
-            stream.has_joined |= log.roster().live_member_of(stream.peer).is_some();
             let permitted;
             (permitted, link) = permitted_records(log, stream, heir, cx);
             messages = stream.records_due(log, permitted);
@@ -410,7 +448,7 @@ fn permitted_records<'a>(
         return (log.records(), None);
     }
     let as_node = log.records_for(Recipient::Node(stream.peer));
-    let Some(link) = stream.link.filter(|_| !stream.has_joined) else {
+    let Some(link) = stream.link.filter(|_| stream.listing == Listing::Unlisted) else {
         return (as_node, None);
     };
     // Only the sequencer's clock judges expiry.
@@ -432,6 +470,11 @@ fn permitted_records<'a>(
 pub(super) fn position_for(log: Option<&Log>, peer: NodeId) -> Position {
     let position = log.map(|log| log.position_for(Recipient::Node(peer)));
     position.unwrap_or_default()
+}
+
+fn lists(log: &Log, node: NodeId) -> bool {
+    let roster = log.roster();
+    roster.live_member_of(node).is_some() || roster.archives().contains_key(&node)
 }
 
 fn last_term(log: Option<&Log>) -> Option<RecordHash> {
