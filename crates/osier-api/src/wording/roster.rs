@@ -24,11 +24,11 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
         ),
         (_, Some(Halt::LostRemoval)) => Some(
             "Nothing can be written: a removal was lost with a server. \
-             An admin must repeat it, or somebody must accept the loss.",
+             An admin must repeat it. If this lasts, accept the losses, which also brings the topics that were added since.",
         ),
         (_, Some(_)) => Some(
             "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
-             If that lasts, this device's join was lost, and it needs a new link.",
+             If that lasts, the new roster does not list it: a former server can leave the space, and a device needs a new link.",
         ),
         (Membership::Unlisted, None) => Some(
             "The roster does not list this node, so it gets nothing new. \

@@ -7,6 +7,8 @@ use osier::{SpaceStanding, SpaceState, SpaceVerdict, internal::RosterAccess};
 use super::{HAS_COMMANDS, join, roster, short_list, status_text};
 use crate::{Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, WithdrawReason};
 
+const WAITING_FOR_LIST: &str = "Waiting for the list of topics.";
+
 /// If a closed space does not admit this node, or waits for a person, that matters more than how far it has synced.
 pub(crate) fn describe(
     state: &SpaceState,
@@ -37,11 +39,7 @@ fn describe_sync(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (Badge, 
         short_list(incomplete.iter().map(IncompleteTopic::label))
     );
     let (kind, badge, text): (_, _, &str) = match &state.verdict {
-        SpaceVerdict::ControlPending => (
-            BadgeKind::Syncing,
-            "syncing",
-            "Waiting for the list of topics.",
-        ),
+        SpaceVerdict::ControlPending => (BadgeKind::Syncing, "syncing", WAITING_FOR_LIST),
         SpaceVerdict::ControlDegraded => (
             BadgeKind::Failed,
             "failed",
@@ -98,7 +96,7 @@ impl fmt::Display for SpaceMessage {
         match self {
             // An older node sends no text.
             Self::State(state) if state.text.is_empty() => write!(f, "{}", state.verdict),
-            Self::State(state) if state.verdict == crate::SpaceVerdict::ControlPending => {
+            Self::State(state) if state.text == WAITING_FOR_LIST => {
                 let source = "It comes from the space's owner, or an archive";
                 write!(f, "{}: {} {source}.", state.badge.text, state.text)
             }

@@ -80,14 +80,16 @@ impl Space {
         self.command(RosterCommand::Change { change, signer }).await
     }
 
-    /// The topics that this node reads. The version counts the changes to the list.
+    /// The topics that this node reads, or those that it has kept after its removal. The version counts the changes to the list.
     pub(super) fn manifest_of_roster(&self) -> Result<Option<Manifest>> {
         let Some(log) = self.control.roster_log()? else {
             return Ok(None);
         };
         let mut tickets = Vec::new();
+        let is_removed = Membership::of(&log, self.node.id()) == Membership::Removed;
         for (id, topic) in log.roster().topics() {
-            if log.may_receive(*id, self.node.id()) {
+            let is_kept = is_removed && self.node.topic(*id).is_ok();
+            if is_kept || log.roster().lists_reader(*id, self.node.id()) {
                 tickets.push(
                     self.control
                         .ticket

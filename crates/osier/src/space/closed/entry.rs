@@ -1,12 +1,12 @@
 //! Founding a closed space, and joining one by a link.
 
 use osier_core::{LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicSecret};
-use osier_roster::{Server, TermDraft};
+use osier_roster::{LinkKind, Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
 use osier_sync::RosterCommand;
 
-use super::{roster_error, servers::server_of};
+use super::{refused, roster_error, servers::server_of};
 use crate::{Error, Osier, Result, Space, light::JoinRole, node::JoinOptions};
 
 impl Osier {
@@ -98,7 +98,8 @@ impl Osier {
     /// more device of their member. A node that is a device already returns at once, and uses up nothing.
     ///
     /// # Errors
-    /// If the link is closed or the server is out of reach. [`RosterError`] tells the causes apart.
+    /// If the link is closed, the server is out of reach, or this node is a device of another member than the link's.
+    /// [`RosterError`] tells the causes apart.
     pub async fn join_link(&self, link: &SpaceLink) -> Result<Space> {
         self.join_link_in(link, None, false).await
     }
@@ -112,7 +113,8 @@ impl Osier {
         uses_relays: bool,
     ) -> Result<Space> {
         self.enter(link.ticket(), (role, uses_relays), async |space| {
-            space.admit(link).await
+            space.admit(link).await?;
+            space.require_own(link)
         })
         .await
     }
@@ -170,5 +172,20 @@ impl Space {
             recovery: LinkKey::of(&SpaceLink::secret_of(&seed)),
         };
         self.command(join).await.map(drop)
+    }
+
+    /// A node stays the device of its member, so another member's link has not done what its holder expects.
+    fn require_own(&self, link: &SpaceLink) -> Result<()> {
+        let log = self.log()?;
+        let me = log.roster().live_member_of(self.node.id());
+        match log.roster().links().get(&link.key()) {
+            Some(open)
+                if !matches!(open.kind, LinkKind::Invite { .. }) && Some(open.maker) != me =>
+            {
+                let why = "this node is a device of another member, and stays that; use the link on a new node";
+                Err(refused(RosterError::NotPermitted(why.to_owned())))
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -43,7 +43,8 @@ async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
         followed.retain(|space, _| present.contains_key(space));
         let mut has_failed = false;
         for (id, log) in present {
-            let state = (log.roster().last_decision(), log.may_receive(id, node.id()));
+            let roster = log.roster();
+            let state = (roster.last_decision(), roster.lists_reader(id, node.id()));
             if followed.get(&id) == Some(&state) {
                 continue;
             }

@@ -21,6 +21,9 @@ const GATHERING_MAX: Duration = Duration::from_secs(30);
 
 const GATHERING_POLL: Duration = Duration::from_millis(250);
 
+const NO_ROSTER: &str = "no node in reach has given this one the space's roster; check that this is the owner's \
+    present recovery link, and use the token of an archive that is left, or a device that is in the space";
+
 impl Space {
     /// Has the node that issued a token keep a second copy of the space. Only the owner can.
     ///
@@ -106,8 +109,12 @@ impl Space {
     /// With the owner's recovery link, all nodes that have lost the same changes go on. Otherwise only this one does.
     ///
     /// # Errors
-    /// If the store cannot be written. With a link, also if it is not the owner's, or the server is out of reach.
+    /// If the space has forked, or the store cannot be written. With a link, also if it is not the owner's, or the server is out of reach.
     pub async fn accept_losses(&self, recovery: Option<&SpaceLink>) -> Result<()> {
+        if self.log()?.fork().is_some() {
+            let why = "the space has forked, which no acceptance ends; the owner must name a server again";
+            return Err(refused(RosterError::Halted(why.to_owned())));
+        }
         if recovery.is_some() {
             let signer = Some(self.signer(recovery)?);
             let lost: Vec<RecordHash> = self
@@ -189,7 +196,7 @@ impl Osier {
     /// message that another member brings later is taken. A lost change of the roster shows in
     /// [`Roster::lost`](crate::Roster::lost) on each node that had it. If the old server runs, use [`Space::move_to`].
     ///
-    /// With the same server, it ends a fork, or the wait after a restore.
+    /// With the same server, it ends the wait after a restore, or a fork, in favour of this node's version.
     ///
     /// # Errors
     /// If the link is not the owner's, the new server refuses or is out of reach, or no node in reach has the roster.
@@ -219,7 +226,11 @@ impl Osier {
                 },
                 handover,
             };
-            space.command(term(Handover::Skipped)).await?;
+            let named = space.command(term(Handover::Skipped)).await;
+            if named.is_err() && space.log().is_err() {
+                return Err(refused(RosterError::Unavailable(NO_ROSTER.to_owned())));
+            }
+            named?;
             space.admit(recovery).await?;
             space.follow_roster().await?;
             space.gather(server.node).await?;

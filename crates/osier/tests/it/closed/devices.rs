@@ -21,6 +21,12 @@ async fn messages_and_values_belong_to_the_member() {
     let space = node.join_link(&link).await.unwrap();
     let phone = Person { node, space };
     assert_eq!(phone.id(), laptop.id());
+    let spare = laptop.space.device_link().await.unwrap();
+    let refused = refusal(club.owner.node.join_link(&spare).await);
+    assert!(
+        matches!(refused, RosterError::NotPermitted(_)),
+        "{refused:?}"
+    );
 
     let on_laptop = laptop.topic("general").await;
     shows(&on_laptop, &[]).await;
