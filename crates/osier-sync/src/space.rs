@@ -49,6 +49,9 @@ use crate::{
     },
 };
 
+/// A browser is never a sequencer, and need not download that code.
+const CAN_SEQUENCE: bool = !cfg!(target_family = "wasm");
+
 #[derive(Debug)]
 pub(crate) struct Space {
     /// Of its control topic.
@@ -165,7 +168,9 @@ impl Space {
             if !matches!(self.step, Step::Idle) {
                 break;
             }
-            self.advance_handover(sx);
+            if CAN_SEQUENCE {
+                self.advance_handover(sx);
+            }
             self.advance_commands(sx);
             self.queue_expiry(sx);
             if self.inbox.is_empty() {

@@ -89,6 +89,9 @@ pub(crate) struct SpaceTasks {
     /// Serialises entering a closed space, by the start of its id, because a failed try leaves it again. It is taken
     /// before the others.
     entering: [tokio::sync::Mutex<()>; 32],
+    /// What the topics of each closed space were last brought in line with: the roster's last decision, and whether it
+    /// listed this node. A join of another member changes neither.
+    followed: parking_lot::Mutex<BTreeMap<TopicId, (osier_core::RecordHash, bool)>>,
     /// The task of [`Space::follow`], for each space.
     followers: parking_lot::Mutex<BTreeMap<TopicId, AbortHandle>>,
 }

@@ -168,7 +168,12 @@ async fn join(
     }
     let osier = &shared.osier;
     Ok(match link {
-        Some(link) => osier.join_link_in(&link, role, uses_relay).await?,
+        Some(link) => {
+            let space = osier.join_link_in(&link, role, uses_relay).await?;
+            // The caller's next request may name any of its topics.
+            space.follow_roster().await?;
+            space
+        }
         None => osier.join_space_in(&ticket, role, uses_relay).await?,
     })
 }

@@ -7,7 +7,7 @@ use osier_roster::{
 };
 
 use super::{
-    Space, SpaceContext,
+    CAN_SEQUENCE, Space, SpaceContext,
     inbox::{Effects, Item},
 };
 use crate::{
@@ -49,7 +49,7 @@ impl Space {
         sx: &SpaceContext<'_>,
     ) -> Result<Decision, Refusal> {
         let me = sx.cx.me;
-        if !sx.all_are([sx.cx.topic], |control| control.acts_as_archive(me)) {
+        if !CAN_SEQUENCE || !sx.all_are([sx.cx.topic], |control| control.acts_as_archive(me)) {
             return Err(Refusal::NotSequencer(me));
         }
         match (submission, log) {

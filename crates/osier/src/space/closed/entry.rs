@@ -133,6 +133,8 @@ impl Osier {
             .lock()
             .await;
         let is_new = self.topic(ticket.topic()).is_err();
+        // The topics are joined in the background, so a first screen waits only for its own.
+        self.inner.spaces.followed.lock().remove(&ticket.topic());
         let options = JoinOptions {
             role,
             uses_relays,
@@ -149,7 +151,6 @@ impl Osier {
             }
             return Err(error);
         }
-        space.follow_roster().await?;
         Ok(space)
     }
 }

@@ -2,12 +2,11 @@
 //! that would ask for it.
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, Weak},
     time::Duration,
 };
 
-use osier_core::{RecordHash, TopicId};
+use osier_core::TopicId;
 use osier_runtime::{Rosters, uses_relays};
 use tokio::sync::watch;
 
@@ -33,25 +32,26 @@ impl Osier {
 }
 
 async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
-    // What the topics of each space were last brought in line with. A join of another member changes nothing here.
-    let mut followed: BTreeMap<TopicId, (RecordHash, bool)> = BTreeMap::new();
     loop {
         let Some(node) = node.upgrade().map(|inner| Osier { inner }) else {
             return;
         };
         let present = rosters.borrow_and_update().clone();
-        followed.retain(|space, _| present.contains_key(space));
+        let followed = &node.inner.spaces.followed;
+        followed
+            .lock()
+            .retain(|space, _| present.contains_key(space));
         let mut has_failed = false;
         for (id, log) in present {
             let roster = log.roster();
             let state = (roster.last_decision(), roster.lists_reader(id, node.id()));
-            if followed.get(&id) == Some(&state) {
+            if followed.lock().get(&id) == Some(&state) {
                 continue;
             }
             let health = node.inner.problems.health("roster", Some(id), "");
             match async { node.space(id)?.follow_roster().await }.await {
                 Ok(()) | Err(Error::NoSpace(_)) => {
-                    followed.insert(id, state);
+                    followed.lock().insert(id, state);
                     health.succeed();
                 }
                 Err(Error::Stopped) => return,
@@ -71,7 +71,8 @@ async fn follow_all(node: Weak<Inner>, mut rosters: watch::Receiver<Rosters>) {
 
 impl Space {
     /// Joins the topics that this node reads, and gives them their present names.
-    pub(super) async fn follow_roster(&self) -> Result<()> {
+    #[doc(hidden)]
+    pub async fn follow_roster(&self) -> Result<()> {
         let inner = &self.node.inner;
         let record = inner
             .store()?
