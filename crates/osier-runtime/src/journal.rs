@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, slice};
 
 use osier_core::{RecordHash, RosterStep, TopicId};
-use osier_roster::{Change, Log, Record, Staged};
+use osier_roster::{Change, Log, Staged};
+use osier_sync::further_devices;
 
 use crate::{error::NodeError, topic::replay};
 
@@ -47,18 +48,9 @@ pub fn removed_topics(journal: &[Vec<u8>]) -> Result<BTreeSet<TopicId>, NodeErro
 }
 
 fn step(log: &Log, rows: Vec<Vec<u8>>) -> RosterStep {
-    let mut devices = Vec::new();
-    for request in log.records().iter().filter_map(Record::request) {
-        let device = request.signer();
-        let member = log.roster().member_of(device);
-        let other = member.filter(|member| member.as_bytes() != device.as_bytes());
-        devices.extend(other.map(|member| (device, member)));
-    }
-    devices.sort_unstable();
-    devices.dedup();
     RosterStep {
         rows,
-        devices,
+        devices: further_devices(log, 0),
         // A copy does not show that this node holds any topic completely.
         created: Vec::new(),
     }

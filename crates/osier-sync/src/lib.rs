@@ -74,7 +74,7 @@ pub use osier_policy::{Rank, Rule, RuleTextInvalid};
 pub use output::{AdmitSession, Commit, ControlRecord, OpenSession, Output, ReadBucket, Reply};
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use sleep::has_slept;
-pub use space::{RosterCommand, TermPlan};
+pub use space::{RosterCommand, TermPlan, further_devices};
 pub use timeline::{
     Composer, Composition, Message, Messages, News, Removal, Scope, TimelineId, TimelineState,
     TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted, horizon,

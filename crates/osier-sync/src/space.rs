@@ -29,7 +29,10 @@ use osier_core::{Instant, NodeId, RecordHash, Ticket, TopicId};
 use osier_roster::Log;
 use osier_session::Hello;
 
-pub use self::commands::{RosterCommand, TermPlan};
+pub use self::{
+    commands::{RosterCommand, TermPlan},
+    inbox::further_devices,
+};
 use self::{
     commands::Commands,
     dials::Dial,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{NodeId, Note, RosterStep, TopicId};
+use osier_core::{MemberId, NodeId, Note, RosterStep, TopicId};
 use osier_roster::{Exchange, Log, Position, Record, Refusal, Request, Staged, Submission, Term};
 
 use super::{
@@ -178,19 +178,8 @@ impl Space {
                 .as_ref()
                 .is_none_or(|old| !old.contains(record.hash()))
         };
-        let mut devices = Vec::new();
-        for request in log
-            .records()
-            .iter()
-            .rev()
-            .take_while(is_new)
-            .filter_map(Record::request)
-        {
-            let device = request.signer();
-            let member = log.roster().member_of(device);
-            let other = member.filter(|member| member.as_bytes() != device.as_bytes());
-            devices.extend(other.map(|member| (device, member)));
-        }
+        let added = log.records().iter().rev().take_while(is_new).count();
+        let devices = further_devices(&log, log.records().len() - added);
         let created = effects
             .created
             .iter()
@@ -327,4 +316,17 @@ impl Space {
             None => self.on_refused(to, &refusal, cx),
         }
     }
+}
+
+/// The signers of the records from position `from` on, with their members, unless a member has its device's id. The
+/// store needs them to judge retractions (`CLO-9`).
+pub fn further_devices(log: &Log, from: usize) -> Vec<(NodeId, MemberId)> {
+    let mut devices = BTreeSet::new();
+    for request in log.records()[from..].iter().filter_map(Record::request) {
+        let device = request.signer();
+        let member = log.roster().member_of(device);
+        let other = member.filter(|member| member.as_bytes() != device.as_bytes());
+        devices.extend(other.map(|member| (device, member)));
+    }
+    devices.into_iter().collect()
 }
