@@ -132,6 +132,10 @@ pub const ROSTER_ANSWER_WAIT: Duration = Duration::from_secs(15);
 /// A roster stream to a peer that is no archive ends after this much silence.
 pub const ROSTER_VISIT: Duration = Duration::from_secs(5);
 
+/// How often a node that its roster does not list asks whether that has changed, and a sequencer visits the former ones.
+/// Each costs one short stream.
+pub const ROSTER_RECHECK: Duration = Duration::from_secs(60);
+
 /// A roster stream from a node that the roster does not list ends after this time. A newcomer on a slow link must
 /// have joined by then.
 pub const ROSTER_STRANGER_STAY: Duration = Duration::from_secs(120);

@@ -29,16 +29,16 @@ use osier_core::{Instant, NodeId, RecordHash, Ticket, TopicId};
 use osier_roster::Log;
 use osier_session::Hello;
 
-pub use self::{
-    commands::{RosterCommand, TermPlan},
-    inbox::further_devices,
-};
 use self::{
     commands::Commands,
     dials::Dial,
     handover::{Resignation, Takeover},
     inbox::{Item, Step},
     streams::Stream,
+};
+pub use self::{
+    commands::{RosterCommand, TermPlan},
+    inbox::further_devices,
 };
 use crate::{
     chains::ChainEnds,
@@ -68,6 +68,8 @@ pub(crate) struct Space {
     step: Step,
     streams: BTreeMap<SessionKey, Stream>,
     dials: BTreeMap<NodeId, Dial>,
+    /// When to ask the sequencer again whether it lists this node. `None` while an answer is due.
+    recheck_at: Option<Instant>,
     commands: Commands,
     takeover: Option<Takeover>,
     resignation: Option<Resignation>,
@@ -117,6 +119,7 @@ impl Space {
             step: Step::Idle,
             streams: BTreeMap::new(),
             dials: BTreeMap::new(),
+            recheck_at: None,
             commands: Commands::default(),
             takeover: None,
             resignation: None,
@@ -156,12 +159,23 @@ impl Space {
         self.topics.extend(topics);
         // They may have missed a record that became durable while the space was closed.
         if let Some(log) = self.log.clone() {
-            self.direct_all(&Directive::Follow(Arc::clone(&log)), sx);
-            let space = sx.cx.topic;
-            sx.cx.push(Output::Roster { space, log });
+            self.direct_all(&Directive::Follow(log), sx);
+            self.tell_applications(sx);
         }
         self.direct_all(&Directive::Freeze(Freeze::default()), sx);
         self.plan_first_visits(&sx.cx);
+    }
+
+    fn tell_applications(&self, sx: &mut SpaceContext<'_>) {
+        if let Some(log) = self.log.clone() {
+            let space = sx.cx.topic;
+            sx.cx.push(Output::Roster { space, log });
+        }
+        for topic in &self.topics {
+            if sx.all_are([*topic], Topic::is_ahead_of_applications) {
+                sx.direct(*topic, Directive::Published);
+            }
+        }
     }
 
     fn advance(&mut self, sx: &mut SpaceContext<'_>) {

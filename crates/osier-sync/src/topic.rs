@@ -435,7 +435,10 @@ impl Topic {
             Input::SessionRequested {
                 ask, peer, hello, ..
             } => self.on_session_request(ask, peer, &hello, cx),
-            Input::Session { key, event } => self.on_session_event(key, event, cx),
+            Input::Session { key, mut event } => {
+                self.expect_topic_soon(&mut event);
+                self.on_session_event(key, event, cx);
+            }
             Input::Durable { batch, result } => self.durable(batch, result, cx),
             Input::Pruned(report) => self.pruned(&report),
             Input::Forks { forks, .. } => self.forks = forks,

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{EntryHash, TopicId};
+use osier_core::{EntryHash, RecordHash, TopicId};
 use osier_roster::{Handover, Log};
 use osier_sync::{Removal, RosterCommand};
 
@@ -179,6 +179,11 @@ impl Club {
 
     /// With only archives online, a valid link leads to a proven first screen, and an expired one is refused.
     fn check_newcomer(&mut self) {
+        // Another device of the owner may have removed the first.
+        let first = RecordHash::first_of(self.ticket.topic());
+        let recovery = (self.people.owner_key.clone(), first);
+        let rejoin = self.join_with(FOUNDER, &recovery);
+        self.must(FOUNDER, rejoin);
         let valid = self.invite_for_all(FOUNDER, None);
         let expired = self.invite_for_all(FOUNDER, Some(1_000));
         for node in FOUNDER..self.hosts.len() {

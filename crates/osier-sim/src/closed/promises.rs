@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{EntryHash, KeyCache, LinkKey, NodeId, RecordHash, TopicId};
+use osier_core::{EntryHash, KeyCache, LinkKey, NodeId, NodeSecret, RecordHash, TopicId};
 use osier_roster::{Change, Exchange, Log, MemberRole, Record, Roster, Writers};
 use osier_session::Message;
 use osier_status::{CommandError, RosterError};
@@ -313,13 +313,17 @@ impl Club {
 
     /// Whether a node has come with a link that is still open, or the sender is moving the space to it.
     fn is_entitled(&self, from: NodeIndex, to: NodeIndex, roster: &Roster) -> bool {
+        let has_link = |call: &Call, link: &NodeSecret| {
+            call.node == to && roster.links().contains_key(&LinkKey::of(link))
+        };
         self.promises.calls.values().any(|call| match &call.what {
-            RosterCommand::Join { link, .. } => {
-                call.node == to && roster.links().contains_key(&LinkKey::of(link))
-            }
-            RosterCommand::Term { plan, .. } => {
+            RosterCommand::Join { link, .. } => has_link(call, link),
+            RosterCommand::Term {
+                owner_key, plan, ..
+            } => {
                 let server = plan.sequencer.as_ref().map(|server| server.node);
-                call.node == from && server == Some(self.hosts[to].id)
+                let is_heir = call.node == from && server == Some(self.hosts[to].id);
+                is_heir || has_link(call, owner_key)
             }
             _ => false,
         })

@@ -65,8 +65,6 @@ pub(super) struct Commands {
     /// When a command was last answered, or a part of the roster arrived.
     progress: Instant,
     last_id: u64,
-    /// Whether the sequencer has sent all that it has, since this node's start and its last command in doubt.
-    is_resolved: bool,
 }
 
 #[derive(Debug)]
@@ -192,15 +190,6 @@ impl Command {
 impl Commands {
     pub(super) fn is_waiting(&self) -> bool {
         !self.queue.is_empty()
-    }
-
-    /// Whether the sequencer may have made this node a device, as by a join that a crash or a timeout has left in doubt.
-    pub(super) fn may_be_recorded(&self) -> bool {
-        self.is_waiting() || !self.is_resolved
-    }
-
-    pub(super) const fn note_level_with_sequencer(&mut self) {
-        self.is_resolved = true;
     }
 
     pub(super) fn link(&self) -> Option<&NodeSecret> {
@@ -477,7 +466,9 @@ impl Space {
                     RosterError::SequencerUnreachable(cause.to_owned()).into()
                 }
             };
-            self.commands.is_resolved &= !command.is_in_doubt;
+            if command.is_in_doubt {
+                self.recheck_at = None;
+            }
             self.commands.finish(Err(error), cx);
             if let Some(key) = silent {
                 self.close_stream(key, cx);

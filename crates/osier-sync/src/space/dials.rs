@@ -49,10 +49,12 @@ impl Dial {
 }
 
 impl Space {
+    /// A node that its roster does not list may be a device all the same. Its join may have been recorded without an
+    /// answer, or a term may have dropped its removal. So it asks the archives from time to time.
     fn followed(&self, me: NodeId) -> Vec<NodeId> {
         let mut nodes = Vec::from_iter(self.commands.named_server());
         if let Some(log) = &self.log
-            && (self.lists(me) || self.commands.may_be_recorded())
+            && (self.lists(me) || self.commands.is_waiting() || self.recheck_at.is_none())
         {
             nodes.extend(log.roster().archives().keys());
             nodes.push(log.latest_sequencer().node);
@@ -61,8 +63,7 @@ impl Space {
         nodes
     }
 
-    /// A node that was removed asks too, because a term may have dropped its removal. A node of the ticket that
-    /// the roster does not know may be where the space has moved.
+    /// A node of the ticket that the roster does not know may be where the space has moved.
     pub(super) fn plan_first_visits(&mut self, cx: &Context<'_>) {
         let mut nodes: Vec<NodeId> = self.ticket.bootstrap().map(|(node, _)| node).collect();
         if let Some(log) = &self.log {
@@ -71,6 +72,25 @@ impl Space {
         }
         for node in nodes {
             self.visit(node, cx.now);
+        }
+    }
+
+    /// Makes the visits that are due once a minute. Nobody follows a former sequencer, so one that was cut off when it
+    /// was replaced would go on taking itself for complete.
+    fn recheck(&mut self, cx: &Context<'_>) {
+        if self.recheck_at.take_if(|at| *at <= cx.now).is_some() && !self.lists(cx.me) {
+            self.plan_first_visits(cx);
+        }
+        let log = self.log.as_ref().filter(|_| self.recheck_at.is_none());
+        let Some(log) = log.filter(|log| log.latest_sequencer().node == cx.me) else {
+            return;
+        };
+        self.recheck_at = Some(cx.now.after(limit::ROSTER_RECHECK));
+        for record in log.terms() {
+            let named = record.term().map(|term| &term.draft().sequencer);
+            if let Some(former) = named.filter(|server| !self.lists(server.node)) {
+                self.visit_at(former, cx.now);
+            }
         }
     }
 
@@ -115,6 +135,7 @@ impl Space {
             return self.dials.clear();
         }
         let now = sx.cx.now;
+        self.recheck(&sx.cx);
         let followed = self.followed(sx.cx.me);
         for node in &followed {
             let dial = self.dials.entry(*node).or_default();
@@ -211,7 +232,8 @@ impl Space {
     }
 
     pub(super) fn dial_deadlines(&self) -> impl Iterator<Item = Instant> {
-        self.dials.values().filter_map(|dial| dial.due)
+        let due = self.dials.values().filter_map(|dial| dial.due);
+        due.chain(self.recheck_at)
     }
 
     /// When to close a stream, unless it is to stay.

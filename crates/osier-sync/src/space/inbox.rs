@@ -257,7 +257,7 @@ impl Space {
                 Step::Reading(id, cutting)
             }
             Step::Applying(sequels) if sx.all_are(topics, |topic| !topic.is_applying_roster()) => {
-                self.publish(sequels, &mut sx.cx);
+                self.publish(sequels, sx);
                 Step::Idle
             }
             step => step,
@@ -278,15 +278,12 @@ impl Space {
         }
     }
 
-    fn publish(&mut self, sequels: Vec<Sequel>, cx: &mut Context<'_>) {
-        if let Some(log) = self.log.clone() {
-            let space = cx.topic;
-            cx.push(Output::Roster { space, log });
-        }
+    fn publish(&mut self, sequels: Vec<Sequel>, sx: &mut SpaceContext<'_>) {
+        self.tell_applications(sx);
         for stream in self.streams.values_mut() {
             stream.is_due = true;
         }
-        self.run_sequels(sequels, cx);
+        self.run_sequels(sequels, &mut sx.cx);
     }
 
     /// A refusal goes after the records that explain it.

@@ -348,7 +348,7 @@ impl Space {
             self.on_dial_answered(peer, cx.now);
             let is_sequencer = sequencer.as_ref().is_some_and(|server| server.node == peer);
             if is_sequencer {
-                self.commands.note_level_with_sequencer();
+                self.recheck_at = Some(cx.now.after(limit::ROSTER_RECHECK));
             }
             if let (Some(proved), Some(refusal)) = (proved, link) {
                 self.on_link_refused(proved, &refusal, is_sequencer, cx);

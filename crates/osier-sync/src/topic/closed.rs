@@ -39,6 +39,8 @@ pub(crate) struct Closed {
     audience: Audience,
     /// When a roster last took something away, or the topic was opened.
     narrowed_at: Instant,
+    /// Whether a term has dropped records that applications still see, because other topics are storing the change.
+    is_ahead_of_applications: bool,
     intake: Intake,
 }
 
@@ -46,6 +48,8 @@ pub(crate) struct Closed {
 #[derive(Debug, Clone)]
 pub(crate) enum Directive {
     Follow(Arc<Log>),
+    /// Applications have been told of that roster.
+    Published,
     /// Replaces the last one.
     Freeze(Freeze),
     /// This node has founded the space that the topic controls.
@@ -73,6 +77,7 @@ impl Closed {
             audience: Audience::new(setup.ticket.topic(), me, log.as_ref()),
             log,
             narrowed_at: now,
+            is_ahead_of_applications: false,
             intake: Intake::new(&mut setup.notes),
         }))
     }
@@ -137,6 +142,11 @@ impl Topic {
         proof.is_some_and(|proof| proof.began >= since)
     }
 
+    pub(crate) fn is_ahead_of_applications(&self) -> bool {
+        let closed = self.closed.as_ref();
+        closed.is_some_and(|closed| closed.is_ahead_of_applications)
+    }
+
     /// The peers in reach.
     pub(crate) fn reached_peers(&self) -> Vec<NodeId> {
         self.peers_where(|_, peer| peer.is_reached())
@@ -155,6 +165,11 @@ impl Topic {
     pub(super) fn on_directive(&mut self, directive: Directive, cx: &mut Context<'_>) {
         match directive {
             Directive::Follow(log) => self.follow_roster(&log, cx),
+            Directive::Published => {
+                if let Some(closed) = &mut self.closed {
+                    closed.is_ahead_of_applications = false;
+                }
+            }
             Directive::Freeze(freeze) => self.freeze(freeze, cx),
             Directive::Found => {
                 self.completeness = CompletenessRecord::new(true, cx.wall);
@@ -179,6 +194,9 @@ impl Topic {
         let before = closed.log.replace(Arc::clone(log));
         cx.push(Output::Audience(closed.audience.clone()));
 
+        closed.is_ahead_of_applications |= before
+            .as_ref()
+            .is_some_and(|before| !log.contains(before.roster().head()));
         let has_own_access_changed = closed.write_access(cx.me) != own_access;
         let has_new_archives = closed.archives() != archives;
         let is_decided = before.as_ref().is_none_or(|before| {
@@ -300,7 +318,8 @@ impl Topic {
         if intake.has_failed() {
             return Some(TimelineVerdict::RosterNotStored);
         }
-        intake.is_behind().then(|| TimelineVerdict::Pending {
+        let is_changing = intake.is_behind() || self.is_ahead_of_applications();
+        is_changing.then(|| TimelineVerdict::Pending {
             waiting: Vec::new(),
         })
     }

@@ -79,6 +79,19 @@ impl Topic {
         }
     }
 
+    /// A node opens a closed topic a moment after it gets the record. So that it does not know the topic is no final
+    /// answer, as it is elsewhere (`POL-219`).
+    pub(crate) const fn expect_topic_soon(&self, event: &mut SessionEvent) {
+        if self.closed.is_some()
+            && let SessionEvent::ClientEnded(ClientEnd::Refused {
+                reason: RefuseReason::UnknownTopic,
+                retry_after_ms,
+            }) = event
+        {
+            *retry_after_ms = ROSTER_RETRY_MS;
+        }
+    }
+
     /// A node that returns is often a few records behind, and has them a moment later.
     pub(crate) fn excuse_roster_refusal(
         &self,
