@@ -59,13 +59,16 @@ impl Club {
             let term = self.term(server, handover);
             self.must(FOUNDER, term);
             self.run_for(8 * SEC);
-            for node in self.running_nodes() {
-                if self.hosts[node]
-                    .shown()
-                    .is_some_and(|log| !log.lost_records().is_empty())
-                {
-                    self.must(node, RosterCommand::AcceptLosses);
-                }
+            self.accept_losses();
+        }
+    }
+
+    /// The user of each node that names a lost change goes on without it.
+    fn accept_losses(&mut self) {
+        for node in self.running_nodes() {
+            let log = self.hosts[node].shown();
+            if log.is_some_and(|log| !log.lost_records().is_empty()) {
+                self.must(node, RosterCommand::AcceptLosses);
             }
         }
     }
@@ -138,7 +141,12 @@ impl Club {
     }
 
     fn check_agreement(&mut self) {
-        self.run_until(120 * SEC, |club| club.disagreement().is_none());
+        let agrees = |club: &Self| club.disagreement().is_none();
+        if !self.run_until(120 * SEC, agrees) && self.promises.has_lost_store {
+            // A device whose own removal was lost names that only after the repair.
+            self.accept_losses();
+            self.run_until(30 * SEC, agrees);
+        }
         if let Some(what) = self.disagreement() {
             self.fail(format!("agreement: {what}"));
         }
