@@ -207,6 +207,9 @@ impl Club {
         }
         let join = self.join_with(newcomer, &valid);
         self.must(newcomer, join);
+        if self.promises.is_broken() {
+            return;
+        }
         self.run_until(10 * SEC, |club| club.disagreement().is_none());
         if let Some(what) = self.disagreement() {
             self.fail(format!("progress: {what}"));

@@ -429,7 +429,8 @@ impl Space {
         }
     }
 
-    /// Only the sequencer knows every link. Any node knows that a closed one stays closed.
+    /// Any node knows that a closed link stays closed. Only the sequencer knows every link, and a former one may
+    /// still take itself for that, so the others get their time to answer.
     pub(super) fn on_link_refused(
         &mut self,
         link: LinkKey,
@@ -444,9 +445,11 @@ impl Space {
         if command.what.link().map(LinkKey::of) != Some(link) || command.is_in_doubt || is_listed {
             return;
         }
-        if is_sequencer || matches!(refusal, Refusal::LinkClosed(_)) {
-            self.commands
-                .finish(Err(roster_refusal(refusal).into()), cx);
+        let error = roster_refusal(refusal).into();
+        if matches!(refusal, Refusal::LinkClosed(_)) {
+            self.commands.finish(Err(error), cx);
+        } else if is_sequencer {
+            command.obstacle = Some(error);
         }
     }
 

@@ -426,9 +426,11 @@ impl Stream {
             self.theirs = position;
             messages.push(whole(lacking.to_vec()));
         }
+        // A peer whose removal is the last record may have all of them too, but nothing of the other branch.
+        let is_party = self.listing == Listing::Listed || self.link.is_some();
         let rivals = log
             .rivals()
-            .filter(|_| permitted.len() == log.records().len());
+            .filter(|_| is_party && permitted.len() == log.records().len());
         if let Some(rivals) = rivals.filter(|_| !self.told.fork) {
             messages.extend(rivals.map(|record| whole(vec![record.clone()])));
         }
