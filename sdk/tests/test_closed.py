@@ -45,7 +45,8 @@ def test_people_join_and_are_removed_with_all_their_devices(start: Start) -> Non
     until_roster(on_phone, lambda roster: roster["membership"] == "removed")
     barred = next(snapshot for snapshot in view if snapshot.status.reason_code == "no_access")
     assert not barred.status.proven
-    assert code_of(lambda: joined.topic("general")) == "not_permitted"
+    kept = joined.topic("general")
+    assert code_of(lambda: kept.publish("still here")) == "not_permitted"
     assert code_of(lambda: laptop.join_space(link)) == "link_closed"
 
 

@@ -427,7 +427,11 @@ impl Stream {
             messages.push(whole(lacking.to_vec()));
         }
         // A peer whose removal is the last record may have all of them too, but nothing of the other branch.
-        let is_party = self.listing == Listing::Listed || self.link.is_some();
+        let is_party = match self.listing {
+            Listing::Listed => true,
+            Listing::Unlisted => self.link.is_some(),
+            Listing::Removed => false,
+        };
         let rivals = log
             .rivals()
             .filter(|_| is_party && permitted.len() == log.records().len());
