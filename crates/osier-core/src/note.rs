@@ -30,7 +30,9 @@ pub struct TopicNotes {
     pub restored_id: Option<StoreId>,
     /// In a topic of a closed space, the [`Note::Access`] that the log reflects.
     pub access: BTreeMap<NodeId, WriteAccess>,
-    /// Likewise for [`Note::Retracted`].
+    /// The authors among them whose cut names a chain that the store holds only in part.
+    pub partial_chains: BTreeSet<NodeId>,
+    /// The [`Note::Retracted`] that the log reflects.
     pub retracted: BTreeSet<EntryHash>,
 }
 
@@ -46,6 +48,8 @@ pub enum Note {
     Written(KeyedWrite),
     /// Which of an author's entries count, according to the roster of the topic's closed space (`CLO-7`).
     Access(NodeId, WriteAccess),
+    /// The new cuts of this commit also remove the entries that the store cannot link to them (`CLO-8`).
+    DropUnlinked,
     /// An admin has retracted this entry in that roster.
     Retracted(EntryHash),
     /// For the control topic of a closed space.

@@ -154,7 +154,11 @@ impl TopicNotes {
                 self.peers.retain(|known| known.node != peer.node);
                 self.peers.push(peer.clone());
             }
-            Note::Written(_) | Note::Access(..) | Note::Retracted(_) | Note::Roster(_) => {}
+            Note::Written(_)
+            | Note::Access(..)
+            | Note::DropUnlinked
+            | Note::Retracted(_)
+            | Note::Roster(_) => {}
             Note::Runs(changes) => {
                 for (run, change) in changes {
                     match change {

@@ -196,6 +196,7 @@ impl StoreWriter {
             withheld: part.withheld,
             removed,
             missed,
+            is_chain_partial: topic.is_chain_partial.clone(),
             missing_text: topic.missing_text,
         }]
     }

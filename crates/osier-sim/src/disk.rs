@@ -252,6 +252,7 @@ impl Storage {
             withheld: withheld.map(|(hash, _)| *hash).collect(),
             removed: std::mem::take(&mut of_topic.removed),
             missed: std::mem::take(&mut of_topic.missed),
+            is_chain_partial: of_topic.is_chain_partial.clone(),
             missing_text: of_topic.missing_text,
         }
     }

@@ -16,7 +16,7 @@ pub(crate) mod revoke;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Entry, EntryHash, NodeId, RevocationPoint, Verified, Writing};
+use osier_core::{Entry, EntryHash, NodeId, Note, RevocationPoint, Verified, Writing};
 use osier_session::Lsn;
 
 use crate::{
@@ -52,7 +52,18 @@ pub(crate) fn insert_permitted(
         let author = entry.header().author();
         authors.entry(author).or_default().entries.push(entry);
     }
-    apply(topic, owner, authors, &batch.entries, batch.spared)
+    let decision = AclDecision {
+        drops_unlinked: batch.notes.contains(&Note::DropUnlinked),
+        ..AclDecision::default()
+    };
+    apply(
+        topic,
+        owner,
+        authors,
+        &batch.entries,
+        batch.spared,
+        decision,
+    )
 }
 
 /// Judges all stored entries by the records that are here, as if they had just arrived.
@@ -65,22 +76,23 @@ pub(crate) fn enforce(
     for (author, _) in topic.tables.heads(topic.no)? {
         authors.entry(author).or_default().access_changed = true;
     }
-    apply(topic, owner, authors, &[], spared)
-}
-
-fn apply(
-    topic: &mut TopicTxn<'_, '_>,
-    owner: NodeId,
-    mut authors: BTreeMap<NodeId, AuthorBatch<'_>>,
-    entries: &[Verified<Entry>],
-    spared: Option<NodeId>,
-) -> Result<CommittedTopic> {
-    // The owner may always write.
-    authors.remove(&owner);
-    let mut decision = AclDecision {
+    let decision = AclDecision {
         drops_unlinked: owner == NodeId::NOBODY && topic.stats.floor.is_some(),
         ..AclDecision::default()
     };
+    apply(topic, owner, authors, &[], spared, decision)
+}
+
+fn apply<'b>(
+    topic: &mut TopicTxn<'_, '_>,
+    owner: NodeId,
+    mut authors: BTreeMap<NodeId, AuthorBatch<'b>>,
+    entries: &[Verified<Entry>],
+    spared: Option<NodeId>,
+    mut decision: AclDecision<'b>,
+) -> Result<CommittedTopic> {
+    // The owner may always write.
+    authors.remove(&owner);
     let mut erased = BTreeSet::new();
     for (id, batch) in &authors {
         decision.decide(topic, *id, batch)?;
@@ -126,6 +138,7 @@ fn apply(
     }
     report.released.sort_unstable();
     report.removed = removed;
+    report.is_chain_partial = decision.is_chain_partial;
     report.missed = authors.values().any(|batch| batch.access_changed)
         && quarantine::usage(topic.tables, topic.no, &quarantine::TOTAL)?.missed;
     for (id, batch) in &authors {
@@ -153,6 +166,7 @@ struct AclDecision<'b> {
     /// Whether a new cut also removes the entries below it that are not linked to it. A replay node of a closed
     /// space never gets the chain that would disprove them, so it asks an archive again (`CLO-8`).
     drops_unlinked: bool,
+    is_chain_partial: BTreeMap<NodeId, bool>,
 }
 
 impl<'b> AclDecision<'b> {
@@ -182,6 +196,9 @@ impl<'b> AclDecision<'b> {
         };
         let Some(point) = &mut access.revoked else {
             self.released.extend(quarantined);
+            if batch.access_changed {
+                self.is_chain_partial.insert(id, false);
+            }
             return Ok(());
         };
 
@@ -239,6 +256,7 @@ impl<'b> AclDecision<'b> {
                 self.released.push(entry);
             }
         }
+        self.is_chain_partial.insert(id, access.is_chain_partial());
         access::write(topic.tables, no, &id, &access)
     }
 }

@@ -1,6 +1,6 @@
 //! Inputs to the engine: commands and events from peers, sessions and the disk.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use osier_core::{
@@ -312,6 +312,9 @@ pub struct TopicReport {
     pub removed: Vec<EntryHash>,
     /// An author's access changed, and entries that may now be valid were dropped earlier.
     pub missed: bool,
+    /// Whether the store holds only part of the chain that an author's cut names. It lists at least the authors for
+    /// whom the commit may have changed that.
+    pub is_chain_partial: BTreeMap<NodeId, bool>,
     /// `None` if it cannot have changed.
     pub missing_text: Option<MissingText>,
 }

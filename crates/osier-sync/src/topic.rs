@@ -419,7 +419,7 @@ impl Topic {
                 hello,
                 roster,
                 ..
-            } if !self.may_serve(peer, roster) => {
+            } if !self.may_serve(cx.me, peer, roster) => {
                 cx.push(Output::refusal(
                     ask,
                     &hello,

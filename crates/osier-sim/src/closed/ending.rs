@@ -129,15 +129,33 @@ impl Club {
                         ));
                     }
                 } else if shown.is_none() || shown != self.proven(sequencer, topic) {
-                    let counts = [shown, self.proven(sequencer, topic)]
-                        .map(|shown| shown.map(|all| all.len()));
-                    return Some(format!(
-                        "n{node} and n{sequencer} show {counts:?} messages of {topic:?}"
-                    ));
+                    return Some(self.difference([node, sequencer], topic));
                 }
             }
         }
         None
+    }
+
+    /// Describes two screens, with the messages that only one of them has settled.
+    fn difference(&self, nodes: [NodeIndex; 2], topic: TopicId) -> String {
+        let settled = nodes.map(|node| self.proven(node, topic));
+        let counts = settled.each_ref().map(|shown| shown.as_ref().map(Vec::len));
+        let mut lines = vec![format!("n{nodes:?} show {counts:?} messages of {topic:?}")];
+        for (node, other) in [(nodes[0], &settled[1]), (nodes[1], &settled[0])] {
+            let screens = self.hosts[node].up.iter().flat_map(|up| &up.screens);
+            let screens = screens.filter(|screen| screen.topic == topic);
+            for message in screens.flat_map(|screen| &screen.last.messages) {
+                let (hash, is_pending) = (message.hash(), message.is_pending);
+                let is_lacking = |other: &Vec<_>| !other.contains(&(hash, message.removed));
+                if other.as_ref().is_some_and(is_lacking) {
+                    let author = self.index_of(message.author());
+                    lines.push(format!(
+                        "n{node} has {hash:?} by n{author:?}, pending: {is_pending}"
+                    ));
+                }
+            }
+        }
+        lines.join("\n  ")
     }
 
     fn check_agreement(&mut self) {

@@ -1,5 +1,7 @@
 //! Commits to an in-memory store.
 
+use std::collections::BTreeMap;
+
 use osier_core::EntryHash;
 use osier_session::{View, testing::MemorySource};
 use osier_sync::{Commit, TopicReport};
@@ -37,6 +39,7 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
         withheld: Vec::new(),
         removed: Vec::new(),
         missed: false,
+        is_chain_partial: BTreeMap::new(),
         missing_text: None,
     }
 }

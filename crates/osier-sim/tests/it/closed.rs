@@ -37,6 +37,18 @@ fn many_runs_keep_the_promises_and_put_each_to_the_test() {
     assert!(any(|tally| tally.moves));
 }
 
+/// Each is one among thousands. A change to what the simulated people do gives them other runs.
+#[test]
+#[ignore = "takes long"]
+fn rare_runs_keep_the_promises() {
+    // A second archive gets a forged entry from below a cut whose chain it lacks (`CLO-14`).
+    hold([23_141]);
+    // A replay node prunes its first entry before it has noted that the sequencer has it (`CLO-10`).
+    hold([21_652]);
+    // A device joins and leaves within one stream of a forked space (`ROS-19`).
+    hold([21_790, 24_022]);
+}
+
 #[test]
 #[ignore = "takes long"]
 fn each_leak_is_noticed() {

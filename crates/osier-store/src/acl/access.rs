@@ -1,6 +1,6 @@
 //! The `writer` table: each node's latest grant or revocation (`ENT-40`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BufMut;
 use osier_core::{Control, EntryHash, NodeId, Note, RevocationPoint, Seq, TopicId, WriteAccess};
@@ -160,7 +160,19 @@ pub(crate) fn of_roster(tables: &ReadTables, no: TopicNo) -> Result<BTreeMap<Nod
     tables.writer.rows(no, access)
 }
 
+/// The authors whose permitted chain the store holds only in part.
+pub(crate) fn partial_chains(tables: &ReadTables, no: TopicNo) -> Result<BTreeSet<NodeId>> {
+    let decode = |node: NodeId, row: &[u8; 121]| Ok((node, AccessRow::decode(row)?));
+    let mut rows: BTreeMap<NodeId, AccessRow> = tables.writer.rows(no, decode)?;
+    rows.retain(|_, row| row.is_chain_partial());
+    Ok(rows.into_keys().collect())
+}
+
 impl AccessRow {
+    pub(super) fn is_chain_partial(&self) -> bool {
+        self.revoked.is_some_and(|point| point.next().0 > 0)
+    }
+
     fn of_roster(&self) -> WriteAccess {
         let (seq, hash) = self.record;
         match self.revoked {

@@ -227,6 +227,9 @@ pub struct CommittedTopic {
     /// Write access changed after the quarantine had overflowed, so permitted entries may need
     /// fetching again.
     pub missed: bool,
+    /// For each author whose access has changed, or who is revoked and has entries in the batch: whether the store
+    /// holds only part of the chain that a revocation preserves (`ENT-210`).
+    pub is_chain_partial: BTreeMap<NodeId, bool>,
     /// The topic's missing text after the batch, unless that cannot have changed.
     pub missing_text: Option<MissingText>,
 }
@@ -249,6 +252,7 @@ impl CommittedTopic {
             released: Vec::new(),
             removed: Vec::new(),
             missed: false,
+            is_chain_partial: BTreeMap::new(),
             missing_text: None,
         }
     }

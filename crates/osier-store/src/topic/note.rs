@@ -105,9 +105,10 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let is_closed = tables
         .ticket(no)?
         .is_some_and(|ticket| ticket.closed_space().is_some());
-    let (access, retracted) = if is_closed {
+    let (access, partial_chains, retracted) = if is_closed {
         (
             access::of_roster(tables, no)?,
+            access::partial_chains(tables, no)?,
             tables.retracted_by_roster(no)?,
         )
     } else {
@@ -115,6 +116,7 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     };
     Ok(TopicNotes {
         access,
+        partial_chains,
         retracted,
         restored_id: restored.transpose()?.map(StoreId::from_bytes),
         completeness: row.map(|row| decode(*row.value())).transpose()?,
@@ -155,7 +157,7 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
             }
         }
         // These change the log, or depend on what becomes of its entries.
-        Note::Written(_) | Note::Access(..) | Note::Retracted(_) => {}
+        Note::Written(_) | Note::Access(..) | Note::DropUnlinked | Note::Retracted(_) => {}
         Note::Roster(step) => super::roster::put(tables, no, step)?,
         Note::Runs(changes) => {
             for (run, change) in changes {

@@ -5,9 +5,11 @@
 //! | module | what it decides |
 //! | --- | --- |
 //! | this one | whom the topic trusts, and which evidence a new roster ends |
+//! | `doubt` | when its store may count entries that are beyond a cut |
 //! | `guard` | whom it serves and asks |
 //! | `intake` | whose entries it takes, and what the store must be told |
 
+mod doubt;
 mod guard;
 mod intake;
 
@@ -18,8 +20,8 @@ use osier_policy::{Outcome, Rank, Standing};
 use osier_roster::{Halt, Log};
 use osier_status::{BehindCause, RosterError};
 
-use self::intake::Intake;
 pub(super) use self::intake::Screening;
+use self::{doubt::Doubt, intake::Intake};
 use crate::{
     audience::Audience,
     authors::Authors,
@@ -42,6 +44,7 @@ pub(crate) struct Closed {
     /// Whether a term has dropped records that applications still see, because other topics are storing the change.
     is_ahead_of_applications: bool,
     intake: Intake,
+    doubt: Doubt,
 }
 
 /// What a space tells its topics.
@@ -79,6 +82,7 @@ impl Closed {
             narrowed_at: now,
             is_ahead_of_applications: false,
             intake: Intake::new(&mut setup.notes),
+            doubt: Doubt::new(std::mem::take(&mut setup.notes.partial_chains), now),
         }))
     }
 

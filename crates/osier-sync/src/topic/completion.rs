@@ -101,6 +101,12 @@ impl Completion {
             .is_some_and(|synced| synced.coverage.is_complete() && synced.as_of.is_none())
     }
 
+    /// The provider, if the history is complete now because of a session with it.
+    pub(super) fn complete_by_session(&self) -> Option<NodeId> {
+        let synced = self.synced().filter(|synced| synced.session.is_some())?;
+        self.is_complete().then_some(synced.provider)
+    }
+
     pub(super) fn is_failed(&self) -> bool {
         self.reported == Report::Failed
     }
@@ -246,6 +252,7 @@ impl Topic {
         } else {
             self.report_verdict(verdict, fallback, cx);
         }
+        self.end_doubt();
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself(cx.me) {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);

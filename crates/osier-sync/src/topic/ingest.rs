@@ -107,7 +107,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let batch = cx.next_batch();
-        let screening = self.screen(&mut entries, &origin);
+        let screening = self.screen(&mut entries, &origin, cx.me);
         let places = || entries.iter().map(|entry| entry.order_key());
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);
@@ -300,7 +300,7 @@ impl Topic {
         let mut known = 0;
         if let Some(mut report) = report {
             opened_holes = report.holes_opened > 0;
-            missed = report.missed || self.doubts_unlinked() && !report.removed.is_empty();
+            missed = report.missed || self.drops_unlinked(cx.me) && !report.removed.is_empty();
             missing_text = report.missing_text;
             // What was neither appended nor withheld was already here, or lies below the floor.
             known = sent.saturating_sub((report.appended.len() + report.withheld.len()) as u64);
@@ -312,7 +312,9 @@ impl Topic {
                 to_gossip
                     .retain(|entry| report.appended.iter().any(|(_, new)| *new == entry.hash()));
             }
+            let is_chain_partial = std::mem::take(&mut report.is_chain_partial);
             self.apply_report(report, is_live, &pending, &withheld, cx);
+            self.note_partial_chains(&is_chain_partial, cx);
         }
         if let Some(missing) = missing_text {
             let sender = match &pending.origin {

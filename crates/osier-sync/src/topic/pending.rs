@@ -220,7 +220,10 @@ impl Topic {
             Some(_) => self.last_allowed_own(cx.me),
         };
         self.pending.asked_upto = self.pending.asked_upto.max(last);
-        if self.is_whole() && evidence.coverage().is_complete() {
+        // In a closed topic, one entry that stayed pending would keep all later ones so. This node has pruned only
+        // what the sequencer had (`CLO-10`).
+        let has_compared_all = self.is_whole() && evidence.coverage().is_complete();
+        if has_compared_all || self.closed.is_some() && !self.is_light() {
             self.confirm_upto(last, cx.me);
         }
     }

@@ -173,6 +173,7 @@ impl Topic {
             self.ask_for_excerpts(timeline, &verdict, horizon, cx);
             verdict
         };
+        let verdict = self.limit_by_doubt(verdict, cx.me);
         let is_subscribed = matches!(verdict, TimelineVerdict::Proven { began: Some(_), .. })
             && self.is_subscribed(timeline);
         // What a provider had when it went away may have been revoked or retracted since.

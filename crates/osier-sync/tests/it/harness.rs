@@ -3,7 +3,7 @@
 //! Nodes are numbered, and [`node`] gives the id of a number. The methods that read outputs, such
 //! as [`Harness::take_events`], discard all other outputs.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use osier_core::{
@@ -346,6 +346,7 @@ impl Harness {
                     withheld: Vec::new(),
                     removed: Vec::new(),
                     missed: false,
+                    is_chain_partial: BTreeMap::new(),
                     missing_text: None,
                 };
                 self.input(Input::Durable {

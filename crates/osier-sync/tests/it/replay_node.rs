@@ -1,5 +1,7 @@
 //! Local writes on a replay node.
 
+use std::collections::BTreeMap;
+
 use osier_core::{Coverage, Role, testing::Chain};
 use osier_session::{Gossip, Lsn, Summary};
 use osier_status::CommandError;
@@ -37,6 +39,7 @@ fn a_write_below_the_floor_is_refused() {
         withheld: Vec::new(),
         removed: Vec::new(),
         missed: false,
+        is_chain_partial: BTreeMap::new(),
         missing_text: None,
     };
     harness.input(Input::Durable {

@@ -22,8 +22,8 @@ impl Topic {
 
     /// The store must reflect all that the client has decided on, or it could show the client entries that are cut
     /// off (`CLO-4`). A client that is behind is served, except in the control topic. That would prove its list
-    /// of topics.
-    pub(crate) fn may_serve(&self, client: NodeId, named: Option<RecordHash>) -> bool {
+    /// of topics. An archive that doubts a cut serves only other archives, which do not take its word (`CLO-14`).
+    pub(crate) fn may_serve(&self, me: NodeId, client: NodeId, named: Option<RecordHash>) -> bool {
         let Some(closed) = &self.closed else {
             return true;
         };
@@ -35,7 +35,8 @@ impl Topic {
         } else {
             log.contains(named)
         };
-        is_level && closed.audience.admits(client)
+        let would_mislead = self.doubts_cut(me) && self.is_archive(me) && !self.is_archive(client);
+        is_level && !would_mislead && closed.audience.admits(client)
     }
 
     /// Sessions upload too. Many places open one, so their requests are all checked here, after the event.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier_core::{
-    Entry, EntryHash, Kind, NodeId, Note, TopicId, TopicNotes, Verified, WriteAccess,
+    Entry, EntryHash, Kind, NodeId, Note, Role, TopicId, TopicNotes, Verified, WriteAccess,
 };
 use osier_roster::{Log, Record, Request};
 use osier_status::BehindCause;
@@ -123,9 +123,12 @@ impl Topic {
         &mut self,
         entries: &mut Vec<Verified<Entry>>,
         origin: &Origin,
+        me: NodeId,
     ) -> Screening {
         let mut screening = Screening::default();
-        let takes_unlinked = !self.doubts_unlinked() || self.is_vouched_for(origin);
+        let drops_unlinked = self.drops_unlinked(me);
+        // An archive serves another archive also while it doubts a cut.
+        let is_vouched_for = self.is_vouched_for(origin) && !self.is_archive(me);
         // An archive has decided which entries a cache gets.
         let is_cache = self.is_light();
         let topic = self.id();
@@ -144,7 +147,7 @@ impl Topic {
             let access = closed.write_access(author);
             let is_taken = match access {
                 None => false,
-                Some(WriteAccess::UpTo(_)) => takes_unlinked,
+                Some(WriteAccess::UpTo(_)) => is_vouched_for || !drops_unlinked,
                 Some(WriteAccess::All) => !closed.intake.is_frozen(author),
             };
             if !is_taken && !is_cache {
@@ -153,14 +156,28 @@ impl Topic {
             }
             // A cache has the entries of a newcomer before it has that one's record.
             let access = access.unwrap_or(WriteAccess::All);
+            if !is_vouched_for || is_cache {
+                closed.doubt.vouched.remove(&author);
+            } else if !closed.intake.access.contains_key(&author) {
+                closed.doubt.vouched.insert(author, access);
+            }
             if closed.intake.access.get(&author) != Some(&Some(access)) {
                 screening.notes.push(Note::Access(author, access));
             }
         }
+        let mut has_cut = false;
         for note in &screening.notes {
-            if let Note::Access(author, _) = note {
-                closed.intake.access.insert(*author, None);
+            let Note::Access(author, access) = note else {
+                continue;
+            };
+            closed.intake.access.insert(*author, None);
+            has_cut |= *access != WriteAccess::All;
+            if closed.doubt.vouched.get(author) != Some(access) {
+                closed.doubt.vouched.remove(author);
             }
+        }
+        if has_cut && drops_unlinked {
+            screening.notes.push(Note::DropUnlinked);
         }
         let turned_away = entries.extract_if(.., |entry| refused.contains(&entry.signer()));
         screening
@@ -176,8 +193,9 @@ impl Topic {
 
     /// A replay node cannot follow a chain from its cut to its start, so it could not tell an entry that a removed
     /// device has signed since (`CLO-8`).
-    pub(in crate::topic) fn doubts_unlinked(&self) -> bool {
-        self.closed.is_some() && !self.is_whole() && !self.is_light()
+    pub(in crate::topic) fn drops_unlinked(&self, me: NodeId) -> bool {
+        let prunes = !self.is_whole() || self.role == Role::Replay;
+        self.closed.is_some() && prunes && !self.is_light() && !self.is_archive(me)
     }
 
     /// Whether the entries come from an archive that had all the cuts that this node knows.

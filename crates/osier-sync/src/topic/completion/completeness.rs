@@ -49,7 +49,7 @@ impl Topic {
 
     /// Whether what this node holds proves the topic complete. A closed space may go on without one of its archives.
     pub(super) fn is_own_evidence(&self, me: NodeId) -> bool {
-        self.vouches_for_itself(me) && !self.is_cut_off()
+        self.vouches_for_itself(me) && !self.is_cut_off() && !self.doubts_cut(me)
     }
 
     /// A trusted archive stays one when it moves its old entries to its own bucket (`TIE-1`).
@@ -80,7 +80,7 @@ impl Topic {
         if !self.has_everything() {
             return Completeness::Partial;
         }
-        self.completeness_given(&self.facts(me, now), client)
+        self.completeness_given(&self.facts(me, now), me, client)
     }
 
     /// The completeness to state in a bucket. It ignores the comparisons that follow a start, which
@@ -93,13 +93,18 @@ impl Topic {
         let mut facts = self.facts(me, now);
         facts.provider_wait = ProviderWait::Over;
         facts.me.is_checking_bucket = false;
-        self.completeness_given(&facts, NodeId::NOBODY)
+        self.completeness_given(&facts, me, NodeId::NOBODY)
     }
 
-    fn completeness_given(&self, facts: &Facts<Drained>, client: NodeId) -> Completeness {
+    fn completeness_given(
+        &self,
+        facts: &Facts<Drained>,
+        me: NodeId,
+        client: NodeId,
+    ) -> Completeness {
         let complete_until = self.complete_until().unwrap_or_default();
         // Draining other nodes would not make up for these, so the list stays empty.
-        if self.has_lost_entries() || facts.me.is_checking_bucket {
+        if self.has_lost_entries() || facts.me.is_checking_bucket || self.doubts_cut(me) {
             return Completeness::Outdated {
                 complete_until,
                 unseen: Vec::new(),
