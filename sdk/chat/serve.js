@@ -25,7 +25,7 @@ const node = await Osier.start({
   dataDir: String(options.data),
   binary: process.env.OSIER_BIN ?? join(target, "release/osier"),
   listenP2p: "127.0.0.1:0",
-  settings: { "discovery.serve_relay": true, "discovery.relay_listen": "127.0.0.1:0" },
+  settings: { "iroh_relay.serve": true, "iroh_relay.listen": "127.0.0.1:0" },
 });
 
 const isKnown = (await node.spaces()).some(({ name }) => name === SPACE);

@@ -4,6 +4,7 @@ mod bucket;
 mod discovery;
 mod error;
 mod feature;
+mod iroh_relay;
 mod layer;
 mod log;
 mod relay;
@@ -20,12 +21,13 @@ use osier::internal::JoinRole;
 use osier_relay::nostr_limit as limit;
 use serde::{Deserialize, Deserializer, de::Error};
 
-pub(crate) use self::discovery::http_origin;
+pub(crate) use self::iroh_relay::http_origin;
 pub use self::{
     bucket::BucketConfig,
-    discovery::{Discovery, Mdns, RelayAccess},
+    discovery::{Discovery, Mdns},
     error::ConfigError,
     feature::features,
+    iroh_relay::{IrohRelayConfig, RelayAccess},
     layer::{Flags, Layers, Origin, Setting},
     log::filter as log_filter,
     relay::{Fee, NOT_A_KEY, RelayConfig, Route},
@@ -69,6 +71,7 @@ pub struct Config {
     pub role: JoinRole,
     pub log: String,
     pub discovery: Discovery,
+    pub iroh_relay: IrohRelayConfig,
     pub bucket: BucketConfig,
     pub limits: Limits,
     pub relay: RelayConfig,

@@ -54,7 +54,7 @@ impl DaemonError {
                 "choose another port with --listen-relay, or `off` for no relay".to_owned()
             }
             Self::IrohRelay { .. } => "stop what uses the port, or choose another with \
-                --listen-relay or discovery.relay_listen"
+                --listen-relay or iroh_relay.listen"
                 .to_owned(),
             Self::NoTopic { key, .. } => format!(
                 "`osier topic ls` lists the topics; set {key} to one, or listen_relay to \"off\""

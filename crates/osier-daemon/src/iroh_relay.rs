@@ -35,9 +35,9 @@ pub(crate) struct ServedRelay {
 }
 
 impl ServedRelay {
-    /// Returns `None` unless `discovery.serve_relay` is set.
+    /// Returns `None` unless `iroh_relay.serve` is set.
     pub(crate) async fn start(reporter: &dyn Reporter, config: &Config) -> Result<Option<Self>> {
-        if !config.discovery.serve_relay {
+        if !config.iroh_relay.serve {
             return Ok(None);
         }
         let listen = listen_address(config);
@@ -93,17 +93,17 @@ impl ServedRelay {
 }
 
 pub(crate) fn settings(config: &Config) -> IrohSettings {
-    let discovery = &config.discovery;
+    let iroh_relay = &config.iroh_relay;
     let proxies = config.relay.proxies.clone();
     IrohSettings {
-        access: match discovery.relay_access {
+        access: match iroh_relay.access {
             RelayAccess::Everyone => IrohAccess::Everyone,
-            RelayAccess::Listed => IrohAccess::Listed(discovery.relay_nodes.clone()),
+            RelayAccess::Listed => IrohAccess::Listed(iroh_relay.nodes.clone()),
         },
-        connections_max: discovery.relay_connections_max.get(),
-        connections_per_ip_max: discovery.relay_connections_per_ip_max.get(),
-        bytes_per_s: discovery.relay_bytes_per_s,
-        total_bytes_per_s: discovery.relay_total_bytes_per_s,
+        connections_max: iroh_relay.connections_max.get(),
+        connections_per_ip_max: iroh_relay.connections_per_ip_max.get(),
+        bytes_per_s: iroh_relay.bytes_per_s,
+        total_bytes_per_s: iroh_relay.total_bytes_per_s,
         proxies: proxies.with_header(&config.relay.proxy_header),
         ..IrohSettings::unlimited()
     }
@@ -111,7 +111,7 @@ pub(crate) fn settings(config: &Config) -> IrohSettings {
 
 /// The address that the relay asks for, whose port may be 0.
 pub fn listen_address(config: &Config) -> SocketAddr {
-    let configured = config.discovery.relay_listen.or(config.listen_relay);
+    let configured = config.iroh_relay.listen.or(config.listen_relay);
     configured.unwrap_or(DEFAULT_ADDRESS)
 }
 
@@ -131,7 +131,7 @@ async fn bind(
     listen: SocketAddr,
 ) -> std::io::Result<TcpListener> {
     if listen.port() != 0 {
-        let is_default = config.discovery.relay_listen.is_none()
+        let is_default = config.iroh_relay.listen.is_none()
             && (config.listen_relay_is_default || config.listen_relay.is_none());
         match TcpListener::bind(listen).await {
             Err(cause) if is_default => reporter.note(&format!(
@@ -159,7 +159,7 @@ fn public_url(
     bound: SocketAddr,
     interfaces: impl FnOnce() -> Vec<IpAddr>,
 ) -> String {
-    if let Some(url) = &config.discovery.relay_url {
+    if let Some(url) = &config.iroh_relay.url {
         return url.clone();
     }
     let mut nostr_urls = config.relay.urls.iter();
@@ -224,9 +224,9 @@ mod tests {
         assert_eq!(url(announced, "0.0.0.0:9"), "http://203.0.113.5:9/");
         let nostr = "relay.urls = ['wss://a.example/nostr', 'wss://b.example']\n";
         assert_eq!(url(nostr, "127.0.0.1:9"), "https://b.example/");
-        let apart = format!("{nostr}discovery.relay_listen = '127.0.0.1:9'");
+        let apart = format!("{nostr}iroh_relay.listen = '127.0.0.1:9'");
         assert_eq!(url(&apart, "127.0.0.1:9"), "http://127.0.0.1:9/");
-        let explicit = format!("{nostr}discovery.relay_url = 'https://c.example'");
+        let explicit = format!("{nostr}iroh_relay.url = 'https://c.example'");
         assert_eq!(url(&explicit, "127.0.0.1:9"), "https://c.example/");
     }
 }

@@ -212,11 +212,11 @@ impl Refusal {
     /// For both the client and the operator.
     fn text(self) -> &'static str {
         match self {
-            Self::Connections => "too many connections (discovery.relay_connections_max)",
+            Self::Connections => "too many connections (iroh_relay.connections_max)",
             Self::ConnectionsPerIp => {
-                "too many connections from this address (discovery.relay_connections_per_ip_max)"
+                "too many connections from this address (iroh_relay.connections_per_ip_max)"
             }
-            Self::NotListed => "its operator has not listed this node in discovery.relay_nodes",
+            Self::NotListed => "its operator has not listed this node in iroh_relay.nodes",
         }
     }
 }

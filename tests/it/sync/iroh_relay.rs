@@ -15,7 +15,7 @@ use crate::support::{
     ok, wait_until,
 };
 
-const SERVE: (&str, &str) = ("OSIER_DISCOVERY_SERVE_RELAY", "true");
+const SERVE: (&str, &str) = ("OSIER_IROH_RELAY_SERVE", "true");
 
 const WEBSOCKET: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\n\
     Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n";
@@ -34,8 +34,8 @@ fn nodes_behind_separate_nats_sync_through_the_relay_of_a_third() {
     let url = "http://203.0.113.9:7777/";
     let settings = [
         SERVE,
-        ("OSIER_DISCOVERY_RELAY_LISTEN", "0.0.0.0:7777"),
-        ("OSIER_DISCOVERY_RELAY_URL", url),
+        ("OSIER_IROH_RELAY_LISTEN", "0.0.0.0:7777"),
+        ("OSIER_IROH_RELAY_URL", url),
     ];
     let server = Node::start_of_with(&internet.everywhere(), Folder::new(), &settings);
     let lobby = server.ticket("lobby");
@@ -80,8 +80,8 @@ fn a_download_through_the_relay_does_not_block_a_page_of_another_topic() {
     internet.publish_tcp_only("203.0.113.9", 7777);
     let settings = [
         SERVE,
-        ("OSIER_DISCOVERY_RELAY_LISTEN", "0.0.0.0:7777"),
-        ("OSIER_DISCOVERY_RELAY_URL", "http://203.0.113.9:7777/"),
+        ("OSIER_IROH_RELAY_LISTEN", "0.0.0.0:7777"),
+        ("OSIER_IROH_RELAY_URL", "http://203.0.113.9:7777/"),
     ];
     let server = Node::start_of_with(&internet.everywhere(), Folder::new(), &settings);
     let chat = server.new_topic("chat");
@@ -136,7 +136,7 @@ fn the_relay_works_without_nostr_and_keeps_its_free_port() {
     let settings = [
         SERVE,
         ("OSIER_LISTEN_RELAY", "off"),
-        ("OSIER_DISCOVERY_RELAY_LISTEN", "127.0.0.1:0"),
+        ("OSIER_IROH_RELAY_LISTEN", "127.0.0.1:0"),
     ];
     let node = Node::start_with(Folder::new(), &settings);
     let port = relay_address(&node);
@@ -151,7 +151,7 @@ fn a_node_that_is_not_listed_is_told_so_until_a_reload_lists_it() {
     let files = tempfile::tempdir().unwrap();
     let file = files.path().join("osier.toml");
     let list = |nodes: &str| {
-        let text = format!("[discovery]\nrelay_access = 'listed'\nrelay_nodes = [{nodes}]");
+        let text = format!("[iroh_relay]\naccess = 'listed'\nnodes = [{nodes}]");
         fs::write(&file, text).unwrap();
     };
     list("");
@@ -166,7 +166,7 @@ fn a_node_that_is_not_listed_is_told_so_until_a_reload_lists_it() {
     );
     let member = Node::start_in(folder);
     wait_until("the member reports the refusal", || {
-        member.ok(&["status"]).contains("discovery.relay_nodes")
+        member.ok(&["status"]).contains("iroh_relay.nodes")
     });
     assert_eq!(server.log().matches("the iroh relay refused").count(), 1);
     let metrics = server.get("/metrics");
@@ -177,9 +177,9 @@ fn a_node_that_is_not_listed_is_told_so_until_a_reload_lists_it() {
     assert!(!metrics.contains("{reason=\"not_listed\"} 0"), "{metrics}");
 
     list(&format!("'{}'", member.id()));
-    assert!(server.ok(&["reload"]).contains("discovery.relay_nodes"));
+    assert!(server.ok(&["reload"]).contains("iroh_relay.nodes"));
     wait_until("the member is admitted", || {
-        !member.ok(&["status"]).contains("discovery.relay_nodes")
+        !member.ok(&["status"]).contains("iroh_relay.nodes")
     });
     assert_eq!(numbers(&server)["connections"], 1);
 }

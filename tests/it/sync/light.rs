@@ -214,7 +214,7 @@ fn a_member_moves_when_its_archive_is_killed() {
 
 #[test]
 fn a_ticket_names_the_relay_of_each_archive() {
-    let serves = [("OSIER_DISCOVERY_SERVE_RELAY", "true")];
+    let serves = [("OSIER_IROH_RELAY_SERVE", "true")];
     let owner = Node::start_with(Folder::new(), &serves);
     let archive = Node::start_with(Folder::new(), &serves);
     archive.join_as(&owner.new_topic("news"), "archive");

@@ -53,7 +53,7 @@ fn pass_on(mut client: TcpStream, relay: SocketAddr, tunnels: &AtomicU32) -> io:
 
 #[test]
 fn the_proxy_of_the_environment_is_used_only_if_the_setting_asks_for_it() {
-    let server = Node::start_with(Folder::new(), &[("OSIER_DISCOVERY_SERVE_RELAY", "true")]);
+    let server = Node::start_with(Folder::new(), &[("OSIER_IROH_RELAY_SERVE", "true")]);
     let relay = format!("http://{}/", server.relay());
     let (proxy, tunnels) = proxy_to(server.relay());
     for (setting, is_used) in [("", false), ("environment", true)] {

@@ -30,7 +30,7 @@ pub(super) fn obstacle(
         return (is_newcomer && !has_public).then(|| {
             sentence(&format!(
                 "{name} has only private addresses, such as {private}, so from another network it \
-                 needs `announce_p2p` or an iroh relay (`discovery.serve_relay`)"
+                 needs `announce_p2p` or an iroh relay (`iroh_relay.serve`)"
             ))
         });
     };
@@ -52,7 +52,7 @@ pub(super) fn obstacle(
 pub(super) fn without_relay(own: &RelayUse) -> Option<String> {
     if cfg!(target_family = "wasm") && own.urls.is_empty() {
         let text = "A browser needs an iroh relay, and the ticket names none: get one from a node \
-                    with `discovery.serve_relay`.";
+                    with `iroh_relay.serve`.";
         return Some(text.to_owned());
     }
     let failure = own.failure.as_ref().filter(|_| !own.is_connected)?;

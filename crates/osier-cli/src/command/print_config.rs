@@ -9,25 +9,33 @@ use crate::failure::Result;
 pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
     let mut json = json!({});
     for setting in &layers.settings {
-        json[&setting.key] =
-            json!({ "value": setting.value, "origin": setting.origin.to_string() });
+        for key in std::iter::once(&setting.key).chain(&setting.alias) {
+            json[key] = json!({ "value": setting.value, "origin": setting.origin.to_string() });
+        }
     }
     context.out.print(&json, render(layers))
 }
 
-/// The output is itself a valid `osier.toml`.
+/// The output is itself a valid `osier.toml`. A setting has the key under which it was given.
 fn render(layers: &Layers) -> String {
-    let mut lines = Vec::new();
-    let mut section = "";
+    let mut sections: Vec<(&str, Vec<String>)> = Vec::new();
     for setting in &layers.settings {
-        let (table, name) = setting.key.split_once('.').unwrap_or(("", &setting.key));
-        if table != section {
-            lines.push(format!("\n[{table}]"));
-            section = table;
+        let key = setting.given_key();
+        let (table, name) = key.split_once('.').unwrap_or(("", key));
+        let line = format!("{name} = {} # {}", setting.value, setting.origin);
+        match sections.iter_mut().find(|(known, _)| *known == table) {
+            Some((_, lines)) => lines.push(line),
+            None => sections.push((table, vec![line])),
         }
-        lines.push(format!("{name} = {} # {}", setting.value, setting.origin));
     }
-    lines.join("\n")
+    let mut all = Vec::new();
+    for (table, lines) in sections {
+        if !table.is_empty() {
+            all.push(format!("\n[{table}]"));
+        }
+        all.extend(lines);
+    }
+    all.join("\n")
 }
 
 #[cfg(test)]

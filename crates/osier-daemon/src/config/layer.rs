@@ -11,7 +11,7 @@ use serde::{
 };
 use toml::{Value, de::DeTable};
 
-use crate::config::{ConfigError, error::Result};
+use crate::config::{ConfigError, error::Result, iroh_relay};
 
 /// Defines the keys, their order and their defaults, so the reference cannot go stale.
 pub(super) const REFERENCE: &str = include_str!("../../../../docs/reference/osier.toml");
@@ -40,6 +40,10 @@ pub struct Layers {
 pub struct Setting {
     /// Dotted, as in `relay.topic`.
     pub key: String,
+    /// A key of an earlier release that sets it too.
+    pub alias: Option<String>,
+    /// Whether the value was given under that key.
+    is_given_by_alias: bool,
     pub value: Value,
     pub origin: Origin,
     default: Value,
@@ -86,6 +90,8 @@ impl Layers {
                 default = default_data_dir(std::env::consts::OS, &var).into();
             }
             settings.push(Setting {
+                alias: iroh_relay::alias(&key),
+                is_given_by_alias: false,
                 key,
                 value: default.clone(),
                 origin: Origin::Default,
@@ -102,7 +108,13 @@ impl Layers {
         }
         for setting in &mut layers.settings {
             if let Some(text) = var(&setting.variable()) {
+                setting.is_given_by_alias = false;
                 setting.set_text(&text, Origin::Environment(setting.variable()))?;
+            } else if let Some(variable) = setting.alias_variable()
+                && let Some(text) = var(&variable)
+            {
+                setting.is_given_by_alias = true;
+                setting.set_text(&text, Origin::Environment(variable))?;
             }
             if let Some((_, text)) = flags.values.iter().find(|(key, _)| *key == setting.key) {
                 setting.set_text(text, Origin::Flag)?;
@@ -124,7 +136,9 @@ impl Layers {
         for (key, value, offset) in assignments {
             let path = path.to_owned();
             let line = line_at(offset);
-            let Some(setting) = self.settings.iter_mut().find(|setting| setting.key == key) else {
+            let is_named =
+                |setting: &&mut Setting| setting.key == key || setting.alias.as_ref() == Some(&key);
+            let Some(setting) = self.settings.iter_mut().find(is_named) else {
                 return Err(
                     ConfigError::new(format!("line {line} of {path} sets {key}"))
                         .because("there is no such key")
@@ -134,6 +148,15 @@ impl Layers {
                         )),
                 );
             };
+            if let Origin::File { line: earlier, .. } = setting.origin {
+                let other = setting.given_key();
+                return Err(
+                    ConfigError::new(format!("line {line} of {path} sets {key}"))
+                        .because(format!("line {earlier} has set it as {other}"))
+                        .with_hint("Remove one of them"),
+                );
+            }
+            setting.is_given_by_alias = setting.key != key;
             setting.value = value;
             setting.origin = Origin::File { path, line };
         }
@@ -146,6 +169,7 @@ impl Layers {
             self.settings
                 .iter()
                 .map(Setting::variable)
+                .chain(self.settings.iter().filter_map(Setting::alias_variable))
                 .chain(OTHER_VARIABLES.map(String::from))
         };
         std::env::vars_os()
@@ -196,8 +220,20 @@ impl Layers {
 }
 
 impl Setting {
+    /// The key by which the operator knows it.
+    pub fn given_key(&self) -> &str {
+        match &self.alias {
+            Some(alias) if self.is_given_by_alias => alias,
+            _ => &self.key,
+        }
+    }
+
     pub(super) fn variable(&self) -> String {
-        format!("OSIER_{}", self.key.replace('.', "_").to_uppercase())
+        variable_of(&self.key)
+    }
+
+    fn alias_variable(&self) -> Option<String> {
+        self.alias.as_deref().map(variable_of)
     }
 
     /// A shell expands a leading `~`, but not in a file, a quoted word or `--flag=~/dir`.
@@ -234,8 +270,12 @@ impl Setting {
             Origin::File { path, line } => format!("line {line} of {path}"),
             other => other.to_string(),
         };
-        ConfigError::new(format!("{} ({origin}) is {}", self.key, self.value)).because(why)
+        ConfigError::new(format!("{} ({origin}) is {}", self.given_key(), self.value)).because(why)
     }
+}
+
+fn variable_of(key: &str) -> String {
+    format!("OSIER_{}", key.replace('.', "_").to_uppercase())
 }
 
 /// Returns the dotted key, value and byte offset of every assignment, in file order.

@@ -2,7 +2,7 @@
 
 use osier_api::{Reloaded, SettingChange};
 
-use super::{Config, Layers};
+use super::{Config, Layers, Origin};
 use crate::config::error::Result;
 
 /// Keys of `[relay]` that the event index or a worker takes over at the start.
@@ -20,15 +20,8 @@ const NEEDS_RESTART: &[&str] = &[
     "groups",
 ];
 
-/// Keys of `[discovery]` that a running iroh relay follows.
-const IROH_RELAY: &[&str] = &[
-    "relay_access",
-    "relay_nodes",
-    "relay_connections_max",
-    "relay_connections_per_ip_max",
-    "relay_kib_per_s",
-    "relay_total_kib_per_s",
-];
+/// Keys of `[iroh_relay]` that decide whether and where it listens.
+const IROH_RELAY_NEEDS_RESTART: &[&str] = &["serve", "listen", "url"];
 
 impl Layers {
     /// Reads the settings again. Those that need a restart keep their running values.
@@ -41,8 +34,13 @@ impl Layers {
             if old.value == new.value {
                 continue;
             }
-            let key = old.key.clone();
-            if needs_restart(&key) {
+            let named = if new.origin == Origin::Default {
+                old
+            } else {
+                &*new
+            };
+            let key = named.given_key().to_owned();
+            if needs_restart(&old.key) {
                 new.value.clone_from(&old.value);
                 report.needs_restart.push(key);
             } else {
@@ -58,7 +56,7 @@ impl Layers {
 fn needs_restart(key: &str) -> bool {
     match key.split_once('.') {
         Some(("relay", name)) => NEEDS_RESTART.contains(&name),
-        Some(("discovery", name)) => !IROH_RELAY.contains(&name),
+        Some(("iroh_relay", name)) => IROH_RELAY_NEEDS_RESTART.contains(&name),
         _ => true,
     }
 }

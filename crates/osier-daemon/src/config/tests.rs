@@ -216,3 +216,35 @@ fn the_default_settings_need_no_feature() {
     config.fit_to_features(&layers, &[]).unwrap();
     assert_eq!(config.discovery.mdns, Mdns::Off);
 }
+
+#[test]
+fn the_iroh_relay_is_set_by_either_name() {
+    let load = |text, variables: &[(&str, &str)]| {
+        let env = |name: &str| {
+            let found = variables.iter().find(|(known, _)| *known == name);
+            found.map(|(_, value)| (*value).to_owned())
+        };
+        Config::from_layers(&Layers::merge(&Flags::default(), env, Some(file(text)))?)
+    };
+    let serves = |text, variables| load(text, variables).unwrap().iroh_relay.serve;
+    let old = ("OSIER_DISCOVERY_SERVE_RELAY", "true");
+    let only_old = [old];
+    let both = [old, ("OSIER_IROH_RELAY_SERVE", "false")];
+    assert!(!serves("", &[]));
+    assert!(serves("iroh_relay.serve = true", &[]));
+    assert!(serves("discovery.serve_relay = true", &[]));
+    assert!(serves("iroh_relay.serve = false", &only_old));
+    assert!(!serves("", &both));
+
+    let error = |text| format!("{:?}", load(text, &[]).unwrap_err());
+    let twice = error("discovery.serve_relay = true\niroh_relay.serve = false");
+    assert!(
+        twice.contains("line 1 has set it as discovery.serve_relay"),
+        "{twice}"
+    );
+    let invalid = error("discovery.relay_kib_per_s = 1");
+    assert!(
+        invalid.contains("discovery.relay_kib_per_s (line 1"),
+        "{invalid}"
+    );
+}

@@ -151,7 +151,7 @@ async fn only_listed_nodes_are_admitted_and_a_removed_one_gets_no_further_packet
     let listed = IrohAccess::Listed([id(2)].into());
     let mut rig = Rig::start(|settings| settings.access = listed).await;
     let refusal = rig.connect(3).await.err().unwrap();
-    assert!(refusal.contains("discovery.relay_nodes"), "{refusal}");
+    assert!(refusal.contains("iroh_relay.nodes"), "{refusal}");
     assert_eq!(rig.refused("not_listed"), 1);
     let mut member = rig.connect(2).await.unwrap();
     send(&mut rig.own, 2).await;

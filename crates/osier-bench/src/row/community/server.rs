@@ -133,8 +133,8 @@ fn run(folder: &Path, address: SocketAddr) -> Result<process::Server> {
             "--listen-api=127.0.0.1:0",
         ])
         .arg(format!("--listen-relay={address}"))
-        .env("OSIER_DISCOVERY_SERVE_RELAY", "true")
+        .env("OSIER_IROH_RELAY_SERVE", "true")
         // All members have one address.
-        .env("OSIER_DISCOVERY_RELAY_CONNECTIONS_PER_IP_MAX", "2048");
+        .env("OSIER_IROH_RELAY_CONNECTIONS_PER_IP_MAX", "2048");
     process::Server::start(command.stderr(Stdio::null()))
 }

@@ -98,7 +98,7 @@ pub(super) fn reachability(config: &Config) -> CheckResult {
         Mdns::Off => "mDNS is off",
     };
     let outside = match config.discovery.relays.len() {
-        _ if config.discovery.serve_relay => "reached through its own iroh relay".to_owned(),
+        _ if config.iroh_relay.serve => "reached through its own iroh relay".to_owned(),
         0 if config.announce_p2p.is_empty() => {
             "no relay: other networks need a route to this machine".to_owned()
         }
@@ -121,19 +121,19 @@ pub(super) fn iroh_relay(context: &Context) -> Option<CheckResult> {
     let running = context.connect_running();
     let url = match running.and_then(|node| node.get::<Relay>("/v1/relay")) {
         Ok(relays) => relays.iroh_relay?.url,
-        Err(_) if config.discovery.serve_relay => iroh_relay::expected_url(config),
+        Err(_) if config.iroh_relay.serve => iroh_relay::expected_url(config),
         Err(_) => return None,
     };
     let is_behind_proxy =
-        config.discovery.serve_relay && iroh_relay::listen_address(config).ip().is_loopback();
+        config.iroh_relay.serve && iroh_relay::listen_address(config).ip().is_loopback();
     let is_local = ["http://127.", "http://[::1]", "http://localhost"]
         .iter()
         .any(|start| url.starts_with(start));
     let (seen, hint) = if is_local {
-        let hint = "set discovery.relay_url to the URL of a proxy, or listen on 0.0.0.0";
+        let hint = "set iroh_relay.url to the URL of a proxy, or listen on 0.0.0.0";
         ("tickets name a loopback address: this machine only", hint)
     } else if !url.starts_with("https") {
-        let hint = "put a TLS proxy in front, and set discovery.relay_url to its URL";
+        let hint = "put a TLS proxy in front, and set iroh_relay.url to its URL";
         ("it has no TLS: pages served over HTTPS cannot use it", hint)
     } else if is_behind_proxy && config.relay.proxies.is_empty() {
         let hint = "list the proxy in relay.proxies";
