@@ -5,7 +5,7 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | `args` | the command line |
+//! | `args`, `help` | the command line |
 //! | `build_info` | the version and features of this build |
 //! | `command` | one file per command |
 //! | `client`, `label` | the typed API client, and topic names in its responses |
@@ -19,6 +19,7 @@ mod client;
 mod command;
 mod exit;
 mod failure;
+mod help;
 mod interrupt;
 mod label;
 mod output;
@@ -52,6 +53,7 @@ fn main() -> ExitCode {
     // clap exits with 2 on a usage error, which is `Exit::Usage`.
     let matches = Cli::command()
         .long_version(build_info::long_version())
+        .help_template(help::template(Cli::command()))
         .after_help(exit::help())
         .get_matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
