@@ -96,7 +96,7 @@ fn the_chat_example_exchanges_messages_and_reports_completeness() {
         one.until(line);
     }
     let mut two = Chat::start(Some(&ticket));
-    two.until("-- all 2 messages are here");
+    two.until("-- no message is missing");
     let shown: Vec<&String> = two
         .seen
         .iter()

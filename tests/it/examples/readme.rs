@@ -1,9 +1,6 @@
 //! The README's program does what the README says.
 
-use std::{
-    io::{BufRead, BufReader},
-    process::{Command, Stdio},
-};
+use std::process::Command;
 
 use crate::support::binary;
 
@@ -18,25 +15,12 @@ fn the_readmes_program_is_the_example() {
 }
 
 #[test]
-fn the_example_gets_the_entry_and_the_verdict() {
+fn the_example_prints_the_message_and_the_verdict() {
     let folder = tempfile::tempdir().unwrap();
-    let mut example = Command::new(binary().with_file_name("examples").join("hello"))
+    let output = Command::new(binary().with_file_name("examples").join("hello"))
         .current_dir(&folder)
-        .stdout(Stdio::piped())
-        .spawn()
+        .output()
         .expect("the example starts; `cargo build --examples` builds it");
-    let mut has_entry = false;
-    let mut has_verdict = false;
-    for line in BufReader::new(example.stdout.take().unwrap()).lines() {
-        let line = line.unwrap();
-        has_entry |= line == r#"Some(b"hello")"#;
-        // If the sync ends before the watch begins, the first state has the verdict.
-        has_verdict |= line == "Complete" || line == "Synced";
-        if has_entry && has_verdict {
-            break;
-        }
-    }
-    example.kill().unwrap();
-    example.wait().unwrap();
-    assert!(has_entry && has_verdict);
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(output.stdout, b"hello\nproven: no message is missing\n");
 }
