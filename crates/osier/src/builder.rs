@@ -246,7 +246,7 @@ impl Builder {
         self
     }
 
-    /// How many bytes of entries to cache, in all the topics of [`Osier::join_light`] together. This
+    /// How many bytes of entries to cache, in all [light](crate::JoinOptions::light) topics together. This
     /// node's pending writes and the store's indexes come on top. Default: 32 MiB.
     #[must_use]
     pub fn cache_bytes(mut self, bytes: u64) -> Self {

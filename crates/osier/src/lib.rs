@@ -8,33 +8,36 @@
 //!
 //! # Example
 //!
-//! Two nodes in one process. The second joins the first one's topic, and reads its history:
+//! Open a node, join a topic, open a *timeline*, publish, and show the status. Here both nodes are in one process:
 //!
 //! ```
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let dir = tempfile::tempdir()?;
-//! use osier::{Event, Osier, Position, SyncEvent};
+//! use osier::{Osier, Window};
 //!
 //! let owner = Osier::builder().data_dir(dir.path().join("owner")).open().await?;
-//! let notes = owner.create_topic("notes").await?;
-//! notes.publish("hello").await?;
+//! let ticket = owner.create_topic("notes").await?.ticket()?;
 //!
 //! let member = Osier::builder().data_dir(dir.path().join("member")).open().await?;
-//! let joined = member.join(&notes.ticket()?).await?;
+//! let notes = member.join(&ticket).await?;
+//! let mut timeline = notes.timeline(Window::newest(50)).await?;
+//! notes.publish("hello").await?;
 //!
-//! let mut watch = joined.watch(Position::START).await?;
-//! while let Some(event) = watch.next().await {
-//!     match event {
-//!         Event::Entry { entry, .. } => {
-//!             assert_eq!(entry.items()[0].bytes().unwrap(), "hello");
-//!             break;
-//!         }
-//!         Event::Sync(SyncEvent::HistorySynced(synced)) => {
-//!             println!("all {} entries are here", synced.entries);
-//!         }
-//!         _ => {}
+//! // Each update has the whole window, in the same order on every node.
+//! while let Some(update) = timeline.next().await {
+//!     let update = update?;
+//!     for message in update.messages.iter() {
+//!         println!("{:?}", message.text());
 //!     }
+//!     match &update.status.unproven {
+//!         None => println!("no message is missing"),
+//!         Some(reason) => println!("not proven: {reason:?}"),
+//!     }
+//! #   if update.status.is_proven() && !update.messages.is_empty() {
+//! #       assert_eq!(update.messages[0].text(), Some("hello"));
+//! #       break;
+//! #   }
 //! }
 //!
 //! member.shutdown().await;
@@ -46,6 +49,9 @@
 //! The node runs on [tokio](https://tokio.rs)'s multi-threaded runtime, which `#[tokio::main]` starts.
 //! Enable tokio's features `macros` and `rt-multi-thread` for that.
 //!
+//! A program that must handle every entry once, such as a bot or a shared document, *replays* the topic
+//! instead, with [`Topic::watch`].
+//!
 //! # Tasks
 //!
 //! Each of these has an example.
@@ -53,16 +59,18 @@
 //! | to | use |
 //! | --- | --- |
 //! | open a node, also one that other machines can reach | [`Builder::open`], [`Builder`] |
-//! | keep the node's key yourself | [`Builder::key`] |
 //! | invite somebody to a topic, and join it | [`Osier::join`] |
+//! | keep less of a topic, or reach members behind NAT | [`JoinOptions`] |
+//! | show messages, scroll back, and say whether any is missing | [`Timeline`] |
 //! | write | [`Topic::publish`] |
-//! | show history and new entries, and whether they are complete | [`Topic::watch`] |
 //! | keep edits, reactions, profiles or other state | [`Topic::set`], [`Topic::values`] |
 //! | count unread messages | [`Topic::unread`] |
-//! | read stored history in pages | [`Topic::page`] |
-//! | decide who may write, and whom members trust | [`Topic::grant`] |
+//! | handle every entry once, also after a restart | [`Topic::watch`] |
 //! | group topics, like the channels of a server | [`Space`] |
+//! | invite people to a space, and remove them | [`Osier::create_closed_space`] |
+//! | decide who may write, and whom members trust | [`Topic::grant`] |
 //! | keep history in object storage | [`Topic::archive`] |
+//! | keep the node's key yourself | [`Builder::key`] |
 //! | handle errors | [`Error`] |
 //! | shut down | [`Osier::shutdown`] |
 //!
@@ -76,18 +84,19 @@
 //! **An entry** ([`Entry`]) has an author, a time, a [`Kind`] and one or more *items* of bytes. It is
 //! signed, and linked by hash to its author's previous entry, so it cannot be forged or changed. It
 //! reaches an application as a [`Verified<Entry>`], which dereferences to the entry. An application's
-//! own entries have the kind [`Kind::APPLICATION`]. Skip the other kinds when you show messages.
+//! own entries have the kind [`Kind::APPLICATION`], and a timeline shows them as *messages*.
 //!
 //! **A role** ([`Role`]) says how much of a topic a node keeps. An *archive* keeps everything, and can
 //! confirm to others that their history is complete. A *peer* keeps everything too, but does not
 //! confirm that it is all. A *replay node* keeps only the newest entries. The owner is an archive, and
-//! other nodes join as peers unless they choose otherwise ([`Osier::join_as`]).
+//! other nodes join as peers unless they choose otherwise ([`JoinOptions`]). A *light node* only caches
+//! what its application shows.
 //!
 //! **Complete** means that a trusted archive has signed a summary of what it holds, and that this node
 //! has verified that it holds the same. Members trust the owner and the nodes that the owner has
 //! granted. While none of them can be reached, members still exchange entries, but the topic's
 //! [`TopicPhase`] is `Failed` and [`Topic::completion`] names the step that would help. A [`Rule`]
-//! says how many of them must agree.
+//! says how many of them must agree. **Proven** says the same of a timeline's window.
 //!
 //! # Cargo features
 //!
@@ -112,6 +121,7 @@ mod feature;
 mod home;
 #[doc(hidden)]
 pub mod internal;
+mod join_options;
 mod key;
 mod keyed;
 mod left;
@@ -166,6 +176,7 @@ pub use self::{
     error::{Error, ErrorKind, Fault},
     event::Event,
     home::Home,
+    join_options::JoinOptions,
     key::NodeKey,
     node::{CheckReport, Osier, TOPICS_MAX},
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},

@@ -1,18 +1,12 @@
-//! Light nodes: joining as one, and telling its cache what the application reads.
+//! Light nodes: their role, and telling a cache what the application reads.
 
 use std::{fmt, str::FromStr};
 
-use osier_core::{Role, Ticket};
+use osier_core::Role;
 use osier_session::Demand;
 use osier_store::Store;
 
-use crate::{
-    error::Result,
-    node::{JoinOptions, Osier},
-    page::blocking,
-    space::Space,
-    topic::Topic,
-};
+use crate::{error::Result, page::blocking, topic::Topic};
 
 /// The most that a light node keeps of a topic: twenty screens, in a few hundred kilobytes.
 pub(crate) const LIGHT_ENTRIES: u64 = 1_000;
@@ -31,89 +25,8 @@ pub enum JoinRole {
 #[error("{0:?} is not a role: use archive, replay, peer or light")]
 pub struct JoinRoleTextInvalid(String);
 
-impl Osier {
-    /// Joins a topic as a *light node*, or makes a known topic light, which deletes most of it.
-    ///
-    /// A light node caches what its application shows, and has the archives prove it. Its download,
-    /// storage and idle traffic do not grow with the history or the members. It serves nobody.
-    /// [`Topic::role`] reports it as [`Role::Replay`], and [`Osier::join_as`] gives it another role.
-    ///
-    /// It works as a replay node in a topic that it owns or is granted to provide, and in one whose
-    /// archives cannot serve light nodes.
-    ///
-    /// ```
-    /// # #[tokio::main]
-    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    /// # let dir = tempfile::tempdir()?;
-    /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
-    /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
-    /// # let ticket = node.create_topic("lobby").await?.ticket()?;
-    /// let topic = member.join_light(&ticket).await?;
-    /// let timeline = topic.timeline(osier::Window::newest(50)).await?;
-    /// assert!(timeline.loaded().await?.status.is_proven());
-    /// # node.shutdown().await;
-    /// # member.shutdown().await;
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// As [`Osier::join`].
-    pub async fn join_light(&self, ticket: &Ticket) -> Result<Topic> {
-        self.join_in(ticket, Some(JoinRole::Light), false).await
-    }
-
-    /// Like [`Osier::join_light`], for a space and all its topics. To keep one of them whole, pass its
-    /// [`Topic::ticket`] to [`Osier::join_as`].
-    ///
-    /// # Errors
-    /// As [`Osier::join_space_as`].
-    pub async fn join_space_light(&self, ticket: &Ticket) -> Result<Space> {
-        self.join_space_in(ticket, Some(JoinRole::Light), false)
-            .await
-    }
-
-    /// Joins a topic with all the options of the local API.
-    #[doc(hidden)]
-    pub async fn join_in(
-        &self,
-        ticket: &Ticket,
-        role: Option<JoinRole>,
-        uses_relays: bool,
-    ) -> Result<Topic> {
-        self.join_with(
-            ticket,
-            JoinOptions {
-                role,
-                uses_relays,
-                ..JoinOptions::default()
-            },
-        )
-        .await
-    }
-
-    /// The same for a space.
-    #[doc(hidden)]
-    pub async fn join_space_in(
-        &self,
-        ticket: &Ticket,
-        role: Option<JoinRole>,
-        uses_relays: bool,
-    ) -> Result<Space> {
-        self.join_space_with(
-            ticket,
-            JoinOptions {
-                role,
-                uses_relays,
-                ..JoinOptions::default()
-            },
-        )
-        .await
-    }
-}
-
 impl Topic {
-    /// Whether this node has joined the topic with [`Osier::join_light`].
+    /// Whether this node has joined the topic with [`JoinOptions::light`](crate::JoinOptions::light).
     ///
     /// # Errors
     /// If the store cannot be read.

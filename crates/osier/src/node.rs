@@ -22,6 +22,7 @@ use crate::{
     builder::Builder,
     error::{Error, Result},
     home::Home,
+    join_options::JoinOptions,
     light::{JoinRole, LIGHT_ENTRIES},
     page::{self, blocking},
     record,
@@ -81,12 +82,13 @@ pub(crate) struct JoinDefaults {
     pub(crate) replay_entries: u64,
 }
 
+/// [`JoinOptions`], and what only the node itself decides.
 #[derive(Debug, Clone, Copy, Default)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "they are independent options"
 )]
-pub(crate) struct JoinOptions {
+pub(crate) struct JoinPlan {
     /// Whether a topic that is joined already stays as it is.
     pub(crate) keeps_known: bool,
     /// If `None`, a known topic keeps its role and a new one gets that of [`JoinDefaults`].
@@ -101,7 +103,7 @@ pub(crate) struct JoinOptions {
     pub(crate) may_be_closed: bool,
 }
 
-impl JoinOptions {
+impl JoinPlan {
     pub(crate) const CREATE: Self = Self {
         keeps_known: false,
         role: Some(JoinRole::Replica(Role::Archive)),
@@ -110,6 +112,16 @@ impl JoinOptions {
         uses_relays: false,
         may_be_closed: false,
     };
+}
+
+impl From<JoinOptions> for JoinPlan {
+    fn from(options: JoinOptions) -> Self {
+        Self {
+            role: options.role,
+            uses_relays: options.uses_relay,
+            ..Self::default()
+        }
+    }
 }
 
 /// Compares an index with the log and describes each fault.
@@ -204,7 +216,7 @@ impl Osier {
     /// As [`Osier::create_topic`].
     pub async fn create_topic_for(&self, writing: Writing, name: &str) -> Result<Topic> {
         let ticket = self.new_ticket(writing, name)?;
-        self.join_with(&ticket, JoinOptions::CREATE).await
+        self.join_planned(&ticket, JoinPlan::CREATE).await
     }
 
     pub(crate) fn new_ticket(&self, writing: Writing, name: &str) -> Result<Ticket> {
@@ -216,7 +228,8 @@ impl Osier {
     /// ticket's addresses.
     ///
     /// This returns at once, without reaching any other node. The history then arrives in the
-    /// background, and [`Topic::watch`] reports how far it is. The node stays a member after a restart.
+    /// background, and a [`Topic::timeline`] shows the newest messages first. The node stays a member after a
+    /// restart. [`Osier::join_with`] takes options.
     ///
     /// ```
     /// # #[tokio::main]
@@ -242,21 +255,26 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written, or the node has [`TOPICS_MAX`] topics.
     pub async fn join(&self, ticket: &Ticket) -> Result<Topic> {
-        self.join_with(ticket, JoinOptions::default()).await
+        self.join_planned(ticket, JoinPlan::default()).await
     }
 
-    /// Joins a topic in a role, or changes a known topic's role and addresses. Changing to
-    /// [`Role::Replay`] deletes all but the newest entries, unless the topic has a bucket. A node
-    /// that is to keep more than before fetches it, and is not synced until it has.
+    /// Like [`Osier::join`], with options. For a known topic, they change how this node takes part.
+    ///
+    /// # Errors
+    /// As [`Osier::join`].
+    pub async fn join_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
+        self.join_planned(ticket, options.into()).await
+    }
+
+    /// [`Osier::join_with`] and [`JoinOptions::role`] in one call.
     ///
     /// # Errors
     /// If the store cannot be written.
     pub async fn join_as(&self, ticket: &Ticket, role: Role) -> Result<Topic> {
-        self.join_in(ticket, Some(JoinRole::Replica(role)), false)
-            .await
+        self.join_with(ticket, JoinOptions::new().role(role)).await
     }
 
-    pub(crate) async fn join_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
+    pub(crate) async fn join_planned(&self, ticket: &Ticket, options: JoinPlan) -> Result<Topic> {
         // Spawned so that cancellation cannot leave the topic closed.
         let node = self.clone();
         let ticket = ticket.clone();
@@ -269,7 +287,7 @@ impl Osier {
             .map_err(|_| Error::Stopped)?
     }
 
-    async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
+    async fn reopen(&self, ticket: &Ticket, options: JoinPlan) -> Result<Topic> {
         let known = self.inner.store()?.topic(ticket.topic())?;
         if options.keeps_known && known.is_some() {
             return self.topic(ticket.topic());
@@ -357,7 +375,7 @@ impl Osier {
         &self,
         ticket: &Ticket,
         role: JoinRole,
-        options: JoinOptions,
+        options: JoinPlan,
         known: Option<&TopicRecord>,
     ) -> Result<TopicRecord> {
         let entries = match role {

@@ -3,26 +3,22 @@
 use osier_core::{Role, Ticket};
 use osier_runtime::{Node, RelayUse};
 
-use crate::{error::Result, light::JoinRole, node::Osier, space::Space, topic::Topic};
+use crate::{
+    error::Result, join_options::JoinOptions, light::JoinRole, node::Osier, space::Space,
+    topic::Topic,
+};
 
 impl Osier {
-    /// Like [`Osier::join`], or like [`Osier::join_as`] with a role, and also uses the iroh relays
-    /// that the ticket names. That reaches members behind NAT.
-    ///
-    /// The node uses these relays at every start until it leaves the topic. If the topic is joined
-    /// again, it uses those of the new ticket. [`Builder::use_ticket_relays`] says what using a relay
-    /// means, and does this for all topics.
+    /// [`Osier::join_with`] and [`JoinOptions::use_relay`] in one call.
     ///
     /// # Errors
     /// As [`Osier::join`].
-    ///
-    /// [`Builder::use_ticket_relays`]: crate::Builder::use_ticket_relays
     pub async fn join_using_relay(&self, ticket: &Ticket, role: Option<Role>) -> Result<Topic> {
-        self.join_in(ticket, role.map(JoinRole::Replica), true)
+        self.join_with(ticket, JoinOptions::of(role.map(JoinRole::Replica), true))
             .await
     }
 
-    /// Like [`Osier::join_using_relay`], for a space. The relays serve all its topics.
+    /// [`Osier::join_space_with`] and [`JoinOptions::use_relay`] in one call.
     ///
     /// # Errors
     /// As [`Osier::join_space_as`].
@@ -31,7 +27,7 @@ impl Osier {
         ticket: &Ticket,
         role: Option<Role>,
     ) -> Result<Space> {
-        self.join_space_in(ticket, role.map(JoinRole::Replica), true)
+        self.join_space_with(ticket, JoinOptions::of(role.map(JoinRole::Replica), true))
             .await
     }
 

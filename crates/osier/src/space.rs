@@ -31,7 +31,7 @@ pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 use self::completion::{Observed, PENDING, history_in};
 use crate::{
     error::{Error, Result},
-    node::{JoinOptions, Osier},
+    node::{JoinPlan, Osier},
     topic::Topic,
 };
 
@@ -103,11 +103,11 @@ impl Osier {
     /// If the name is empty or longer than 128 bytes, or the store cannot be written.
     pub async fn create_space(&self, name: &str) -> Result<Space> {
         let ticket = self.new_ticket(Writing::Open, name)?;
-        let options = JoinOptions {
+        let options = JoinPlan {
             space_role: Some(Role::Peer),
-            ..JoinOptions::CREATE
+            ..JoinPlan::CREATE
         };
-        let control = self.join_with(&ticket, options).await?;
+        let control = self.join_planned(&ticket, options).await?;
         let space = Space::new(self, control);
         let empty = Manifest::new(1, &[])?;
         let records = [Control::Space(empty), Control::GrantsShared];
@@ -256,7 +256,7 @@ impl Space {
                 let cause = format!("the space {:?} has a topic {name:?} already", space.name());
                 return Err(NodeError::Command(CommandError::Invalid(cause)).into());
             }
-            let topic = space.node.join_with(&ticket, JoinOptions::CREATE).await?;
+            let topic = space.node.join_planned(&ticket, JoinPlan::CREATE).await?;
             if let Err(error) = space.list(&topic).await {
                 // Nobody knows of the topic, and a second attempt would make a namesake.
                 let _ = space.node.leave(topic.id()).await;

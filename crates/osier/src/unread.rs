@@ -43,7 +43,7 @@ impl Topic {
     /// # let node = osier::Osier::builder().data_dir(dir.path().join("node")).open().await?;
     /// # let member = osier::Osier::builder().data_dir(dir.path().join("member")).open().await?;
     /// # let owners = node.create_topic("chat").await?;
-    /// # let topic = member.join_light(&owners.ticket()?).await?;
+    /// # let topic = member.join_with(&owners.ticket()?, osier::JoinOptions::new().light()).await?;
     /// let timeline = topic.timeline(osier::Window::newest(50)).await?;
     /// let read = timeline.loaded().await?.read_mark;
     /// drop(timeline);

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use osier::{Osier, Role, internal::JoinRole};
+use osier::{JoinOptions, Osier, Role, internal::JoinRole};
 use tokio::time::sleep;
 
 use self::{chat::Chat, member::Member, server::Server};
@@ -149,7 +149,9 @@ async fn returning_to_one_topic(
     for _visit in ["first", "second"] {
         let before = proxy.bytes();
         let node = Osier::builder().data_dir(folder.path()).open().await?;
-        let topic = node.join_in(&ticket, Some(role), true).await?;
+        let topic = node
+            .join_with(&ticket, JoinOptions::of(Some(role), true))
+            .await?;
         let _open = screen(&topic).await?;
         until_synced(&topic).await?;
         sleep(SUBSCRIBING_TAKES).await;
@@ -173,7 +175,13 @@ async fn beside_a_download(
     let download = member.node.join_as(&large, Role::Peer).await?;
     sleep(Duration::from_secs(5)).await;
     let begun = Instant::now();
-    screen(&member.node.join_in(&unseen, Some(role), false).await?).await?;
+    screen(
+        &member
+            .node
+            .join_with(&unseen, JoinOptions::of(Some(role), false))
+            .await?,
+    )
+    .await?;
     column
         .add(
             "a first screen beside a download, at 1 Mbit/s",

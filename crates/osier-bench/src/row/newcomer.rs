@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Result, ensure};
-use osier::{Space, Ticket, Timestamp, Topic, internal::JoinRole};
+use osier::{JoinOptions, Space, Ticket, Timestamp, Topic};
 use tokio::time::{sleep, timeout};
 
 use super::{
@@ -166,12 +166,13 @@ impl Spaces {
         Ok(match access {
             Access::Open => {
                 let ticket = only_through(&self.open, address)?;
-                node.join_space_light(&ticket).await?
+                node.join_space_with(&ticket, JoinOptions::new().light())
+                    .await?
             }
             Access::Closed => {
                 let server = self.server.osier.id();
                 let invite = self.closed.invite_through(server, &address.to_string())?;
-                node.join_link_in(&invite, Some(JoinRole::Light), false)
+                node.join_link_with(&invite, JoinOptions::new().light())
                     .await?
             }
         })

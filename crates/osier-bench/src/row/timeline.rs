@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
 use osier::{
-    Mark, Osier, Role, Space, Ticket, Timeline, TimelineUpdate, Timestamp, Topic, Window,
-    internal::JoinRole,
+    JoinOptions, Mark, Osier, Role, Space, Ticket, Timeline, TimelineUpdate, Timestamp, Topic,
+    Window, internal::JoinRole,
 };
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
@@ -88,9 +88,14 @@ async fn join_for_screen(
     let joiner = Node::open(listen).await?;
     let ticket = only_through(&topic.ticket()?, address)?;
     let begun = Instant::now();
-    let shown = screen(&joiner.osier.join_in(&ticket, Some(role), false).await?)
-        .await?
-        .1;
+    let shown = screen(
+        &joiner
+            .osier
+            .join_with(&ticket, JoinOptions::of(Some(role), false))
+            .await?,
+    )
+    .await?
+    .1;
     let result = (begun.elapsed(), link.map_or(0, Link::bytes));
     ensure!(
         shown.messages == screen(topic).await?.1.messages,
@@ -115,7 +120,10 @@ async fn join_space(size: u64, authors: u64, args: &Args, report: &mut Report) -
     for _ in 0..args.rounds {
         let light = Node::open(FAR).await?;
         let begun = Instant::now();
-        let joined = light.osier.join_space_light(&space.ticket()?).await?;
+        let joined = light
+            .osier
+            .join_space_with(&space.ticket()?, JoinOptions::new().light())
+            .await?;
         joined.follow().await?;
         let osier = &light.osier;
         let listed = space.manifest()?.context("it has a list")?;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use osier::{Selection, Topic, Window};
+use osier::{JoinOptions, Selection, Topic, Window};
 use osier_core::SubjectId;
 use osier_session::{Lookup, ValueQuery};
 use tokio::time::sleep;
@@ -67,7 +67,10 @@ async fn old_profile(size: u64, args: &Args, report: &mut Report) -> Result<f64>
         let link = Link::to(archive.address()?)?;
         let light = Node::open(NEAR).await?;
         let ticket = only_through(&topic.ticket()?, link.address)?;
-        let joined = light.osier.join_light(&ticket).await?;
+        let joined = light
+            .osier
+            .join_with(&ticket, JoinOptions::new().light())
+            .await?;
         until_synced(&joined).await?;
         let read = async {
             let view = joined
@@ -191,7 +194,10 @@ async fn first_screen(
         window = window.with_values();
     }
     let begun = Instant::now();
-    let joined = light.osier.join_light(&ticket).await?;
+    let joined = light
+        .osier
+        .join_with(&ticket, JoinOptions::new().light())
+        .await?;
     let update = joined.timeline(window).await?.loaded().await?;
     let time = milliseconds(begun.elapsed());
     let last = update.messages.last().context("the screen is empty")?;
@@ -227,7 +233,10 @@ async fn unread_counts(args: &Args, report: &mut Report) -> Result<()> {
         let link = Link::to(archive.address()?)?;
         let light = Node::open(NEAR).await?;
         let ticket = only_through(&space.ticket()?, link.address)?;
-        let joined = light.osier.join_space_light(&ticket).await?;
+        let joined = light
+            .osier
+            .join_space_with(&ticket, JoinOptions::new().light())
+            .await?;
         joined.follow().await?;
         for id in marks.keys() {
             for _ in 0..1_000 {

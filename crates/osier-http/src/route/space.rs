@@ -7,7 +7,7 @@ use axum::{
     response::{Response, sse},
 };
 use futures_util::stream::unfold;
-use osier::{Role, Space, SpaceLink, SpaceMessageWatch, SpaceUpdate, TicketKind};
+use osier::{JoinOptions, Role, Space, SpaceLink, SpaceMessageWatch, SpaceUpdate, TicketKind};
 use osier_api::{
     AddSpace, AddSpaceTopic, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
     Spaces, TopicTicket, hex,
@@ -169,12 +169,18 @@ async fn join(
     let osier = &shared.osier;
     Ok(match link {
         Some(link) => {
-            let space = osier.join_link_in(&link, role, uses_relay).await?;
+            let space = osier
+                .join_link_with(&link, JoinOptions::of(role, uses_relay))
+                .await?;
             // The caller's next request may name any of its topics.
             space.follow_roster().await?;
             space
         }
-        None => osier.join_space_in(&ticket, role, uses_relay).await?,
+        None => {
+            osier
+                .join_space_with(&ticket, JoinOptions::of(role, uses_relay))
+                .await?
+        }
     })
 }
 

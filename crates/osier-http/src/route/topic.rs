@@ -1,7 +1,7 @@
 //! `/v1/topics`: list, create, join, inspect and leave.
 
 use axum::{Json, extract::State, http::StatusCode};
-use osier::{Role, TicketKind, Topic, TopicInfo, Writing, internal::JoinRole};
+use osier::{JoinOptions, Role, TicketKind, Topic, TopicInfo, Writing, internal::JoinRole};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use crate::{
@@ -108,7 +108,10 @@ async fn join(
             check_deletion(&info, &format!("joining it as {role}"))?;
         }
     }
-    Ok(shared.osier.join_in(&ticket, role, uses_relay).await?)
+    Ok(shared
+        .osier
+        .join_with(&ticket, JoinOptions::of(role, uses_relay))
+        .await?)
 }
 
 /// Deleting history that others rely on needs explicit consent.

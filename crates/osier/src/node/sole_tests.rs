@@ -7,7 +7,7 @@ use osier_store::SoleFile;
 use redb::StorageBackend;
 
 use super::*;
-use crate::{ErrorKind, Rank};
+use crate::{ErrorKind, JoinOptions, Rank};
 
 /// A file in memory, under a quota.
 #[derive(Debug, Clone, Default)]
@@ -210,7 +210,10 @@ async fn a_cache_makes_room_for_own_writes_under_a_small_quota() {
     let mut topics = Vec::new();
     for name in ["files", "chat"] {
         let original = archive.create_topic(name).await.unwrap();
-        let cache = node.join_light(&original.ticket().unwrap()).await.unwrap();
+        let cache = node
+            .join_with(&original.ticket().unwrap(), JoinOptions::new().light())
+            .await
+            .unwrap();
         topics.push((original, cache));
     }
     let [(files, followed), (chat, written)] = &topics[..] else {

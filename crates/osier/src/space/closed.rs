@@ -34,7 +34,7 @@ pub(super) use self::retractions::AdminRetractions;
 pub use self::roster::{
     Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
 };
-use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinOptions};
+use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinPlan};
 
 /// What the roster of a closed space means for this node in one topic.
 #[doc(hidden)]
@@ -211,7 +211,7 @@ impl Topic {
 pub(crate) fn check_closed_ticket(
     ticket: &Ticket,
     known: Option<&TopicRecord>,
-    options: JoinOptions,
+    options: JoinPlan,
 ) -> Result<()> {
     let Some(known) = known.map(topic_ticket).transpose()? else {
         if ticket.closed_space().is_some() && !options.may_be_closed {

@@ -6,8 +6,9 @@ use osier_runtime::space_role;
 use super::Space;
 use crate::{
     error::{Error, Result},
+    join_options::JoinOptions,
     light::JoinRole,
-    node::{JoinOptions, Osier},
+    node::{JoinPlan, Osier},
     topic::Topic,
 };
 
@@ -18,26 +19,33 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written.
     pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
-        self.join_space_with(ticket, JoinOptions::default()).await
+        self.join_space_planned(ticket, JoinPlan::default()).await
     }
 
-    /// Joins a space in a role, or changes a known space's role and addresses.
+    /// Like [`Osier::join_space`], with options.
     ///
-    /// The role applies to the control topic and to every listed topic, also to later ones. A topic
-    /// that has been given another role than the space's, with [`Osier::join_as`], keeps it. Changing to
-    /// [`Role::Replay`] deletes all but the newest entries of each topic that has no bucket.
+    /// They apply to the control topic and to every listed topic, also to later ones. A topic that
+    /// [`Osier::join_with`] has given another role than the space's keeps it.
+    ///
+    /// # Errors
+    /// If the store cannot be written. A second call goes on where the first has failed.
+    pub async fn join_space_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Space> {
+        self.join_space_planned(ticket, options.into()).await
+    }
+
+    /// [`Osier::join_space_with`] and [`JoinOptions::role`] in one call.
     ///
     /// # Errors
     /// If the store cannot be written. A second call goes on where the first has failed.
     pub async fn join_space_as(&self, ticket: &Ticket, role: Role) -> Result<Space> {
-        self.join_space_in(ticket, Some(JoinRole::Replica(role)), false)
+        self.join_space_with(ticket, JoinOptions::new().role(role))
             .await
     }
 
-    pub(crate) async fn join_space_with(
+    pub(crate) async fn join_space_planned(
         &self,
         ticket: &Ticket,
-        mut options: JoinOptions,
+        mut options: JoinPlan,
     ) -> Result<Space> {
         let _guard = self.inner.spaces.membership.lock().await;
         let known = self.inner.store()?.topic(ticket.topic())?;
@@ -52,7 +60,7 @@ impl Osier {
             .map(JoinRole::reported)
             .or(known.as_ref().and_then(space_role));
         options.space_role = Some(role.unwrap_or(self.inner.defaults.role.reported()));
-        Ok(Space::new(self, self.join_with(ticket, options).await?))
+        Ok(Space::new(self, self.join_planned(ticket, options).await?))
     }
 
     async fn change_listed_roles(&self, space: TopicId, role: JoinRole) -> Result<()> {
@@ -62,7 +70,8 @@ impl Osier {
         };
         for topic in known.topics_in_its_role()? {
             if topic.join_role()? != role {
-                self.join_in(&topic.ticket, Some(role), false).await?;
+                self.join_with(&topic.ticket, JoinOptions::of(Some(role), false))
+                    .await?;
             }
         }
         Ok(())
@@ -195,14 +204,14 @@ impl Space {
         for (node, address) in space.addresses()? {
             ticket = ticket.with_address(node, &address);
         }
-        let options = JoinOptions {
+        let options = JoinPlan {
             role: Some(space.join_role()?),
             // The application may be joining it right now, in a role of its own choice.
             keeps_known: true,
             may_be_closed: space.is_closed(),
-            ..JoinOptions::default()
+            ..JoinPlan::default()
         };
-        self.node.join_with(&ticket, options).await
+        self.node.join_planned(&ticket, options).await
     }
 
     /// Tells a topic that has failed of the nodes that only the space knows. That reopens the topic, so

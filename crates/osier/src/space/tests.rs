@@ -81,12 +81,12 @@ async fn a_listed_topic_is_left_once_its_space_was() {
 async fn a_space_of_an_earlier_release_shares_its_grants_only_when_asked() {
     let dir = tempfile::tempdir().unwrap();
     let osier = node(&dir).await;
-    let options = JoinOptions {
+    let options = JoinPlan {
         space_role: Some(Role::Peer),
-        ..JoinOptions::CREATE
+        ..JoinPlan::CREATE
     };
     let ticket = osier.new_ticket(Writing::Open, "team").unwrap();
-    let space = Space::new(&osier, osier.join_with(&ticket, options).await.unwrap());
+    let space = Space::new(&osier, osier.join_planned(&ticket, options).await.unwrap());
     let member = secret(5).node_id();
     let before = space.create_topic(Writing::Granted, "a").await.unwrap();
     space.grant_writer(member).await.unwrap();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use osier::{Event, Order, Osier, Position, TimeMark, Topic, Watch, Window};
+use osier::{Event, JoinOptions, Order, Osier, Position, TimeMark, Topic, Watch, Window};
 use tokio::time::{sleep, timeout};
 
 const BUDGET: u64 = 400_000;
@@ -28,7 +28,10 @@ async fn all_caches_share_one_budget_and_timelines_reach_beyond_it() {
     for name in ["one", "two", "three"] {
         let topic = owner.create_topic(name).await.unwrap();
         write(&topic, 100).await;
-        let light = member.join_light(&topic.ticket().unwrap()).await.unwrap();
+        let light = member
+            .join_with(&topic.ticket().unwrap(), JoinOptions::new().light())
+            .await
+            .unwrap();
         until_synced(&light).await;
         let page = light
             .page(
@@ -103,7 +106,10 @@ async fn reading_the_log_keeps_its_order_and_disturbs_no_open_stream() {
     let member = builder("member").replay_entries(80).open().await.unwrap();
     let topic = owner.create_topic("chat").await.unwrap();
     write(&topic, 100).await;
-    let light = member.join_light(&topic.ticket().unwrap()).await.unwrap();
+    let light = member
+        .join_with(&topic.ticket().unwrap(), JoinOptions::new().light())
+        .await
+        .unwrap();
     until_synced(&light).await;
     let mut from_now = light
         .watch(light.before_last(0).await.unwrap())

@@ -3,8 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use osier::{
-    Cursor, EntryHash, Event, Kind, Order, Osier, Position, Removal, Role, SpaceCursor,
-    SpaceMessageWatch, SpaceUpdate, SyncEvent, Topic, TopicId, Watch, Window, Writing,
+    Cursor, EntryHash, Event, JoinOptions, Kind, Order, Osier, Position, Removal, Role,
+    SpaceCursor, SpaceMessageWatch, SpaceUpdate, SyncEvent, Topic, TopicId, Watch, Window, Writing,
     internal::{JoinRole, core::Retraction},
 };
 use tokio::time::{sleep, timeout};
@@ -56,7 +56,10 @@ async fn a_replay_ends_after_the_whole_history_in_every_role_and_state() {
         for has_synced in [false, true] {
             let member = open(folder.path(), &format!("{role} {has_synced}")).await;
             let topic = member
-                .join_in(&original.ticket().unwrap(), Some(role), false)
+                .join_with(
+                    &original.ticket().unwrap(),
+                    JoinOptions::of(Some(role), false),
+                )
                 .await
                 .unwrap();
             if has_synced {
@@ -82,7 +85,10 @@ async fn a_resumed_stream_reports_a_gap_exactly_if_it_has_skipped_entries() {
     for role in PARTIAL {
         let mut member = open(folder.path(), &role.to_string()).await;
         let topic = member
-            .join_in(&original.ticket().unwrap(), Some(role), false)
+            .join_with(
+                &original.ticket().unwrap(),
+                JoinOptions::of(Some(role), false),
+            )
             .await
             .unwrap();
         let mut watch = topic.watch(Position::START).await.unwrap();
@@ -152,7 +158,10 @@ async fn a_stream_reports_entries_that_arrived_late_while_its_node_was_away() {
         write(&original, 200).await;
 
         let member = open(folder.path(), "member").await;
-        let topic = member.join_in(&ticket, Some(role), false).await.unwrap();
+        let topic = member
+            .join_with(&ticket, JoinOptions::of(Some(role), false))
+            .await
+            .unwrap();
         let mut watch = topic.watch(Position::START).await.unwrap();
         assert!(!until_synced(&mut watch).await.1, "{role}");
         member.shutdown().await;
@@ -182,7 +191,10 @@ async fn a_reader_that_keeps_up_is_told_of_no_gap() {
     for role in PARTIAL {
         let member = open(folder.path(), &role.to_string()).await;
         let ticket = original.ticket().unwrap();
-        let topic = member.join_in(&ticket, Some(role), false).await.unwrap();
+        let topic = member
+            .join_with(&ticket, JoinOptions::of(Some(role), false))
+            .await
+            .unwrap();
         let mut watch = topic.watch(Position::START).await.unwrap();
         until_synced(&mut watch).await;
         let oldest = original.publish("oldest").await.unwrap();
@@ -217,10 +229,16 @@ async fn joining_again_leaves_a_synced_topics_streams_open() {
     let ticket = original.ticket().unwrap();
     for role in PARTIAL.into_iter().chain([JoinRole::Replica(Role::Peer)]) {
         let member = open(folder.path(), &role.to_string()).await;
-        let topic = member.join_in(&ticket, Some(role), false).await.unwrap();
+        let topic = member
+            .join_with(&ticket, JoinOptions::of(Some(role), false))
+            .await
+            .unwrap();
         let mut watch = topic.watch(Position::START).await.unwrap();
         until_synced(&mut watch).await;
-        member.join_in(&ticket, Some(role), false).await.unwrap();
+        member
+            .join_with(&ticket, JoinOptions::of(Some(role), false))
+            .await
+            .unwrap();
         write(&original, 1).await;
         loop {
             let event = timeout(PATIENCE, watch.next()).await.unwrap();
@@ -314,7 +332,11 @@ async fn a_spaces_stream_reports_that_a_new_topic_is_longer_than_the_node_keeps(
         let member = open(folder.path(), "member").await;
         let ticket = space.ticket().unwrap();
         let joined = match role {
-            JoinRole::Light => member.join_space_light(&ticket).await,
+            JoinRole::Light => {
+                member
+                    .join_space_with(&ticket, JoinOptions::new().light())
+                    .await
+            }
             JoinRole::Replica(role) => member.join_space_as(&ticket, role).await,
         };
         let mut watch = joined.unwrap().watch_messages().await.unwrap();

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use osier::{Error, Osier, Selection, ValueUpdate, ValueView, Window, Writing};
+use osier::{Error, JoinOptions, Osier, Selection, ValueUpdate, ValueView, Window, Writing};
 use tempfile::TempDir;
 use tokio::time::timeout;
 
@@ -34,7 +34,10 @@ async fn a_thread_is_counted_paged_and_moderated_beyond_the_cache() {
     let (_folder, owner, member) = two_nodes().await;
     let topic = owner.create_topic("chat").await.unwrap();
     let question = topic.publish("a question").await.unwrap();
-    let light = member.join_light(&topic.ticket().unwrap()).await.unwrap();
+    let light = member
+        .join_with(&topic.ticket().unwrap(), JoinOptions::new().light())
+        .await
+        .unwrap();
     for n in 0..5 {
         light
             .set(question, &format!("reply/{n}"), n.to_string())
@@ -79,7 +82,10 @@ async fn a_mark_is_a_subject_without_an_archive_and_a_hash_is_not() {
         .publish_many(vec!["later".into(); 2_000])
         .await
         .unwrap();
-    let light = member.join_light(&topic.ticket().unwrap()).await.unwrap();
+    let light = member
+        .join_with(&topic.ticket().unwrap(), JoinOptions::new().light())
+        .await
+        .unwrap();
     let timeline = light
         .timeline(Window::around(old, 0, 1).with_values())
         .await
@@ -115,7 +121,7 @@ async fn a_spaces_unread_messages_are_counted_in_one_call() {
         topics.push(topic);
     }
     let joined = member
-        .join_space_light(&space.ticket().unwrap())
+        .join_space_with(&space.ticket().unwrap(), JoinOptions::new().light())
         .await
         .unwrap();
     joined.follow().await.unwrap();

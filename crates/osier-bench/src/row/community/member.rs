@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
-use osier::{NodeKey, Osier, SpaceEvent, Timeline, Topic, internal::JoinRole};
+use osier::{JoinOptions, NodeKey, Osier, SpaceEvent, Timeline, Topic, internal::JoinRole};
 use tempfile::TempDir;
 use tokio::{task::JoinSet, time::timeout};
 
@@ -61,8 +61,14 @@ impl Member {
             .open()
             .await?;
         let space = match invitation {
-            Invitation::Ticket(ticket) => node.join_space_in(ticket, Some(role), true).await?,
-            Invitation::Link(link) => node.join_link_in(link, Some(role), true).await?,
+            Invitation::Ticket(ticket) => {
+                node.join_space_with(ticket, JoinOptions::of(Some(role), true))
+                    .await?
+            }
+            Invitation::Link(link) => {
+                node.join_link_with(link, JoinOptions::of(Some(role), true))
+                    .await?
+            }
         };
         let mut watch = space.watch().await?;
         let synced = async {

@@ -7,7 +7,7 @@ use osier_status::RosterError;
 use osier_sync::RosterCommand;
 
 use super::{refused, roster_error, servers::server_of};
-use crate::{Error, Osier, Result, Space, light::JoinRole, node::JoinOptions};
+use crate::{Error, JoinOptions, Osier, Result, Space, light::JoinRole, node::JoinPlan};
 
 impl Osier {
     /// Creates a *closed space*, whose topics go only to the devices of its members. This node's person is its owner.
@@ -81,13 +81,17 @@ impl Osier {
         }
         let role = server.is_none().then_some(JoinRole::Replica(Role::Archive));
         // The server's token is the operator's word on how to reach it.
-        self.enter(&ticket, (role, server.is_some()), async |space| {
-            space.keep_seed(seed).await?;
-            if let Some(token) = server {
-                space.ask_to_host(token).await?;
-            }
-            space.command(RosterCommand::Found(term)).await.map(drop)
-        })
+        self.enter(
+            &ticket,
+            JoinOptions::of(role, server.is_some()),
+            async |space| {
+                space.keep_seed(seed).await?;
+                if let Some(token) = server {
+                    space.ask_to_host(token).await?;
+                }
+                space.command(RosterCommand::Found(term)).await.map(drop)
+            },
+        )
         .await
     }
 
@@ -101,18 +105,15 @@ impl Osier {
     /// If the link is closed, the server is out of reach, or this node is a device of another member than the link's.
     /// [`RosterError`] tells the causes apart.
     pub async fn join_link(&self, link: &SpaceLink) -> Result<Space> {
-        self.join_link_in(link, None, false).await
+        self.join_link_with(link, JoinOptions::new()).await
     }
 
-    /// Joins by a link with all the options of the local API.
-    #[doc(hidden)]
-    pub async fn join_link_in(
-        &self,
-        link: &SpaceLink,
-        role: Option<JoinRole>,
-        uses_relays: bool,
-    ) -> Result<Space> {
-        self.enter(link.ticket(), (role, uses_relays), async |space| {
+    /// Like [`Osier::join_link`], with options.
+    ///
+    /// # Errors
+    /// As [`Osier::join_link`].
+    pub async fn join_link_with(&self, link: &SpaceLink, options: JoinOptions) -> Result<Space> {
+        self.enter(link.ticket(), options, async |space| {
             space.admit(link).await?;
             space.require_own(link)
         })
@@ -123,7 +124,7 @@ impl Osier {
     pub(super) async fn enter(
         &self,
         ticket: &Ticket,
-        (role, uses_relays): (Option<JoinRole>, bool),
+        options: JoinOptions,
         work: impl AsyncFnOnce(&Space) -> Result<()>,
     ) -> Result<Space> {
         // An offline node starts here, so that it opens the topic.
@@ -135,13 +136,11 @@ impl Osier {
         let is_new = self.topic(ticket.topic()).is_err();
         // The topics are joined in the background, so a first screen waits only for its own.
         self.inner.spaces.followed.lock().remove(&ticket.topic());
-        let options = JoinOptions {
-            role,
-            uses_relays,
+        let plan = JoinPlan {
             may_be_closed: true,
-            ..JoinOptions::default()
+            ..options.into()
         };
-        let space = self.join_space_with(ticket, options).await?;
+        let space = self.join_space_planned(ticket, plan).await?;
         if let Err(error) = work(&space).await {
             let is_listed = space
                 .log()

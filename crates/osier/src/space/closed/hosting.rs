@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use crate::{
     Error, Osier, Result,
     light::JoinRole,
-    node::{Inner, JoinOptions},
+    node::{Inner, JoinPlan},
     page::blocking,
 };
 
@@ -74,12 +74,12 @@ impl Osier {
         let space = ticket.topic();
         blocking(move || Ok(store.set_space_note(space, SpaceNote::Hosting, Some(&hosting.id))?))
             .await?;
-        let options = JoinOptions {
+        let options = JoinPlan {
             role: Some(JoinRole::Replica(Role::Archive)),
             may_be_closed: true,
-            ..JoinOptions::default()
+            ..JoinPlan::default()
         };
-        self.join_space_with(&known.map_or(ticket, |known| known.ticket), options)
+        self.join_space_planned(&known.map_or(ticket, |known| known.ticket), options)
             .await?;
         Ok(Ok(()))
     }

@@ -10,7 +10,7 @@ use osier_sync::{RosterCommand, TermPlan};
 use osier_task::{Instant, sleep};
 
 use super::refused;
-use crate::{Error, Osier, Result, Space, light::JoinRole, topic::with_addresses};
+use crate::{Error, JoinOptions, Osier, Result, Space, light::JoinRole, topic::with_addresses};
 
 /// How long the members in reach have to bring a new server what they hold, before the rest is declared lost. What
 /// comes later still counts, but a reader may have seen a proven window without it.
@@ -141,7 +141,7 @@ impl Space {
             let role = Some(JoinRole::Replica(osier_core::Role::Archive));
             return self
                 .node
-                .join_space_in(&self.control.ticket, role, false)
+                .join_space_with(&self.control.ticket, JoinOptions::of(role, false))
                 .await
                 .map(drop);
         }
@@ -216,7 +216,7 @@ impl Osier {
                 .map(|(node, address)| (node, address.to_owned())),
         );
         let ticket = with_addresses(recovery.ticket().clone().without_addresses(), &known);
-        self.enter(&ticket, (None, true), async |space| {
+        self.enter(&ticket, JoinOptions::new().use_relay(), async |space| {
             space.ask_to_host(token).await?;
             let term = |handover| RosterCommand::Term {
                 owner_key: recovery.secret(),

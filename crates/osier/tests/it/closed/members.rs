@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use osier::{
-    Event, Kind, Membership, Position, Removal, RosterError, SpaceCursor, SpaceMessageWatch,
-    SpaceUpdate, SyncEvent, Unproven, Watch, Writing,
+    Event, JoinOptions, Kind, Membership, Position, Removal, RosterError, SpaceCursor,
+    SpaceMessageWatch, SpaceUpdate, SyncEvent, Unproven, Watch, Writing,
 };
 use tokio::time::{sleep, timeout};
 
@@ -294,7 +294,7 @@ async fn a_forged_link_changes_no_role() {
     assert!(
         club.owner
             .node
-            .join_link_in(&forged, role, false)
+            .join_link_with(&forged, JoinOptions::of(role, false))
             .await
             .is_err()
     );
