@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// More than a run writes in a topic, so a window shows all of it.
-const SCREEN: u32 = 200;
+const SCREEN: u32 = 1_000;
 
 /// What a replay node or a light node keeps.
 const RETAINED: u64 = 8;
