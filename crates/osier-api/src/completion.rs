@@ -92,6 +92,8 @@ pub struct TopicContext {
     pub is_cache: bool,
     pub detail: CompletionDetail,
     pub relays: osier::internal::RelayUse,
+    /// Whether the topic belongs to a closed space.
+    pub is_closed: bool,
     /// Why a closed space keeps the topic from this node.
     pub no_access: Option<&'static str>,
 }
@@ -129,6 +131,7 @@ impl TopicContext {
             revocable,
             detail,
             relays: topic.relay_use(),
+            is_closed: topic.is_closed(),
             no_access: topic
                 .roster_access()
                 .ok()

@@ -144,7 +144,7 @@ pub(crate) enum Command {
     Watch(WatchArgs),
     /// Read history
     Log(LogArgs),
-    /// Remove a message's content on every node; for its author and the topic's owner
+    /// Remove a message's content on every node; for its author, the owner or an admin
     Retract {
         /// Topic: name, id or id prefix
         topic: String,

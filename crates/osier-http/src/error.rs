@@ -40,6 +40,11 @@ impl ApiError {
         Self { code, ..self }
     }
 
+    pub(crate) fn with_hint(self, hint: &str) -> Self {
+        let hint = hint.to_owned();
+        Self { hint, ..self }
+    }
+
     /// Names the route that takes the request.
     pub(crate) fn with_route(self, route: &'static str) -> Self {
         let route = Some(route);

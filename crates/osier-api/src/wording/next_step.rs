@@ -83,6 +83,13 @@ fn reach(
     } else {
         format!("Start {who} with `osier run`, or make {them} reachable")
     };
+    // A closed space gives up an archive in its roster, for all members.
+    if context.is_closed && context.may_give_up {
+        return format!(
+            "{step}; only if {they_are} gone for good, have the owner run `osier space replace-server` for the \
+             space's server, or `osier space remove-archive` for another archive."
+        );
+    }
     let mut commands = Vec::from_iter(revocation(context, nodes));
     if may_declare {
         commands.push(declaration(context));

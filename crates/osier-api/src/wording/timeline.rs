@@ -107,7 +107,7 @@ pub(crate) fn reason(unproven: &Unproven, Shown { noun, doubt }: Shown) -> Strin
         Unproven::Diverged => format!("{doubt}: the trusted providers hold different histories."),
         Unproven::NoSuchMessage => "The topic has no message with this hash.".to_owned(),
         Unproven::NoAccess => format!(
-            "{doubt}: this device has no access to the topic now. The space's roster says why."
+            "{doubt}: this device has no access to the topic now, or the space has halted. The space's roster says why."
         ),
         Unproven::RosterNotStored => format!(
             "{doubt}: this node cannot store a change of the space's members. Check its disk."

@@ -133,6 +133,10 @@ fn only_a_trusted_archive_is_told_how_to_give_up_on_others() {
         "only if they are gone for good, run `osier topic declare-complete 09090909` here";
     let text = failed(&context).text;
     assert!(text.ends_with(&format!("{reach}; {give_up}.")), "{text}");
+    context.is_closed = true;
+    let text = failed(&context).text;
+    assert!(text.contains("`osier space replace-server`"), "{text}");
+    assert!(!text.contains("declare-complete"), "{text}");
 }
 
 #[test]

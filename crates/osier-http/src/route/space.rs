@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     advice::by_platform,
+    code,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, SpaceParam, TopicParam},
     pasted, resolve,
@@ -169,9 +170,9 @@ async fn join(
     let osier = &shared.osier;
     Ok(match link {
         Some(link) => {
-            let space = osier
-                .join_link_with(&link, JoinOptions::of(role, uses_relay))
-                .await?;
+            let options = JoinOptions::of(role, uses_relay);
+            let joined = osier.join_link_with(&link, options).await;
+            let space = joined.map_err(join_error)?;
             // The caller's next request may name any of its topics.
             space.follow_roster().await?;
             space
@@ -182,6 +183,17 @@ async fn join(
                 .await?
         }
     })
+}
+
+/// A saved link outlives the server whose address it has.
+fn join_error(error: osier::Error) -> ApiError {
+    if code::of_error(&error) != "sequencer_unreachable" {
+        return error.into();
+    }
+    ApiError::from(error).with_hint(by_platform(
+        "if the space has a new server, add its present ticket with --addresses-of (addresses_of)",
+        "if the space has a new server, add its present ticket with the option `addressesOf`",
+    ))
 }
 
 /// One space with its present state.
