@@ -92,8 +92,8 @@ pub struct TopicContext {
     pub is_cache: bool,
     pub detail: CompletionDetail,
     pub relays: osier::internal::RelayUse,
-    /// Whether the topic belongs to a closed space.
-    pub is_closed: bool,
+    /// The server of the topic's closed space.
+    pub sequencer: Option<NodeId>,
     /// Why a closed space keeps the topic from this node.
     pub no_access: Option<&'static str>,
 }
@@ -121,6 +121,7 @@ impl TopicContext {
         };
         // Only an archive can declare the control topic.
         let space = space.filter(|space| space.control().role() == Role::Archive);
+        let access = topic.roster_access().ok().flatten();
         Self {
             topic: topic.id(),
             owner: topic.owner(),
@@ -131,11 +132,8 @@ impl TopicContext {
             revocable,
             detail,
             relays: topic.relay_use(),
-            is_closed: topic.is_closed(),
-            no_access: topic
-                .roster_access()
-                .ok()
-                .flatten()
+            sequencer: access.map(|access| access.sequencer),
+            no_access: access
                 .filter(|access| access.is_barred)
                 .map(crate::wording::roster::no_access),
         }

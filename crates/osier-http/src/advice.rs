@@ -4,7 +4,7 @@
 //! Nor has a browser, which therefore gets those.
 
 use osier::{
-    BucketError, CommandError, Error, NodeError, OffloadFault, StoreError, StoreFault,
+    BucketError, CommandError, Error, NodeError, OffloadFault, RosterError, StoreError, StoreFault,
     TicketInvalid, internal::Advice,
 };
 
@@ -72,6 +72,11 @@ pub fn for_error(error: &Error) -> String {
         }
         Error::Node(NodeError::Command(CommandError::TopicFull(_))) => {
             "retract messages, or raise limits.topic_bytes_max"
+        }
+        Error::Node(NodeError::Command(CommandError::Roster(
+            RosterError::SequencerUnreachable(_) | RosterError::Unanswered,
+        ))) => {
+            "only if the server is gone for good, have the owner run `osier space replace-server`"
         }
         Error::NoBucket(_) => "`osier archive TOPIC URL` sets one",
         Error::Bucket(error) => for_bucket(error),

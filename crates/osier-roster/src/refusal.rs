@@ -26,7 +26,7 @@ pub enum Refusal {
         "node {0} is an archive, and would still receive every topic; have the owner remove the archive first"
     )]
     IsArchive(NodeId),
-    #[error("this archive sequences the roster; move the space first")]
+    #[error("this would remove the space's server; keep that node, or move the space first")]
     IsSequencer,
     #[error("{0} is not a member; check the member list")]
     UnknownMember(MemberId),

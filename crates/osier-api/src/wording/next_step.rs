@@ -20,8 +20,11 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
             "If you know which is wrong, stop trusting it with `osier trust rm`.".to_owned(),
         );
     }
+    let Some(next_step) = &context.detail.next_step else {
+        return without_sequencer(context);
+    };
     let topic = context.topic.short();
-    Some(match context.detail.next_step.as_ref()? {
+    Some(match next_step {
         NextStep::ReachArchives(nodes) => {
             reach(context, state, nodes, context.may_give_up, |nodes| {
                 archives(context, nodes)
@@ -61,6 +64,19 @@ pub(super) fn describe(context: &TopicContext, state: &TopicState) -> Option<Str
     })
 }
 
+/// A second archive keeps the history complete, so nothing else says that the space needs its server.
+fn without_sequencer(context: &TopicContext) -> Option<String> {
+    let sequencer = context.sequencer?;
+    let mut away = context.detail.away.iter();
+    away.any(|away| away.node == sequencer).then(|| {
+        format!(
+            "New messages stay pending until the space's server {} is back; only if it is gone for good, have the \
+             owner run `osier space replace-server`.",
+            sequencer.short()
+        )
+    })
+}
+
 fn reach(
     context: &TopicContext,
     state: &TopicState,
@@ -84,7 +100,7 @@ fn reach(
         format!("Start {who} with `osier run`, or make {them} reachable")
     };
     // A closed space gives up an archive in its roster, for all members.
-    if context.is_closed && context.may_give_up {
+    if context.sequencer.is_some() && context.may_give_up {
         return format!(
             "{step}; only if {they_are} gone for good, have the owner run `osier space replace-server` for the \
              space's server, or `osier space remove-archive` for another archive."

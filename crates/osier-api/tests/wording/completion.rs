@@ -45,6 +45,17 @@ fn a_member_sees_up_to_when_its_history_is_proven() {
 }
 
 #[test]
+fn a_synced_topic_names_the_remedy_for_an_absent_server() {
+    let text = |absent| {
+        let mut context = with(|detail| detail.away = vec![away(absent, 1_700_000_000_000)]);
+        context.sequencer = Some(node(2));
+        Status::new(&context, &state()).text
+    };
+    assert!(text(2).ends_with("`osier space replace-server`."));
+    assert!(!text(3).contains("replace-server"), "another archive");
+}
+
+#[test]
 fn archives_that_left_earlier_qualify_the_proof() {
     let text = failed(&with(|detail| {
         detail.complete_until = Some(NOON);
@@ -133,7 +144,7 @@ fn only_a_trusted_archive_is_told_how_to_give_up_on_others() {
         "only if they are gone for good, run `osier topic declare-complete 09090909` here";
     let text = failed(&context).text;
     assert!(text.ends_with(&format!("{reach}; {give_up}.")), "{text}");
-    context.is_closed = true;
+    context.sequencer = Some(node(1));
     let text = failed(&context).text;
     assert!(text.contains("`osier space replace-server`"), "{text}");
     assert!(!text.contains("declare-complete"), "{text}");

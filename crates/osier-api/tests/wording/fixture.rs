@@ -8,7 +8,7 @@ use osier::{
 /// A topic that node 1 owns, of which nothing is proven.
 pub(crate) fn context() -> osier_api::TopicContext {
     osier_api::TopicContext {
-        is_closed: false,
+        sequencer: None,
         no_access: None,
         topic: TopicId::from_bytes([9; 32]),
         owner: node(1),

@@ -7,7 +7,10 @@ use axum::{
     response::{Response, sse},
 };
 use futures_util::stream::unfold;
-use osier::{JoinOptions, Role, Space, SpaceLink, SpaceMessageWatch, SpaceUpdate, TicketKind};
+use osier::{
+    CommandError, JoinOptions, NodeError, Role, RosterError, Space, SpaceLink, SpaceMessageWatch,
+    SpaceUpdate, TicketKind,
+};
 use osier_api::{
     AddSpace, AddSpaceTopic, LeaveQuery, Left, SpaceMessage, SpaceStreamQuery, SpaceVersion,
     Spaces, TopicTicket, hex,
@@ -19,7 +22,6 @@ use super::{
 };
 use crate::{
     advice::by_platform,
-    code,
     error::{ApiError, ApiResult, invalid},
     extract::{Body, Params, SpaceParam, TopicParam},
     pasted, resolve,
@@ -187,11 +189,14 @@ async fn join(
 
 /// A saved link outlives the server whose address it has.
 fn join_error(error: osier::Error) -> ApiError {
-    if code::of_error(&error) != "sequencer_unreachable" {
+    let osier::Error::Node(NodeError::Command(CommandError::Roster(
+        RosterError::SequencerUnreachable(_),
+    ))) = &error
+    else {
         return error.into();
-    }
+    };
     ApiError::from(error).with_hint(by_platform(
-        "if the space has a new server, add its present ticket with --addresses-of (addresses_of)",
+        "if the space has a new server, add --addresses-of with the ticket that `osier space ticket` prints on a member",
         "if the space has a new server, add its present ticket with the option `addressesOf`",
     ))
 }

@@ -44,6 +44,7 @@ pub struct RosterAccess {
     pub halt: Option<Halt>,
     /// Whether the roster keeps the topic from this node.
     pub is_barred: bool,
+    pub sequencer: NodeId,
 }
 
 impl Space {
@@ -137,6 +138,7 @@ impl Topic {
                 membership: Membership::of(&log, me),
                 halt,
                 is_barred: !log.may_receive(self.id(), me) || halt == Some(Halt::Superseded),
+                sequencer: log.roster().sequencer(),
             }
         }))
     }
