@@ -9,23 +9,25 @@ use crate::failure::Result;
 pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
     let mut json = json!({});
     for setting in &layers.settings {
-        for key in std::iter::once(&setting.key).chain(&setting.alias) {
+        for key in setting.keys() {
             json[key] = json!({ "value": setting.value, "origin": setting.origin.to_string() });
         }
     }
     context.out.print(&json, render(layers))
 }
 
-/// The output is itself a valid `osier.toml`. A setting has the key under which it was given.
+/// The output is itself a valid `osier.toml`. A setting appears under each of its keys, because programs read
+/// those of earlier releases.
 fn render(layers: &Layers) -> String {
     let mut sections: Vec<(&str, Vec<String>)> = Vec::new();
     for setting in &layers.settings {
-        let key = setting.given_key();
-        let (table, name) = key.split_once('.').unwrap_or(("", key));
-        let line = format!("{name} = {} # {}", setting.value, setting.origin);
-        match sections.iter_mut().find(|(known, _)| *known == table) {
-            Some((_, lines)) => lines.push(line),
-            None => sections.push((table, vec![line])),
+        for key in setting.keys() {
+            let (table, name) = key.split_once('.').unwrap_or(("", key));
+            let line = format!("{name} = {} # {}", setting.value, setting.origin);
+            match sections.iter_mut().find(|(known, _)| *known == table) {
+                Some((_, lines)) => lines.push(line),
+                None => sections.push((table, vec![line])),
+            }
         }
     }
     let mut all = Vec::new();

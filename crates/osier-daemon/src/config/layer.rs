@@ -136,8 +136,7 @@ impl Layers {
         for (key, value, offset) in assignments {
             let path = path.to_owned();
             let line = line_at(offset);
-            let is_named =
-                |setting: &&mut Setting| setting.key == key || setting.alias.as_ref() == Some(&key);
+            let is_named = |setting: &&mut Setting| setting.keys().any(|known| known == key);
             let Some(setting) = self.settings.iter_mut().find(is_named) else {
                 return Err(
                     ConfigError::new(format!("line {line} of {path} sets {key}"))
@@ -148,7 +147,10 @@ impl Layers {
                         )),
                 );
             };
-            if let Origin::File { line: earlier, .. } = setting.origin {
+            // `--print-config` prints both keys, with one value.
+            if let Origin::File { line: earlier, .. } = setting.origin
+                && setting.value != value
+            {
                 let other = setting.given_key();
                 return Err(
                     ConfigError::new(format!("line {line} of {path} sets {key}"))
@@ -220,8 +222,13 @@ impl Layers {
 }
 
 impl Setting {
+    /// Its key, and the one of earlier releases if that differs.
+    pub fn keys(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(self.key.as_str()).chain(self.alias.as_deref())
+    }
+
     /// The key by which the operator knows it.
-    pub fn given_key(&self) -> &str {
+    pub(super) fn given_key(&self) -> &str {
         match &self.alias {
             Some(alias) if self.is_given_by_alias => alias,
             _ => &self.key,

@@ -235,6 +235,8 @@ fn the_iroh_relay_is_set_by_either_name() {
     assert!(serves("discovery.serve_relay = true", &[]));
     assert!(serves("iroh_relay.serve = false", &only_old));
     assert!(!serves("", &both));
+    let printed = "discovery.serve_relay = true\niroh_relay.serve = true";
+    assert!(serves(printed, &[]));
 
     let error = |text| format!("{:?}", load(text, &[]).unwrap_err());
     let twice = error("discovery.serve_relay = true\niroh_relay.serve = false");
