@@ -50,12 +50,14 @@ use crate::{
 
 fn main() -> ExitCode {
     allocator::configure();
-    // clap exits with 2 on a usage error, which is `Exit::Usage`.
-    let matches = Cli::command()
-        .long_version(build_info::long_version())
-        .help_template(help::template(Cli::command()))
-        .after_help(exit::help())
-        .get_matches();
+    let matches = Cli::command().try_get_matches().unwrap_or_else(|_| {
+        // Only help and errors need these texts. clap exits with 2 on a usage error, which is `Exit::Usage`.
+        Cli::command()
+            .long_version(build_info::long_version())
+            .help_template(help::template(Cli::command()))
+            .after_help(exit::help())
+            .get_matches()
+    });
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let out = Output::detect(cli.global.json);
     match run(out, cli) {
