@@ -160,12 +160,20 @@ pub(crate) fn of_roster(tables: &ReadTables, no: TopicNo) -> Result<BTreeMap<Nod
     tables.writer.rows(no, access)
 }
 
-/// The authors whose permitted chain the store holds only in part.
-pub(crate) fn partial_chains(tables: &ReadTables, no: TopicNo) -> Result<BTreeSet<NodeId>> {
-    let decode = |node: NodeId, row: &[u8; 121]| Ok((node, AccessRow::decode(row)?));
-    let mut rows: BTreeMap<NodeId, AccessRow> = tables.writer.rows(no, decode)?;
-    rows.retain(|_, row| row.is_chain_partial());
-    Ok(rows.into_keys().collect())
+/// The authors whose permitted chain the store holds only in part. `access` is that of [`of_roster`].
+pub(crate) fn partial_chains(
+    tables: &ReadTables,
+    no: TopicNo,
+    access: &BTreeMap<NodeId, WriteAccess>,
+) -> Result<BTreeSet<NodeId>> {
+    let mut partial = BTreeSet::new();
+    for (node, access) in access {
+        let is_cut = *access != WriteAccess::All;
+        if is_cut && read(tables, no, node)?.is_some_and(|row| row.is_chain_partial()) {
+            partial.insert(*node);
+        }
+    }
+    Ok(partial)
 }
 
 impl AccessRow {

@@ -106,11 +106,9 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
         .ticket(no)?
         .is_some_and(|ticket| ticket.closed_space().is_some());
     let (access, partial_chains, retracted) = if is_closed {
-        (
-            access::of_roster(tables, no)?,
-            access::partial_chains(tables, no)?,
-            tables.retracted_by_roster(no)?,
-        )
+        let access = access::of_roster(tables, no)?;
+        let partial_chains = access::partial_chains(tables, no, &access)?;
+        (access, partial_chains, tables.retracted_by_roster(no)?)
     } else {
         Default::default()
     };
