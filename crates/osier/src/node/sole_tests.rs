@@ -7,7 +7,7 @@ use osier_store::SoleFile;
 use redb::StorageBackend;
 
 use super::*;
-use crate::{ErrorKind, JoinOptions, Rank};
+use crate::{ErrorKind, JoinOptions, Rank, Role};
 
 /// A file in memory, under a quota.
 #[derive(Debug, Clone, Default)]

@@ -1,7 +1,8 @@
 //! Partial updates of topic settings.
 
+use osier_core::{Role, Writing};
 use osier_policy::Rule;
-use osier_store::Retention;
+use osier_store::{Retention, TopicRecord};
 
 use super::*;
 
