@@ -50,7 +50,7 @@
 //! Enable tokio's features `macros` and `rt-multi-thread` for that.
 //!
 //! A program that must handle every entry once, such as a bot or a shared document, *replays* the topic
-//! instead, with [`Topic::watch`].
+//! instead, with [`Topic::replay`].
 //!
 //! # Tasks
 //!
@@ -65,6 +65,7 @@
 //! | write | [`Topic::publish`] |
 //! | keep edits, reactions, profiles or other state | [`Topic::set`], [`Topic::values`] |
 //! | count unread messages | [`Topic::unread`] |
+//! | build state from the whole history | [`Topic::replay`] |
 //! | handle every entry once, also after a restart | [`Topic::watch`] |
 //! | group topics, like the channels of a server | [`Space`] |
 //! | invite people to a space, and remove them | [`Osier::create_closed_space`] |
