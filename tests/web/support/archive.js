@@ -73,7 +73,9 @@ export class Archive {
 }
 
 /** The browsers' way to the relay. Playwright's offline mode does not cut a worker's WebSocket. */
-class Network {
+export class Network {
+  /** What has passed in both directions. */
+  bytes = 0;
   isDown = false;
   isStalled = false;
   /** @type {Set<import("node:net").Socket>} */
@@ -108,6 +110,9 @@ class Network {
     this.sockets.add(near);
     for (const socket of [near, far]) {
       socket.on("error", () => {});
+      socket.on("data", (chunk) => {
+        this.bytes += chunk.length;
+      });
       socket.on("close", () => {
         this.sockets.delete(near);
         near.destroy();
@@ -139,7 +144,7 @@ class Network {
 }
 
 /** @returns {Promise<number>} */
-async function freePort() {
+export async function freePort() {
   const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address();

@@ -1,0 +1,99 @@
+// What befalls the nodes, one mishap at a time, while the members go on writing.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { BrowserMember, NativeMember } from "./member.js";
+
+/** @import { Community } from "./community.js" */
+
+/**
+ * @typedef {object} Day
+ * @property {Community} community
+ * @property {<T>(work: () => Promise<T>) => Promise<T>} alone Runs work while nothing else calls a node.
+ */
+
+/** The longest outlast the time that the oracle allows for news. */
+const OUTAGES_MS = [1000, 8000, 25_000];
+
+/** A process that was frozen looks for that every two seconds. */
+const WAKING_MS = 4000;
+
+/** @param {Day} day */
+function outage({ community }) {
+  return sleep(community.pick(OUTAGES_MS));
+}
+
+/**
+ * @param {Day} day
+ * @param {"stop" | "kill"} how
+ * @param {(server: import("./server.js").Server) => unknown} meanwhile
+ */
+async function restart(day, how, meanwhile) {
+  const server = day.community.pick(day.community.servers);
+  await day.alone(() => server[how]());
+  await meanwhile(server);
+  await outage(day);
+  await day.alone(() => server.start());
+  return server.name;
+}
+
+/**
+ * @param {Day} day
+ * @param {NativeMember | BrowserMember} member
+ */
+async function nap(day, member) {
+  await day.alone(async () => {
+    member.isUp = false;
+    await member.sleep();
+  });
+  await outage(day);
+  await member.wake();
+  await sleep(WAKING_MS);
+  member.isUp = true;
+  return member.name;
+}
+
+/** @type {Record<string, (day: Day) => Promise<string>>} Each returns whom it has befallen. */
+export const MISHAPS = {
+  "is restarted": (day) => restart(day, "stop", (server) => server.takeSnapshot()),
+  "is killed": (day) => restart(day, "kill", () => {}),
+  "is rolled back": (day) => restart(day, "stop", (server) => server.rollBack()),
+  "is restored from its bucket": (day) => {
+    return restart(day, "stop", (server) => server.restoreFromBucket());
+  },
+
+  "loses its relay's links": async (day) => {
+    const server = day.community.pick(day.community.servers);
+    server.network.cut();
+    await outage(day);
+    server.network.mend();
+    return server.name;
+  },
+
+  "is frozen": async (day) => {
+    const server = day.community.pick(day.community.servers);
+    await day.alone(async () => server.signal("SIGSTOP"));
+    await outage(day);
+    server.signal("SIGCONT");
+    return server.name;
+  },
+
+  sleeps: (day) => nap(day, day.community.pick([day.community.laptop, day.community.bot])),
+  "is in the background": (day) => nap(day, day.community.browser),
+
+  "joins and is removed": async (day) => {
+    const { community } = day;
+    // The last guest has gone on running since its removal, so that the oracle could look at its screen.
+    const last = community.members.find((member) => community.oracle.removed.has(member.id));
+    if (last) {
+      await day.alone(async () => community.members.splice(community.members.indexOf(last), 1));
+      await last.close();
+    }
+    const isNative = community.random() < 0.5;
+    const guest = isNative ? new NativeMember("guest") : new BrowserMember("browsing guest");
+    await guest.start("127.0.0.1:0");
+    await community.admit(guest, isNative ? community.pick(["peer", "light"]) : "light");
+    await outage(day);
+    await day.alone(() => community.remove(guest));
+    return guest.name;
+  },
+};
