@@ -257,6 +257,8 @@ fn the_owner_ends_a_fork_in_favour_of_its_own_version() {
     wait_until("the owner sees the fork", || {
         roster(&owner)["halt"] == "forked"
     });
+    let status = owner.ok(&["status"]);
+    assert!(status.contains("club: halted: "), "{status}");
     let error = refusal(&owner, &["space", "accept-losses", "club"]);
     assert!(error.contains("forked"), "{error}");
     let recovery = owner.ok(&["space", "recovery-link", "club"]);
@@ -269,4 +271,21 @@ fn the_owner_ends_a_fork_in_favour_of_its_own_version() {
         roster(&removed)["membership"] == "removed"
     });
     assert!(!has(&removed, "the secret plan"));
+}
+
+#[test]
+fn the_status_says_that_an_absent_archive_is_the_server() {
+    let Club { server, owner } = Club::found();
+    let second = Node::start();
+    owner.ok(&["space", "add-archive", "club", &token_of(&second)]);
+    for topic in ["club", "general"] {
+        wait_until("the second archive has synced", || {
+            let output = run(&second.data(), &["status", topic]);
+            String::from_utf8_lossy(&output.stdout).contains("it sent all it holds")
+        });
+    }
+    let names_remedy = || second.ok(&["status"]).contains("club: While its server");
+    assert!(!names_remedy());
+    drop(server.stop());
+    wait_until("the status names the remedy", names_remedy);
 }

@@ -4,12 +4,16 @@
 
 mod link;
 mod members;
+mod notice;
 
 use osier_api::{
     Hex, ReplaceServer, Roster, RosterAction as Action, RosterChange as Change, Space,
 };
 
-pub(super) use self::link::{advise_saving, is_device, note_unused_invite, read_secret};
+pub(super) use self::{
+    link::{advise_saving, is_device, note_unused_invite, read_secret},
+    notice::notices,
+};
 use super::{Context, space};
 use crate::{
     args::ClosedCommand,

@@ -6,7 +6,7 @@ use osier_api::{
 };
 use serde_json::json;
 
-use super::{Context, pending};
+use super::{Context, closed, pending};
 use crate::{
     client::Client,
     failure::Result,
@@ -44,6 +44,7 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     for topic in &topics {
         let name = one_line(&topic.name);
         paragraphs.extend(caveats(topic).map(|(label, text)| format!("{name}: {label}: {text}")));
+        paragraphs.extend(closed::notices(&node, topic));
     }
     paragraphs.extend(
         info.problems
