@@ -31,6 +31,13 @@ impl Ledger {
         }
     }
 
+    /// Whether a node was trusted as an archive, and is not any more.
+    pub fn has_lost_trust(&self, node: NodeId) -> bool {
+        self.dormant
+            .iter()
+            .any(|dormant| dormant.heard.node == node)
+    }
+
     fn wake(&mut self, counts: impl Fn(NodeId) -> bool) {
         let woken = self
             .dormant

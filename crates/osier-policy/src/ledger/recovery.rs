@@ -57,6 +57,14 @@ impl Ledger {
         self.note(Change::Standing);
     }
 
+    /// Whether another store of this node lists the present one, and so has replaced it. The present
+    /// one is then a copy that was put back.
+    pub fn is_store_replaced(&self) -> bool {
+        let present = (self.own.node(), self.store());
+        let mut stores = self.stores.of(self.own.node());
+        stores.any(|store| store.newest.key() != present && store.lists(present))
+    }
+
     /// Gives up all that is owed, and whatever the stores that are out of reach may hold.
     pub fn declare_lost(&mut self, now: Timestamp) {
         self.recovery.recovery = None;

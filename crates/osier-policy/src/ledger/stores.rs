@@ -214,7 +214,7 @@ impl Stores {
     pub(super) fn unreplaced(&self, node: NodeId) -> impl Iterator<Item = &Store> {
         self.of(node).filter(move |store| {
             let mut others = self.of(node);
-            !others.any(|other| other.lists(store) && !store.lists(other))
+            !others.any(|other| other.lists(store.newest.key()) && !store.lists(other.newest.key()))
         })
     }
 
@@ -326,9 +326,9 @@ impl Store {
         self.proven = Some(held);
     }
 
-    fn lists(&self, other: &Self) -> bool {
+    pub(super) fn lists(&self, other: StoreKey) -> bool {
         let mut covers = self.newest.covers.iter();
-        covers.any(|cover| (cover.node, cover.store) == other.newest.key())
+        covers.any(|cover| (cover.node, cover.store) == other)
     }
 
     fn recency(&self) -> (bool, Timestamp) {

@@ -74,9 +74,29 @@ impl World {
         if let Some(what) = self.disagreement(&members, core.topic) {
             return Some(what);
         }
-        members
-            .iter()
-            .find_map(|node| self.unsynced(*node, core.topic))
+        members.iter().find_map(|node| {
+            self.unsynced(*node, core.topic)
+                .or_else(|| self.needlessly_away(*node, core.topic))
+        })
+    }
+
+    /// An archive that runs and is connected has nothing elsewhere, unless somebody lies or its key
+    /// is in use twice.
+    fn needlessly_away(&self, node: NodeIndex, topic: usize) -> Option<String> {
+        if self.knobs.liars > 0 {
+            return None;
+        }
+        let state = self.state(node, topic)?;
+        for away in &state.synced?.away {
+            let mut providers = state.providers.iter();
+            let is_connected = providers.any(|other| other.node == away.node && other.connected);
+            let with_key = self.nodes.iter().filter(|other| other.id == away.node);
+            if is_connected && with_key.count() == 1 {
+                let archive = self.index_of(away.node)?;
+                return Some(format!("n{node} lists n{archive} as away"));
+            }
+        }
+        None
     }
 
     fn unsynced(&self, node: NodeIndex, topic: usize) -> Option<String> {

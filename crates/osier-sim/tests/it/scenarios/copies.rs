@@ -262,3 +262,51 @@ fn a_backup_from_before_the_join_does_not_answer_for_the_lost_store() {
     no_violation(&world);
     assert_eq!(phase(&world, 0), Some(TopicPhase::Failed));
 }
+
+/// `STO-212`: the copy lacks nothing, but the store that has replaced it lists it.
+#[test]
+fn a_copy_from_before_a_restore_is_not_away_for_good() {
+    let mut world = three_archives();
+    world.stop(2);
+    world.act(&Action::BackUp { node: 2 });
+    world.wipe(2);
+    world.start(2);
+    world.run_for(30 * SEC);
+    world.stop(2);
+    world.roll_back(2);
+    world.start(2);
+    world.run_for(30 * SEC);
+    world.publish(0, 0, 1);
+    world.run_for(120 * SEC);
+    no_violation(&world);
+    for node in 0..3 {
+        let synced = world.state(node, 0).unwrap().synced.expect("it is synced");
+        assert_eq!(synced.away, [], "n{node}");
+    }
+}
+
+/// `POL-207`: the member's last session ended while the second archive was still trusted.
+#[test]
+fn an_archive_that_has_lost_trust_is_not_away() {
+    let specs = vec![
+        NodeSpec::archive().trusting(1, 100, Role::Archive),
+        NodeSpec::archive(),
+        NodeSpec::peer().trusting(1, 100, Role::Archive),
+    ];
+    let mut world = joined_through(&[0, 1], specs);
+    world.start(0);
+    world.start(1);
+    world.publish(0, 0, 3);
+    world.run_for(20 * SEC);
+    world.stop(1);
+    world.run_for(20 * SEC);
+    world.start(2);
+    world.run_for(20 * SEC);
+    let away = |world: &World| world.state(2, 0).unwrap().synced.unwrap().away.len();
+    assert_eq!(away(&world), 1);
+    world.trust(0, 0, 1, None);
+    world.trust(2, 0, 1, None);
+    world.run_for(SEC);
+    no_violation(&world);
+    assert_eq!(away(&world), 0);
+}

@@ -28,6 +28,8 @@ pub(crate) struct Run {
     pub(crate) awake_since: Instant,
     /// Whether a peer has given this node's connection to another with the same key.
     pub(crate) was_replaced: bool,
+    /// Whether this process has taken a new store id because another store had replaced its own.
+    pub(crate) has_renewed_replaced_store: bool,
     /// Checkpoints of nodes that are not trusted yet. Their grants may be among the next entries.
     pub(crate) untrusted: VecDeque<Signed<Checkpoint>>,
     /// The last checkpoint that was gossiped, and when.
@@ -54,6 +56,7 @@ impl Run {
             started,
             awake_since: Instant::START,
             was_replaced: false,
+            has_renewed_replaced_store: false,
             untrusted: VecDeque::new(),
             gossiped: None,
         }

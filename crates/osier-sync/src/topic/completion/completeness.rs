@@ -159,10 +159,7 @@ impl Topic {
         of_voucher: &[Away],
         is_away: impl Fn(NodeId, &Peer) -> bool,
     ) -> Vec<Away> {
-        let mut away: BTreeMap<_, _> = of_voucher
-            .iter()
-            .map(|away| (away.node, away.since))
-            .collect();
+        let mut away = self.away_at_voucher(of_voucher);
         for (node, peer) in &self.peers {
             if !is_away(*node, peer) {
                 away.remove(node);
@@ -178,6 +175,15 @@ impl Topic {
         }
         away.into_iter()
             .map(|(node, since)| Away { node, since })
+            .collect()
+    }
+
+    /// A voucher's marker can be older than the end of an archive's trust.
+    pub(crate) fn away_at_voucher(&self, listed: &[Away]) -> BTreeMap<NodeId, Timestamp> {
+        listed
+            .iter()
+            .filter(|away| !self.ledger.has_lost_trust(away.node))
+            .map(|away| (away.node, away.since))
             .collect()
     }
 

@@ -115,6 +115,19 @@ impl Topic {
         }
     }
 
+    /// Takes a new store id if the present one has been replaced, even though nothing is lost. The two
+    /// stores would otherwise list each other, and pass for clones of which one is always away.
+    fn renew_replaced_store(&mut self, cx: &mut Context<'_>) {
+        // Real clones would take turns for ever, also where a wrong clock hides them from each other.
+        if self.has_duplicate(cx.now) || self.run.has_renewed_replaced_store {
+            return;
+        }
+        if self.ledger.is_store_replaced() {
+            self.run.has_renewed_replaced_store = true;
+            self.renew_store(cx);
+        }
+    }
+
     /// Whether another process was seen with this node's key a short while ago.
     pub(crate) fn has_duplicate(&self, now: Instant) -> bool {
         self.duplicate_seen
@@ -202,6 +215,7 @@ impl Topic {
 
     /// Begins or ends a recovery, and records that this store has been complete.
     pub(crate) fn update_recovery(&mut self, cx: &mut Context<'_>) {
+        self.renew_replaced_store(cx);
         // An earlier store of this node has announced entries, or may have held some, that are not
         // known to be here.
         if !self.is_recovering() && self.account(cx.me) != Account::Settled {

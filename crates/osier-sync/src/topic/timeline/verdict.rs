@@ -326,8 +326,7 @@ impl Topic {
         voucher: &RangeProof,
         me: NodeId,
     ) -> Vec<Away> {
-        let listed = voucher.completeness.away().iter();
-        let mut away: BTreeMap<_, _> = listed.map(|away| (away.node, away.since)).collect();
+        let mut away = self.away_at_voucher(voucher.completeness.away());
         away.remove(&me);
         for node in self.peers_where(|node, _| self.is_archive(node)) {
             if answers.contains_key(&node) && !ledger.has_more_elsewhere(node) {
