@@ -137,11 +137,15 @@ impl StoreWriter {
     /// Flushes the write-ahead log. A large flush continues on a thread of its own, so that commits
     /// do not wait for it.
     fn flush_wal(&self) -> Result<(), StoreError> {
-        let Some(writes) = self.store.flush_wal()? else {
+        let Some(flush) = self.store.flush_wal()? else {
             return Ok(());
         };
+        let finish = move || match flush.commit() {
+            Ok(writes) => writes.write_out(),
+            Err(error) => tracing::warn!(%error, "cannot flush the write-ahead log"),
+        };
         // The store writes what is left when it closes, so nobody has to join the thread.
-        if let Err(error) = Job::start("osier-flush", move || writes.write_out()) {
+        if let Err(error) = Job::start("osier-flush", finish) {
             tracing::debug!(%error, "cannot start a thread to flush the write-ahead log");
         }
         Ok(())

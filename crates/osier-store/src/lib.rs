@@ -91,7 +91,7 @@ pub use self::{
         settings::TopicSettings,
         trust::TrustRow,
     },
-    wal::write_behind::QueuedWrites,
+    wal::{flush::QueuedFlush, write_behind::QueuedWrites},
 };
 
 #[cfg(test)]

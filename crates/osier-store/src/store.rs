@@ -418,7 +418,7 @@ pub(crate) struct WriteTxn<'txn> {
 }
 
 /// A panic must not kill the disk thread, which other tasks are waiting on.
-fn catch_panic<T>(run: impl FnOnce() -> Result<T>) -> Result<T> {
+pub(crate) fn catch_panic<T>(run: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err(StoreFault::Panicked.into()))
 }
 

@@ -96,11 +96,19 @@ impl SimDisk {
 
     /// Opens or creates the store on this disk.
     pub fn open(&self, options: StoreOptions, fresh: StoreId) -> Result<Store, StoreError> {
-        let [wal, file] = [0, WAL_BYTES as u64].map(|start| SimBackend {
+        let wal = Location::Simulated(self.file_at(0));
+        options.open_with_wal(self.store_file(), wal, "simulated disk", fresh)
+    }
+
+    pub(crate) fn store_file(&self) -> SimBackend {
+        self.file_at(WAL_BYTES as u64)
+    }
+
+    fn file_at(&self, start: u64) -> SimBackend {
+        SimBackend {
             disk: self.clone(),
             start,
-        });
-        options.open_with_wal(file, Location::Simulated(wal), "simulated disk", fresh)
+        }
     }
 
     pub fn syncs(&self) -> usize {

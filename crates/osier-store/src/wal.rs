@@ -125,11 +125,14 @@ impl Wal {
         }
         // Readers see the batch as soon as it commits, and may tell peers about it. So the record
         // is synced first. If that fails, the transaction is dropped, which rolls it back.
-        match self.append(redo)? {
-            Some(next) => commit_logged(txn, next),
+        let Some(next) = self.append(redo)? else {
             // The WAL is full. A flush makes this batch durable too, and frees the whole file.
-            None => self.flush(txn),
+            return self.flush(txn);
+        };
+        if let Some(progress) = self.progress() {
+            progress.transactions += 1;
         }
+        commit_logged(txn, next)
     }
 
     /// Commits durably in redb, and rewinds the WAL if there is one.

@@ -347,6 +347,41 @@ fn a_store_of_format_4_replays_its_wal_and_keeps_its_format() {
     assert_eq!(format_of(&path), 4);
 }
 
+fn queue_flush(store: &Store) -> crate::QueuedWrites {
+    let flush = store.flush_wal().unwrap().expect("it is worth queueing");
+    flush.commit().unwrap()
+}
+
+/// STO-26: only the flush's own syncs are queued, and a writer that follows it waits for the disk.
+#[test]
+fn a_commit_right_after_a_queued_flush_is_durable() {
+    use redb::StorageBackend;
+
+    use crate::wal::write_behind::{WriteBehind, WriteBehindFile};
+
+    let disk = SimDisk::new();
+    let file = WriteBehindFile(WriteBehind::new(disk.store_file()));
+    file.set_len(3).unwrap();
+    let before = disk.syncs();
+    let queued = file.0.reserve().unwrap().fill(|| {
+        file.write(0, b"a")?;
+        file.sync_data()?;
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                file.write(1, b"b").unwrap();
+                assert_eq!(disk.syncs(), before, "a write alone does not wait");
+                file.sync_data().unwrap();
+            });
+        });
+        assert_eq!(disk.syncs(), before + 2);
+        std::io::Result::Ok(())
+    });
+    drop(queued.unwrap());
+    let mut stored = [0; 2];
+    disk.crash(0).store_file().read(0, &mut stored).unwrap();
+    assert_eq!(&stored, b"ab");
+}
+
 /// STO-26: commits go on beside a queued flush, and each crash image has them.
 #[test]
 fn a_queued_flush_costs_no_sync_and_loses_nothing() {
@@ -363,7 +398,7 @@ fn a_queued_flush_costs_no_sync_and_loses_nothing() {
     commit(12);
     let size = || disk.image_at(disk.syncs()).len();
     let (writes, syncs, bytes) = (disk.writes(), disk.syncs(), size());
-    let queued = store.flush_wal().unwrap().expect("it is worth queueing");
+    let queued = queue_flush(&store);
     // redb syncs a file that it has made longer, and a new store is small enough for that to happen.
     let before = (writes, syncs + usize::from(size() > bytes));
     assert_eq!((disk.writes(), disk.syncs()), before);
@@ -378,6 +413,16 @@ fn a_queued_flush_costs_no_sync_and_loses_nothing() {
     assert!(!store.is_flush_due());
     commit(10);
     // Nobody writes these out, so the next flush has to.
+    drop(queue_flush(&store));
+    assert!(store.flush_wal().unwrap().is_none());
+    commit(10);
+    // These come after the flush has begun, and so are not part of it.
+    let begun = store.flush_wal().unwrap().expect("it is worth queueing");
+    commit(3);
+    assert!(!store.is_flush_due());
+    begun.commit().unwrap().write_out();
+    commit(10);
+    // A flush whose thread cannot start is left to the next.
     drop(store.flush_wal().unwrap().expect("it is worth queueing"));
     assert!(store.flush_wal().unwrap().is_none());
     commit(2);
@@ -399,7 +444,7 @@ fn a_queued_flush_that_fails_closes_the_store_and_keeps_the_log() {
     for entry in chain(1, topic(), 12) {
         store.commit(&single(entry)).unwrap();
     }
-    let queued = store.flush_wal().unwrap().expect("it is worth queueing");
+    let queued = queue_flush(&store);
     disk.fail_after(2, DiskFault::Full);
     queued.write_out();
     disk.heal();

@@ -50,7 +50,7 @@ impl Store {
 
     /// Whether calling [`Store::apply_deferred`] now would spare one of the next commits the wait.
     pub fn has_long_backlog(&self) -> bool {
-        self.backlog_bytes() > LONG_BACKLOG_BYTES
+        self.backlog_bytes() > LONG_BACKLOG_BYTES && !self.inner.write_behind.is_reserved()
     }
 
     fn backlog_bytes(&self) -> usize {
@@ -63,6 +63,12 @@ impl Store {
 
     /// Runs the transaction that the deferred commits have postponed.
     pub(crate) fn apply_backlog(&self) -> Result<()> {
+        if self.inner.backlog.lock().is_none() {
+            return Ok(());
+        }
+        // A queued flush has the only write transaction. To wait for it with the lock held would
+        // hold up the deferred commits too.
+        self.inner.write_behind.wait_for_commit();
         // The lock is held until the transaction has ended. A second reader thus waits here, and
         // cannot take a snapshot that lacks acknowledged entries.
         let mut slot = self.inner.backlog.lock();

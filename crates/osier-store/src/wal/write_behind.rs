@@ -4,9 +4,14 @@
 //! Queued operations reach the file in their order, and before any later one. Whenever the power
 //! fails, the file is therefore in a state that redb itself would have left.
 
-use std::{collections::BTreeMap, io, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::Arc,
+    thread::{self, ThreadId},
+};
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use redb::StorageBackend;
 
 use crate::file::forward_locks;
@@ -15,24 +20,50 @@ use crate::file::forward_locks;
 /// to wait for this many.
 const PACED_WRITES: usize = 64;
 
+/// Bytes of other writes that may join the queue. Once redb's cache is full, each read of the file
+/// writes a changed page to make room, and would otherwise wait for the whole queue.
+const JOINED_BYTES_MAX: usize = 8 * 1024 * 1024;
+
 #[derive(Debug)]
 pub(crate) struct WriteBehind {
     file: Box<dyn StorageBackend>,
     queue: Mutex<Queue>,
+    /// Signals that the queue's commit has ended.
+    committed: Condvar,
     /// Held while a queued operation is carried out, which keeps them in order.
     writing: Mutex<()>,
 }
 
-/// Bounded by redb's write buffer, because it takes a single commit.
+/// Bounded by redb's write buffer, because it takes a single commit, and by [`JOINED_BYTES_MAX`].
 #[derive(Debug, Default)]
 struct Queue {
-    is_open: bool,
+    commit: Option<Commit>,
     operations: Vec<Operation>,
     done: usize,
+    joined_bytes: usize,
     /// The latest bytes for each offset.
     writes: BTreeMap<u64, Arc<[u8]>>,
     /// After a failed sync the kernel may have dropped the pages, so nothing is tried again.
     failure: Option<(io::ErrorKind, String)>,
+}
+
+/// The commit that fills the queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Commit {
+    Expected,
+    RunningOn(ThreadId),
+}
+
+impl Queue {
+    /// Whether the caller is the commit. Any other thread relies on its syncs.
+    fn is_filled_by_caller(&self) -> bool {
+        matches!(self.commit, Some(Commit::RunningOn(id)) if id == thread::current().id())
+    }
+
+    fn is_busy(&self) -> bool {
+        let has_work = self.commit.is_some() || !self.operations.is_empty();
+        has_work && self.failure.is_none()
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -44,7 +75,7 @@ enum Operation {
 /// The writes of a flush that have yet to reach the disk.
 #[derive(Debug)]
 #[must_use = "otherwise the next flush waits for all of them"]
-pub struct QueuedWrites(pub(crate) Arc<WriteBehind>);
+pub struct QueuedWrites(Arc<WriteBehind>);
 
 impl QueuedWrites {
     /// Writes them a few at a time. Call it on another thread than the writer's. The next
@@ -69,23 +100,35 @@ impl WriteBehind {
         Arc::new(Self {
             file: Box::new(file),
             queue: Mutex::default(),
+            committed: Condvar::new(),
             writing: Mutex::new(()),
         })
     }
 
-    /// Queues what `commit` writes.
-    pub(crate) fn queue<T>(&self, commit: impl FnOnce() -> T) -> io::Result<T> {
+    /// Reserves the queue for a commit that is about to run, perhaps on another thread.
+    pub(crate) fn reserve(self: &Arc<Self>) -> io::Result<Reservation> {
         // The queue holds one commit at a time, which bounds its memory.
+        self.wait_for_commit();
         self.drain()?;
-        self.queue.lock().is_open = true;
-        let _closes = CloseQueue(self);
-        Ok(commit())
+        self.queue.lock().commit = Some(Commit::Expected);
+        Ok(Reservation(Arc::clone(self)))
     }
 
-    /// Whether queued operations are still on their way to the disk.
+    pub(crate) fn is_reserved(&self) -> bool {
+        self.queue.lock().commit.is_some()
+    }
+
+    /// Waits until the queue is not reserved.
+    pub(crate) fn wait_for_commit(&self) {
+        let mut queue = self.queue.lock();
+        while queue.commit.is_some() {
+            self.committed.wait(&mut queue);
+        }
+    }
+
+    /// Whether a commit is still on its way to the disk.
     pub(crate) fn is_busy(&self) -> bool {
-        let queue = self.queue.lock();
-        !queue.operations.is_empty() && queue.failure.is_none()
+        self.queue.lock().is_busy()
     }
 
     /// Carries out all queued operations on this thread.
@@ -108,6 +151,7 @@ impl WriteBehind {
                     std::mem::take(&mut queue.writes),
                 );
                 queue.done = 0;
+                queue.joined_bytes = 0;
                 // Freeing megabytes must not hold up readers.
                 drop(queue);
                 drop(finished);
@@ -130,12 +174,23 @@ impl WriteBehind {
     }
 }
 
-/// Closes the queue even after a panic.
-struct CloseQueue<'a>(&'a WriteBehind);
+/// The right to fill the queue with one commit.
+#[derive(Debug)]
+pub(crate) struct Reservation(Arc<WriteBehind>);
 
-impl Drop for CloseQueue<'_> {
+impl Reservation {
+    /// Queues what `commit` writes.
+    pub(crate) fn fill<E>(self, commit: impl FnOnce() -> Result<(), E>) -> Result<QueuedWrites, E> {
+        self.0.queue.lock().commit = Some(Commit::RunningOn(thread::current().id()));
+        commit()?;
+        Ok(QueuedWrites(Arc::clone(&self.0)))
+    }
+}
+
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.0.queue.lock().is_open = false;
+        self.0.queue.lock().commit = None;
+        self.0.committed.notify_all();
     }
 }
 
@@ -182,7 +237,7 @@ impl StorageBackend for WriteBehindFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut queue = self.queue.lock();
-        if queue.is_open {
+        if queue.is_filled_by_caller() {
             // redb relies on syncs to order its writes, so each keeps its place in the queue.
             queue.operations.push(Operation::Sync);
             return Ok(());
@@ -194,7 +249,12 @@ impl StorageBackend for WriteBehindFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut queue = self.queue.lock();
-        if queue.is_open {
+        let may_join = queue.is_busy() && queue.joined_bytes < JOINED_BYTES_MAX;
+        let is_commit = queue.is_filled_by_caller();
+        if is_commit || may_join {
+            if !is_commit {
+                queue.joined_bytes += data.len();
+            }
             let bytes: Arc<[u8]> = data.into();
             queue.writes.insert(offset, Arc::clone(&bytes));
             queue.operations.push(Operation::Write(offset, bytes));

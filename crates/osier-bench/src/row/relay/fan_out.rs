@@ -98,10 +98,12 @@ pub(crate) async fn tail_latency(
         .require(Threshold::AtMost(5.0));
     column
         .add("slowest to median", slowest / p50, "x")
-        .require(Threshold::AtMost(25.0));
+        .require(Threshold::AtMost(10.0));
     if let Some(usage) = paced.usage {
         column.add("live: CPU per event", usage.cpu_us, "us");
-        column.add("live: written per event", usage.written_bytes / 1e3, "KB");
+        column
+            .add("live: written per event", usage.written_bytes / 1e3, "KB")
+            .require(Threshold::AtMost(12.0));
     }
     Ok(())
 }
