@@ -284,7 +284,11 @@ fn the_status_says_that_an_absent_archive_is_the_server() {
             String::from_utf8_lossy(&output.stdout).contains("it sent all it holds")
         });
     }
-    let names_remedy = || second.ok(&["status"]).contains("club: While its server");
+    let names_remedy = || {
+        second
+            .ok(&["status"])
+            .contains("osier space replace-server")
+    };
     assert!(!names_remedy());
     drop(server.stop());
     wait_until("the status names the remedy", names_remedy);

@@ -2,13 +2,12 @@
 
 use indicatif::HumanBytes;
 use osier_api::{
-    Coverage, IrohRelayNumbers, NextAction, Phase, Problem, Provider, Relay, Spaces, Topic,
+    Coverage, IrohRelayNumbers, NextAction, Phase, Problem, Provider, Relay, Space, Spaces, Topic,
 };
 use serde_json::json;
 
 use super::{Context, closed, pending};
 use crate::{
-    client::Client,
     failure::Result,
     output::{Output, Tone},
     table,
@@ -33,7 +32,8 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     if let Some(relay) = &iroh_relay {
         heading = format!("{heading}\n{}", iroh_relay_line(relay));
     }
-    let mut paragraphs = vec![heading, topic_table(out, &node, &topics)?];
+    let Spaces { spaces } = node.get("/v1/spaces")?;
+    let mut paragraphs = vec![heading, topic_table(out, &topics, &spaces)];
     let declaration = joint_declaration(&topics);
     for topic in &topics {
         if declaration.is_none() || !needs_declaration(topic) {
@@ -44,7 +44,12 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     for topic in &topics {
         let name = one_line(&topic.name);
         paragraphs.extend(caveats(topic).map(|(label, text)| format!("{name}: {label}: {text}")));
-        paragraphs.extend(closed::notices(&node, topic));
+        if spaces
+            .iter()
+            .any(|space| space.id == topic.id && space.closed)
+        {
+            paragraphs.extend(closed::notices(&node, topic));
+        }
     }
     paragraphs.extend(
         info.problems
@@ -126,8 +131,7 @@ fn problem(problem: &Problem, topics: &[Topic]) -> Option<String> {
     )))
 }
 
-pub(super) fn topic_table(out: Output, node: &Client, topics: &[Topic]) -> Result<String> {
-    let Spaces { spaces } = node.get("/v1/spaces")?;
+pub(super) fn topic_table(out: Output, topics: &[Topic], spaces: &[Space]) -> String {
     let headings = [
         "topic", "id", "phase", "entries", "authors", "role", "writing", "coverage",
     ];
@@ -145,7 +149,7 @@ pub(super) fn topic_table(out: Output, node: &Client, topics: &[Topic]) -> Resul
         ];
         (topic.status.badge.kind.tone().into(), cells)
     });
-    Ok(table::render(out, headings, rows))
+    table::render(out, headings, rows)
 }
 
 pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {

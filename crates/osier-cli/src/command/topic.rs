@@ -1,7 +1,7 @@
 //! `osier topic`: create, join, inspect and leave topics.
 
 use osier::{Ticket, TopicLabel, Writing};
-use osier_api::{AddTopic, Left, SetRule, Topic, TopicTicket, hex};
+use osier_api::{AddTopic, Left, SetRule, Spaces, Topic, TopicTicket, hex};
 
 use super::{Context, declare_complete, pending, status};
 use crate::{
@@ -37,7 +37,8 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
                 out.note("no topics; `osier topic new NAME` creates one");
                 return Ok(());
             }
-            out.print(&list, status::topic_table(out, &node, &list.topics)?)
+            let Spaces { spaces } = node.get("/v1/spaces")?;
+            out.print(&list, status::topic_table(out, &list.topics, &spaces))
         }
         TopicCommand::Show { topic } => status::run(context, Some(&topic)),
         TopicCommand::Ticket { topic } => {

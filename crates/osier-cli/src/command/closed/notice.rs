@@ -4,34 +4,29 @@ use osier_api::{Roster, RosterHalt, Topic};
 
 use crate::{client::Client, command::space, text::one_line};
 
-/// Nothing, unless `control` is a closed space's control topic.
+/// `control` is the control topic of a closed space.
 pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String> {
-    if control.closed.is_none() {
-        return Vec::new();
-    }
-    let path = space::path(&control.id.to_string()) + "/roster";
-    // Its other topics have no roster. If the space has none yet, the control topic's status says why.
-    let Ok(roster) = node.get::<Roster>(&path) else {
-        return Vec::new();
-    };
     let name = one_line(&control.name);
-    let id = control.id.short();
+    let path = space::path(&control.id.to_string()) + "/roster";
+    let roster: Roster = match node.get(&path) {
+        Ok(roster) => roster,
+        Err(failure) => return vec![one_line(&format!("{name}: {failure}"))],
+    };
     let mut notices = Vec::new();
     if roster.halt.is_some() {
         notices.push(format!("{name}: halted: {}", one_line(&roster.text)));
     }
     if roster.halt == Some(RosterHalt::LostRemoval) {
+        let id = control.id.short();
         notices.push(format!(
             "{name}: `osier space members {id}` lists what was lost, and `osier space accept-losses {id}` accepts it."
         ));
     }
+    // The status of a topic that is not complete has been printed already.
+    let is_untold = roster.halt.is_none() && control.why.is_none();
     let mut away = control.status.away.iter();
-    if roster.halt.is_none() && away.any(|away| away.node == roster.server) {
-        notices.push(format!(
-            "{name}: While its server {} is away, new messages stay pending, and nobody can join or be removed. \
-             Only if it is gone for good, have the owner run `osier space replace-server`.",
-            roster.server.short()
-        ));
+    if is_untold && away.any(|away| away.node == roster.server) {
+        notices.push(format!("{name}: {}", one_line(&control.status.text)));
     }
     notices
 }
