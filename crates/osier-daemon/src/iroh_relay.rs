@@ -40,6 +40,12 @@ impl ServedRelay {
         if !config.iroh_relay.serve {
             return Ok(None);
         }
+        if config.iroh_relay.access == RelayAccess::Everyone && !config.iroh_relay.nodes.is_empty()
+        {
+            tracing::warn!(
+                "the iroh relay serves everyone; set iroh_relay.access = \"listed\" to serve only iroh_relay.nodes"
+            );
+        }
         let listen = listen_address(config);
         let failed = |cause| DaemonError::IrohRelay { listen, cause };
         let listener = bind(reporter, config, listen).await.map_err(failed)?;
