@@ -18,7 +18,8 @@ use crate::{
     workspace::{Workspace, XTASK_MANIFEST},
 };
 
-const END_TO_END: &str = "package(osier-tests)";
+/// The packages whose tests run nodes on real clocks.
+const END_TO_END: &str = "(package(osier-tests) | package(osier))";
 
 /// End-to-end tests that run at once, for each core. They mostly wait for real clocks.
 const END_TO_END_PER_CORE: usize = 3;

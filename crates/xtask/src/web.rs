@@ -46,7 +46,7 @@ pub(crate) fn test(workspace: &Workspace) -> Result<()> {
             .run()
     };
     npm("npm ci --no-audit --no-fund --ignore-scripts")?;
-    let in_chromium = report::all([npm("npm run lint"), npm("npm test")]);
+    let in_chromium = report::all([npm("npm run lint"), npm("npm test"), npm("npm run day")]);
     // A machine without Firefox still tests in Chromium, and a failure there comes first.
     if let Err(missing) = system::firefox() {
         in_chromium?;

@@ -208,9 +208,7 @@ export class Community {
       if (waits.length > 0) await sleep(1000);
       return waits.length === 0;
     };
-    await until("all nodes are proven", isSettled, SETTLE_MS).catch((error) => {
-      throw new Error(`${error.message}\n${waits.join("\n")}`, { cause: error });
-    });
+    await until("all nodes are proven", isSettled, SETTLE_MS, () => waits);
     for (const member of this.#present) assert.equal((await member.call("roster")).halt, null);
   }
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../support/wait.js";
+import { PATIENCE_MS, until } from "../support/wait.js";
 import { Community } from "./community.js";
 import { MISHAPS } from "./mishaps.js";
 import { usageOf } from "./usage.js";
@@ -118,9 +118,7 @@ async function live() {
     lost = await community.lostWrites();
     return lost.length === 0;
   };
-  await until("no write is lost", isAllThere).catch((error) => {
-    throw new Error(`${error.message}\n${lost.join("\n")}`, { cause: error });
-  });
+  await until("no write is lost", isAllThere, PATIENCE_MS, () => lost);
   if (MINUTES > 0) await reportIdleTraffic("at the end");
 
   const { oracle, nostr } = community;

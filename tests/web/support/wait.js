@@ -11,11 +11,13 @@ export const LIMIT = { timeout: 600_000 };
 /**
  * @param {string} what
  * @param {() => unknown} holds
+ * @param {() => string[]} reasons What stands in the way, for the error.
  */
-export async function until(what, holds, patienceMs = PATIENCE_MS) {
+export async function until(what, holds, patienceMs = PATIENCE_MS, reasons = () => []) {
   const deadline = Date.now() + patienceMs;
   while (!(await holds())) {
-    if (Date.now() > deadline) throw new Error(`waited in vain until ${what}`);
+    if (Date.now() > deadline)
+      throw new Error([`waited in vain until ${what}`, ...reasons()].join("\n"));
     await sleep(50);
   }
 }
