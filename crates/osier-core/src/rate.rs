@@ -63,10 +63,6 @@ impl TokenBucket {
     pub fn is_full(self, now: Instant) -> bool {
         self.full_at <= now
     }
-
-    pub fn full_at(self) -> Instant {
-        self.full_at
-    }
 }
 
 #[cfg(test)]

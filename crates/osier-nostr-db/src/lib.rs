@@ -79,7 +79,7 @@ pub use self::{
         view::{Admission, EventView},
         withheld::Withheld,
     },
-    write::{build::RebuildReport, verify::verify_in_parallel},
+    write::verify::verify_in_parallel,
 };
 
 #[cfg(test)]

@@ -27,11 +27,6 @@ pub enum Hidden {
 }
 
 impl Hidden {
-    /// Whether the event can never become visible, so that only its effects need to be kept.
-    pub const fn is_permanent(self) -> bool {
-        !matches!(self, Self::Gated)
-    }
-
     /// What the log records in place of the event. None while some keys may still see it.
     pub const fn drop_reason(self) -> Option<DropReason> {
         match self {

@@ -5,11 +5,11 @@
 use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
 use osier_nostr::Seconds;
 use osier_store::{ItemReader, LogItems, Lsn, Store, TopicNo};
-use redb::{ReadTransaction, ReadableTableMetadata, TableHandle, WriteTransaction};
+use redb::{ReadTransaction, TableHandle, WriteTransaction};
 
 use crate::{
     db::indexed_through,
-    error::{Cause, Context, EventDbError},
+    error::Cause,
     index::EventIndex,
     layout::{meta, row::damaged},
     limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
@@ -25,32 +25,14 @@ const EFFECT_TABLES: [&str; 4] = [
     "nostr_vanished",
 ];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct RebuildReport {
-    /// Log entries read.
-    pub entries: u64,
-    /// Events in the new index.
-    pub events: u64,
-}
-
 type Topics = Vec<(TopicId, TopicNo)>;
 
 impl EventIndex {
     /// Rebuilds the index from the log, keeping the effects of pruned events (`NOS-247`).
     /// Meanwhile, queries get partial results and never claim to be complete.
-    pub fn rebuild(
-        &self,
-        progress: &mut dyn FnMut(u64, u64),
-    ) -> Result<RebuildReport, EventDbError> {
-        let entries = self.catch_up(true, progress).context("build")?;
-        let events = self
-            .view()?
-            .snapshot()
-            .tables
-            .event
-            .len()
-            .context("build")?;
-        Ok(RebuildReport { entries, events })
+    #[cfg(test)]
+    pub(crate) fn rebuild(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<(), Cause> {
+        self.catch_up(true, progress).map(drop)
     }
 
     /// Rebuilds the index as if events had been purged only through `purged`. One transaction

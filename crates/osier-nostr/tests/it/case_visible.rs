@@ -145,7 +145,7 @@ fn case_nr_12_expired_events_are_hidden_on_every_path() {
         .records(&filter("{}"), &nobody(), world.now.wall);
     assert_eq!(records.as_slice().len(), 1);
     let fate = |event| world.oracle.fate(event, world.now.wall);
-    assert!(fate(&soon).is_some_and(osier_nostr::Hidden::is_permanent));
+    assert!(fate(&soon).is_some_and(|hidden| hidden.drop_reason().is_some()));
     assert!(
         fate(&week).is_none(),
         "a purge of what is hidden for good spares it"

@@ -55,12 +55,6 @@ impl Values {
         values.find(|value| value.author == author && value.key == key)
     }
 
-    /// The same for a member of a closed space, whichever of its devices has set it.
-    pub fn of_member(&self, member: MemberId, key: &str) -> Option<&Value> {
-        let mut values = self.list.iter();
-        values.find(|value| value.member == Some(member) && value.key == key)
-    }
-
     /// Whether some are left out for lack of room, or are on another page.
     pub fn has_more(&self) -> bool {
         self.count > self.list.len() as u64 + self.withheld
