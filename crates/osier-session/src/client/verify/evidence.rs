@@ -1,4 +1,4 @@
-//! Proof that a provider was drained (`CMP-8`). Only marker verification can construct it.
+//! Proof that a provider was drained (`CMP-8`). Only verifying a marker or a refresh constructs it.
 
 use std::ops::RangeInclusive;
 
