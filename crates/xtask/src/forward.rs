@@ -30,7 +30,8 @@ pub(crate) fn bench(workspace: &Workspace, forward: &Forward) -> Result<()> {
     if !has("--alone") && !has("--help") {
         install_peers(workspace)?;
     }
-    let programs = "--workspace --bin osier --bin osier-bench";
+    // The whole workspace would enable features of third-party crates that a release lacks.
+    let programs = "--package osier-cli --package osier-bench";
     let profile = forward.profile.as_deref().unwrap_or("dist");
     if profile == "dist" {
         dist::build(workspace, programs)?;
