@@ -1,9 +1,9 @@
 //! A size-bounded cache of events by id.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, hash_map::IntoValues};
 
 use osier_nostr::{Event, EventId};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 /// Approximates LRU with two generations. Used events move to the young one, and when that reaches
 /// half the budget the old one is evicted. A cached event is not necessarily visible.
@@ -18,6 +18,9 @@ struct Generations {
     young: HashMap<EventId, Event>,
     old: HashMap<EventId, Event>,
     young_cost: usize,
+    /// Freeing a whole generation would hold up a commit for tens of milliseconds, so each new
+    /// event frees only as much as it takes.
+    evicted: IntoValues<EventId, Event>,
 }
 
 impl EventCache {
@@ -32,7 +35,7 @@ impl EventCache {
     pub(crate) fn insert(&self, event: &Event) {
         let cost = bytes_of(event);
         if cost <= self.bytes_max / 2 {
-            self.put(self.generations.lock(), event, cost);
+            self.put(&mut self.generations.lock(), event, cost);
         }
     }
 
@@ -42,7 +45,7 @@ impl EventCache {
             return Some(event.clone());
         }
         let event = generations.old.remove(id)?;
-        self.put(generations, &event, bytes_of(&event));
+        self.put(&mut generations, &event, bytes_of(&event));
         Some(event)
     }
 
@@ -57,11 +60,10 @@ impl EventCache {
         }
     }
 
-    fn put(&self, mut generations: MutexGuard<'_, Generations>, event: &Event, cost: usize) {
-        let mut evicted = None;
+    fn put(&self, generations: &mut Generations, event: &Event, cost: usize) {
         if generations.young_cost + cost > self.bytes_max / 2 {
             let young = std::mem::take(&mut generations.young);
-            evicted = Some(std::mem::replace(&mut generations.old, young));
+            generations.evicted = std::mem::replace(&mut generations.old, young).into_values();
             generations.young_cost = 0;
         }
         if generations
@@ -71,9 +73,12 @@ impl EventCache {
         {
             generations.young_cost += cost;
         }
-        // Freeing a generation takes milliseconds, so unlock first.
-        drop(generations);
-        drop(evicted);
+        let mut freed = 0;
+        while freed < cost
+            && let Some(evicted) = generations.evicted.next()
+        {
+            freed += bytes_of(&evicted);
+        }
     }
 }
 
@@ -89,6 +94,24 @@ mod tests {
 
     use super::*;
 
+    fn in_memory(cache: &EventCache) -> usize {
+        let generations = cache.generations.lock();
+        generations.young.len() + generations.old.len() + generations.evicted.len()
+    }
+
+    #[test]
+    fn an_event_frees_one_of_its_size_and_no_more() {
+        let author = testing::pubkey(1);
+        let events: Vec<Event> = (100..200)
+            .map(|n| testing::draft(n, 1, &[], "").unsigned(&author))
+            .collect();
+        let cache = EventCache::new(20 * bytes_of(&events[0]));
+        for (before, event) in events.iter().enumerate() {
+            cache.insert(event);
+            assert_eq!(in_memory(&cache), (before + 1).min(20));
+        }
+    }
+
     #[test]
     fn eviction_spares_recently_used_events() {
         let author = testing::pubkey(1);
@@ -102,8 +125,7 @@ mod tests {
                 cache.get(&events[0].id()).is_some(),
                 "the first is used all the time"
             );
-            let generations = cache.generations.lock();
-            assert!(generations.young.len() + generations.old.len() <= 8);
+            assert!(in_memory(&cache) <= 8);
         }
         assert!(cache.get(&events[50].id()).is_none());
         assert_eq!(cache.take(&events[99].id()), Some(events[99].clone()));
