@@ -162,6 +162,30 @@ fn a_refused_writer_is_told_the_write_grant() {
 }
 
 #[test]
+fn a_mistyped_id_of_a_connected_node_is_refused_with_the_right_one() {
+    let owner = Node::start();
+    let second = Node::start();
+    second.join_as(&owner.new_topic("news"), "archive");
+    let id = second.id();
+    owner.until_status("news", |state| {
+        let mut providers = state["providers"].as_array().unwrap().iter();
+        providers.any(|row| row["node"] == id && row["connected"] == true)
+    });
+    let wrong_digit = if id.ends_with('0') { '1' } else { '0' };
+    let mistyped = format!("{}{wrong_digit}", &id[..63]);
+    for command in [
+        &["grant", "news"][..],
+        &["trust", "add", "news"],
+        &["moderate", "follow"],
+    ] {
+        let (_, error) = fails(&owner.data(), &[command, &[&mistyped]].concat());
+        assert!(error.contains(&id), "{error}");
+        owner.ok(&[command, &[&id]].concat());
+    }
+    assert!(!owner.ok(&["trust", "ls", "news"]).contains(&mistyped));
+}
+
+#[test]
 fn a_complete_topic_is_not_called_unverified() {
     let node = Node::start();
     node.until_status("lobby", is_complete);
