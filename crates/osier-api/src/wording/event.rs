@@ -99,8 +99,8 @@ impl Display for Synced {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         write!(f, "{}, {}", self.coverage, entries(self.entries))?;
         match self.session {
-            Some(_) => write!(f, " confirmed by {:.8}", self.provider)?,
-            None => f.write_str(" confirmed by this node")?,
+            Some(_) => write!(f, ", confirmed by {:.8}", self.provider)?,
+            None => f.write_str(", confirmed by this node")?,
         }
         if let Some(as_of) = self.as_of {
             write!(f, "'s bucket as of {}", time(as_of))?;

@@ -111,9 +111,7 @@ pub(super) fn recovery_note(context: &Context) -> String {
     format!(
         "start the node with {}. It asks the nodes that it knew for newer entries, and holds back \
          writes until it has them; `osier status` names the next step. If this was the only \
-         archive, let its members connect, and then run `osier topic declare-complete --all`. \
-         If it is the only archive of a closed space, the space's owner must then run \
-         `osier space replace-server` with a token of this node",
+         archive, let its members connect, and then run `osier topic declare-complete --all`",
         context.run_command()
     )
 }
