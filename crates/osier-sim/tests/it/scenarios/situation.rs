@@ -122,6 +122,48 @@ fn write_while_the_archive_sleeps(world: &mut World) {
 }
 
 /// Situation 2.
+/// `CMP-210`. A member asks for more topics at once than the archive serves to one peer.
+#[test]
+fn a_busy_archive_is_no_reason_to_start_an_owner_that_left_in_sync() {
+    const TOPICS: usize = 24;
+    let specs = [NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()].map(|spec| NodeSpec {
+        topics: (0..TOPICS).collect(),
+        ..spec
+    });
+    let mut world = made(specs.to_vec(), &[OWNER, ARCHIVE], |_| {});
+    for _ in 1..TOPICS {
+        world.add_topic(&[OWNER, ARCHIVE]);
+    }
+    start_all(&mut world);
+    let grant = Control::Grant {
+        node: world.node_id(ARCHIVE),
+        rank: 100,
+        role: Role::Archive,
+    };
+    for topic in 0..TOPICS {
+        world.publish_control(OWNER, topic, &grant);
+    }
+    world.run_for(60 * SEC);
+    world.stop(OWNER);
+    world.run_for(60 * SEC);
+    world.suspend(ARCHIVE, 35 * SEC);
+    let mut refusals = 0;
+    for _ in 0..240 {
+        world.run_for(500 * MS);
+        for topic in 0..TOPICS {
+            let state = world.state(MEMBER, topic).unwrap();
+            let mut providers = state.providers.iter();
+            let is_refused = providers.any(|provider| provider.detail.contains("overloaded"));
+            if is_refused && state.phase == TopicPhase::Failed {
+                refusals += 1;
+                assert_eq!(world.detail(MEMBER, topic).unwrap().next_step, None);
+            }
+        }
+    }
+    assert!(refusals > 0);
+    no_violation(&world);
+}
+
 #[test]
 fn an_archive_that_slept_saw_nothing() {
     let mut world = two_archives();

@@ -113,7 +113,9 @@ impl Topic {
         // One that left in sync adds nothing, unless nobody else has ever been complete.
         let has_source = self.has_everything() && self.acts_as_archive(me)
             || proofs().any(|proof| proof.completeness != Completeness::Partial);
-        if has_source {
+        // A busy archive has yet to say whether it is one, and is asked again soon.
+        let awaits_turn = archives.iter().any(|node| self.peers[node].is_overloaded());
+        if has_source || awaits_turn {
             absent.retain(|node| self.account(*node) != Account::Settled);
         }
         for proof in proofs() {

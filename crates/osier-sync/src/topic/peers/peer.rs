@@ -240,6 +240,14 @@ impl Peer {
         )
     }
 
+    /// Whether it is in reach, and has put off a session because it has too many.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        let Outcome::Refused { reason, .. } = self.outcome else {
+            return false;
+        };
+        reason == RefuseReason::Overloaded && self.is_reached()
+    }
+
     /// Whether it has refused a session as a light node does.
     pub(crate) const fn serves_nobody(&self) -> bool {
         matches!(
