@@ -30,9 +30,11 @@ mod typo;
 pub(crate) mod value;
 pub(crate) mod watch;
 
+use std::time::Duration;
+
 use osier::Home;
 use osier_daemon::config::Config;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::{
     client::{Client, EmbeddedNode, RemoteNode},
@@ -89,6 +91,15 @@ impl Context {
     }
 }
 
+/// How long a thread for blocking work waits for more. Tokio wakes such threads in turn, so with its
+/// default of ten seconds, a trickle of work keeps all those of the largest burst. Each holds over a
+/// megabyte in the allocator.
+const THREAD_KEEP_ALIVE: Duration = Duration::from_millis(250);
+
 pub(crate) fn runtime() -> Result<Runtime> {
-    Runtime::new().map_err(|error| Failure::other("cannot start worker threads").because(error))
+    Builder::new_multi_thread()
+        .enable_all()
+        .thread_keep_alive(THREAD_KEEP_ALIVE)
+        .build()
+        .map_err(|error| Failure::other("cannot start worker threads").because(error))
 }

@@ -56,10 +56,9 @@ const community = new Community(seeded(`${SEED} community`));
 /** @param {string} when */
 function reportUsage(when) {
   for (const { name, dataDir } of [...community.servers, community.bot, community.laptop]) {
-    const { memoryMib, files, diskMib } = usageOf(dataDir);
-    report(
-      `${when}: ${name} has ${memoryMib} MiB of memory, ${files} files, ${diskMib} MiB on disk`,
-    );
+    const { memoryMib, threads, files, diskMib } = usageOf(dataDir);
+    const held = `${memoryMib} MiB of memory, ${threads} threads, ${files} files`;
+    report(`${when}: ${name} has ${held}, ${diskMib} MiB on disk`);
   }
 }
 

@@ -8,7 +8,7 @@ const BLOCK_BYTES = 512;
 
 /**
  * @param {string} dataDir
- * @returns {{ memoryMib: number, files: number, diskMib: number }}
+ * @returns {{ memoryMib: number, threads: number, files: number, diskMib: number }}
  */
 export function usageOf(dataDir) {
   const pid = pidOf(dataDir);
@@ -20,6 +20,7 @@ export function usageOf(dataDir) {
   }
   return {
     memoryMib: Math.round(kib / 1024),
+    threads: readdirSync(`/proc/${pid}/task`).length,
     files: readdirSync(`/proc/${pid}/fd`).length,
     diskMib: Math.round((blocks * BLOCK_BYTES) / 2 ** 20),
   };

@@ -12,7 +12,6 @@ use osier_daemon::{
 };
 use osier_relay::{Counted, EventKey, Filter, RelayUrl};
 use serde_json::json;
-use tokio::runtime::Runtime;
 
 use super::Context;
 use crate::{
@@ -187,8 +186,7 @@ fn count(context: &Context, args: &CountArgs) -> Result {
         check_url(url)?;
     }
     let key = key()?;
-    let runtime = Runtime::new()
-        .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
+    let runtime = super::runtime()?;
     let counted = runtime.block_on(osier_relay::count(&args.urls, &filter, key.as_ref()));
     show_count(context.out, &counted)?;
     if counted.total.is_none() {
