@@ -74,6 +74,7 @@ impl Topic {
         let (checkpoints, records) = match side {
             Side::Publisher => (None, Vec::new()),
             Side::Refresher => {
+                self.expect_subscriber(client, &completeness);
                 peers = self.peers_to_share(client, cx);
                 peers.retain(|peer| self.is_archive(peer.node));
                 let own = self.sign_short_checkpoint(&completeness, cx);

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{Currency, Instant, Kind, NodeId, Sequel, Signed, TokenBucket};
+use osier_core::{Completeness, Currency, Instant, Kind, NodeId, Sequel, Signed, TokenBucket};
 use osier_session::{Advance, Gossip, Interest, LogEnd, Lsn, Notice, PeerAddress};
 
 use crate::{
@@ -24,10 +24,15 @@ pub(crate) struct Subscribers {
     not_before: Instant,
     /// An end for those that only get listings, and when its entries will have reached them.
     listing: Option<(Arc<Advance>, Instant)>,
-    /// What the last checkpoint said of this node's completeness, and of the other archives.
-    standing: Option<(Currency, Vec<Sequel>)>,
+    /// That of the last checkpoint.
+    standing: Option<Standing>,
     checkpoint_at: Option<Instant>,
+    /// What a refresh has told each light node that has yet to subscribe.
+    refreshed: BTreeMap<NodeId, Standing>,
 }
+
+/// What a checkpoint says of this node's completeness, and of the other stores.
+type Standing = (Currency, Vec<Sequel>);
 
 #[derive(Debug)]
 struct Subscriber {
@@ -97,6 +102,7 @@ impl Topic {
         if self.subscribers.all.is_empty() {
             *self.subscribers = Subscribers {
                 told: Some((Box::new(end), Arc::clone(&to))),
+                refreshed: std::mem::take(&mut self.subscribers.refreshed),
                 ..Subscribers::default()
             };
         }
@@ -169,11 +175,7 @@ impl Topic {
             return;
         }
         let completeness = self.completeness_for(NodeId::NOBODY, cx.me, cx.now);
-        let covers = self.ledger.store_covers();
-        let standing = (
-            currency(&completeness),
-            covers.iter().map(|cover| cover.sequel).collect(),
-        );
+        let standing = self.announced_standing(&completeness);
         let before = self.subscribers.standing.replace(standing);
         let has_changed = before.is_some() && before != self.subscribers.standing;
         let light = self
@@ -188,6 +190,35 @@ impl Topic {
         let signed = self.sign_short_checkpoint(&completeness, cx);
         for key in keys {
             cx.notify(key, Notice::Checkpoint(signed.clone()));
+        }
+    }
+
+    fn announced_standing(&self, completeness: &Completeness) -> Standing {
+        let covers = self.ledger.store_covers();
+        let sequels = covers.iter().map(|cover| cover.sequel).collect();
+        (currency(completeness), sequels)
+    }
+
+    /// Remembers what a refresh says, because that can change before its client subscribes.
+    pub(crate) fn expect_subscriber(&mut self, node: NodeId, completeness: &Completeness) {
+        let standing = self.announced_standing(completeness);
+        let refreshed = &mut self.subscribers.refreshed;
+        // Some clients never come.
+        if refreshed.len() >= limit::REFRESHES_SERVED_MAX {
+            refreshed.pop_first();
+        }
+        refreshed.insert(node, standing);
+    }
+
+    /// Sends a new subscriber a checkpoint if that of its refresh is outdated.
+    fn announce_since_refresh(&mut self, node: NodeId, key: SessionKey, cx: &mut Context<'_>) {
+        let Some(told) = self.subscribers.refreshed.remove(&node) else {
+            return;
+        };
+        let completeness = self.completeness_for(node, cx.me, cx.now);
+        if told != self.announced_standing(&completeness) {
+            let signed = self.sign_short_checkpoint(&completeness, cx);
+            cx.notify(key, Notice::Checkpoint(signed));
         }
     }
 
@@ -215,9 +246,12 @@ impl Topic {
                         to: Arc::clone(latest),
                     });
                 }
-                subscriber.interest = Some(interest);
+                let node = subscriber.node;
+                let is_new = subscriber.interest.replace(interest).is_none();
+                if is_new {
+                    self.announce_since_refresh(node, key, cx);
+                }
                 if interest.is_shown && !was_showing {
-                    let node = subscriber.node;
                     self.introduce_members(node, key, cx);
                 }
             }
