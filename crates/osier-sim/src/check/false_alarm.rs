@@ -18,7 +18,7 @@ impl World {
             || self.has_failed_bucket(core)
     }
 
-    fn has_lost_announced_entries(&self, core: &Core) -> bool {
+    pub(super) fn has_lost_announced_entries(&self, core: &Core) -> bool {
         let topic = self.topic(core.topic);
         let nodes = core.nodes.iter();
         let views: Vec<_> = nodes.map(|node| self.view(*node, core.topic)).collect();

@@ -76,17 +76,21 @@ impl World {
         }
         members.iter().find_map(|node| {
             self.unsynced(*node, core.topic)
-                .or_else(|| self.needlessly_away(*node, core.topic))
+                .or_else(|| self.needlessly_away(*node, core))
         })
     }
 
     /// An archive that runs and is connected has nothing elsewhere, unless somebody lies or its key
-    /// is in use twice.
-    fn needlessly_away(&self, node: NodeIndex, topic: usize) -> Option<String> {
+    /// is in use twice. A majority that goes on without lost entries must list their archive (`POL-207`).
+    fn needlessly_away(&self, node: NodeIndex, core: &Core) -> Option<String> {
         if self.knobs.liars > 0 {
             return None;
         }
-        let state = self.state(node, topic)?;
+        let state = self.state(node, core.topic)?;
+        let can_outvote = matches!(state.rule, Rule::Quorum { .. } | Rule::StrictMajority);
+        if can_outvote && self.has_lost_announced_entries(core) {
+            return None;
+        }
         for away in &state.synced?.away {
             let mut providers = state.providers.iter();
             let is_connected = providers.any(|other| other.node == away.node && other.connected);
