@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use osier_core::{
-    EntryHash, Instant, KeyCache, Kind, NodeId, Payload, Seq, SetSum, Signed, SignedEntry,
-    authenticate,
+    Checkpoint, EntryHash, Instant, KeyCache, Kind, NodeId, Payload, Seq, SetSum, Signed,
+    SignedEntry, authenticate,
 };
 
 use super::{
@@ -56,6 +56,7 @@ struct Incoming {
     inventory: Inventory,
     marker: RefreshMarker,
     has_checkpoint: bool,
+    omits_store: bool,
     entries: Vec<SignedEntry>,
     bytes: usize,
 }
@@ -125,6 +126,7 @@ impl RefreshClient {
                 self.receive(incoming, now)
             }
             (State::Receiving(mut incoming), Message::Checkpoints(checkpoints)) => {
+                incoming.omits_store = self.omits_known_store(&checkpoints.own);
                 self.channel.on_checkpoints(checkpoints)?;
                 incoming.has_checkpoint = true;
                 self.receive(incoming, now)
@@ -191,6 +193,7 @@ impl RefreshClient {
             inventory,
             marker,
             has_checkpoint: false,
+            omits_store: false,
             entries: Vec::new(),
             bytes: 0,
         }));
@@ -232,7 +235,10 @@ impl RefreshClient {
             return Ok(());
         }
         let Incoming {
-            inventory, marker, ..
+            inventory,
+            marker,
+            omits_store,
+            ..
         } = *incoming;
         let reason = if judged.waiting.is_empty() {
             CutReason::Set
@@ -243,7 +249,7 @@ impl RefreshClient {
             self.end(ClientEnd::Cut { reason });
             return Ok(());
         };
-        if !difference.surplus.is_empty() {
+        if !difference.surplus.is_empty() || omits_store {
             // A provider that lacks what it once announced must find out that it was rolled back.
             let checkpoints = self.config.checkpoints.take();
             self.channel
@@ -255,6 +261,29 @@ impl RefreshClient {
             ..Upload::default()
         };
         Ok(self.upload(upload, now)?)
+    }
+
+    /// Whether this node knows a store of the provider that its checkpoint does not mention. The provider
+    /// must hear of that store, which counts as away until it is listed as replaced (`POL-207`).
+    fn omits_known_store(&mut self, presented: &Signed<Checkpoint>) -> bool {
+        let Some(known) = &self.config.checkpoints else {
+            return false;
+        };
+        let Ok(presented) = presented.clone().verify(&mut self.keys) else {
+            return false;
+        };
+        let provider = self.config.provider;
+        let is_mentioned = |store| {
+            let mut covers = presented.covers.iter();
+            store == presented.store
+                || covers.any(|cover| cover.node == provider && cover.store == store)
+        };
+        known
+            .passed_on
+            .iter()
+            .filter(|signed| signed.claimed_signer() == provider)
+            .filter_map(|signed| signed.clone().trust_stored().ok())
+            .any(|earlier| !is_mentioned(earlier.store))
     }
 
     /// Sends the next batch, or finishes.

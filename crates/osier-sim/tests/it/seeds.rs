@@ -166,6 +166,11 @@ fn a_light_node_whose_grant_was_declared_lost_names_the_archive_that_refuses_it(
 }
 
 #[test]
+fn a_light_node_tells_a_restored_archive_of_its_earlier_store() {
+    simulate("--from 2024 --seeds 1 --set mishaps=10");
+}
+
+#[test]
 fn a_bucket_may_be_withdrawn_while_it_is_read() {
     simulate("--from 986000001617 --seeds 1");
 }
