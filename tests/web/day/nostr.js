@@ -1,12 +1,15 @@
 // A Nostr client, which checks that an answer with the hint `finish` has every event that got an `OK`.
 
+import assert from "node:assert/strict";
 import { on, once } from "node:events";
 import { finalizeEvent, generateSecretKey } from "nostr-tools/pure";
 import WebSocket from "ws";
 import { NEWS_MS } from "./oracle.js";
 
 const ANSWER_MS = 30_000;
-const PAGE = 5000;
+
+/** A whole day's notes. Pages would not do, because `finish` speaks only for the last of them. */
+export const PAGE = 5000;
 
 export class NostrClient {
   #key = generateSecretKey();
@@ -34,7 +37,9 @@ export class NostrClient {
   async read(port, newsMs = NEWS_MS) {
     const until = Date.now() - newsMs;
     const answers = await exchange(port, ["REQ", "day", { kinds: [1], limit: PAGE }], "EOSE");
-    const isFinished = answers.at(-1)[2]?.includes("finish") ?? false;
+    const hints = answers.at(-1)[2] ?? [];
+    assert(!hints.includes("more"), "the day is too long for one page");
+    const isFinished = hints.includes("finish");
     this.finishes += Number(isFinished);
     const ids = new Set(answers.filter(([type]) => type === "EVENT").map(([, , { id }]) => id));
     const due = [...this.accepted].filter(([, at]) => at <= until);

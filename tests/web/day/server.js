@@ -9,6 +9,7 @@ import { Osier } from "../../../sdk/typescript/dist/index.js";
 import { binary, freePort, Network } from "../support/archive.js";
 import { emptyDir } from "../support/files.js";
 import { screenOf } from "../support/page/device.js";
+import { PAGE } from "./nostr.js";
 
 /**
  * @param {string} dataDir
@@ -42,6 +43,7 @@ export class Server {
         listen_relay: `127.0.0.1:${this.port}`,
         "iroh_relay.serve": true,
         "iroh_relay.url": `http://127.0.0.1:${this.network.port}`,
+        "relay.page_events_max": PAGE,
         "bucket.url": this.bucket,
         "bucket.interval_s": 10,
       },
