@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 
 use crate::{
-    api, arrows, features, format, platforms,
+    api, arrows, chart, features, format, platforms,
     process::Cmd,
     report, spec, tidy, web,
     workspace::{MANIFESTS, Workspace},
@@ -16,6 +16,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
         tidy::run(workspace),
         arrows::run(),
         spec::run(),
+        chart::check(),
     ])?;
     for manifest in MANIFESTS {
         Cmd::new("cargo clippy --locked --workspace --all-targets")

@@ -7,6 +7,7 @@
 mod api;
 mod arrows;
 mod case;
+mod chart;
 mod ci;
 mod clients;
 mod cross;
@@ -100,6 +101,8 @@ enum Task {
     Sim(forward::Forward),
     /// Run the benchmarks, passing all arguments on
     Bench(forward::Forward),
+    /// Draw the chart of docs/performance.md from its tables
+    Chart,
 }
 
 fn main() -> ExitCode {
@@ -134,5 +137,6 @@ fn run(task: Task) -> Result<()> {
         Task::Vectors { check } => vector::run(&workspace, check),
         Task::Sim(forward) => forward::sim(&forward),
         Task::Bench(forward) => forward::bench(&workspace, &forward),
+        Task::Chart => chart::write(),
     }
 }
