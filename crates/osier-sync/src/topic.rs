@@ -127,8 +127,8 @@ pub(crate) struct Topic {
     split: Option<Split>,
     subscribers: Box<Subscribers>,
     timelines: Timelines,
-    /// Commits in flight.
-    batches: BTreeMap<BatchId, Batch>,
+    /// Commits in flight. Boxed, because an emptied map keeps its room for 11 values.
+    batches: BTreeMap<BatchId, Box<Batch>>,
     held: StoreState,
     pub(crate) own: OwnChain,
     pending: Pending,

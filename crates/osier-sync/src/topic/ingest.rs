@@ -178,7 +178,7 @@ impl Topic {
             ledger,
             screening,
         };
-        self.batches.insert(batch, pending);
+        self.batches.insert(batch, Box::new(pending));
         cx.push(Output::Commit(Commit {
             batch,
             topic: self.id(),
@@ -230,9 +230,10 @@ impl Topic {
 
     /// The commits in flight that contain entries, oldest first.
     pub(super) fn batches_with_entries(&self) -> impl DoubleEndedIterator<Item = BatchId> {
-        let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.links.is_empty();
-        let pending = self.batches.iter().filter(with_entries);
-        pending.map(|(batch, _)| *batch)
+        self.batches
+            .iter()
+            .filter(|(_, batch)| !batch.links.is_empty())
+            .map(|(id, _)| *id)
     }
 
     pub(super) fn report_progress(&self) -> ReportProgress {
@@ -264,7 +265,7 @@ impl Topic {
             Ok(reports) => {
                 let report = reports.into_iter().find(|report| report.topic == self.id());
                 self.end_refusal(&pending.links);
-                self.on_committed(pending, report, cx);
+                self.on_committed(*pending, report, cx);
             }
             Err(error) => {
                 if !pending.links.is_empty() && !matches!(pending.origin, Origin::Own(_)) {
