@@ -36,8 +36,11 @@ pub(crate) struct Run {
     gossiped: Option<(Instant, News)>,
 }
 
-/// What makes a checkpoint worth gossiping at once: its position, revision, currency and sequels.
-type News = (u64, u64, Currency, Vec<Sequel>);
+/// What a checkpoint says of this node's completeness, and of the other stores.
+pub(crate) type Standing = (Currency, Vec<Sequel>);
+
+/// What makes a checkpoint worth gossiping at once: its position, revision and standing.
+type News = (u64, u64, Standing);
 
 /// The last checkpoint that a peer presented as its own.
 #[derive(Debug, Clone)]
@@ -187,19 +190,9 @@ impl Topic {
             return;
         }
         let completeness = self.completeness_for(NodeId::NOBODY, cx.me, cx.now);
-        let sequels = self
-            .ledger
-            .store_covers()
-            .iter()
-            .map(|cover| cover.sequel)
-            .collect();
+        let standing = self.announced_standing(&completeness);
         let revision = self.ledger.vector().revision();
-        let news = (
-            self.held.last.get(),
-            revision,
-            currency(&completeness),
-            sequels,
-        );
+        let news = (self.held.last.get(), revision, standing);
         let is_known = self.run.gossiped.as_ref().is_some_and(|(at, last)| {
             *last == news && cx.now.since(*at) < limit::CHECKPOINT_REPEATED_AFTER
         });
@@ -209,6 +202,12 @@ impl Topic {
         self.run.gossiped = Some((cx.now, news));
         let signed = self.sign_checkpoint(&completeness, cx.secret, cx.wall);
         self.broadcast(Gossip::Checkpoint(signed), cx);
+    }
+
+    pub(crate) fn announced_standing(&self, completeness: &Completeness) -> Standing {
+        let covers = self.ledger.store_covers();
+        let sequels = covers.iter().map(|cover| cover.sequel).collect();
+        (currency(completeness), sequels)
     }
 
     /// Handles the checkpoints of a session that began at `opened`, and returns the peer's own.

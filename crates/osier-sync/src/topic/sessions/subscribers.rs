@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{Completeness, Currency, Instant, Kind, NodeId, Sequel, Signed, TokenBucket};
+use osier_core::{Completeness, Instant, Kind, NodeId, Signed, TokenBucket};
 use osier_session::{Advance, Gossip, Interest, LogEnd, Lsn, Notice, PeerAddress};
 
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
     limit,
     output::Output,
     schedule::TopicTimer,
-    topic::{Topic, completion::checkpoint::currency},
+    topic::{Topic, completion::checkpoint::Standing},
 };
 
 #[derive(Debug, Default)]
@@ -27,12 +27,10 @@ pub(crate) struct Subscribers {
     /// That of the last checkpoint.
     standing: Option<Standing>,
     checkpoint_at: Option<Instant>,
-    /// What a refresh has told each light node that has yet to subscribe.
-    refreshed: BTreeMap<NodeId, Standing>,
+    /// What a refresh may have told each light node since it last subscribed. `None` if its
+    /// requests met different standings: a delivery is admitted like a refresh, but is told nothing.
+    refreshed: BTreeMap<NodeId, Option<Standing>>,
 }
-
-/// What a checkpoint says of this node's completeness, and of the other stores.
-type Standing = (Currency, Vec<Sequel>);
 
 #[derive(Debug)]
 struct Subscriber {
@@ -193,21 +191,21 @@ impl Topic {
         }
     }
 
-    fn announced_standing(&self, completeness: &Completeness) -> Standing {
-        let covers = self.ledger.store_covers();
-        let sequels = covers.iter().map(|cover| cover.sequel).collect();
-        (currency(completeness), sequels)
-    }
-
     /// Remembers what a refresh says, because that can change before its client subscribes.
     pub(crate) fn expect_subscriber(&mut self, node: NodeId, completeness: &Completeness) {
         let standing = self.announced_standing(completeness);
         let refreshed = &mut self.subscribers.refreshed;
+        if let Some(told) = refreshed.get_mut(&node) {
+            if told.as_ref() != Some(&standing) {
+                *told = None;
+            }
+            return;
+        }
         // Some clients never come.
         if refreshed.len() >= limit::REFRESHES_SERVED_MAX {
             refreshed.pop_first();
         }
-        refreshed.insert(node, standing);
+        refreshed.insert(node, Some(standing));
     }
 
     /// Sends a new subscriber a checkpoint if that of its refresh is outdated.
@@ -216,7 +214,7 @@ impl Topic {
             return;
         };
         let completeness = self.completeness_for(node, cx.me, cx.now);
-        if told != self.announced_standing(&completeness) {
+        if told != Some(self.announced_standing(&completeness)) {
             let signed = self.sign_short_checkpoint(&completeness, cx);
             cx.notify(key, Notice::Checkpoint(signed));
         }
