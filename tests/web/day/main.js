@@ -119,6 +119,7 @@ async function live() {
   };
   await until("no write is lost", isAllThere, PATIENCE_MS, () => lost);
   if (MINUTES > 0) await reportIdleTraffic("at the end");
+  reportUsage("at the end");
 
   const { oracle, nostr } = community;
   const { proven, complete } = oracle.claims;

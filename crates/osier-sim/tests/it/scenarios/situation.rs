@@ -121,16 +121,17 @@ fn write_while_the_archive_sleeps(world: &mut World) {
     world.run_for(60 * SEC);
 }
 
-/// Situation 2.
-/// `CMP-210`. A member asks for more topics at once than the archive serves to one peer.
-#[test]
-fn a_busy_archive_is_no_reason_to_start_an_owner_that_left_in_sync() {
-    const TOPICS: usize = 24;
+/// More than an archive serves to one peer at once.
+const TOPICS: usize = 24;
+
+fn many_topics_without_their_owner(bandwidth_kib: u64) -> World {
     let specs = [NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()].map(|spec| NodeSpec {
         topics: (0..TOPICS).collect(),
         ..spec
     });
-    let mut world = made(specs.to_vec(), &[OWNER, ARCHIVE], |_| {});
+    let mut world = made(specs.to_vec(), &[OWNER, ARCHIVE], |knobs| {
+        knobs.bandwidth_kib = bandwidth_kib;
+    });
     for _ in 1..TOPICS {
         world.add_topic(&[OWNER, ARCHIVE]);
     }
@@ -146,15 +147,51 @@ fn a_busy_archive_is_no_reason_to_start_an_owner_that_left_in_sync() {
     world.run_for(60 * SEC);
     world.stop(OWNER);
     world.run_for(60 * SEC);
+    world
+}
+
+/// `POL-219`.
+#[test]
+fn an_outage_does_not_delay_the_topics_that_a_busy_archive_puts_off() {
+    let mut world = many_topics_without_their_owner(1_000);
     world.suspend(ARCHIVE, 35 * SEC);
+    let mut seconds_put_off = 0;
+    for _ in 0..120 {
+        world.run_for(SEC);
+        if (0..TOPICS).any(|topic| is_put_off(&world, topic)) {
+            seconds_put_off += 1;
+        }
+    }
+    assert!(seconds_put_off <= 4, "{seconds_put_off} s");
+    for topic in 0..TOPICS {
+        assert!(world.state(MEMBER, topic).unwrap().synced.is_some());
+    }
+    no_violation(&world);
+}
+
+fn is_put_off(world: &World, topic: usize) -> bool {
+    let state = world.state(MEMBER, topic).expect("the member runs");
+    let mut providers = state.providers.iter();
+    providers.any(|provider| provider.detail.contains("overloaded"))
+}
+
+/// `CMP-210`.
+#[test]
+fn a_busy_archive_is_no_reason_to_start_an_owner_that_left_in_sync() {
+    let mut world = many_topics_without_their_owner(20);
+    // The first topics keep the archive's link busy until the others have failed.
+    world.stop(MEMBER);
+    for topic in 0..TOPICS {
+        world.publish(ARCHIVE, topic, 200);
+    }
+    world.run_for(10 * SEC);
+    world.start(MEMBER);
     let mut refusals = 0;
     for _ in 0..240 {
         world.run_for(500 * MS);
         for topic in 0..TOPICS {
-            let state = world.state(MEMBER, topic).unwrap();
-            let mut providers = state.providers.iter();
-            let is_refused = providers.any(|provider| provider.detail.contains("overloaded"));
-            if is_refused && state.phase == TopicPhase::Failed {
+            let phase = world.state(MEMBER, topic).unwrap().phase;
+            if phase == TopicPhase::Failed && is_put_off(&world, topic) {
                 refusals += 1;
                 assert_eq!(world.detail(MEMBER, topic).unwrap().next_step, None);
             }
@@ -164,6 +201,7 @@ fn a_busy_archive_is_no_reason_to_start_an_owner_that_left_in_sync() {
     no_violation(&world);
 }
 
+/// Situation 2.
 #[test]
 fn an_archive_that_slept_saw_nothing() {
     let mut world = two_archives();

@@ -88,6 +88,8 @@ pub(crate) struct Peer {
     pub(crate) backoff: Backoff,
     /// For sessions that it has answered in vain. The failed dials of a past outage do not count here.
     pub(crate) cut_backoff: Backoff,
+    /// For sessions that it had no room for, which is usual right after an outage.
+    pub(crate) overload_backoff: Backoff,
     /// The earliest time for the next session.
     pub(crate) retry_at: Option<Instant>,
     pub(crate) comparison: Comparison,
@@ -119,6 +121,7 @@ impl Peer {
             replay_filters: [ReplayFilter::default(); 2],
             backoff: Backoff::default(),
             cut_backoff: Backoff::default(),
+            overload_backoff: Backoff::default(),
             retry_at: None,
             comparison: Comparison::new(now),
             ephemeral: TokenBucket::default(),

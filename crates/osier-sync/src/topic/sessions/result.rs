@@ -179,7 +179,11 @@ impl Topic {
                 // that a provider which keeps refusing is asked less and less often.
                 let pacing = Duration::from_millis(wait_ms);
                 let retry_at = Some(now.after(pacing));
-                let paced = backoff(Some(pacing));
+                let paced = if reason == RefuseReason::Overloaded {
+                    Some(peer.overload_backoff.failed(now, Some(pacing), random))
+                } else {
+                    backoff(Some(pacing))
+                };
                 (Outcome::Refused { reason, retry_at }, Some(degraded), paced)
             }
             SessionResult::Continued => (Outcome::Unasked, None, None),
@@ -257,6 +261,7 @@ impl Topic {
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
         peer.cut_backoff.up(cx.now);
+        peer.overload_backoff.up(cx.now);
         if agrees {
             peer.comparison.agreed = Some(cx.now);
         }
