@@ -1,6 +1,7 @@
 //! Puts a timeline's stored and fetched messages together, and says what is proven of the result.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -66,8 +67,8 @@ pub struct Composer {
     proven: Option<MarkRange>,
     /// The range that the last composition showed.
     shown: Option<MarkRange>,
-    /// The messages that it showed.
-    shown_marks: BTreeSet<Mark>,
+    /// The messages that it showed, in order.
+    shown_marks: Vec<Mark>,
     /// As [`TimelineState::is_subscribed`], in the last state.
     is_subscribed: bool,
     /// This node's own entries that are not pending. Each state replaces it.
@@ -97,7 +98,7 @@ impl Composer {
             fetched: BTreeMap::new(),
             proven: None,
             shown: None,
-            shown_marks: BTreeSet::new(),
+            shown_marks: Vec::new(),
             is_subscribed: false,
             archived: Archived::default(),
             own_awaited: Seq::FIRST,
@@ -370,7 +371,8 @@ impl Composer {
         if with_fetched {
             arrived.extend(self.fetched.keys());
         }
-        for mark in arrived.difference(&self.shown_marks) {
+        arrived.retain(|mark| self.shown_marks.binary_search(mark).is_err());
+        for mark in &arrived {
             let is_on_growing_side = match self.place {
                 Some(place) => *mark >= place,
                 None => *mark < horizon,
@@ -512,12 +514,17 @@ impl Composer {
         if !self.is_subscribed {
             range = range.intersection(stored.range);
         }
-        let mut all = stored.messages.clone();
-        all.retain(|_, message| self.shows_stored(message));
+        // A message is large, so it is copied only once it is chosen.
+        let mut all: BTreeMap<Mark, &Message> = stored
+            .messages
+            .values()
+            .filter(|message| self.shows_stored(message))
+            .map(|message| (message.mark, message))
+            .collect();
         for message in self.fetched.values() {
-            merge(&mut all, message.clone());
+            merge(&mut all, message);
         }
-        let mut messages: Vec<Message> = all.into_values().collect();
+        let mut messages: Vec<&Message> = all.into_values().collect();
         messages.retain(|message| range.contains(&message.mark));
         let (older, newer) = self.wanted.sides();
         let middle = messages.partition_point(|message| message.mark < anchor);
@@ -534,7 +541,7 @@ impl Composer {
         composition.has_older = range.from.is_some() || is_open;
         composition.has_newer = range.until.is_some() || (is_open && self.place.is_some());
         self.shown_marks = messages.iter().map(|message| message.mark).collect();
-        composition.messages = messages;
+        composition.messages = messages.into_iter().cloned().collect();
         self.shown = Some(range);
     }
 }
@@ -572,16 +579,17 @@ fn read_live(view: &dyn View, news: &News) -> Result<Vec<Message>, ViewError> {
 
 /// Keeps the better of two copies. One that was removed for a reason beats one with content: a
 /// light node may never get the record of a retraction, and learns of it from an archive's excerpt.
-fn merge(messages: &mut BTreeMap<Mark, Message>, new: Message) {
+fn merge<M: Borrow<Message>>(messages: &mut BTreeMap<Mark, M>, new: M) {
     let rank = |message: &Message| match message.removed {
         Some(Removal::Withheld) => 0,
         None => 1,
         Some(Removal::Dropped(_)) => 2,
         Some(Removal::Retracted) => 3,
     };
-    let known = messages.get(&new.mark);
-    if known.is_none_or(|known| rank(known) < rank(&new)) {
-        messages.insert(new.mark, new);
+    let mark = new.borrow().mark;
+    let known = messages.get(&mark);
+    if known.is_none_or(|known| rank(known.borrow()) < rank(new.borrow())) {
+        messages.insert(mark, new);
     }
 }
 
