@@ -91,7 +91,7 @@ impl Store {
 
     /// Whether some of a topic's entries are only in its bucket.
     pub fn has_offloaded(&self, topic: TopicNo) -> Result<bool, StoreError> {
-        self.read(DOING, |txn| has_stubs(&ReadTables::open(txn)?, topic))
+        self.read(DOING, |txn| has_stubs(&ReadTables::lazy(txn), topic))
     }
 
     /// Whether that is so for any topic.
@@ -104,7 +104,7 @@ impl Store {
         matches: impl Fn(&ReadTables, TopicNo) -> Result<bool>,
     ) -> Result<Vec<(TopicId, TopicNo)>, StoreError> {
         self.read("list the topics of", |txn| {
-            let tables = ReadTables::open(txn)?;
+            let tables = ReadTables::lazy(txn);
             let mut topics = Vec::new();
             for (topic, no) in tables.numbers()? {
                 if matches(&tables, no)? {

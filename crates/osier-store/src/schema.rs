@@ -4,18 +4,23 @@
 //! | --- | --- |
 //! | `key`, `row` | the keys and values |
 //! | `codec` | the encoding of their fields |
+//! | `read_table` | opens a table at its first use |
 //! | `table` | helpers for ranges of rows |
 
 pub(crate) mod codec;
 pub(crate) mod key;
+pub(crate) mod read_table;
 pub(crate) mod row;
 pub(crate) mod table;
 
+use std::sync::Arc;
+
 use redb::{
-    Key, ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, TableError, Value,
+    Key, ReadTransaction, ReadableTable, Table, TableDefinition, TableError, Value,
     WriteTransaction,
 };
 
+use self::read_table::ReadTable;
 use crate::{error::Result, offload::storage::OffloadReader};
 
 pub(crate) type Fixed<const N: usize> = &'static [u8; N];
@@ -31,7 +36,7 @@ pub(crate) trait Transaction {
 }
 
 impl Transaction for ReadTransaction {
-    type Table<K: Key + 'static, V: Value + 'static> = ReadOnlyTable<K, V>;
+    type Table<K: Key + 'static, V: Value + 'static> = ReadTable<K, V>;
 }
 
 impl<'txn> Transaction for &'txn WriteTransaction {
@@ -61,8 +66,17 @@ macro_rules! tables {
         }
 
         impl ReadTables {
+            /// Opens all tables, and fails if one is missing.
             pub(crate) fn open(txn: &ReadTransaction) -> Result<Self, TableError> {
-                Ok(Self { $($name: txn.open_table($name)?,)+ offloaded: OffloadReader::default() })
+                Ok(Self {
+                    $($name: ReadTable::Open(txn.open_table($name)?),)+
+                    offloaded: OffloadReader::default(),
+                })
+            }
+
+            /// Opens each table at its first use.
+            pub(crate) fn lazy(txn: &Arc<ReadTransaction>) -> Self {
+                Self { $($name: ReadTable::lazy(txn, $name),)+ offloaded: OffloadReader::default() }
             }
         }
 

@@ -41,8 +41,8 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    pub(crate) fn take(store: &Store, txn: &ReadTransaction, topic: TopicId) -> Result<Self> {
-        let tables = ReadTables::open(txn)?.with_buckets(store.offload_reader());
+    pub(crate) fn take(store: &Store, txn: &Arc<ReadTransaction>, topic: TopicId) -> Result<Self> {
+        let tables = ReadTables::lazy(txn).with_buckets(store.offload_reader());
         let no = tables.number_or_unknown(&topic)?;
         let stats = tables.stats(no)?;
         // Pin a cached index now: later commits would evict this version.

@@ -266,11 +266,11 @@ impl Store {
     pub(crate) fn read<T>(
         &self,
         doing: &'static str,
-        read: impl FnOnce(&ReadTransaction) -> Result<T>,
+        read: impl FnOnce(&Arc<ReadTransaction>) -> Result<T>,
     ) -> Result<T, StoreError> {
         let run = || {
             self.apply_backlog()?;
-            read(&self.inner.db.begin_read()?)
+            read(&Arc::new(self.inner.db.begin_read()?))
         };
         run().map_err(|cause| self.error(doing, cause))
     }
@@ -283,7 +283,7 @@ impl Store {
         read: impl FnOnce(&ReadTables, TopicNo) -> Result<T>,
     ) -> Result<T, StoreError> {
         self.read(doing, |txn| {
-            let tables = ReadTables::open(txn)?;
+            let tables = ReadTables::lazy(txn);
             read(&tables, tables.number_or_unknown(&topic)?)
         })
     }

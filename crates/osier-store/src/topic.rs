@@ -176,7 +176,7 @@ impl Store {
         doing: &'static str,
         read: impl FnOnce(&ReadTables) -> Result<T>,
     ) -> Result<T, StoreError> {
-        let run = || read(&ReadTables::open(&self.inner.db.begin_read()?)?);
+        let run = || read(&ReadTables::lazy(&self.inner.db.begin_read()?.into()));
         run().map_err(|cause| self.error(doing, cause))
     }
 }

@@ -59,7 +59,7 @@ impl Store {
 
     pub(crate) fn list_forks_of(&self, authors: usize) -> Result<Option<Vec<TopicId>>, StoreError> {
         const DOING: &str = "list the forks of";
-        if self.read(DOING, |txn| is_listed(&ReadTables::open(txn)?))? {
+        if self.read(DOING, |txn| is_listed(&ReadTables::lazy(txn)))? {
             return Ok(None);
         }
         self.write(DOING, |txn| {

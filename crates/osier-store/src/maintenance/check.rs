@@ -6,12 +6,15 @@ mod author;
 mod hole;
 mod log;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use osier_core::{Control, Entry, EntryHash, Kind, Retraction, TopicId};
 use osier_reconcile::Summary;
 use osier_session::{Lsn, View};
-use redb::{ReadOnlyTable, ReadTransaction, TableHandle, Value};
+use redb::{ReadTransaction, ReadableTable, TableHandle, Value};
 
 use crate::{
     error::{Cause, Result, StoreError, catch_corruption},
@@ -19,7 +22,9 @@ use crate::{
     log as log_row,
     offload::stub::is_stub,
     retraction,
-    schema::{Fixed, ReadTables, key, key::TopicNo, row::TopicStats, table::Scan},
+    schema::{
+        Fixed, ReadTables, key, key::TopicNo, read_table::ReadTable, row::TopicStats, table::Scan,
+    },
     snapshot::Snapshot,
     store::Store,
     topic::{control, note},
@@ -76,7 +81,7 @@ impl Store {
 
 fn check(
     store: &Store,
-    txn: &ReadTransaction,
+    txn: &Arc<ReadTransaction>,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<CheckReport> {
     let tables = ReadTables::open(txn)?.with_buckets(store.offload_reader());
@@ -182,13 +187,17 @@ impl TopicCheck<'_> {
 
     fn compare_rows<const N: usize, V: Value + 'static>(
         &mut self,
-        table: &ReadOnlyTable<Fixed<N>, V>,
+        table: &ReadTable<Fixed<N>, V>,
         expected: u64,
     ) -> Result<()> {
         let rows = table
             .scan(key::prefix(self.no))?
             .try_fold(0, |count, row| row.map(|_| count + 1))?;
-        self.compare(&format!("rows of {}", table.name()), rows, expected);
+        self.compare(
+            &format!("rows of {}", table.opened()?.name()),
+            rows,
+            expected,
+        );
         Ok(())
     }
 

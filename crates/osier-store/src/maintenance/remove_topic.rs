@@ -45,7 +45,7 @@ impl Store {
 
     /// Runs one step of an interrupted removal, and returns whether there was one.
     pub fn clear_removed(&self) -> Result<bool, StoreError> {
-        let left = self.read(DOING, |txn| unfinished(&ReadTables::open(txn)?))?;
+        let left = self.read(DOING, |txn| unfinished(&ReadTables::lazy(txn)))?;
         let Some((_, no)) = left.first() else {
             return Ok(false);
         };

@@ -61,7 +61,7 @@ impl Store {
     /// Runs when the store closes, because only then can no snapshot keep a page from being
     /// cleared.
     pub(crate) fn final_scrub(&self) -> Result<(), StoreError> {
-        if !self.read(DOING, is_unscrubbed)? {
+        if !self.read(DOING, |txn| is_unscrubbed(txn))? {
             return Ok(());
         }
         self.scrub()?;

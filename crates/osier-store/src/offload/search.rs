@@ -44,7 +44,7 @@ impl Store {
             return Ok(None);
         }
         self.read(DOING, |txn| {
-            let tables = ReadTables::open(txn)?;
+            let tables = ReadTables::lazy(txn);
             let Some(range) = tables.unindexed(no)? else {
                 return Ok(None);
             };

@@ -79,7 +79,7 @@ impl Store {
             last: sweep.due,
             is_search: false,
         };
-        self.read(DOING, |txn| self.select(&ReadTables::open(txn)?, &mut step))?;
+        self.read(DOING, |txn| self.select(&ReadTables::lazy(txn), &mut step))?;
         Ok(Some(step))
     }
 
@@ -193,7 +193,7 @@ impl Store {
     fn offload(&self, step: &OffloadStep, answers: &Answers) -> Result<(), StoreError> {
         // The copies are compared on a snapshot, so that other writers do not wait for it.
         let confirmed = self.read(DOING, |txn| {
-            confirmed(&ReadTables::open(txn)?, step.no, answers)
+            confirmed(&ReadTables::lazy(txn), step.no, answers)
         })?;
         if confirmed.is_empty() {
             return Ok(());

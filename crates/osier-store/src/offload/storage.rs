@@ -88,7 +88,7 @@ impl Store {
     ) -> Result<Self, StoreError> {
         let doing = "fetch offloaded entries of";
         let stubs = self.read(doing, |txn| {
-            let tables = ReadTables::open(txn)?;
+            let tables = ReadTables::lazy(txn);
             let mut stubs = Vec::new();
             for (no, lsn) in positions {
                 stubs.extend(tables.stub_at(no, lsn)?.map(|stub| (no, stub)));

@@ -50,7 +50,7 @@ impl Store {
     /// the position of the last, or `None` if there are no more.
     fn fetch_headers(&self, no: TopicNo, after: Lsn) -> Result<Option<Lsn>, StoreError> {
         let stubs = self.read(DOING, |txn| {
-            let tables = ReadTables::open(txn)?;
+            let tables = ReadTables::lazy(txn);
             let mut stubs = Vec::new();
             for row in tables.log.scan(log::after(no, after))? {
                 let (key, row) = row?;

@@ -4,6 +4,8 @@
 //! because its header may be in the bucket only. One on disk has lost its items or has left the log,
 //! but its page needs rebuilding, which only a later transaction can do.
 
+use std::sync::Arc;
+
 use osier_core::TopicId;
 use osier_session::Lsn;
 use redb::{ReadTransaction, ReadableTable};
@@ -89,12 +91,12 @@ pub(crate) fn is_any_due(txn: &ReadTransaction) -> Result<bool> {
 }
 
 /// Sorted by topic. Leaves out the topics that are being removed.
-fn list(txn: &ReadTransaction) -> Result<Vec<Due>> {
+fn list(txn: &Arc<ReadTransaction>) -> Result<Vec<Due>> {
     let mut due = Vec::new();
     if !is_any_due(txn)? {
         return Ok(due);
     }
-    let tables = ReadTables::open(txn)?;
+    let tables = ReadTables::lazy(txn);
     for (topic, no) in tables.numbers()? {
         for lsn in tables.retraction_due.keys(key::prefix(no))? {
             let lsn: Lsn = lsn?;

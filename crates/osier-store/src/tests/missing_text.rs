@@ -9,7 +9,7 @@ use osier_core::{
 };
 use osier_session::{Lsn, StoreId, View};
 use proptest::prelude::*;
-use redb::{WriteTransaction, backends::InMemoryBackend};
+use redb::{ReadableTable, WriteTransaction, backends::InMemoryBackend};
 
 use super::history::{chain, deal, steps, write};
 use crate::{
@@ -375,7 +375,7 @@ fn the_new_tables_change_no_format() {
     drop(store);
     edit(&path, |txn| {
         let meta = txn.open_table(schema::meta).unwrap();
-        let format = redb::ReadableTable::get(&meta, crate::file::format::FORMAT).unwrap();
+        let format = ReadableTable::get(&meta, crate::file::format::FORMAT).unwrap();
         assert_eq!(format.unwrap().value(), [0, 0, 0, 1]);
     });
 }

@@ -2,6 +2,7 @@
 
 use osier_core::{NodeId, TopicId};
 use osier_session::{Token, limit::TOKEN_BYTES_MAX};
+use redb::ReadableTable;
 
 use crate::{
     error::{Result, StoreError},

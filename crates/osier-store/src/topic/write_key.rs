@@ -6,6 +6,7 @@
 //! ```
 
 use osier_core::{KeyedWrite, Note, TopicId, WriteKey, decode_canonical, encode_canonical};
+use redb::ReadableTable;
 
 use crate::{
     commit::batch::{CommittedTopic, InsertOutcome},

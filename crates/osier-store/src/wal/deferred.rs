@@ -119,7 +119,7 @@ impl Store {
             _ => {
                 // A backlog holds one chain, and the next one is loaded from up-to-date tables.
                 self.apply_backlog()?;
-                let tables = ReadTables::open(&self.inner.db.begin_read()?)?;
+                let tables = ReadTables::lazy(&self.inner.db.begin_read()?.into());
                 let Some(chain) = ChainEnd::load(&tables, first)? else {
                     return Ok(None);
                 };

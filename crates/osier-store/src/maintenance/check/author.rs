@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{AuthorTips, EntryHash, NodeId, Seq, limit::AUTHOR_TIPS_MAX, state_hash};
+use redb::ReadableTable;
 
 use super::TopicCheck;
 use crate::{
