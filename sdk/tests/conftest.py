@@ -2,10 +2,11 @@
 
 import json
 import os
+import signal
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TypeAlias
 
@@ -76,3 +77,12 @@ def until_shown(view: Timeline, expected: list[str]) -> Snapshot:
 
 def numbers(first: int, end: int) -> list[str]:
     return [str(number) for number in range(first, end)]
+
+
+@contextmanager
+def paused(node: Node) -> Iterator[None]:
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)

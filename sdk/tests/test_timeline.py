@@ -1,10 +1,11 @@
-"""Timelines and messages, with the blocking SDK."""
+"""Timelines and messages, mostly with the blocking SDK."""
 
+import asyncio
 from queue import Queue
 
 import pytest
-from conftest import Node, Start, numbers, shown, until_shown
-from osier_client import Osier, OsierError, Snapshot
+from conftest import Node, Start, numbers, paused, shown, until_shown
+from osier_client import Osier, OsierError, Snapshot, aio
 
 
 def test_a_member_pages_back_to_the_first_message(start: Start) -> None:
@@ -175,3 +176,17 @@ def test_a_message_is_pending_until_an_archive_has_it(start: Start) -> None:
     both = next(snapshot for snapshot in snapshots if len(snapshot.messages) == 2)
     assert [message.pending for message in both.messages] == [False, True]
     assert topic.status()["pending"] == 1
+
+
+def test_a_paused_node_proves_nothing_long_before_a_call_fails(node: Node) -> None:
+    async def main() -> None:
+        async with await aio.Osier.connect(node.data_dir) as osier:
+            view = await (await osier.topic("lobby")).timeline()
+            with Osier(node.data_dir).topic("lobby").timeline() as blocking:
+                assert (await view.loaded()).status.proven and blocking.loaded().status.proven
+                with paused(node):
+                    await asyncio.sleep(25)
+                    for status in view.status, blocking.status:
+                        assert not status.proven and "paused" in status.text
+
+    asyncio.run(main())

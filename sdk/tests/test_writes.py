@@ -1,15 +1,12 @@
 """What only Python can do to a write. `typescript/test/behaviours` has what all SDKs share."""
 
 import asyncio
-import signal
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from conftest import Node, shown
+from conftest import Node, paused, shown
 from osier_client import Osier, OsierError, aio
 from osier_client.aio import _writer
 
@@ -33,15 +30,6 @@ if os.fork() == 0:
 os.wait()
 topic.publish("last")
 """
-
-
-@contextmanager
-def paused(node: Node) -> Iterator[None]:
-    node.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        node.process.send_signal(signal.SIGCONT)
 
 
 def code_of(result: object) -> str:

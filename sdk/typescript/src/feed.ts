@@ -5,6 +5,9 @@ import { type Broken, RETRY_MS } from "./follow.js";
 import { sleep } from "./sleep.js";
 import type { Transport } from "./transport.js";
 
+/** An idle stream sends a line every 15 s. A node that misses one proves nothing any more. */
+const SILENCE_MS = 20_000;
+
 interface Shown {
   status: { loading: boolean; text: string };
 }
@@ -123,7 +126,8 @@ export class Feed<Update extends { type: string }, View extends Shown> {
   async #read(signal: AbortSignal): Promise<OsierError> {
     try {
       const path = this.#source.path(this.view);
-      for await (const update of this.#transport.stream<Update | Broken>(path, signal)) {
+      const updates = this.#transport.stream<Update | Broken>(path, signal, SILENCE_MS);
+      for await (const update of updates) {
         if (signal.aborted) break;
         if (update.type === "broken") {
           return new OsierError((update as Broken).error, undefined, 500, "storage");

@@ -8,8 +8,11 @@ export type Method = "GET" | "POST" | "PUT" | "DELETE";
  */
 export interface Transport {
   request<T>(method: Method, path: string, body?: object): Promise<T>;
-  /** Yields the messages of one connection to an event stream. */
-  stream<T>(path: string, signal?: AbortSignal): AsyncGenerator<T, void>;
+  /**
+   * Yields the messages of one connection to an event stream. A reader that never pauses can pass
+   * `silenceMs`, after which an open connection without traffic has failed.
+   */
+  stream<T>(path: string, signal?: AbortSignal, silenceMs?: number): AsyncGenerator<T, void>;
   /** Ends all requests and streams. */
   close(): void;
 }

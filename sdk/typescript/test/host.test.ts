@@ -6,6 +6,7 @@ import http from "node:http";
 import { syncBuiltinESMExports } from "node:module";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { reactive, ref } from "@vue/reactivity";
 import { Osier } from "osier-client";
 import { outcomes } from "./behaviours/support.js";
@@ -72,6 +73,22 @@ describe("the SDK in a program", LIMIT, () => {
     assert.deepEqual(await results, ["unknown_outcome", "closed"]);
     await node.publish("lobby", "last");
     assert(!shown(await (await node.topic("lobby")).messages()).includes("waiting"));
+  });
+
+  test("a timeline stops being proven long before a call to its paused node fails", async (t) => {
+    const node = await start(t);
+    const topic = await node.topic("lobby");
+    const { pid } = runFile(node.dataDir);
+    const view = topic.timeline();
+    assert((await view.loaded()).status.proven);
+    process.kill(pid, "SIGSTOP");
+    try {
+      await sleep(25_000);
+      assert(!view.status.proven);
+      assert.match(view.status.text, /paused/);
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
   });
 
   test("a timeline that has grown very large reopens with a size that the node takes", async (t) => {

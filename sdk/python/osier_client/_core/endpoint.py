@@ -18,13 +18,15 @@ from .steps import Request
 from .text import well_formed
 
 CLIENT_OPTIONS: dict[str, Any] = {
-    # An idle stream carries a keep-alive every 15 s.
     "timeout": 60,
     # No proxy may see the token.
     "trust_env": False,
     # Without idle connections there is nothing to close.
     "limits": httpx.Limits(max_keepalive_connections=0),
 }
+
+# An idle stream carries a keep-alive every 15 s. A node that misses one proves nothing any more.
+_SILENCE_S = 20
 
 # These requests store nothing, so a lost reply leaves nothing in doubt.
 _UNSTORED = re.compile("/v1/(timelines/|topics/[^/]+/ephemeral$)")
@@ -34,6 +36,11 @@ def resolve_data_dir(data_dir: str | Path | None) -> Path:
     data_home = Path(os.getenv("XDG_DATA_HOME") or Path.home() / ".local/share")
     named = data_dir or os.getenv("OSIER_DATA_DIR") or data_home / "osier"
     return Path(named).expanduser()
+
+
+def expect_keep_alives(response: httpx.Response) -> None:
+    """Shortens the timeout of a stream that is open, and has not been read yet."""
+    response.request.extensions["timeout"]["read"] = _SILENCE_S
 
 
 class Endpoint:

@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 from httpx_sse import EventSource
 
-from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, refusal
+from .._core.endpoint import CLIENT_OPTIONS, Endpoint, Interrupt, expect_keep_alives, refusal
 from .._core.error import OsierError
 from .._core.steps import Pause, Request, Steps, T
 from .._core.streams import RETRY_S, Stream
@@ -49,6 +49,7 @@ class Transport:
                 try:
                     async with self._request(Request("GET", stream.route())) as response:
                         interrupt.attach(response)
+                        expect_keep_alives(response)
                         async for event in EventSource(response).aiter_sse():
                             # Events that were read ahead must not outlast the stream.
                             if interrupt.event.is_set():

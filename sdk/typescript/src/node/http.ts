@@ -8,7 +8,7 @@ import { parseEvents } from "../sse.js";
 import type { Method, Transport } from "../transport.js";
 import type { NodeProcess } from "./process.js";
 
-/** A connection that is silent for this long has failed. An idle stream sends a line every 15 s. */
+/** A connection that is silent for this long has failed. */
 const TIMEOUT_MS = 60_000;
 
 /** These requests store nothing, so a lost reply leaves nothing in doubt. */
@@ -49,9 +49,14 @@ export class HttpTransport implements Transport {
     }
   }
 
-  async *stream<T>(path: string, signal?: AbortSignal): AsyncGenerator<T, void> {
+  async *stream<T>(
+    path: string,
+    signal?: AbortSignal,
+    silenceMs?: number,
+  ): AsyncGenerator<T, void> {
     try {
       const response = await this.#send({ method: "GET", path, signal });
+      if (silenceMs !== undefined) response.setTimeout(silenceMs);
       for await (const message of parseEvents<T>(response.setEncoding("utf8"))) {
         // Messages that were read ahead must not outlast the stream.
         if (this.#isClosed) throw closed();
