@@ -121,6 +121,22 @@ fn write_while_the_archive_sleeps(world: &mut World) {
     world.run_for(60 * SEC);
 }
 
+/// `POL-207`. A grant with a mistyped id names such an archive.
+#[test]
+fn an_archive_that_never_came_is_not_away_once_it_is_revoked() {
+    let mut world = four_nodes(0);
+    world.start(OWNER);
+    grant_archive(&mut world);
+    world.run_for(30 * SEC);
+    world.start(MEMBER);
+    world.run_for(30 * SEC);
+    assert_eq!(complete(&world, MEMBER).unwrap().away.len(), 1);
+    let node = world.node_id(ARCHIVE);
+    world.publish_control(OWNER, 0, &Control::Revoke { node, last: None });
+    world.run_for(3 * SEC);
+    assert_eq!(complete(&world, MEMBER).unwrap().away, []);
+}
+
 /// More than an archive serves to one peer at once.
 const TOPICS: usize = 24;
 

@@ -180,9 +180,11 @@ impl Topic {
 
     /// A voucher's marker can be older than the end of an archive's trust.
     pub(crate) fn away_at_voucher(&self, listed: &[Away]) -> BTreeMap<NodeId, Timestamp> {
+        // The ledger knows only archives that were heard from, and so none with a mistyped id.
+        let is_revoked = |node| self.access.grant(node) == Some(false) && !self.is_archive(node);
         listed
             .iter()
-            .filter(|away| !self.ledger.has_lost_trust(away.node))
+            .filter(|away| !self.ledger.has_lost_trust(away.node) && !is_revoked(away.node))
             .map(|away| (away.node, away.since))
             .collect()
     }
