@@ -47,13 +47,17 @@ impl Ledger {
     pub fn doubt(&self, archive: NodeId) -> Option<Doubt> {
         self.revision_of(archive)?;
         let latest = self.stores.latest(archive)?;
+        // An answer is of no use once the archive's checkpoint has no room for the run that gave it.
+        let is_usable = |answer: Point| {
+            answer.run.node == archive && latest.listed().any(|row| row.settles(answer))
+        };
         let mut unlisted = Vec::new();
         let mut lagging = Vec::new();
         for owed in self.announcements.owed(&self.vector) {
             let mut answered = self.answers.settling(owed);
             if self.stores.is_signer_in_reach(owed)
                 || owed.is_settled_by(latest.listed())
-                || answered.any(|point| point.run.node == archive)
+                || answered.any(is_usable)
             {
                 continue;
             }

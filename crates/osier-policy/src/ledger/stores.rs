@@ -270,9 +270,19 @@ impl Store {
         match &self.presence {
             Presence::Unknown => Account::Open,
             // It has those entries, even if they were given up while it was away.
-            Presence::InReach(first) if !first.is_held(vector) => Account::Ahead,
+            Presence::InReach(first) if !self.is_covered(first, vector) => Account::Ahead,
             Presence::InReach(_) | Presence::Left | Presence::Lost => Account::Settled,
         }
+    }
+
+    /// A run's later checkpoint includes its first, even if it has no room to name the run that wrote that.
+    fn is_covered(&self, first: &Statement, vector: &VersionVector) -> bool {
+        let includes_first = |held: &Arc<Statement>| {
+            held.signed.is_some()
+                && held.checkpoint.run == first.checkpoint.run
+                && held.point.position >= first.point.position
+        };
+        first.is_held(vector) || self.proven.as_ref().is_some_and(includes_first)
     }
 
     /// The start of 1970 if nothing is held.

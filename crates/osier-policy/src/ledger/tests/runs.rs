@@ -160,3 +160,35 @@ fn a_grown_copy_does_not_settle_an_announcement_by_way_of_an_earlier_release() {
     drain(&mut archive.ledger, &mistaken);
     assert_eq!(archive.ledger.account(id(A), true), Account::Ahead);
 }
+
+#[test]
+fn a_question_is_repeated_when_the_run_that_answered_is_no_longer_listed() {
+    let mut owner = Node::new(A);
+    let mut member = Node::new(ME);
+    owner.write();
+    member.hear(&owner.sign());
+    owner.write_in_runs(9);
+    member.ask(&mut owner, false);
+    assert_eq!(member.ledger.doubt(id(A)), None);
+    owner.write_in_runs(9);
+    member.drain(&owner.sign());
+    assert!(member.ledger.doubt(id(A)).is_some());
+    member.ask(&mut owner, false);
+    assert!(!member.ledger.has_uncovered());
+}
+
+#[test]
+fn a_later_checkpoint_of_a_run_includes_the_one_that_it_presented_first() {
+    let first = signed(A, 3, 10);
+    let later = signed_with(A, 5, 20, |checkpoint| checkpoint.run_start = 3);
+    let mut ledger = ledger();
+    ledger.meet(&first);
+    // The first answer lets `later` stand in for the earlier run, so the second leaves that out.
+    let earlier_run = RunRow::holding(compat::read(first).point);
+    for rows in [vec![earlier_run], Vec::new()] {
+        ledger.answered(&ledger.query(id(A), false), &later, rows);
+    }
+    assert_eq!(account(&ledger, A), Account::Ahead);
+    drain(&mut ledger, &later);
+    assert_eq!(account(&ledger, A), Account::Settled);
+}

@@ -456,3 +456,38 @@ fn what_only_a_revoked_provider_counted_leaves_the_cache_although_it_is_away() {
     no_violation(&world);
     assert!(!world.has_text(LIGHT, world.topic(0), &hash));
 }
+
+/// `CMP-225`. A dozen stores leave a checkpoint no room for earlier runs, and two dozen none for any.
+#[test]
+fn a_timeline_is_proven_however_many_stores_its_archives_have_had() {
+    let archive = NodeSpec::archive();
+    let specs = vec![archive.clone(), NodeSpec::light(KEPT), archive];
+    let mut world = joined_through(&[ARCHIVE, OTHER], specs);
+    world.start(ARCHIVE);
+    world.start(OTHER);
+    world.publish(ARCHIVE, 0, 300);
+    grant(&mut world, OTHER, 100, Role::Archive);
+    world.run_for(10 * SEC);
+    let timeline = join(&mut world, LIGHT);
+    let settle = |world: &mut World, after: String| {
+        for _ in 0..3 {
+            world.run_for(15 * SEC);
+            world.publish(LIGHT, 0, 1);
+        }
+        world.run_for(5 * SEC);
+        no_violation(world);
+        assert_eq!(world.screen(timeline).unproven, None, "after {after}");
+    };
+    for round in 0..26 {
+        let restored = [OTHER, OTHER, ARCHIVE][round % 3];
+        world.act(&Action::BackUp { node: restored });
+        world.stop(restored);
+        world.restore(restored);
+        world.start(restored);
+        settle(&mut world, format!("restore {round}"));
+        for frozen in [OTHER, ARCHIVE] {
+            world.suspend(frozen, [8, 25][round % 2] * SEC);
+            settle(&mut world, format!("freezing n{frozen} in round {round}"));
+        }
+    }
+}
