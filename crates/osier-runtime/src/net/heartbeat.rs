@@ -38,13 +38,21 @@ pub(crate) async fn heartbeat(
             silent_beats = 0;
         }
         if probation.has_passed() && peers() >= HEARTBEAT_PEERS_MIN {
-            PACER.turn().await;
+            // Each pause is another wake-up, and only the queue for relays needs one.
+            if !is_direct(connection) {
+                PACER.turn().await;
+            }
             // iroh exposes no ping, and unread datagrams pile up at the peer. A window that grows
             // back is announced in a frame, which the peer only acknowledges.
             connection.set_receive_window((CONNECTION_WINDOW_BYTES - 1).into());
             connection.set_receive_window(CONNECTION_WINDOW_BYTES.into());
         }
     }
+}
+
+fn is_direct(connection: &Connection) -> bool {
+    let paths = connection.paths();
+    paths.iter().any(|path| path.is_selected() && path.is_ip())
 }
 
 /// Sleeps for a half to one and a half periods, and wakes with all others that use this `period`.
