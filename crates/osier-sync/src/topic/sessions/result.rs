@@ -104,9 +104,27 @@ impl Topic {
         {
             self.report_degraded(provider, granted, reason, cx);
         }
+        if outcome == ProviderOutcome::Overtaken
+            && self.trusts(provider)
+            && !self.is_archive(provider)
+        {
+            self.ask_waiting_archives(cx);
+        }
         // Falling behind cancels the check for holes, and leaves it to the end of a session.
         self.schedule_hole_check(cx);
         self.facts_changed = true;
+    }
+
+    /// An overtaken session has brought the bulk, but leaves no evidence of that. The plan would ask a peer
+    /// of better rank alone again, for as long as its sessions are overtaken (`POL-218`).
+    fn ask_waiting_archives(&mut self, cx: &mut Context<'_>) {
+        let waiting = self
+            .peers_where(|node, peer| self.is_archive(node) && peer.outcome == Outcome::Unasked);
+        for archive in waiting {
+            if self.has_room_to_ask(archive, cx.now) {
+                self.open_session(archive, false, cx);
+            }
+        }
     }
 
     /// Ends a provider's evidence for a failure outside a session.
