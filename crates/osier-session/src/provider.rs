@@ -10,12 +10,14 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `plan` | choosing the mode of the session |
+//! | `resume` | checking a resume token against the log |
 //! | `finding` | finding the difference by heads or by ranges |
 //! | `stream` | sending the entries, the holes, the marker and at most one repair |
 //! | `upload` | receiving the entries that the provider lacks |
 
 mod finding;
 mod plan;
+mod resume;
 mod stream;
 mod upload;
 

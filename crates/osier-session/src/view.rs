@@ -118,6 +118,15 @@ pub trait View: Send {
         Ok(RowPage { rows, done })
     }
 
+    /// The hashes of up to `count` entries in log order from `after`. `None` if that takes more than
+    /// `bytes_max` of reading. Never waits for a bucket.
+    fn hashes(
+        &self,
+        after: Lsn,
+        count: usize,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<(Lsn, EntryHash)>>, ViewError>;
+
     /// The `prev` of a stored entry. In a granted topic, it never waits for a bucket.
     fn prev(&self, hash: &EntryHash) -> Result<Option<EntryHash>, ViewError> {
         let parsed = self.entry(hash)?.map(SignedEntry::parse).transpose();

@@ -284,7 +284,7 @@ pub(crate) fn hash(mut row: &[u8]) -> Result<EntryHash> {
         return Ok(stub.key.hash);
     }
     let (header, signature, _) = preamble(&mut row).ok_or(Cause::Damaged(WHAT))?;
-    Ok(WireEntry::from_parts(Bytes::copy_from_slice(header), &signature, Vec::new()).hash())
+    Ok(WireEntry::hash_of_parts(header, &signature))
 }
 
 /// Parses an entry that was verified before it was stored.

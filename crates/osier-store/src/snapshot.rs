@@ -170,6 +170,29 @@ impl View for Snapshot {
         })
     }
 
+    fn hashes(
+        &self,
+        after: Lsn,
+        count: usize,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<(Lsn, EntryHash)>>, ViewError> {
+        view("reading the log", || {
+            let mut hashes = Vec::new();
+            let mut bytes = 0;
+            let following = self.tables.log.scan(log::after(self.no, after))?;
+            for row in following.take(count) {
+                let (key, row) = row?;
+                let row = row.value();
+                bytes += row.len();
+                if bytes > bytes_max {
+                    return Ok(None);
+                }
+                hashes.push((key::fields(key.value())?, log::hash(row)?));
+            }
+            Ok(Some(hashes))
+        })
+    }
+
     fn prev(&self, hash: &EntryHash) -> Result<Option<EntryHash>, ViewError> {
         let header = view("reading a chain", || self.tables.find_header(self.no, hash))?;
         Ok(header.and_then(|header| header.prev()))

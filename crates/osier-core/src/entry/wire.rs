@@ -161,4 +161,9 @@ impl WireEntry {
     pub fn hash(&self) -> EntryHash {
         entry_hash(&self.header, &self.signature)
     }
+
+    /// The same from its stored parts, without copying them.
+    pub fn hash_of_parts(header: &[u8], signature: &[u8; 64]) -> EntryHash {
+        entry_hash(header, &SignatureBytes::from_bytes(signature))
+    }
 }

@@ -53,9 +53,10 @@ impl ProviderSession {
                 mode,
                 after,
                 prefix,
+                hashes,
             } => {
                 let last = self.view.point().last;
-                self.flow = Flow::Log(LogFlow::new(after, last, prefix));
+                self.flow = Flow::Log(LogFlow::new(after, last, prefix, hashes));
                 if mode == Mode::Resume {
                     // We sealed the prefix ourselves, so it should be a subset of our set.
                     let entries = self.ours.set.count().saturating_sub(prefix.count());

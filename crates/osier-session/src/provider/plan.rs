@@ -1,15 +1,13 @@
 //! Chooses a session's initial mode from both summaries and the token (`SES-5`).
 
-use osier_core::{Head, SetSum, TopicId};
+use osier_core::{EntryHash, Head, SetSum, TopicId};
 
+use super::resume::{self, Resumption};
 use crate::{
     heads,
-    limit::{
-        BATCH_BYTES_TARGET, HEAD_BYTES, HEADS_CHEAP_BYTES, HEADS_MAX, RESUME_SCAN_BYTES_MAX,
-        RESUME_SCAN_MAX,
-    },
+    limit::{HEAD_BYTES, HEADS_CHEAP_BYTES, HEADS_MAX},
     message::{Hello, Mode, Summary, Window},
-    token::{ResumePoint, TokenSeal},
+    token::TokenSeal,
     view::{Lsn, View, ViewError},
     window,
 };
@@ -22,6 +20,8 @@ pub(super) enum Plan {
         mode: Mode,
         after: Lsn,
         prefix: SetSum,
+        /// Those of the entries to stream, if they are known already.
+        hashes: Vec<(Lsn, EntryHash)>,
     },
     Heads(Vec<Head>),
     Ranges,
@@ -56,23 +56,16 @@ pub(super) fn choose(
     let theirs = hello.summary;
     let shown = hello.token.as_ref();
     let opened = shown.and_then(|token| seal.open(token));
-    let mut point = opened.filter(|point| is_serviceable(point, view, topic));
-    if let Some(opened) = &mut point {
-        // The client may have received more by gossip since.
-        let moved = advance(opened, view, theirs.set.count())?;
-        if let Some(moved) = moved.filter(|moved| moved.prefix == theirs.set) {
-            *opened = moved;
-        }
-        if opened.prefix == theirs.set && is_of_another_copy(opened, view)? {
-            point = None;
-        }
-    }
+    let resumption = match opened {
+        Some(point) => resume::check(point, view, topic, theirs.set)?,
+        None => None,
+    };
     let mut chosen = Chosen {
         plan: Plan::Ranges,
         window: None,
-        token_unserviceable: shown.is_some() && point.is_none(),
+        token_unserviceable: shown.is_some() && resumption.is_none(),
     };
-    if let Some(plan) = without_comparing(&ours, &theirs, point.as_ref()) {
+    if let Some(plan) = without_comparing(&ours, &theirs, resumption) {
         chosen.plan = plan;
         return Ok(chosen);
     }
@@ -90,66 +83,10 @@ pub(super) fn choose(
     Ok(chosen)
 }
 
-/// Whether the token still describes this store's log (`CMP-20`).
-fn is_serviceable(point: &ResumePoint, view: &dyn View, topic: TopicId) -> bool {
-    let now = view.point();
-    point.store == now.store
-        && point.topic == topic
-        && point.pruned == now.pruned
-        && point.lsn <= now.last
-}
-
-/// A store that was rolled back can have other entries before the same position. If the rest of
-/// the log is too long to check, the session fails at its end, and leaves a token that is near it.
-fn is_of_another_copy(point: &ResumePoint, view: &dyn View) -> Result<bool, ViewError> {
-    let ours = view.summary().set;
-    if point.prefix.count() > ours.count() {
-        return Ok(true);
-    }
-    let end = advance(point, view, ours.count())?;
-    Ok(end.is_some_and(|end| end.prefix != ours))
-}
-
-/// Moves `point` along the log until its prefix has `count` entries, or the log ends. `None` if that
-/// is not within a bounded scan.
-fn advance(
-    point: &ResumePoint,
-    view: &dyn View,
-    count: u64,
-) -> Result<Option<ResumePoint>, ViewError> {
-    let Some(mut ahead) = count.checked_sub(point.prefix.count()) else {
-        return Ok(None);
-    };
-    if ahead > RESUME_SCAN_MAX {
-        return Ok(None);
-    }
-    let mut moved = *point;
-    let mut bytes = 0;
-    while ahead > 0 {
-        if bytes > RESUME_SCAN_BYTES_MAX {
-            return Ok(None);
-        }
-        let max = usize::try_from(ahead).unwrap_or(usize::MAX);
-        let page = view.log(moved.lsn, max, BATCH_BYTES_TARGET)?;
-        for (lsn, entry) in &page.entries {
-            moved.lsn = *lsn;
-            moved.prefix.insert(&entry.hash());
-            bytes += entry.size();
-        }
-        let seen = page.entries.len() as u64;
-        assert!(seen <= ahead, "a page holds at most what was asked for");
-        ahead -= seen;
-        if page.done || seen == 0 {
-            break;
-        }
-    }
-    Ok(Some(moved))
-}
-
 fn without_comparing(
     ours: &Summary,
     theirs: &Summary,
-    point: Option<&ResumePoint>,
+    resumption: Option<Resumption>,
 ) -> Option<Plan> {
     if ours.set == theirs.set && ours.state == theirs.state {
         return Some(Plan::Equal);
@@ -159,16 +96,20 @@ fn without_comparing(
             mode: Mode::Empty,
             after: Lsn::START,
             prefix: SetSum::EMPTY,
+            hashes: Vec::new(),
         });
     }
+    let Resumption { point, rest } = resumption?;
     // Resuming is correct only if the client has exactly the prefix.
-    point
-        .filter(|point| point.prefix == theirs.set)
-        .map(|point| Plan::Log {
-            mode: Mode::Resume,
-            after: point.lsn,
-            prefix: point.prefix,
-        })
+    if point.prefix != theirs.set {
+        return None;
+    }
+    Some(Plan::Log {
+        mode: Mode::Resume,
+        after: point.lsn,
+        prefix: point.prefix,
+        hashes: rest,
+    })
 }
 
 /// Heads cost bytes per author, and ranges O(log n) round trips. Equal tips reveal nothing.

@@ -35,15 +35,23 @@ pub(super) struct LogFlow {
     last: Lsn,
     /// What the client holds once it has everything up to `at`.
     prefix: SetSum,
+    /// Those of the entries after `at`, as far as the token's check has computed them.
+    hashes: VecDeque<(Lsn, EntryHash)>,
     done: bool,
 }
 
 impl LogFlow {
-    pub(super) fn new(after: Lsn, last: Lsn, prefix: SetSum) -> Self {
+    pub(super) fn new(
+        after: Lsn,
+        last: Lsn,
+        prefix: SetSum,
+        hashes: Vec<(Lsn, EntryHash)>,
+    ) -> Self {
         Self {
             at: after,
             last,
             prefix,
+            hashes: hashes.into(),
             done: false,
         }
     }
@@ -128,8 +136,11 @@ impl ProviderSession {
         log.at = *at;
         log.done = page.done;
         let mut entries = Vec::with_capacity(page.entries.len());
-        for (_, entry) in page.entries {
-            let hash = entry.hash();
+        for (lsn, entry) in page.entries {
+            let hash = match log.hashes.pop_front() {
+                Some((at, hash)) if at == lsn => hash,
+                _ => entry.hash(),
+            };
             log.prefix.insert(&hash);
             self.sent.note(&hash);
             entries.push(entry);

@@ -340,6 +340,22 @@ impl View for MemoryView {
         Ok(page)
     }
 
+    fn hashes(
+        &self,
+        after: Lsn,
+        count: usize,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<(Lsn, EntryHash)>>, ViewError> {
+        let mut hashes = Vec::new();
+        let mut bytes = 0;
+        let following = self.log.entries.range(Lsn::new(after.get() + 1)..);
+        for (lsn, entry) in following.take(count) {
+            bytes += entry.size();
+            hashes.push((*lsn, entry.hash()));
+        }
+        Ok((bytes <= bytes_max).then_some(hashes))
+    }
+
     fn values(
         &self,
         subject: &SubjectId,

@@ -186,6 +186,14 @@ impl Model {
             }
         }
         assert_eq!(read, self.log);
+        let listed = view.hashes(Lsn::START, usize::MAX, usize::MAX).unwrap();
+        let (positions, hashes): (Vec<_>, Vec<_>) = listed.unwrap().into_iter().unzip();
+        assert_eq!(hashes, self.log);
+        if let [first, second, ..] = positions[..] {
+            let next = view.hashes(first, 1, usize::MAX).unwrap();
+            assert_eq!(next, Some(vec![(second, hashes[1])]));
+            assert_eq!(view.hashes(first, 1, 10).unwrap(), None);
+        }
         for (at, hash) in self.log.iter().enumerate() {
             assert_eq!(view.place(hash).unwrap(), Some(Lsn::new(at as u64 + 1)));
             assert_eq!(
