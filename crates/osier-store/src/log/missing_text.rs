@@ -9,9 +9,11 @@
 //! 0, 0         present once the logs of an older release have been searched
 //! ```
 
+use std::sync::Arc;
+
 use osier_core::{Entry, EntryHash, Verified, WireEntry};
 use osier_session::{Lsn, MissingText};
-use redb::ReadableTable;
+use redb::{ReadableDatabase, ReadableTable};
 
 use crate::{
     commit::{append::append, batch::InsertOutcome, topic_txn::TopicTxn},
@@ -195,7 +197,7 @@ impl Store {
     /// Searches the logs of an older release once. It did not record who had dropped an item, so
     /// all count as missing. Those that this node hides are dropped again if they come back.
     pub(crate) fn list_missing_text(&self) -> Result<()> {
-        let tables = ReadTables::open(&redb::ReadableDatabase::begin_read(&self.inner.db)?)?;
+        let tables = ReadTables::lazy(&Arc::new(self.inner.db.begin_read()?));
         if tables
             .missing_text
             .contains(&key::log(TopicNo::UNKNOWN, Lsn::START))?

@@ -3,6 +3,8 @@
 //! Each list of records has a table that says up to which position of a topic's log it is whole. An older
 //! release does not advance that, so whatever it has appended is searched when the store opens.
 
+use std::sync::Arc;
+
 use osier_core::{Kind, TopicId};
 use osier_session::Lsn;
 use redb::{ReadableDatabase, Table, TableDefinition};
@@ -57,8 +59,8 @@ impl Store {
         &self,
         searched: TableDefinition<'static, Fixed<4>, Fixed<8>>,
     ) -> Result<Vec<(TopicId, TopicNo, Lsn)>> {
-        let txn = self.inner.db.begin_read()?;
-        let tables = ReadTables::open(&txn)?;
+        let txn = Arc::new(self.inner.db.begin_read()?);
+        let tables = ReadTables::lazy(&txn);
         let searched = txn.open_table(searched)?;
         let mut behind = Vec::new();
         for (id, no) in tables.numbers()? {
