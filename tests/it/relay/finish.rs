@@ -235,7 +235,7 @@ fn finish_is_withheld_while_the_relay_key_is_wrong() {
     for (data, command) in [(second.data(), "backup"), (restored.path(), "restore")] {
         let said = crate::support::run(&data, &[command, backup.to_str().unwrap()]).stderr;
         assert!(
-            String::from_utf8_lossy(&said).contains("DATA/relay.key"),
+            String::from_utf8_lossy(&said).contains(data.join("relay.key").to_str().unwrap()),
             "{command}"
         );
     }

@@ -175,7 +175,7 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
     let url: BucketUrl = url.parse().map_err(osier::Error::from)?;
     if key.is_none() && !context.home().is_initialised() {
         return Err(Failure::usage("a bucket does not contain the node's key").hint(
-            "Pass your copy of DATA/key with --key. Without one, `osier topic join TICKET --role \
+            "Pass your copy of the key file with --key. Without one, `osier topic join TICKET --role \
              archive --bucket URL` recovers a topic under a new identity",
         ));
     }

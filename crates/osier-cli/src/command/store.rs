@@ -45,19 +45,29 @@ pub(crate) fn backup(context: &Context, file: &Path) -> Result {
     let made: BackupMade = progress::during(out, "backup", || {
         node.post_slow("/v1/backup", &Backup { path })
     })?;
-    out.note("the backup contains no key: copy DATA/key too, to keep this node's identity");
-    if context.home().dir().join(RELAY_KEY_FILE).exists() {
-        out.note("copy DATA/relay.key as well: the relay's groups and members belong to it");
+    let home = context.home();
+    out.note(format!(
+        "the backup contains no key: copy {} too, to keep this node's identity",
+        home.key_path().display()
+    ));
+    let relay_key = home.dir().join(RELAY_KEY_FILE);
+    if relay_key.exists() {
+        out.note(format!(
+            "copy {} as well: the relay's groups and members belong to it",
+            relay_key.display()
+        ));
     }
     out.print(&made, format!("wrote {} bytes to {name}", made.bytes))
 }
 
 pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replace: bool) -> Result {
     let text = from.to_string_lossy();
-    if context.config.relay.key.is_none() && !context.home().dir().join(RELAY_KEY_FILE).exists() {
-        context.out.note(
-            "if the relay had groups or members, copy DATA/relay.key back before the node starts",
-        );
+    let relay_key = context.home().dir().join(RELAY_KEY_FILE);
+    if context.config.relay.key.is_none() && !relay_key.exists() {
+        context.out.note(format!(
+            "if the relay had groups or members, copy {} back before the node starts",
+            relay_key.display()
+        ));
     }
     if context.config.relay.groups {
         context.out.note(
@@ -97,7 +107,10 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
         out.note(format!("the old store is kept as {}", before.display()));
     }
     if !home.is_initialised() {
-        out.note("there is no DATA/key: copy it back now, or the node starts with a new identity");
+        out.note(format!(
+            "there is no {}: copy it back now, or the node starts with a new identity",
+            home.key_path().display()
+        ));
     }
     out.note("verify it with `osier check`");
     out.note(recovery_note(context));
