@@ -85,9 +85,14 @@ impl Context {
 
     /// The command that starts this node, for hints.
     fn run_command(&self) -> String {
+        self.command("run")
+    }
+
+    /// A command for hints, which reaches this node even if the machine has others.
+    fn command(&self, words: &str) -> String {
         let dir = self.config.data_dir.to_string_lossy();
         let quoted = shlex::try_quote(&dir).unwrap_or_default();
-        format!("`osier run --data-dir {quoted}`")
+        format!("`osier {words} --data-dir {quoted}`")
     }
 }
 

@@ -74,7 +74,10 @@ fn a_restore_names_one_declaration_for_all_topics() {
     let all = "`osier topic declare-complete --all`";
     let command = ["topic", "declare-complete", "--all", "--yes"];
     let (folder, advice) = restored(owner_of_a_space());
-    assert!(advice.contains(all), "{advice}");
+    for words in ["check", "run", "status", "topic declare-complete --all"] {
+        let advised = format!("`osier {words} --data-dir {}`", folder.path().display());
+        assert!(advice.contains(&advised), "{advice}");
+    }
     assert_eq!(fails(&folder.path(), &command).0, 4);
     let owner = Node::start_in(folder);
     status_with(&owner, "lobby", all);

@@ -65,7 +65,7 @@ pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replac
     let relay_key = context.home().dir().join(RELAY_KEY_FILE);
     if context.config.relay.key.is_none() && !relay_key.exists() {
         context.out.note(format!(
-            "if the relay had groups or members, copy {} back before the node starts",
+            "if the relay had groups or members, copy its key back to {} before the node starts",
             relay_key.display()
         ));
     }
@@ -112,7 +112,10 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
             home.key_path().display()
         ));
     }
-    out.note("verify it with `osier check`");
+    out.note(format!(
+        "verify the restored store with {}",
+        context.command("check")
+    ));
     out.note(recovery_note(context));
     let json = json!({ "bytes": restored.bytes, "store": store, "before": restored.before });
     let text = format!("restored {} bytes to {}", restored.bytes, store.display());
@@ -123,9 +126,11 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
 pub(super) fn recovery_note(context: &Context) -> String {
     format!(
         "start the node with {}. It asks the nodes that it knew for newer entries, and holds back \
-         writes until it has them; `osier status` names the next step. If this was the only \
-         archive, let its members connect, and then run `osier topic declare-complete --all`",
-        context.run_command()
+         writes until it has them; {} names the next step. If this was the only \
+         archive, let its members connect, and then run {}",
+        context.run_command(),
+        context.command("status"),
+        context.command("topic declare-complete --all")
     )
 }
 
