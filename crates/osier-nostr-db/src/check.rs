@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::TopicId;
 use osier_nostr::{Effect, Event, EventKind, Ledger, effects, hidden_from_all, read_item};
 use osier_store::{ItemLocation, Lsn, RangeSet, RangeSets, TopicNo};
-use redb::ReadableTableMetadata;
+use redb::{ReadableTable, ReadableTableMetadata};
 
 use self::purge::PurgeChecker;
 use crate::{

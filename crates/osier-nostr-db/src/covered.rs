@@ -109,7 +109,7 @@ fn read(
     let from = key.row(0);
     let to = key.row(u64::MAX);
     let mut coverage = Coverage::none();
-    for row in table.range::<&[u8; 24]>(&from..=&to)? {
+    for row in table.range(&from..=&to)? {
         let (since, until) = row?;
         let since = Seconds::new(u64::from_be_bytes(part(since.value(), 16)));
         let until = Seconds::new(u64::from_be_bytes(*until.value()));

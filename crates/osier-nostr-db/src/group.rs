@@ -12,6 +12,7 @@ use osier_nostr::{
     nip::{nip09, nip17::Viewer},
 };
 use osier_store::{TopicNo, View};
+use redb::ReadableTable;
 
 use crate::{
     error::{Cause, Context, EventDbError},
@@ -259,11 +260,7 @@ impl EventView {
     ) -> Result<bool, EventDbError> {
         let [from, to]: [[u8; 32]; 2] = [0, 0xff].map(|fill| key::concat(&[&prefix, &[fill; 28]]));
         let find = || -> Result<Vec<EventId>, redb::Error> {
-            let rows = self
-                .snapshot()
-                .tables
-                .event
-                .range::<&[u8; 32]>(&from..=&to)?;
+            let rows = self.snapshot().tables.event.range(&from..=&to)?;
             rows.map(|row| Ok(EventId::from_bytes(*row?.0.value())))
                 .collect()
         };

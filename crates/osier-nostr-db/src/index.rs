@@ -162,7 +162,7 @@ impl EventIndex {
                 return Ok(0);
             }
             let mut writer = EventWriter::new(&self.db, txn, items, None)?;
-            let due = writer.tables.expiry.range::<&[u8; 40]>(..=&last)?;
+            let due = writer.tables.expiry.range(..=&last)?;
             let mut gone = Vec::new();
             for row in due.take(limit::PURGE_STEP_EVENTS) {
                 gone.extend(writer.load(&key::decode_expiry(row?.0.value()))?);

@@ -150,7 +150,7 @@ impl<T: Transaction> OffloadTables<T> {
         let from = concat(&[&fingerprint, &inverted(window.until), &[0; 2]]);
         let to = concat(&[&fingerprint, &inverted(window.since), &[0xff; 2]]);
         let mut copies = Vec::new();
-        for row in self.postings.range::<&[u8; 10]>(&from..=&to)? {
+        for row in self.postings.range(&from..=&to)? {
             copies.extend(self.in_slot(part(row?.0.value(), 4))?);
         }
         Ok(copies)
@@ -158,7 +158,7 @@ impl<T: Transaction> OffloadTables<T> {
 
     fn in_slot(&self, slot: Slot) -> redb::Result<Vec<OffloadedCopy>> {
         let [from, to] = [0, 0xff].map(|fill| concat(&[&slot, &[fill; 43]]));
-        let rows = self.copies.range::<&CopyKey>(&from..=&to)?;
+        let rows = self.copies.range(&from..=&to)?;
         rows.map(|row| row.map(|(key, value)| OffloadedCopy::decode(key.value(), value.value())))
             .collect()
     }
@@ -172,7 +172,7 @@ impl<T: Transaction> OffloadTables<T> {
     fn first(&self, from: Bound<&CopyKey>) -> redb::Result<Option<OffloadedCopy>> {
         let row = self
             .copies
-            .range::<&CopyKey>((from, Bound::Unbounded))?
+            .range((from, Bound::Unbounded))?
             .next()
             .transpose()?;
         Ok(row.map(|(key, value)| OffloadedCopy::decode(key.value(), value.value())))

@@ -123,7 +123,7 @@ impl<T: Transaction> TableSet<T> {
     pub(crate) fn positions(&self, id: &EventId) -> Result<Vec<ItemLocation>, redb::Error> {
         let mut positions = Vec::from_iter(self.event_row(id)?.map(|row| row.position));
         let (from, to) = key::copies(id);
-        for row in self.copy.range::<&[u8; 45]>(&from..=&to)? {
+        for row in self.copy.range(&from..=&to)? {
             positions.push(key::decode_copy(row?.0.value()));
         }
         Ok(positions)
@@ -134,7 +134,7 @@ impl<T: Transaction> TableSet<T> {
         &self,
         (from, to): (FacetKey, FacetKey),
     ) -> Result<impl Iterator<Item = redb::Result<(FacetKey, FacetRow)>>, StorageError> {
-        let rows = self.facet.range::<&FacetKey>(&from..=&to)?;
+        let rows = self.facet.range(&from..=&to)?;
         Ok(rows.map(|row| row.map(|(key, row)| (*key.value(), FacetRow::decode(row.value())))))
     }
 

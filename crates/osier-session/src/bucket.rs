@@ -3,14 +3,11 @@
 mod reader;
 
 use osier_core::{Completeness, Domain, EntryHash, OrderKey, Payload, SetSum, Timestamp, TopicId};
+use osier_view::{Summary, View, ViewError};
 pub use reader::{BucketEvidence, BucketReader, LastRead, ReadEnd, ReadEvent, ReadGoal};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    limit::MARKER_HEADS_MAX,
-    message::Summary,
-    view::{View, ViewError},
-};
+use crate::limit::MARKER_HEADS_MAX;
 
 /// A node's statement about what it held at one time. Unlike a session's marker it answers no
 /// request, so it says nothing about the present.

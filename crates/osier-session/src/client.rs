@@ -25,6 +25,7 @@ use std::sync::Arc;
 use osier_core::{
     EntryHash, Instant, NodeId, OrderKey, RequestId, Role, StateHash, TopicId, TopicKeys,
 };
+use osier_view::{Source, Summary, Token, View, ViewError};
 use receive::{Finding, Remote};
 use text::Text;
 pub use text::TextRequest;
@@ -40,15 +41,13 @@ use crate::{
     intake::Intake,
     liveness::Moved,
     marker::FailureReason,
-    message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
+    message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Verdict},
     output::{ClientEnd, SessionOutput},
     peer_address::PeerAddress,
     proof,
     replay::{ReplayNext, ReplayStep, Survey},
     session::Session,
-    token::Token,
     version::{SUPPORTED, WIRE_VERSION_SURVEY},
-    view::{Source, View, ViewError},
     window,
 };
 

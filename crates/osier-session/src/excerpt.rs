@@ -14,7 +14,6 @@
 //!
 //! | module | contents |
 //! | --- | --- |
-//! | `mark` | the order of messages |
 //! | `select` | finding the messages on either side of a mark |
 //! | `answer` | the messages that a store has for a request |
 //! | `query`, `values` | asking for values or an unread count, with the messages or without |
@@ -23,7 +22,6 @@
 
 mod answer;
 mod client;
-mod mark;
 mod provider;
 mod query;
 mod select;
@@ -35,18 +33,17 @@ mod verify;
 use osier_core::{
     Completeness, Domain, EntryHash, NodeId, Payload, RequestId, SessionId, SetSum, TopicId,
 };
+use osier_view::{Mark, MarkRange, Summary};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::select::trusted;
 pub use self::{
     client::ExcerptSession,
-    mark::{Mark, MarkRange, MarkTextInvalid, is_message},
     provider::ExcerptProvider,
     query::{Findings, MessageFindings, Omission, Query, QueryEnd, QueryMarker, ValueFindings},
     select::{Selection, messages_before, messages_from, stored_entry, stored_mark},
     verify::Excerpt,
 };
-use crate::message::Summary;
 
 /// Which messages a client wants (`TML-3`). The field order is the wire format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

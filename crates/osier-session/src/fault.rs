@@ -1,8 +1,9 @@
 //! Session errors, classified by who is to blame, and their close codes (`SES-215`).
 
 use osier_core::Malformed;
+use osier_view::ViewError;
 
-use crate::{frame::FrameError, view::ViewError};
+use crate::frame::FrameError;
 
 /// A fatal session error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -99,7 +99,8 @@ mod tests {
     use osier_core::testing::{Chain, secret, topic};
 
     use super::*;
-    use crate::{limit::GOSSIP_PAYLOAD_BYTES_MAX as ROOM, message::Summary, view::Lsn};
+    use crate::limit::GOSSIP_PAYLOAD_BYTES_MAX as ROOM;
+    use osier_view::{Lsn, Summary};
 
     fn message(sequence: u64, body: Gossip) -> GossipMessage {
         GossipMessage {

@@ -1,11 +1,11 @@
 //! Computes what a peer lacks from its tips (`SES-7`).
 
 use osier_core::{AuthorTips, EntryHash, Head, NodeId, Seq, SetSum, StateHash, state_hash};
+use osier_view::{View, ViewError};
 
 use crate::{
     fault::Violation,
     limit::{CHAIN_PAGE, HEADS_MAX, PLANNED_HASHES_MAX},
-    view::{View, ViewError},
 };
 
 /// All tips of a view; none if there are more than [`HEADS_MAX`].

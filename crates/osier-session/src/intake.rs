@@ -11,6 +11,7 @@ use osier_core::{
     Duration, Entry, EntryHash, Instant, KeyCache, NodeId, OrderKey, SetSum, SignedEntry, TopicId,
     Verified, WireEntry, authenticate,
 };
+use osier_view::{Lsn, Source, Token, View, ViewError};
 
 use crate::{
     fault::{Fault, Violation},
@@ -20,9 +21,7 @@ use crate::{
         INGEST_BYTES_IN_FLIGHT_MAX, TOKEN_BYTES_MAX, UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
     },
     output::Ingest,
-    token::Token,
     transfer::Tally,
-    view::{Lsn, Source, View, ViewError},
     window,
 };
 

@@ -1,4 +1,4 @@
-//! The sync protocol: its messages and both sans-I/O session state machines.
+//! The sync protocol: its messages and its sans-I/O session state machines.
 //!
 //! One QUIC stream carries one session for one topic (`specs/03-session.md`):
 //!
@@ -29,7 +29,7 @@
 //! | `runs` | asking an archive which runs it holds |
 //! | `message`, `frame`, `version`, `marker`, `token`, `peer_address`, `checkpoints` | the wire format |
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
-//! | `session`, `output`, `view`, `fault` | their interface to the driver |
+//! | `session`, `output`, `fault` | their interface to the driver |
 //! | `slice` | a client that fetches only part of the history |
 //! | `replay` | how a replay node fetches only what it keeps |
 //! | `excerpt` | a few messages with a marker of their own, for a timeline |
@@ -37,9 +37,7 @@
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
 //! | `roster`, `hosting` | the stream that carries a closed space's roster, and asking a server to keep one |
-//! | `omitted` | what a replay or light node has left out |
 //! | `bucket` | the marker in a bucket, and its verification |
-//! | `offloaded` | what a store and a bucket exchange about offloaded entries |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
 //! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
@@ -61,8 +59,6 @@ pub mod limit;
 mod liveness;
 mod marker;
 mod message;
-mod offloaded;
-mod omitted;
 mod output;
 mod peer_address;
 mod proof;
@@ -84,7 +80,6 @@ mod transfer;
 mod unread;
 mod value;
 mod version;
-mod view;
 mod watermark;
 mod window;
 
@@ -95,9 +90,9 @@ pub use bucket::{
 pub use checkpoints::Checkpoints;
 pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
 pub use excerpt::{
-    Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Findings, Mark,
-    MarkRange, MarkTextInvalid, MessageFindings, Omission, Query, QueryEnd, QueryMarker, Selection,
-    ValueFindings, is_message, messages_before, messages_from, stored_entry, stored_mark,
+    Anchor, Excerpt, ExcerptMarker, ExcerptProvider, ExcerptSession, Extent, Findings,
+    MessageFindings, Omission, Query, QueryEnd, QueryMarker, Selection, ValueFindings,
+    messages_before, messages_from, stored_entry, stored_mark,
 };
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Violation};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
@@ -109,18 +104,21 @@ pub use marker::{
 };
 pub use message::{
     Alive, Entries, Expect, Heads, Hello, HelloAck, Message, Mode, Phase, RangeFrame, Received,
-    Refuse, RefuseReason, Summary, Verdict, Want, Window,
+    Refuse, RefuseReason, Verdict, Want, Window,
 };
-pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
-pub use omitted::{Omitted, Uncached};
 pub use osier_core::StoreId;
+pub use osier_view::{
+    CacheEdit, Copies, Demand, Hole, LogPage, LogRow, Lsn, Mark, MarkRange, MarkTextInvalid,
+    MissingText, Offloaded, Omitted, Outline, RowPage, Source, StorePoint, Summary, Token,
+    Uncached, ValueRow, View, ViewError, cache_coverage, is_message, range_item, tips_of,
+};
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use refresh::{
-    CacheEdit, CacheGoal, CacheSize, Demand, Digest, Receipt, Refresh, RefreshClient,
-    RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, cache_coverage,
+    CacheGoal, CacheSize, Digest, Receipt, Refresh, RefreshClient, RefreshMarker, RefreshOrder,
+    RefreshProvider, Refreshed,
 };
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use roster::{RosterOrder, RosterPart, RosterStream};
@@ -131,14 +129,11 @@ pub use subscription::{
     Advance, Appended, Interest, Listing, LogEnd, LogPrefix, Notice, SubscriptionClient,
     SubscriptionProvider, Update,
 };
-pub use token::{ResumePoint, Token, TokenSeal};
-pub use unread::{Outline, ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
-pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueRow, ValueSet, withheld_labels};
+pub use token::{ResumePoint, TokenSeal};
+pub use unread::{ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
+pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueSet, withheld_labels};
 pub use version::{
     WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY,
     WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
-};
-pub use view::{
-    Hole, LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item, tips_of,
 };
 pub use watermark::Watermark;

@@ -1,6 +1,9 @@
 //! Protocol limits and timeouts. Exceeding a limit on a message is a protocol violation.
 
 use osier_core::Duration;
+pub use osier_view::limit::{
+    ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX, PLANNED_HASHES_MAX, TOKEN_BYTES_MAX,
+};
 
 use crate::refresh::CacheSize;
 
@@ -25,10 +28,6 @@ pub const RANGE_ROUNDS_MAX: u32 = 4096;
 /// Hashes per `Want`. Longer lists are split.
 pub const WANT_HASHES_MAX: usize = 8192;
 
-/// Hashes queued to send or receive (64 MiB). The range exchange pauses at half of it, and a larger
-/// heads comparison falls back to ranges.
-pub const PLANNED_HASHES_MAX: usize = 2 * 1024 * 1024;
-
 /// Heads, and holes, listed inside a marker.
 pub const MARKER_HEADS_MAX: usize = 64;
 
@@ -40,9 +39,6 @@ pub const RESUME_SCAN_MAX: u64 = 16 * 1024;
 
 /// The same limit in bytes: a few milliseconds of reading.
 pub const RESUME_SCAN_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// A longer resume token is unserviceable.
-pub const TOKEN_BYTES_MAX: usize = 256;
 
 /// Entries that await an authenticating successor (`SES-212`). On overflow the oldest are evicted
 /// and the session is cut, without blame: the author made the run. Each retry recovers this many
@@ -63,12 +59,6 @@ pub const HEAD_BYTES: u64 = 72;
 
 /// Peers per `Peers` message: enough to find a large swarm.
 pub const PEERS_SHARED_MAX: usize = 32;
-
-/// Enough for a few interfaces and a relay.
-pub const ADDRESSES_PER_PEER_MAX: usize = 8;
-
-/// One address as text, as in a ticket.
-pub const ADDRESS_BYTES_MAX: usize = osier_core::limit::TICKET_ADDRESS_BYTES_MAX;
 
 /// Wire versions in a `Hello`. A longer list is refused as incompatible.
 pub const VERSIONS_MAX: usize = 8;

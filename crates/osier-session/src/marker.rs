@@ -4,12 +4,12 @@ use osier_core::{
     Completeness, Coverage, Domain, EntryHash, EnvelopeError, Head, KeyCache, NodeId, Payload,
     RequestId, SessionId, SetSum, Signed, StateHash, TopicId,
 };
+use osier_view::Token;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     limit::{HOLES_MAX, MARKER_HEADS_MAX},
     message::{Mode, Window},
-    token::Token,
 };
 
 /// The entries sent in the session (`CMP-6`). Sending none is stated explicitly.

@@ -3,9 +3,10 @@
 
 pub use osier_core::RefuseReason;
 use osier_core::{
-    Coverage, EntryHash, Head, OrderKey, RecordHash, RequestId, Role, RunQuery, RunRow, SessionId,
-    SetSum, Signed, StateHash, WireEntry,
+    EntryHash, Head, OrderKey, RecordHash, RequestId, Role, RunQuery, RunRow, SessionId, SetSum,
+    Signed, StateHash, WireEntry,
 };
+use osier_view::{Lsn, Summary, Token};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -17,12 +18,10 @@ use crate::{
     refresh::{Receipt, Refresh, RefreshMarker},
     roster::RosterPart,
     subscription::{Listing, Notice, Update},
-    token::Token,
     version::{
         STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY, WIRE_VERSION_REFRESH,
         WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
     },
-    view::Lsn,
 };
 
 /// A message on a session's stream. Each variant names its sender.
@@ -116,19 +115,6 @@ pub struct Hello {
     pub token: Option<Token>,
 }
 
-/// What a node holds of a topic at one moment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Summary {
-    /// Number and additive fingerprint of the entries held.
-    pub set: SetSum,
-    /// Hash over all tips.
-    pub state: StateHash,
-    /// Number of authors with tips.
-    pub authors: u64,
-    /// How far back it reaches.
-    pub coverage: Coverage,
-}
-
 impl Hello {
     /// Whether an [`Extent`] or a [`Query`] follows, and the client wants no session (`TML-2`).
     pub fn asks_for_excerpt(&self) -> bool {
@@ -192,18 +178,6 @@ impl Refuse {
             request,
             reason: RefuseReason::StoreError,
             retry_after_ms: STORE_RETRY_AFTER_MS,
-        }
-    }
-}
-
-impl Summary {
-    /// A topic without entries.
-    pub fn empty() -> Self {
-        Self {
-            set: SetSum::EMPTY,
-            state: StateHash::empty(),
-            authors: 0,
-            coverage: Coverage::Complete,
         }
     }
 }

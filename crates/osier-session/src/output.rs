@@ -1,6 +1,7 @@
 //! The outputs of a session, including the ways in which it can end.
 
 use osier_core::{Entry, Role, RunRow, Seq, SessionId, StateHash, Verified};
+use osier_view::{Summary, Token};
 
 use crate::{
     checkpoints::Checkpoints,
@@ -8,13 +9,12 @@ use crate::{
     excerpt::Excerpt,
     fault::{CloseCode, Fault},
     marker::FailureReason,
-    message::{HelloAck, Message, Mode, RefuseReason, Summary, Verdict},
+    message::{HelloAck, Message, Mode, RefuseReason, Verdict},
     peer_address::PeerAddress,
     refresh::Refreshed,
     replay::ReplayNext,
     slice::Span,
     subscription::{Appended, Notice},
-    token::Token,
 };
 
 #[derive(Debug)]

@@ -47,7 +47,7 @@ mod tests {
     use osier_core::{RequestId, Role, TopicSecret, testing::secret};
 
     use super::*;
-    use crate::message::Summary;
+    use osier_view::Summary;
 
     fn keys(name: &str) -> TopicKeys {
         TopicKeys::derive(secret(1).node_id(), &TopicSecret::from_bytes([3; 32]), name)

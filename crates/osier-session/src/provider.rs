@@ -28,6 +28,7 @@ use osier_core::{
     Completeness, EntryHash, Instant, NodeId, NodeSecret, RequestId, Role, SessionId, Signed,
     TopicId, TopicKeys, VersionVector,
 };
+use osier_view::{Source, Summary, View, ViewError};
 use stream::{Flow, Holes, Repair};
 use upload::Uploads;
 
@@ -40,7 +41,7 @@ use crate::{
     marker::{FailureReason, HistorySyncFailed},
     message::{
         Alive, Entries, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, RefuseReason,
-        Summary, Window,
+        Window,
     },
     output::{ProviderEnd, SessionOutput, Started},
     peer_address::PeerAddress,
@@ -49,7 +50,6 @@ use crate::{
     token::TokenSeal,
     transfer::Tally,
     version,
-    view::{Source, View, ViewError},
 };
 
 pub struct ProviderConfig {

@@ -29,26 +29,14 @@ mod select;
 use std::ops::RangeInclusive;
 
 use osier_core::{
-    Completeness, Coverage, Domain, Entry, EntryHash, NodeId, OrderKey, Payload, RequestId, Role,
-    Seq, SessionId, SetSum, Timestamp, TopicId, Verified,
+    Completeness, Domain, Entry, EntryHash, NodeId, Payload, RequestId, Role, Seq, SessionId,
+    SetSum, Timestamp, TopicId, Verified,
 };
+use osier_view::{Summary, Uncached};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::inventory::Matched;
 pub use self::{client::RefreshClient, provider::RefreshProvider};
-use crate::{message::Summary, omitted::Uncached};
-
-/// What an application reads of a topic on a light node, and so what its cache holds (`LGT-3`). Each
-/// includes the one before. The variant order is the stored form.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Demand {
-    /// Only timelines, which fetch what they show.
-    Screens,
-    /// Every new entry.
-    New,
-    /// The newest entries that were there before, too.
-    Recent,
-}
 
 /// What the engine asks of a [`RefreshClient`].
 #[derive(Debug, Clone, Copy)]
@@ -168,21 +156,6 @@ pub struct Refreshed {
     pub has_leftovers: bool,
 }
 
-/// A change to a stored cache, which precedes the entries of its commit (`LGT-12`).
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CacheEdit {
-    /// Also turns a replica into a cache.
-    Refresh {
-        floor: Option<Timestamp>,
-        evicted: Vec<EntryHash>,
-        /// Removed as by a revocation.
-        withdrawn: Vec<EntryHash>,
-        uncached: Option<Uncached>,
-    },
-    /// Turns a cache into a replica that has yet to fetch the rest.
-    End,
-}
-
 impl Digest {
     pub fn of(set: &SetSum) -> Self {
         let hash = Domain::CacheDigest.hash(&[&set.count().to_be_bytes(), set.sum()]);
@@ -206,17 +179,4 @@ impl Payload for RefreshMarker {
 impl Payload for Receipt {
     const DOMAIN: Domain = Domain::Receipt;
     const WHAT: &'static str = "receipt";
-}
-
-/// The coverage of a cache with this floor.
-pub const fn cache_coverage(floor: Option<Timestamp>) -> Coverage {
-    match floor {
-        None => Coverage::Complete,
-        Some(time) => Coverage::From {
-            floor: OrderKey {
-                time,
-                hash: EntryHash::MIN,
-            },
-        },
-    }
 }

@@ -12,12 +12,12 @@ mod spans;
 mod survey;
 
 use osier_core::{Coverage, EntryHash, OrderKey, Seq, Timestamp};
+use osier_view::{Summary, View, ViewError};
 
 pub(crate) use self::survey::{Survey, SurveyAction};
 use crate::{
     limit::{HEADS_MAX, SURVEY_SAVING_MIN},
-    message::{HelloAck, Summary},
-    view::{View, ViewError},
+    message::HelloAck,
     window,
 };
 

@@ -21,6 +21,7 @@ use osier_roster::{
     Exchange, LinkProof, Position, Record,
     limit::{EXCHANGE_BYTES_MAX, RECORDS_MAX},
 };
+use osier_view::Summary;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -32,7 +33,7 @@ use crate::{
     },
     liveness::Moved,
     marker::FailureReason,
-    message::{Hello, Message, Refuse, Summary},
+    message::{Hello, Message, Refuse},
     output::{ClientEnd, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::Session,

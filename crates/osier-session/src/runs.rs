@@ -12,6 +12,7 @@
 //! the provider what the question is about, in case it has not heard of them.
 
 use osier_core::{Instant, RequestId, RunQuery, VersionVector, limit::RUNS_MAX};
+use osier_view::Summary;
 
 use crate::{
     channel::Channel,
@@ -20,7 +21,7 @@ use crate::{
     fault::{Fault, Violation},
     liveness::Moved,
     marker::FailureReason,
-    message::{Hello, Message, Refuse, RefuseReason, Summary},
+    message::{Hello, Message, Refuse, RefuseReason},
     output::{ClientEnd, ProviderEnd, SessionOutput},
     provider::ProviderConfig,
     session::Session,

@@ -5,6 +5,7 @@
 
 use osier_core::Instant;
 use osier_reconcile::{Bound, Frame, FrameWriter, ReconcileError};
+use osier_view::ViewError;
 
 use crate::{
     channel::Channel,
@@ -17,7 +18,6 @@ use crate::{
     message::{Alive, Entries, HelloAck, Message, Phase, RangeFrame, Received, Verdict},
     output::{ClientEnd, Ingest, SessionOutput},
     session::Session,
-    view::ViewError,
 };
 
 /// An interval of the range order.

@@ -22,6 +22,7 @@ use osier_core::{
     Checkpoint, Domain, Entry, EntryHash, Payload, Point, SetSum, Signed, StoreId, TopicId,
     Verified, WireEntry,
 };
+use osier_view::{Lsn, Summary};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -29,7 +30,6 @@ pub use self::{
     notice::{Interest, Notice},
     provider::SubscriptionProvider,
 };
-use crate::{message::Summary, view::Lsn};
 
 /// Where an archive's log ends. It names no subscriber, so one signature serves them all. The field
 /// order is the wire format.

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use osier_core::{
     Entry, EntryHash, Item, KeyCache, NodeId, SignedEntry, TopicId, WireEntry, authenticate,
 };
+use osier_view::{View, ViewError};
 
 use crate::{
     excerpt::stored_entry,
@@ -15,7 +16,6 @@ use crate::{
     intake::Intake,
     limit::UNAUTHENTIC_MAX,
     message::{Entries, Message, Want},
-    view::{View, ViewError},
 };
 
 /// The entries that authentic successors name, with their authors.

@@ -3,19 +3,10 @@
 use osier_core::{
     Domain, NodeSecret, SetSum, StoreId, TopicId, decode_canonical, encode_canonical, keyed_hash,
 };
+use osier_view::{Lsn, Token};
 use serde::{Deserialize, Serialize};
 
-use crate::{limit, view::Lsn};
-
-/// Opaque bytes that the client stores and presents in its next session.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Token(pub Vec<u8>);
-
-impl std::fmt::Debug for Token {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Token({} bytes)", self.0.len())
-    }
-}
+use crate::limit;
 
 /// A token's content: a position in the provider's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

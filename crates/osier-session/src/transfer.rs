@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use osier_core::{EntryHash, NodeId, Seq, SetSum, WireEntry};
+use osier_view::{Lsn, View, ViewError};
 
 use crate::{
     heads::{Tails, chain_page},
     limit::{BATCH_BYTES_TARGET, BATCH_ENTRIES_MAX, PLAN_SORT_MAX},
     marker::Streamed,
     message::Entries,
-    view::{Lsn, View, ViewError},
 };
 
 /// The count, sum and last hash of the entries sent or received.

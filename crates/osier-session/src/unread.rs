@@ -7,12 +7,10 @@ use std::{fmt, str::FromStr};
 
 use osier_core::{EntryHash, NodeId, StoreId, Timestamp};
 use osier_reconcile::Bound;
+use osier_view::{Lsn, Outline, View, ViewError};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    limit::{READ_MARK_POSITIONS_MAX, UNREAD_COUNTED_MAX, UNREAD_EXAMINED_MAX},
-    view::{Lsn, View, ViewError},
-};
+use crate::limit::{READ_MARK_POSITIONS_MAX, UNREAD_COUNTED_MAX, UNREAD_EXAMINED_MAX};
 
 /// Entries that are read at a time.
 const PAGE_ENTRIES: usize = 128;
@@ -47,16 +45,6 @@ pub struct UnreadCount {
     pub has_more: bool,
     /// Whether the mark has no position in the log, so that only later dates were counted.
     pub is_by_date: bool,
-}
-
-/// What a store knows of an entry without reading its body or a bucket.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Outline {
-    pub position: Lsn,
-    /// Unknown for some offloaded entries.
-    pub author: Option<NodeId>,
-    /// Whether it is a message that has some of its content.
-    pub is_readable: bool,
 }
 
 #[deny(missing_docs)]
@@ -216,10 +204,8 @@ mod tests {
     use osier_core::testing::{Chain, secret, topic};
 
     use super::*;
-    use crate::{
-        Source,
-        testing::{MemorySource, without_text},
-    };
+    use crate::testing::{MemorySource, without_text};
+    use osier_view::Source;
 
     const STORE: StoreId = StoreId::from_bytes([7; 16]);
 

@@ -15,19 +15,9 @@ use osier_core::{
     DropReason, Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, ValueContent,
     Verified,
 };
+use osier_view::{Lsn, Mark, ValueRow};
 
 pub use self::lookup::{Lookup, ValueQuery, withheld_labels};
-use crate::{excerpt::Mark, view::Lsn};
-
-/// What a store's index says of the latest entry in a slot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ValueRow {
-    pub mark: Mark,
-    pub slot: Slot,
-    pub position: Lsn,
-    /// Whether it sets the slot and is not retracted.
-    pub is_standing: bool,
-}
 
 /// An entry with a valid label.
 #[derive(Debug, Clone, PartialEq, Eq)]

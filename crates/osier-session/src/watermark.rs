@@ -1,8 +1,7 @@
 //! Watermarks let peers notice that they are behind (`GOS-204`). They never prove completion.
 
+use osier_view::{Lsn, Summary};
 use serde::{Deserialize, Serialize};
-
-use crate::{message::Summary, view::Lsn};
 
 /// A gossiped summary of the signer's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

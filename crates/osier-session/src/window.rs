@@ -2,8 +2,7 @@
 
 use osier_core::{Coverage, OrderKey, SetSum};
 use osier_reconcile::{Bound, Storage, SubRange};
-
-use crate::view::{View, ViewError, range_item};
+use osier_view::{View, ViewError, range_item};
 
 /// The higher of both floors; `None` when neither side has pruned.
 pub(crate) fn common_floor(a: &Coverage, b: &Coverage) -> Option<OrderKey> {

@@ -17,7 +17,7 @@ pub(crate) mod revoke;
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Entry, EntryHash, NodeId, Note, RevocationPoint, Verified, Writing};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::{
     commit,

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, NodeId, Timestamp, TopicId};
-use osier_session::{CacheEdit, Lsn};
+use osier_view::{CacheEdit, Lsn};
 
 use crate::{
     acl,

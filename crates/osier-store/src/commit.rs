@@ -20,7 +20,7 @@ pub(crate) mod topic_txn;
 
 use osier_core::{Entry, Note, Verified};
 use osier_reconcile::Item as RangeItem;
-use osier_session::{Lsn, range_item};
+use osier_view::{Lsn, range_item};
 
 use self::pending::Pending;
 use crate::{

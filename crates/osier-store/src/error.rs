@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use osier_session::ViewError;
+use osier_view::ViewError;
 
 use crate::offload::storage::OffloadFault;
 
@@ -267,7 +267,7 @@ macro_rules! from_redb {
         }
     )+};
 }
-from_redb!(Error StorageError TableError CursorError);
+from_redb!(Error BackendError StorageError TableError CursorError);
 from_redb!(TransactionError CommitError DatabaseError CompactionError SetDurabilityError);
 
 /// Projections use redb's error type.

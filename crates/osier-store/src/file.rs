@@ -91,7 +91,7 @@ fn rename_new(from: &Path, to: &Path) -> Result<bool> {
 /// Implements the locking methods of a redb backend through its field `file`.
 macro_rules! forward_locks {
     () => {
-        fn close(&self) -> std::io::Result<()> {
+        fn close(&self) -> Result<(), redb::BackendError> {
             self.file.close()
         }
         forward_locks!(bool: try_lock_range try_lock_shared_range query_lock_range);

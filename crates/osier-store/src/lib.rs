@@ -57,8 +57,8 @@ pub use offload::step::OffloadStep;
 pub use offload::testing::MemoryBucket;
 pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 // Types that projections need.
-pub use osier_session::LogRow;
-pub use osier_session::{Lsn, StoreId, View, ViewError};
+pub use osier_core::StoreId;
+pub use osier_view::{LogRow, Lsn, View, ViewError};
 pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unreplicated, Unseen};
 pub use snapshot::Snapshot;
 pub use store::Store;

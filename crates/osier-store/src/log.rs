@@ -33,7 +33,7 @@ use osier_core::{
     Entry, EntryHash, EntryHeader, Item, Kind, SignedEntry, Verified, WireEntry, decode_canonical,
     limit,
 };
-use osier_session::{LogRow, Lsn, Outline, RowPage};
+use osier_view::{LogRow, Lsn, Outline, RowPage};
 use redb::Table;
 
 use crate::{

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use osier_core::{EntryHash, EntryHeader, NodeId, OrderKey, Seq, WireEntry};
-use osier_session::{LogRow, Lsn};
+use osier_view::{LogRow, Lsn};
 use redb::{AccessGuard, ReadableTable};
 
 use crate::{

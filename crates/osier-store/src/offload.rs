@@ -28,7 +28,7 @@ use std::{
 };
 
 use osier_core::TopicId;
-use osier_session::Lsn;
+use osier_view::Lsn;
 use parking_lot::Mutex;
 use redb::ReadableTable;
 

@@ -18,7 +18,7 @@ mod unseen;
 use std::collections::{BTreeSet, btree_map::Entry};
 
 use osier_core::{EntryHash, Kind, OrderKey, Timestamp, TopicId};
-use osier_session::{Lsn, MissingText, Summary};
+use osier_view::{Lsn, MissingText, Summary};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{admit::link_or_reject, lift_floor::lift_floor};
@@ -219,11 +219,11 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
 
 #[cfg(test)]
 mod tests {
+    use osier_core::StoreId;
     use osier_core::{
         Role,
         testing::{Chain, topic},
     };
-    use osier_session::StoreId;
 
     use super::*;
     use crate::{Batch, TopicRecord};

@@ -21,8 +21,8 @@ mod search;
 use std::sync::atomic::Ordering;
 
 use osier_core::{DropReason, Entry, EntryHash, Kind, NodeId, Retraction, TopicId, Verified};
-use osier_session::Lsn;
-use redb::ReadableDatabase;
+use osier_view::Lsn;
+use redb::{ReadableDatabase, ReadableTable};
 
 use self::authority::IN_ROSTER;
 pub(crate) use self::{

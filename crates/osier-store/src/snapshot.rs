@@ -6,7 +6,7 @@ use osier_core::{
     Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
-use osier_session::{
+use osier_view::{
     Hole, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, RowPage, StorePoint, Summary,
     ValueRow, View, ViewError,
 };

@@ -11,8 +11,8 @@ use std::{
     },
 };
 
-use osier_core::TopicId;
-use osier_session::{Source, StoreId, View, ViewError};
+use osier_core::{StoreId, TopicId};
+use osier_view::{Source, View, ViewError};
 use parking_lot::{Mutex, MutexGuard};
 use redb::{
     Database, ReadTransaction, ReadableDatabase, StorageError, TransactionError, WriteTransaction,

@@ -7,9 +7,9 @@
 
 use std::{io, sync::Arc};
 
-use osier_session::StoreId;
+use osier_core::StoreId;
 use parking_lot::{Mutex, MutexGuard};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use crate::{
     Store, StoreError, StoreOptions,
@@ -269,40 +269,40 @@ pub(crate) struct SimBackend {
 }
 
 impl StorageBackend for SimBackend {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(match self.start {
             0 => WAL_BYTES as u64,
             start => self.disk.lock().now.len() as u64 - start,
         })
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let state = self.disk.lock();
         if state.unreadable {
-            return Err(DiskFault::Broken.error());
+            return Err(DiskFault::Broken.error().into());
         }
         let start = to_index(self.start + offset);
         let data = state.now.get(start..start + out.len());
-        out.copy_from_slice(data.ok_or(io::ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(data.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.disk.lock().change(Change::Length(self.start + len))
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.disk.lock().change(Change::Length(self.start + len))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.disk.lock().change(Change::Sync)
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.disk.lock().change(Change::Sync)?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let offset = self.start + offset;
         let end = to_index(offset) + data.len();
         let mut state = self.disk.lock();
         if end > state.now.len() {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
-        state.change(Change::Write(offset, data.to_vec()))
+        Ok(state.change(Change::Write(offset, data.to_vec()))?)
     }
 }
 

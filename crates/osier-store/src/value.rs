@@ -18,7 +18,7 @@ use osier_core::{
     Entry, EntryHash, Label, NodeId, OrderKey, Slot, SubjectId, Timestamp, ValueContent,
 };
 use osier_reconcile::Item as RangeItem;
-use osier_session::{Lsn, Mark, ValueRow};
+use osier_view::{Lsn, Mark, ValueRow};
 
 use crate::{
     error::Result,
@@ -159,7 +159,7 @@ fn remove_where(
 }
 
 impl<T: Transaction> TableSet<T> {
-    /// See [`osier_session::View::values`].
+    /// See [`osier_view::View::values`].
     pub(crate) fn latest_values(
         &self,
         (no, subject): (TopicNo, SubjectId),

@@ -26,7 +26,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use osier_session::StoreId;
+use osier_core::StoreId;
 use redb::{Durability, StorageBackend, WriteTransaction, backends::FileBackend};
 
 use self::record::Position;
@@ -171,7 +171,7 @@ impl Wal {
                 file.set_len(FILE_BYTES)?;
                 // Syncing the file does not make its name durable. Syncing the directory does.
                 osier_fs::sync_parent(path)?;
-                Box::new(FileBackend::new(file)?)
+                Box::new(FileBackend::new(file))
             }
             #[cfg(any(test, feature = "testing"))]
             Location::Simulated(backend) => Box::new(backend.clone()),
@@ -199,7 +199,7 @@ impl Wal {
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     return Err(unusable("is missing"));
                 }
-                file => Box::new(FileBackend::new(file?)?),
+                file => Box::new(FileBackend::new(file?)),
             },
             #[cfg(any(test, feature = "testing"))]
             Location::Simulated(backend) => Box::new(backend.clone()),

@@ -6,7 +6,10 @@ use std::{
     rc::Rc,
 };
 
-use osier::internal::{redb::StorageBackend, store::SoleFile};
+use osier::internal::{
+    redb::{BackendError, StorageBackend},
+    store::SoleFile,
+};
 use send_wrapper::SendWrapper;
 use wasm_bindgen::{JsCast, JsValue};
 use web_sys::{DomException, FileSystemReadWriteOptions, FileSystemSyncAccessHandle};
@@ -64,20 +67,21 @@ impl SoleFile for OpfsFile {
 }
 
 impl StorageBackend for OpfsFile {
-    fn len(&self) -> io::Result<u64> {
-        self.0.handle.get_size().map(from_js).map_err(io_error)
+    fn len(&self) -> Result<u64, BackendError> {
+        let size = self.0.handle.get_size().map_err(io_error)?;
+        Ok(from_js(size))
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let handle = &self.0.handle;
         let read = handle.read_with_u8_array_and_options(out, &at(offset));
         if from_js(read.map_err(io_error)?) < out.len() as u64 {
-            return Err(ErrorKind::UnexpectedEof.into());
+            return Err(io::Error::from(ErrorKind::UnexpectedEof).into());
         }
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let handle = &self.0.handle;
         let done = match handle.write_with_u8_array_and_options(data, &at(offset)) {
             Ok(written) if from_js(written) == data.len() as u64 => Ok(()),
@@ -85,17 +89,17 @@ impl StorageBackend for OpfsFile {
             Ok(_) => Err(ErrorKind::StorageFull.into()),
             Err(error) => Err(io_error(error)),
         };
-        done.inspect_err(|error| self.note_failure(error))
+        Ok(done.inspect_err(|error| self.note_failure(error))?)
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let done = self.truncate(length);
-        done.inspect_err(|error| self.note_failure(error))
+        Ok(done.inspect_err(|error| self.note_failure(error))?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let done = self.0.handle.flush().map_err(io_error);
-        done.inspect_err(|error| self.note_failure(error))
+        Ok(done.inspect_err(|error| self.note_failure(error))?)
     }
 }
 

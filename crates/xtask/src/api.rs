@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::{process::Cmd, report, workspace::Workspace};
 
 /// `osier` and the crates that it re-exports from.
-const CRATES: [&str; 8] = [
+const CRATES: [&str; 9] = [
     "osier",
     "osier_bucket",
     "osier_core",
@@ -23,6 +23,7 @@ const CRATES: [&str; 8] = [
     "osier_session",
     "osier_status",
     "osier_store",
+    "osier_view",
 ];
 
 /// The standard library, and the crates that an application depends on anyway.

@@ -147,11 +147,7 @@ impl<'a> PurgeChecker<'a> {
             _ => [*id; 2],
         }
         .map(|id| key::outbox(topic, &id));
-        let mut queued = self
-            .snapshot
-            .tables
-            .outbox
-            .range::<&[u8; 36]>(&from..=&to)?;
+        let mut queued = self.snapshot.tables.outbox.range(&from..=&to)?;
         Ok(queued.next().is_some() || self.snapshot.request_to_copy(id, topic)?.is_none())
     }
 

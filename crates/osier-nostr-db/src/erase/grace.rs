@@ -45,7 +45,7 @@ impl EventIndex {
             let step = self.store.project(DOING, |txn, _| {
                 let mut grace = txn.open_table(GRACE)?;
                 let mut queue = txn.open_table(schema::drop_queue)?;
-                let due = grace.extract_from_if::<&[u8; 21], _>(..=&last, |_, _| true)?;
+                let due = grace.extract_if(..=&last, |_, _| true)?;
                 for row in due.take(limit::PURGE_STEP_EVENTS) {
                     let (key, why) = row?;
                     queue.insert(&key::part::<13>(key.value(), 8), why.value())?;

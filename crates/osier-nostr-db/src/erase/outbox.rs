@@ -5,6 +5,7 @@
 use osier_core::TopicId;
 use osier_nostr::{Effects, Event, EventId};
 use osier_store::TopicNo;
+use redb::ReadableTable;
 
 use crate::{
     erase::{purge::held_event, request},
@@ -50,7 +51,7 @@ impl EventIndex {
         for row in snapshot
             .tables
             .outbox
-            .range::<&[u8; 36]>(&from..)?
+            .range(&from..)?
             .take(limit::OUTBOX_STEP_EVENTS)
         {
             keys.push(*row?.0.value());

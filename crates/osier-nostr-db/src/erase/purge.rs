@@ -205,7 +205,7 @@ impl EventWriter<'_> {
         for (subject, window) in std::mem::take(&mut self.to_review) {
             let from = key::retained(&subject, window.since, [0; 13]);
             let to = key::retained(&subject, window.until, [0xff; 13]);
-            for row in self.tables.retained.range::<&[u8; 37]>(&from..=&to)? {
+            for row in self.tables.retained.range(&from..=&to)? {
                 positions.insert(key::decode_retained(row?.0.value()));
             }
         }

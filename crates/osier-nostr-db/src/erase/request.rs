@@ -112,7 +112,7 @@ pub(crate) fn positions_in(
 ) -> Result<Vec<ItemLocation>, redb::Error> {
     let (from, to) = key::copies(id);
     let mut positions = Vec::new();
-    for row in requests.range::<&[u8; 45]>(&from..=&to)? {
+    for row in requests.range(&from..=&to)? {
         positions.push(key::decode_copy(row?.0.value()));
     }
     Ok(positions)

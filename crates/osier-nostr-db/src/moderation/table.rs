@@ -138,7 +138,7 @@ impl<T: Transaction> TableSet<T> {
     fn steps(&self, prefix: &[u8]) -> Result<Vec<Step>, StorageError> {
         let [from, to] = bounds(prefix);
         let mut steps = Vec::new();
-        for row in self.history.range::<&Key>(&from..=&to)? {
+        for row in self.history.range(&from..=&to)? {
             let (key, verb) = row?;
             let key = *key.value();
             steps.extend(Verb::from_repr(verb.value()).map(|verb| Step { key, verb }));
@@ -155,7 +155,7 @@ pub(super) fn log_page(
     let mut page = Vec::new();
     if let Some(log) = open_if_exists(txn, LOG)? {
         let end = after.map_or([0xff; 73], |cursor| cursor.0);
-        for row in log.range::<&Key>(..&end)?.rev().take(limit) {
+        for row in log.range(..&end)?.rev().take(limit) {
             let (key, record) = row?;
             page.push(Decision::decode(part(key.value(), 8), record.value())?);
         }

@@ -126,7 +126,7 @@ impl<'a> Update<'a> {
     pub(super) fn adopt_offered(&mut self, node: NodeId) -> Result<(), redb::Error> {
         let [from, to] = table::bounds(node.as_bytes());
         let mut offered = Vec::new();
-        for row in self.offered.range::<&Key>(&from..=&to)? {
+        for row in self.offered.range(&from..=&to)? {
             offered.push(Decision::decode(*node.as_bytes(), row?.1.value())?);
         }
         for decision in offered {

@@ -3,7 +3,7 @@
 use std::{ops::Bound, sync::Arc, task::Poll};
 
 use osier_nostr::{Filter, nip::nip17::Viewer};
-use redb::ReadTransaction;
+use redb::{ReadTransaction, ReadableTable};
 
 use super::{CopyKey, Fingerprint, OffloadTables, OffloadedCopy, fingerprint, inverted, slot};
 use crate::{
@@ -143,7 +143,7 @@ impl OffloadedCursor {
     fn advance(&mut self, offloaded: &Tables) -> Result<Option<OffloadedCopy>, redb::Error> {
         if let Some(leading) = self.leading {
             let [from, to] = [slot(&self.at), [0xff; 6]].map(|slot| concat(&[&leading, &slot]));
-            let Some(row) = offloaded.postings.range::<&[u8; 10]>(&from..=&to)?.next() else {
+            let Some(row) = offloaded.postings.range(&from..=&to)?.next() else {
                 return Ok(None);
             };
             self.at = self.at.max(concat(&[&row?.0.value()[4..], &[0; 43]]));

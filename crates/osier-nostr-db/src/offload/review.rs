@@ -168,11 +168,7 @@ impl EventIndex {
         let mut due = Vec::new();
         if let Some(offloaded) = &view.snapshot().offloaded {
             let last = concat(&[&now.get().to_be_bytes(), &[0xff; 49]]);
-            for row in offloaded
-                .reviews
-                .range::<&[u8; 57]>(..=&last)?
-                .take(STEP_EVENTS)
-            {
+            for row in offloaded.reviews.range(..=&last)?.take(STEP_EVENTS) {
                 let review = *row?.0.value();
                 due.push((review, view.snapshot().fetch(position(&part(&review, 8)))?));
             }
@@ -276,7 +272,7 @@ fn keys_after<const N: usize, V: redb::Value + 'static>(
     table: &impl ReadableTable<&'static [u8; N], V>,
     after: &[u8; N],
 ) -> redb::Result<Vec<[u8; N]>> {
-    let rows = table.range::<&[u8; N]>((Bound::Excluded(after), Bound::Unbounded))?;
+    let rows = table.range((Bound::Excluded(after), Bound::Unbounded))?;
     rows.take(SWEEP_ROWS)
         .map(|row| Ok(*row?.0.value()))
         .collect()

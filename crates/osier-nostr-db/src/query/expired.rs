@@ -3,6 +3,7 @@
 use std::{collections::VecDeque, task::Poll};
 
 use osier_nostr::{EventId, Seconds};
+use redb::ReadableTable;
 
 use crate::{
     layout::{
@@ -54,11 +55,7 @@ impl Expired {
         let Some(from) = self.from.take() else {
             return Ok(());
         };
-        for row in snapshot
-            .tables
-            .expiry
-            .range::<&[u8; 40]>(&from..=&self.to)?
-        {
+        for row in snapshot.tables.expiry.range(&from..=&self.to)? {
             let (key, _) = row?;
             if self.ahead.len() == limit::CURSOR_ROWS_MAX {
                 self.from = Some(*key.value());

@@ -310,7 +310,7 @@ impl<'a> EventWriter<'a> {
 
     fn first_copy(&self, id: &EventId) -> Result<Option<ItemLocation>, redb::Error> {
         let (from, to) = key::copies(id);
-        let first = self.tables.copy.range::<&[u8; 45]>(&from..=&to)?.next();
+        let first = self.tables.copy.range(&from..=&to)?.next();
         Ok(first
             .transpose()?
             .map(|(key, _)| key::decode_copy(key.value())))
@@ -351,9 +351,7 @@ impl<'a> EventWriter<'a> {
                 self.tables.expiry.remove(&key::expiry(at, &id))?;
             }
             let (from, to) = key::copies(&id);
-            self.tables
-                .copy
-                .retain_in::<&[u8; 45], _>(&from..=&to, |_, ()| false)?;
+            self.tables.copy.retain_in(&from..=&to, |_, ()| false)?;
         }
         let mut rows: Vec<_> = added
             .iter()

@@ -8,6 +8,7 @@ use std::{mem::take, sync::Arc};
 
 use osier_nostr::{Event, EventId, EventKind, Hidden};
 use parking_lot::Mutex;
+use redb::ReadableTable;
 
 use crate::{
     db::EventDb,
@@ -190,7 +191,7 @@ impl EventView {
         to[0] = prefix;
         let table = &self.snapshot().tables.event;
         let mut ids = Vec::new();
-        for row in table.range::<&[u8; 32]>(&from..=&to).context(doing)? {
+        for row in table.range(&from..=&to).context(doing)? {
             let (id, row) = row.context(doing)?;
             if follows(EventRow::decode(row.value()).context(doing)?.kind) {
                 ids.push(EventId::from_bytes(*id.value()));

@@ -101,7 +101,7 @@ impl Slot {
         }
         let [from, to] = [0, u32::MAX].map(|topic| self.key(TopicNo::new(topic)));
         let mut effects = Vec::new();
-        for row in tables.topic_effect.range::<&[u8; 21]>(&from..=&to)? {
+        for row in tables.topic_effect.range(&from..=&to)? {
             effects.push(row::decode_version(row?.1.value()));
         }
         Ok(effects

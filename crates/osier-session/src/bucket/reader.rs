@@ -6,15 +6,10 @@ use osier_core::{
     Checkpoint, EntryHash, Instant, KeyCache, NodeId, OrderKey, RunList, SetSum, Signed,
     SignedEntry, Timestamp, TopicId, WireEntry,
 };
+use osier_view::{Lsn, Source, View, ViewError};
 
 use super::{BucketFault, BucketMarker, Part};
-use crate::{
-    client::Withheld,
-    intake::Intake,
-    limit::WANT_HASHES_MAX,
-    output::Ingest,
-    view::{Lsn, Source, View, ViewError},
-};
+use crate::{client::Withheld, intake::Intake, limit::WANT_HASHES_MAX, output::Ingest};
 
 /// One read of a bucket, without I/O.
 ///

@@ -2,6 +2,7 @@
 
 use osier_core::{EntryHash, Head, Instant, SetSum};
 use osier_reconcile::{FrameLimit, Responder, Split};
+use osier_view::View;
 
 use super::{
     ClientConfig, Granted,
@@ -19,7 +20,6 @@ use crate::{
     message::{Entries, Expect, Heads, Message, Mode, RangeFrame, Want},
     output::SessionOutput,
     version::WIRE_VERSION_1,
-    view::View,
     window,
 };
 

@@ -5,11 +5,9 @@
 use std::collections::BTreeSet;
 
 use osier_core::{EntryHash, SignedEntry};
+use osier_view::{Lsn, View, ViewError};
 
-use crate::{
-    limit::{TEXTLESS_TRACKED_MAX, WANT_HASHES_MAX},
-    view::{Lsn, View, ViewError},
-};
+use crate::limit::{TEXTLESS_TRACKED_MAX, WANT_HASHES_MAX};
 
 /// Which missing text to ask a provider for.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

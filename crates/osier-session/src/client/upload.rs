@@ -1,12 +1,12 @@
 //! Sends the entries that the provider lacks (`SES-11`).
 
 use osier_core::{EntryHash, SetSum};
+use osier_view::{View, ViewError};
 
 use crate::{
     heads::Tails,
     message::{Entries, Message, Mode},
     transfer::{SendQueue, Tally},
-    view::{View, ViewError},
 };
 
 #[derive(Debug)]

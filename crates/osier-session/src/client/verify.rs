@@ -29,6 +29,7 @@ pub(super) use evidence::Counted;
 pub use evidence::Evidence;
 use evidence::{Closed, Covered};
 use osier_core::{Coverage, EntryHash, Head, Instant, Role, Seq, SignedEntry};
+use osier_view::{View, ViewError};
 pub(crate) use withheld::Withheld;
 
 use super::{ClientConfig, Granted};
@@ -38,7 +39,6 @@ use crate::{
     marker::{HistorySyncComplete, SignedMarker, Streamed, lists_holes},
     message::{Message, Mode, Want, Window},
     output::CutReason,
-    view::{View, ViewError},
     window,
 };
 

@@ -3,17 +3,13 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Domain, Entry, Verified, encode_canonical};
+use osier_view::{Mark, MarkRange, Token, View, ViewError};
 
 use super::{
     Anchor, Extent,
-    mark::{Mark, MarkRange},
     select::{messages_before, messages_from, stored_mark},
 };
-use crate::{
-    limit::{EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES},
-    token::Token,
-    view::{View, ViewError},
-};
+use crate::limit::{EXCERPT_MESSAGES_MAX, EXCERPT_SIDE_BYTES};
 
 #[derive(Debug, Default)]
 pub(super) struct Answer {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{Authenticity, Instant, KeyCache, SignedEntry, authenticate};
+use osier_view::ViewError;
 
 use super::{
     answer::Answer,
@@ -22,7 +23,6 @@ use crate::{
     session::Session,
     successors::{self, Links},
     version::{WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY},
-    view::ViewError,
 };
 
 /// Ends with [`ClientEnd::Excerpted`] if the marker holds.

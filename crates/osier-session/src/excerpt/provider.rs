@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use osier_core::{Instant, RequestId, Signed, WireEntry};
+use osier_view::{Token, View, ViewError};
 
 use super::{
     ExcerptMarker,
@@ -23,11 +24,9 @@ use crate::{
     provider::ProviderConfig,
     session::Session,
     successors::{self, without_items},
-    token::Token,
     transfer::take_batch,
     value::Subjects,
     version::WIRE_VERSION_EXCERPT,
-    view::{View, ViewError},
 };
 
 /// Serves one excerpt. Ends with [`ProviderEnd::Answered`] once the client has closed its side.

@@ -4,12 +4,12 @@ use osier_core::{
     Completeness, Domain, EntryHash, NodeId, Payload, RequestId, SessionId, SetSum, Signed,
     SubjectId, TopicId, encode_canonical,
 };
+use osier_view::{Mark, MarkRange, Summary};
 use serde::{Deserialize, Serialize};
 
-use super::{Extent, Mark, MarkRange};
+use super::Extent;
 use crate::{
     limit::{QUERY_MEMBERS_MAX, QUERY_MESSAGES_MAX},
-    message::Summary,
     unread::{UnreadCount, UnreadQuery},
     value::ValueQuery,
 };

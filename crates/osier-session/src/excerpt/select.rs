@@ -7,9 +7,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use osier_core::{Entry, EntryHash, SignedEntry, Verified, WireEntry};
 use osier_reconcile::{Bound, Item};
-
-use super::mark::{Mark, is_message};
-use crate::view::{View, ViewError};
+use osier_view::{Mark, View, ViewError, is_message};
 
 /// The fewest entries that a step reads, so that a run of other records is passed quickly.
 const STEP_ENTRIES_MIN: u64 = 16;

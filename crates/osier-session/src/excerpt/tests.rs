@@ -6,10 +6,11 @@ use osier_core::{
     Entry, Instant, KeyCache, Kind, Signed, Timestamp, Verified,
     testing::{Chain, secret},
 };
+use osier_view::{Source, is_message};
 
 use super::*;
 use crate::{
-    ClientEnd, CutReason, Fault, Message, Session, SessionOutput, Source, Violation,
+    ClientEnd, CutReason, Fault, Message, Session, SessionOutput, Violation,
     testing::{MemorySource, PairConfig},
 };
 

@@ -6,9 +6,9 @@ use std::{
 };
 
 use osier_core::{NodeId, SetSum, SubjectId};
+use osier_view::{Mark, View, ViewError};
 
 use super::{
-    Mark,
     answer::Answer,
     query::{Omission, Query, ValueFindings},
 };
@@ -16,7 +16,6 @@ use crate::{
     fault::Violation,
     limit::EXCERPT_SIDE_BYTES,
     value::{Labelled, Lookup, Subjects, ValueSet, withheld_labels},
-    view::{View, ViewError},
 };
 
 /// The values that a store has for a query. It may shorten the range of `answer` to make room for them.

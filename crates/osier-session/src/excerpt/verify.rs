@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{
     Authenticity, Control, Entry, EntryHash, KeyCache, NodeId, SetSum, Signed, Verified,
 };
+use osier_view::{Mark, MarkRange, is_message};
 
 use super::{
     Anchor, ExcerptMarker, Extent,
     answer::Answer,
-    mark::{Mark, MarkRange, is_message},
     query::{Query, QueryEnd, QueryMarker, ValueFindings},
     values,
 };

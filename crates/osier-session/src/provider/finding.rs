@@ -6,6 +6,7 @@ use osier_core::{
     Control, Entry, EntryHash, Head, Instant, NodeId, Seq, SetSum, SignedEntry, Verified,
 };
 use osier_reconcile::{FrameLimit, Initiator, Opening, Split};
+use osier_view::{View, ViewError};
 
 use super::{
     ProviderSession,
@@ -22,7 +23,6 @@ use crate::{
     message::{Expect, Heads, Message, Mode, RangeFrame, Want},
     transfer::{SendQueue, damaged},
     version::WIRE_VERSION_SURVEY,
-    view::{View, ViewError},
     window,
 };
 

@@ -1,14 +1,14 @@
 //! Chooses a session's initial mode from both summaries and the token (`SES-5`).
 
 use osier_core::{EntryHash, Head, SetSum, TopicId};
+use osier_view::{Lsn, Summary, View, ViewError};
 
 use super::resume::{self, Resumption};
 use crate::{
     heads,
     limit::{HEAD_BYTES, HEADS_CHEAP_BYTES, HEADS_MAX},
-    message::{Hello, Mode, Summary, Window},
+    message::{Hello, Mode, Window},
     token::TokenSeal,
-    view::{Lsn, View, ViewError},
     window,
 };
 

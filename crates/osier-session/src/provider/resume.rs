@@ -1,11 +1,11 @@
 //! Checks a resume token against the log (`CMP-20`).
 
 use osier_core::{EntryHash, SetSum, TopicId};
+use osier_view::{Lsn, View, ViewError};
 
 use crate::{
     limit::{RESUME_SCAN_BYTES_MAX, RESUME_SCAN_MAX},
     token::ResumePoint,
-    view::{Lsn, View, ViewError},
 };
 
 /// A serviceable token.

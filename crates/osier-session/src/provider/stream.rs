@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use osier_core::{EntryHash, SetSum, Signed};
+use osier_view::{Lsn, Token, ViewError};
 
 use super::{
     ProviderSession,
@@ -14,10 +15,9 @@ use crate::{
     limit::{BATCH_BYTES_TARGET, BATCH_ENTRIES_MAX, HOLES_MAX, MARKER_HEADS_MAX, WANT_HASHES_MAX},
     marker::{HistorySyncComplete, Vouched, holes_digest, lists_holes},
     message::{Entries, Message, Want},
-    token::{ResumePoint, Token},
+    token::ResumePoint,
     transfer::{SendQueue, Tally},
     version::WIRE_VERSION_1,
-    view::{Lsn, ViewError},
 };
 
 /// The source of the entries to send.

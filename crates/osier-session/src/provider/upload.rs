@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use osier_core::{EntryHash, Instant, SetSum, TopicId};
+use osier_view::{Source, View, ViewError};
 
 use crate::{
     fault::{Fault, Violation},
     intake::Intake,
     message::Entries,
     output::Ingest,
-    view::{Source, View, ViewError},
 };
 
 #[derive(Debug)]

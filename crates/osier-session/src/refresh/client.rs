@@ -7,6 +7,7 @@ use osier_core::{
     Checkpoint, EntryHash, Instant, KeyCache, Kind, NodeId, Payload, Seq, SetSum, Signed,
     SignedEntry, authenticate,
 };
+use osier_view::{Summary, View, ViewError};
 
 use super::{
     Receipt, RefreshMarker, RefreshOrder, Refreshed,
@@ -22,12 +23,11 @@ use crate::{
     limit::{BATCH_BYTES_TARGET, DELIVERY_ENTRIES_MAX, REFRESH_BYTES_MAX},
     liveness::Moved,
     marker::FailureReason,
-    message::{Entries, Hello, Message, Mode, Summary},
+    message::{Entries, Hello, Message, Mode},
     output::{ClientEnd, CutReason, SessionOutput, Started},
     session::Session,
     successors::{self, Links},
     version::WIRE_VERSION_REFRESH,
-    view::{View, ViewError},
 };
 
 /// A refresh ends with [`ClientEnd::Drained`], and a delivery with [`ClientEnd::Delivered`].

@@ -6,6 +6,7 @@ use std::{
 };
 
 use osier_core::{Entry, EntryHash, NodeId, Seq, SetSum, SignedEntry, Timestamp, Verified};
+use osier_view::{Lsn, Uncached, View, ViewError};
 
 use super::{
     CacheGoal, Digest, Refresh, RefreshMarker, RefreshOrder, Refreshed,
@@ -13,9 +14,7 @@ use super::{
 };
 use crate::{
     limit::{BATCH_BYTES_TARGET, CACHE_RANGE_ENTRIES_MIN, CACHE_RANGES_MAX, TEXT_WANTED_MAX},
-    omitted::Uncached,
     transfer::damaged,
-    view::{Lsn, View, ViewError},
 };
 
 /// Witness that the cached and the received entries add up to a marker's set.

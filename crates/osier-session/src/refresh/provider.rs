@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use osier_core::{
     Entry, EntryHash, Instant, KeyCache, Label, RequestId, SetSum, Signed, Verified, authenticate,
 };
+use osier_view::{View, ViewError, cache_coverage, tips_of};
 
 use super::{
-    Digest, Receipt, Refresh, RefreshMarker, cache_coverage,
+    Digest, Receipt, Refresh, RefreshMarker,
     select::{Listed, select, sums},
 };
 use crate::{
@@ -25,7 +26,6 @@ use crate::{
     successors,
     transfer::{SendQueue, Tally},
     version::WIRE_VERSION_REFRESH,
-    view::{View, ViewError, tips_of},
 };
 
 /// Serves one refresh or delivery, until the client closes its side.

@@ -2,13 +2,13 @@
 
 use osier_core::{Entry, EntryHash, Kind, NodeId, OrderKey, Seq, SetSum, Timestamp};
 use osier_reconcile::Item;
+use osier_view::{View, ViewError, is_message};
 
 use super::{CacheGoal, CacheSize};
 use crate::{
-    excerpt::{is_message, stored_entry},
+    excerpt::stored_entry,
     limit::{CACHE_SIZE_MAX, CACHE_VALUES_PER_MESSAGE},
     transfer::damaged,
-    view::{View, ViewError},
 };
 
 /// Places of the order that are read at a time: about one screen.

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use osier_core::{EntryHash, NodeId, OrderKey, Role, Seq, SignedEntry, Timestamp};
 use osier_reconcile::{Bound, Frame, FrameWriter, Item, ReconcileError};
+use osier_view::{View, ViewError, range_item};
 
 use super::{
     ReplayNext, SurveyRequest,
@@ -15,7 +16,6 @@ use crate::{
     limit::{RANGE_FRAME_BYTES_MAX, SURVEY_OWN_ENTRIES_MAX, SURVEY_ROUNDS_MAX, SURVEY_SAVING_MIN},
     message::{HelloAck, Message, RangeFrame},
     transfer::damaged,
-    view::{View, ViewError, range_item},
     window,
 };
 

@@ -1,6 +1,7 @@
 //! The subscriber's side: collects the entries of each update, and checks that they add up.
 
 use osier_core::{Entry, Instant, KeyCache, Label, Signed, SignedEntry, Verified, authenticate};
+use osier_view::{Lsn, Summary};
 
 use super::{Appended, Interest, Listing, LogEnd, LogPrefix, Notice, Update, notice::Notices};
 use crate::{
@@ -12,11 +13,10 @@ use crate::{
     limit::{UPDATE_BYTES_MAX, UPDATE_ENTRIES_MAX},
     liveness::{Liveness, Moved},
     marker::FailureReason,
-    message::{Entries, Hello, Message, Summary},
+    message::{Entries, Hello, Message},
     output::{ClientEnd, SessionOutput},
     session::Session,
     version::WIRE_VERSION_SUBSCRIPTION,
-    view::Lsn,
 };
 
 /// Reports [`SessionOutput::Progress`] when entries are announced, and

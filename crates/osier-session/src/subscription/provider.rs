@@ -4,6 +4,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{Instant, SubjectId, TopicId, WireEntry};
+use osier_view::{Lsn, Source, View, ViewError};
 
 use super::{Advance, Interest, Listing, Notice, Update, notice::Notices};
 use crate::{
@@ -16,7 +17,6 @@ use crate::{
     provider::ProviderConfig,
     session::Session,
     transfer::take_batch,
-    view::{Lsn, Source, View, ViewError},
 };
 
 /// Serves one subscription, until either side closes it.

@@ -16,13 +16,12 @@ use osier_core::{
     limit::AUTHOR_TIPS_MAX,
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
-
-use crate::{
-    message::Summary,
-    unread::Outline,
-    value::{Labelled, ValueRow, ValueSet},
-    view::{LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item},
+use osier_view::{
+    LogPage, Lsn, MissingText, Outline, Source, StorePoint, Summary, ValueRow, View, ViewError,
+    range_item,
 };
+
+use crate::value::{Labelled, ValueSet};
 
 /// An in-memory [`Source`].
 #[derive(Debug)]

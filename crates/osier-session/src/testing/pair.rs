@@ -6,6 +6,7 @@ use osier_core::{
     Completeness, Duration, Instant, NodeId, RequestId, Role, SessionId, TopicId, TopicKeys,
     TopicSecret, testing::secret,
 };
+use osier_view::Token;
 
 use super::MemorySource;
 use crate::{
@@ -17,7 +18,7 @@ use crate::{
     peer_address::PeerAddress,
     provider::{ProviderConfig, ProviderSession},
     session::Session,
-    token::{Token, TokenSeal},
+    token::TokenSeal,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,7 @@
 //! `CMP-41`, `CMP-209`: what a read of a bucket fetches for each goal.
 
 use osier_core::{Checkpoint, Completeness, Instant, Timestamp};
+use osier_view::Lsn;
 
 use super::{
     checkpoints::largest,
@@ -8,7 +9,7 @@ use super::{
     *,
 };
 use crate::{
-    BucketFault, BucketMarker, BucketReader, LastRead, Lsn, Part, ReadEnd, ReadEvent, ReadGoal,
+    BucketFault, BucketMarker, BucketReader, LastRead, Part, ReadEnd, ReadEvent, ReadGoal,
 };
 
 const TIME: Timestamp = Timestamp::from_millis(500);

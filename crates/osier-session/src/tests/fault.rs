@@ -1,6 +1,7 @@
 //! Protocol violations: the session ends naming the rule, and the offending data is not stored.
 
 use osier_core::{EntryHash, SetSum, SignedEntry, testing::with_bad_signature};
+use osier_view::Token;
 
 use super::*;
 use crate::{
@@ -8,7 +9,6 @@ use crate::{
     limit::UNAUTHENTIC_MAX,
     message::{Entries, Expect, Mode, Want},
     output::{ClientEnd, CutReason, ProviderEnd},
-    token::Token,
 };
 
 fn client_rule(pair: &Pair) -> Violation {

@@ -88,7 +88,9 @@ fn a_query_with_too_many_runs_is_a_fault() {
 
 #[test]
 fn a_client_without_the_secret_is_refused() {
-    let mut hello = config().client_config().request(crate::Summary::empty());
+    let mut hello = config()
+        .client_config()
+        .request(osier_view::Summary::empty());
     hello.proof[0] ^= 1;
     let mut providing = config().provider_config();
     providing.runs = Some(VersionVector::default());

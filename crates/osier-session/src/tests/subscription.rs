@@ -1,11 +1,12 @@
 //! `TML-13`: what a subscriber accepts as the continuation of a log.
 
 use osier_core::{Entry, Instant, Point, RunId, SetSum, Signed, StoreId, Verified, testing::Chain};
+use osier_view::Summary;
 
 use super::*;
 use crate::{
     ClientEnd, Entries, Fault, LogEnd, LogPrefix, Session, SessionOutput, SubscriptionClient,
-    Summary, Update, Violation, limit::UPDATE_ENTRIES_MAX,
+    Update, Violation, limit::UPDATE_ENTRIES_MAX,
 };
 
 const NOW: Instant = Instant::START;

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use osier_core::{
     Completeness, EntryHash, Instant, NodeId, RequestId, Role, SessionId, SetSum, StateHash,
 };
+use osier_view::{Summary, Token};
 
 use super::*;
 use crate::{
@@ -13,12 +14,11 @@ use crate::{
     marker::{FailureReason, HistorySyncFailed, Streamed, Vouched},
     message::{
         Alive, Entries, Expect, Heads, Hello, HelloAck, Mode, Phase, RangeFrame, Received, Refuse,
-        RefuseReason, Summary, Verdict, Want,
+        RefuseReason, Verdict, Want,
     },
     output::{ClientEnd, ProviderEnd, SessionOutput},
     provider::ProviderSession,
     session::Session,
-    token::Token,
 };
 
 const NOW: Instant = Instant::START;

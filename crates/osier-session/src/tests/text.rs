@@ -1,7 +1,9 @@
 //! `CMP-209`: a session asks for the text of entries that arrived without it.
 
+use osier_view::{Lsn, View};
+
 use super::*;
-use crate::{ClientEnd, Lsn, TextRequest, View, limit::WANT_HASHES_MAX, testing::without_text};
+use crate::{ClientEnd, TextRequest, limit::WANT_HASHES_MAX, testing::without_text};
 
 /// The entries, with those at these indexes stripped of their text.
 pub(super) fn stripped(entries: &[Verified<Entry>], indexes: &[usize]) -> Vec<Verified<Entry>> {

@@ -5,16 +5,16 @@
 use std::cmp::Reverse;
 
 use osier_core::{EntryHash, Item, NodeId, SubjectId, ValueContent, WireEntry};
+use osier_view::{Mark, ValueRow, View, ViewError};
 use serde::{Deserialize, Serialize};
 
-use super::{Labelled, ValueRow, ValueSet};
+use super::{Labelled, ValueSet};
 use crate::{
-    excerpt::{Mark, trusted},
+    excerpt::trusted,
     limit::{
         FAVOURED_VALUES, MESSAGE_VALUES, SUBJECT_VALUES, ValueQuota, WITHHELD_LABELS_COUNTED_MAX,
     },
     transfer::damaged,
-    view::{View, ViewError},
 };
 
 /// The newest values of a subject. The field order is the wire format.

@@ -4,10 +4,11 @@ use osier_core::{
     Entry, Instant, Signed, SubjectId, Timestamp, Verified,
     testing::{Chain, secret},
 };
+use osier_view::Mark;
 
 use crate::{
-    Anchor, ClientEnd, CutReason, Excerpt, ExcerptProvider, ExcerptSession, Extent, Fault, Mark,
-    Message, Query, QueryMarker, Session, SessionOutput, ValueQuery, ValueSet, Violation,
+    Anchor, ClientEnd, CutReason, Excerpt, ExcerptProvider, ExcerptSession, Extent, Fault, Message,
+    Query, QueryMarker, Session, SessionOutput, ValueQuery, ValueSet, Violation,
     limit::{EXCERPT_SIDE_BYTES, MESSAGE_VALUES},
     testing::{MemorySource, PairConfig},
 };

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, NodeId};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use super::{quarantine, quarantine::QUARANTINE_PER_AUTHOR_MAX};
 use crate::{

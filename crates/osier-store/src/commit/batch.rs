@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Entry, EntryHash, ForkProof, NodeId, Note, Retraction, TopicId, Verified};
-use osier_session::{CacheEdit, Lsn, MissingText, StoreId, StorePoint, Summary, Token};
+use osier_core::{
+    Entry, EntryHash, ForkProof, NodeId, Note, Retraction, StoreId, TopicId, Verified,
+};
+use osier_view::{CacheEdit, Lsn, MissingText, StorePoint, Summary, Token};
 
 use crate::{
     schema::row::TopicStats,

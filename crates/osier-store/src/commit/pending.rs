@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use osier_core::{Entry, EntryHash, NodeId, OrderKey, Verified};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use super::{Stored, causal};
 use crate::{

@@ -7,7 +7,7 @@ use std::{
 
 use osier_core::{EntryHash, EntryHeader, Kind, NodeId, OrderKey, TopicId, WireEntry};
 use osier_reconcile::Item as RangeItem;
-use osier_session::{Lsn, range_item};
+use osier_view::{Lsn, range_item};
 use redb::WriteTransaction;
 
 use crate::{

@@ -10,7 +10,7 @@
 //!
 //! Any other migration must first copy the file.
 
-use osier_session::StoreId;
+use osier_core::StoreId;
 use redb::{
     Database, ReadTransaction, ReadableDatabase, ReadableTable, TableError, WriteTransaction,
 };
@@ -60,7 +60,7 @@ pub(crate) fn init(db: &Database, id: StoreId) -> Result<()> {
 /// Checks the magic and version, and returns the store's id.
 pub(crate) fn check(db: &Database) -> Result<StoreId> {
     let meta = match db.begin_read()?.open_table(schema::meta) {
-        Err(TableError::TableDoesNotExist(_) | TableError::TableTypeMismatch { .. }) => {
+        Err(TableError::TableDoesNotExist(_) | TableError::TableTypeMismatch(_)) => {
             return Err(foreign("another database"));
         }
         meta => meta?,

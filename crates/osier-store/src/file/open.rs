@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_session::StoreId;
+use osier_core::StoreId;
 use redb::{
     Builder, Database, StorageBackend,
     backends::{FileBackend, InMemoryBackend},
@@ -146,7 +146,7 @@ impl StoreOptions {
         let temporary = with_suffix(path, &format!(".new-{}", std::process::id()));
         remove_if_exists(&temporary)?;
         let file = osier_fs::create_private_file(&temporary)?;
-        let backend = FileBackend::new(file)?;
+        let backend = FileBackend::new(file);
         format::init(&self.builder().create_with_backend(backend)?, fresh)?;
         let made = publish(&temporary, path)?;
         remove_if_exists(&temporary)?;

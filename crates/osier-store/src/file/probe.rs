@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fs::File, io, path::Path};
 
 use parking_lot::Mutex;
-use redb::{Builder, Database, StorageBackend, backends::FileBackend};
+use redb::{BackendError, Builder, Database, StorageBackend, backends::FileBackend};
 
 use crate::{
     error::{Result, catch_corruption},
@@ -59,7 +59,7 @@ impl CopyOnWrite {
             pages: BTreeMap::new(),
         };
         Ok(Self {
-            file: FileBackend::new(file)?,
+            file: FileBackend::new(file),
             overlay: Mutex::new(overlay),
         })
     }
@@ -98,14 +98,14 @@ fn pages(offset: u64, length: usize) -> impl Iterator<Item = (u64, usize, usize)
 }
 
 impl StorageBackend for CopyOnWrite {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.overlay.lock().length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let overlay = &self.overlay.lock();
         if offset + out.len() as u64 > overlay.length {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
         let mut done = 0;
         for (number, inside, taken) in pages(offset, out.len()) {
@@ -116,7 +116,7 @@ impl StorageBackend for CopyOnWrite {
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let mut overlay = self.overlay.lock();
         overlay.file_visible = overlay.file_visible.min(length);
         overlay.length = length;
@@ -128,11 +128,11 @@ impl StorageBackend for CopyOnWrite {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let overlay = &mut self.overlay.lock();
         let mut done = 0;
         for (number, inside, taken) in pages(offset, data.len()) {

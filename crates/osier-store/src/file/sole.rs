@@ -5,9 +5,8 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use osier_core::{NodeSecret, TopicId};
-use osier_session::StoreId;
-use redb::StorageBackend;
+use osier_core::{NodeSecret, StoreId, TopicId};
+use redb::{ReadableTable, StorageBackend};
 
 use crate::{
     error::{Cause, Result, StoreError, catch_corruption},
@@ -70,7 +69,8 @@ impl Store {
     /// The node's key. A store that has none, and no topic yet, takes `fresh`.
     pub fn key_or(&self, fresh: NodeSecret) -> Result<NodeSecret, StoreError> {
         let stored = self.read("read the key in", |txn| {
-            let Some(row) = txn.open_table(schema::meta)?.get(KEY)? else {
+            let meta = txn.open_table(schema::meta)?;
+            let Some(row) = meta.get(KEY)? else {
                 return Ok(None);
             };
             let bytes = row.value().try_into().map_err(|_| Cause::Damaged(KEY))?;

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, EntryHeader, NodeId};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},

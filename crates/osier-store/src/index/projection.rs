@@ -1,7 +1,7 @@
 //! Projections: other crates' indexes over the log, kept in the same file and transaction.
 
 use osier_core::{Entry, TopicId, Verified, WireEntry};
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::{ReadTransaction, WriteTransaction};
 
 use crate::{

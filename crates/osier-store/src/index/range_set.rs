@@ -6,7 +6,7 @@
 use std::{ops::Range, sync::Arc};
 
 use osier_reconcile::{Bound, Item as RangeItem, Storage, Summary};
-use osier_session::ViewError;
+use osier_view::ViewError;
 use redb::{ReadTransaction, TableDefinition, TableError, WriteTransaction};
 
 use crate::{

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::atomic::Ordering};
 
 use osier_core::{DropReason, Item, WireEntry};
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::WriteTransaction;
 
 use crate::{
@@ -97,11 +97,12 @@ fn drop_from_entry(
 
 #[cfg(test)]
 mod tests {
+    use osier_core::StoreId;
     use osier_core::{
         Entry,
         testing::{Chain, topic},
     };
-    use osier_session::{StoreId, View};
+    use osier_view::View;
 
     use super::*;
     use crate::{Batch, ItemReader, ItemSource};

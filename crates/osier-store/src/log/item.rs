@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use osier_core::{Timestamp, WireEntry};
-use osier_session::{Lsn, RowPage};
+use osier_view::{Lsn, RowPage};
 use redb::{ReadOnlyTable, ReadTransaction, Table};
 
 use crate::{

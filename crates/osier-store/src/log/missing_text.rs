@@ -12,7 +12,7 @@
 use std::sync::Arc;
 
 use osier_core::{Entry, EntryHash, Verified, WireEntry};
-use osier_session::{Lsn, MissingText};
+use osier_view::{Lsn, MissingText};
 use redb::{ReadableDatabase, ReadableTable};
 
 use crate::{

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use osier_core::{Kind, TopicId};
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::{ReadableDatabase, Table, TableDefinition};
 
 use crate::{

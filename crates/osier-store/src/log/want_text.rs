@@ -1,7 +1,7 @@
 //! Takes back the dropping of text, as far as that is possible (`CMP-43`).
 
 use osier_core::{DropReason, TopicId};
-use osier_session::{LogRow, Lsn, MissingText};
+use osier_view::{LogRow, Lsn, MissingText};
 
 use crate::{
     error::StoreError,

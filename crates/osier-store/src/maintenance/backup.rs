@@ -110,7 +110,7 @@ fn create_temporary(to: &Path) -> Result<(PathBuf, File)> {
 fn write(txn: &ReadTransaction, projections: &[Arc<dyn Projection>], file: File) -> Result<u64> {
     let db = Builder::new()
         .set_cache_size(CACHE_BYTES)
-        .create_with_backend(FileBackend::new(file)?)?;
+        .create_with_backend(FileBackend::new(file))?;
     transact(&db, |target| {
         let mut rows = schema::copy_all(txn, target)?;
         for projection in projections {

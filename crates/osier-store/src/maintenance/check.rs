@@ -13,7 +13,7 @@ use std::{
 
 use osier_core::{Control, Entry, EntryHash, Kind, Retraction, TopicId};
 use osier_reconcile::Summary;
-use osier_session::{Lsn, View};
+use osier_view::{Lsn, View};
 use redb::{ReadTransaction, ReadableTable, TableHandle, Value};
 
 use crate::{

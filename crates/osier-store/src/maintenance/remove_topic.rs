@@ -4,7 +4,7 @@
 //! the rows. After a crash, [`Store::clear_removed`] finishes the job.
 
 use osier_core::TopicId;
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::ReadableTable;
 
 use crate::{
@@ -196,7 +196,7 @@ fn clear<const N: usize, V: redb::Value + 'static>(
 ) -> Result<()> {
     let (from, to) = key::prefix(no).into_inner();
     // Only the rows that the iterator yields are removed.
-    let mut rows = table.extract_from_if::<&[u8; N], _>(&from..=&to, |_, _| true)?;
+    let mut rows = table.extract_if(&from..=&to, |_, _| true)?;
     while *budget > 0 {
         let Some((_, value)) = rows.next().transpose()? else {
             break;

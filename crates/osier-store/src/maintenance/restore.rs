@@ -7,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use osier_session::StoreId;
-use redb::Builder;
+use osier_core::StoreId;
+use redb::{Builder, CompactionMode};
 
 use crate::{
     error::{Cause, Result, StoreError, StoreFault, catch_corruption},
@@ -72,7 +72,7 @@ pub fn compact(path: &Path) -> Result<Compacted, StoreError> {
         catch_corruption(|| {
             let mut db = Builder::new().open(path)?;
             // One pass may not move all pages.
-            while db.compact()? {}
+            while db.compact(CompactionMode::Balanced)? {}
             Ok(())
         })?;
         Ok(Compacted {

@@ -14,10 +14,11 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use osier_session::Lsn;
+use osier_view::Lsn;
 use parking_lot::Mutex;
 use redb::{
-    Builder, ReadTransaction, StorageBackend, Table, TableDefinition, backends::FileBackend,
+    BackendError, Builder, ReadTransaction, ReadableTable, StorageBackend, Table, TableDefinition,
+    backends::FileBackend,
 };
 
 use crate::{
@@ -168,7 +169,7 @@ impl TrackedFile {
         let file = open_existing(path)?;
         Ok(Self {
             handle: Some(Arc::new(file.try_clone()?)),
-            file: WriteBehindFile(WriteBehind::new(FileBackend::new(file)?)),
+            file: WriteBehindFile(WriteBehind::new(FileBackend::new(file))),
             written: Arc::default(),
         })
     }
@@ -203,7 +204,7 @@ impl TrackedFile {
                 }
             }
         }
-        self.sync_data()
+        Ok(self.sync_data()?)
     }
 }
 
@@ -221,24 +222,24 @@ fn punch_hole(_: &File, _: u64) -> bool {
 }
 
 impl StorageBackend for TrackedFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let _not_while_clearing = self.written.lock();
         self.file.set_len(length)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.file.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         if let Some(written) = &mut *self.written.lock() {
             written.extend((offset..offset + data.len() as u64).step_by(PAGE));
         }
@@ -262,32 +263,32 @@ struct ShadowState {
 }
 
 impl StorageBackend for Shadow {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.lock().length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let state = self.0.lock();
         match (state.pages.get(&offset), &state.file) {
             (Some(page), _) => {
                 out.fill(0);
-                io::Read::read(&mut &**page, out).map(drop)
+                Ok(io::Read::read(&mut &**page, out).map(drop)?)
             }
             (None, Some(file)) => file.read(offset, out),
-            (None, None) => Err(io::ErrorKind::InvalidData.into()),
+            (None, None) => Err(io::Error::from(io::ErrorKind::InvalidData).into()),
         }
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         self.0.lock().length = length;
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, mut data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, mut data: &[u8]) -> Result<(), BackendError> {
         while let Some(rest) = data.strip_suffix(&ZEROS[..64]) {
             data = rest;
         }

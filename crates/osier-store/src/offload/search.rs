@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use osier_core::{Entry, TopicId};
-use osier_session::{Copies, Lsn};
+use osier_view::{Copies, Lsn};
 
 use super::{
     DOING,

@@ -6,7 +6,7 @@
 use std::{ops::Bound, sync::Arc};
 
 use osier_core::{Entry, Item, Kind, OrderKey, TopicId, Verified};
-use osier_session::{Copies, LogRow, Lsn};
+use osier_view::{Copies, LogRow, Lsn};
 
 use super::{DOING, flag, forget, retention, stub::Stub, sweep::Sweep};
 use crate::{

@@ -9,7 +9,7 @@ use std::{
 };
 
 use osier_core::{Entry, EntryHash, OrderKey, TopicId, Verified};
-use osier_session::{Copies, Lsn};
+use osier_view::{Copies, Lsn};
 
 use super::stub::Stub;
 use crate::{

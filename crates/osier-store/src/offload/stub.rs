@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use osier_core::{DropReason, Entry, OrderKey, WireEntry};
-use osier_session::Offloaded;
+use osier_view::Offloaded;
 
 use crate::{
     error::{Cause, Result},

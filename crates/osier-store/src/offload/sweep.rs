@@ -1,7 +1,7 @@
 //! How far a pass over a topic's log has come. After a restart it begins again, and skips what is
 //! done.
 
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::retention::Retention;
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use osier_core::{Entry, OrderKey, TopicId, Verified};
-use osier_session::{Copies, Lsn, View};
+use osier_view::{Copies, Lsn, View};
 use parking_lot::Mutex;
 
 use crate::{OffloadStorage, Store, TopicNo, log};

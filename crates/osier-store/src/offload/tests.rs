@@ -1,9 +1,9 @@
 use osier_core::{
-    Control, Coverage, DropReason, Entry, Role, Seq, Ticket, TopicSecret, Verified, WireEntry,
-    Writing,
+    Control, Coverage, DropReason, Entry, Role, Seq, StoreId, Ticket, TopicSecret, Verified,
+    WireEntry, Writing,
     testing::{Chain, secret, topic},
 };
-use osier_session::{LogRow, Source, StoreId, View, ViewError};
+use osier_view::{LogRow, Source, View, ViewError};
 
 use super::{stub::Stub, testing::MemoryBucket, *};
 use crate::{Batch, ControlRow, ItemLocation, TopicRecord, log};

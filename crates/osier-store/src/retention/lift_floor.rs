@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use osier_core::TopicId;
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::{
     acl::revoke::rebuild_author,

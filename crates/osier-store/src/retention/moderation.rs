@@ -2,7 +2,7 @@
 //! them there, because a ban applies to events that are written long after it (`STO-12`, `SES-209`).
 
 use osier_core::{EntryHash, Kind, OrderKey};
-use osier_session::{Lsn, ViewError};
+use osier_view::{Lsn, ViewError};
 
 use crate::{
     commit::{Stored, topic_txn::TopicTxn},
@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The most such entries that a provider sends from below a floor: half of what a session can queue.
-pub(crate) const SENT_MAX: usize = osier_session::limit::PLANNED_HASHES_MAX / 2;
+pub(crate) const SENT_MAX: usize = osier_view::limit::PLANNED_HASHES_MAX / 2;
 
 /// Lists those that an older release has stored after `after`.
 pub(crate) fn search(topic: &mut TopicTxn<'_, '_>, after: Lsn) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Remembers what a ring or a cache has left out of its log, for streams that resume later (`CMP-227`).
 
 use osier_core::{Role, TopicId};
-use osier_session::{Lsn, Omitted, Uncached};
+use osier_view::{Lsn, Omitted, Uncached};
 
 use crate::{
     commit::topic_txn::TopicTxn,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{Entry, EntryHash, NodeId, Note, Retraction};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::{
     commit::topic_txn::TopicTxn,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{EntryHash, NodeId, OrderKey, Timestamp};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use super::Authority;
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl ReadTables {
-    /// See [`osier_session::View::retractions_below`].
+    /// See [`osier_view::View::retractions_below`].
     pub(crate) fn retractions_below(
         &self,
         no: TopicNo,

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use osier_core::TopicId;
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::{ReadTransaction, ReadableTable};
 
 use super::erase;

@@ -1,7 +1,7 @@
 //! Applies the retractions that an older release has stored as entries of an unknown kind (`RET-7`).
 
 use osier_core::{EntryHash, Kind, NodeId, Retraction};
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::{
     commit::topic_txn::TopicTxn,

@@ -4,7 +4,7 @@ use bytes::BufMut;
 use osier_core::{
     DropReason, EntryHash, ItemHash, NodeId, Seq, SetSum, Slot, StateHash, SubjectId, Timestamp,
 };
-use osier_session::Lsn;
+use osier_view::Lsn;
 
 use crate::{
     error::{Cause, Result, ensure},

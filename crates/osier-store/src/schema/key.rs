@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use osier_core::{EntryHash, NodeId, OrderKey, RunId, Seq, Timestamp};
 use osier_reconcile::Item as RangeItem;
-use osier_session::{Lsn, range_item};
+use osier_view::{Lsn, range_item};
 
 use crate::{
     error::Result,

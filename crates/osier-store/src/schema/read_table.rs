@@ -4,12 +4,12 @@
 
 use std::{
     borrow::Borrow,
-    ops::{Bound, RangeBounds},
+    ops::Bound,
     sync::{Arc, OnceLock},
 };
 
 use redb::{
-    AccessGuard, Cursor, Key, Range, ReadOnlyTable, ReadTransaction, ReadableTable,
+    AccessGuard, Cursor, Key, KeyRange, Range, ReadOnlyTable, ReadTransaction, ReadableTable,
     ReadableTableMetadata, Result, StorageError, TableDefinition, TableError, TableStats, Value,
 };
 
@@ -72,14 +72,11 @@ impl<K: Key + 'static, V: Value + 'static> ReadableTableMetadata for ReadTable<K
 
 impl<K: Key + 'static, V: Value + 'static> ReadableTable<K, V> for ReadTable<K, V> {
     fn get<'a>(&self, key: impl Borrow<K::SelfType<'a>>) -> Result<Option<AccessGuard<'_, V>>> {
-        ReadableTable::get(self.opened()?, key)
+        self.opened()?.get(key)
     }
 
-    fn range<'a, KR>(&self, range: impl RangeBounds<KR> + 'a) -> Result<Range<'_, K, V>>
-    where
-        KR: Borrow<K::SelfType<'a>> + 'a,
-    {
-        ReadableTable::range(self.opened()?, range)
+    fn range(&self, range: impl KeyRange<K>) -> Result<Range<'_, K, V>> {
+        self.opened()?.range(range)
     }
 
     fn first(&self) -> Result<Option<(AccessGuard<'_, K>, AccessGuard<'_, V>)>> {
@@ -90,18 +87,17 @@ impl<K: Key + 'static, V: Value + 'static> ReadableTable<K, V> for ReadTable<K, 
         self.opened()?.last()
     }
 
-    // The trait's own versions of these two panic.
     fn lower_bound<'a>(
         &self,
         bound: Bound<impl Borrow<K::SelfType<'a>>>,
     ) -> Result<Cursor<'_, K, V>> {
-        ReadableTable::lower_bound(self.opened()?, bound)
+        self.opened()?.lower_bound(bound)
     }
 
     fn upper_bound<'a>(
         &self,
         bound: Bound<impl Borrow<K::SelfType<'a>>>,
     ) -> Result<Cursor<'_, K, V>> {
-        ReadableTable::upper_bound(self.opened()?, bound)
+        self.opened()?.upper_bound(bound)
     }
 }

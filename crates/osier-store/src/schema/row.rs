@@ -2,10 +2,10 @@
 
 use bytes::BufMut;
 use osier_core::{
-    Coverage, EntryHash, ForkProof, NodeId, OrderKey, Seq, SetSum, StateHash, Timestamp,
+    Coverage, EntryHash, ForkProof, NodeId, OrderKey, Seq, SetSum, StateHash, StoreId, Timestamp,
 };
 use osier_reconcile::{Sum, Summary as RangeSummary};
-use osier_session::{Lsn, StoreId, StorePoint, Summary, cache_coverage};
+use osier_view::{Lsn, StorePoint, Summary, cache_coverage};
 
 use crate::{
     error::{Result, ensure},

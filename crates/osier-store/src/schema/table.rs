@@ -19,7 +19,7 @@ pub(crate) trait Scan<const N: usize, V: Value + 'static>:
     ReadableTable<Fixed<N>, V>
 {
     fn scan(&self, keys: impl RangeBounds<[u8; N]>) -> Result<redb::Range<'_, Fixed<N>, V>> {
-        Ok(self.range::<&[u8; N]>((keys.start_bound(), keys.end_bound()))?)
+        Ok(self.range((keys.start_bound(), keys.end_bound()))?)
     }
 
     /// Iterates over decoded keys, without their topic number.
@@ -71,7 +71,7 @@ pub(crate) fn remove_range<const N: usize, V: Value + 'static>(
     keys: RangeInclusive<[u8; N]>,
 ) -> Result<()> {
     let (first, last) = keys.into_inner();
-    Ok(table.retain_in::<&[u8; N], _>(&first..=&last, |_, _| false)?)
+    Ok(table.retain_in(&first..=&last, |_, _| false)?)
 }
 
 /// Inserts sorted keys and fails if one exists. Each run of adjacent keys goes through one cursor,

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 
 use osier_core::{
-    Entry, Role, TopicId, Verified, WireEntry,
+    Entry, Role, StoreId, TopicId, Verified, WireEntry,
     testing::{Chain, secret, topic},
 };
-use osier_session::{Lsn, Source, StoreId, Token, View};
+use osier_view::{Lsn, Source, Token, View};
 use redb::backends::InMemoryBackend;
 
 use super::history::chain;
@@ -29,7 +29,7 @@ fn filled(entries: &[Verified<Entry>]) -> Store {
 fn an_unknown_topic_is_empty() {
     let store = Store::in_memory(ID).unwrap();
     let view = store.view(topic()).unwrap();
-    assert_eq!(view.summary(), osier_session::Summary::empty());
+    assert_eq!(view.summary(), osier_view::Summary::empty());
     assert_eq!(view.point().last, Lsn::START);
     assert!(view.log(Lsn::START, 10, 10).unwrap().done);
     assert!(view.heads(None, 10).unwrap().is_empty());
@@ -95,7 +95,7 @@ fn tokens_trust_and_topics_are_kept_and_forgotten() {
     assert_eq!(before.summary().set.count(), 3, "a snapshot stays");
     assert_eq!(
         store.snapshot(topic()).unwrap().summary(),
-        osier_session::Summary::empty()
+        osier_view::Summary::empty()
     );
     assert!(store.trust(topic()).unwrap().is_empty());
 }

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, Role, TopicId, testing::topic};
-use osier_session::{StoreId, Token, View};
+use osier_core::{EntryHash, Role, StoreId, TopicId, testing::topic};
+use osier_view::{Token, View};
 
 use super::history::chain;
 use crate::{

@@ -9,10 +9,10 @@ use std::{
 };
 
 use osier_core::{
-    Control, Entry, Role, Ticket, TopicId, TopicSecret, Verified, WireEntry, Writing,
+    Control, Entry, Role, StoreId, Ticket, TopicId, TopicSecret, Verified, WireEntry, Writing,
     testing::{Chain, secret, topic},
 };
-use osier_session::{Lsn, StoreId, View};
+use osier_view::{Lsn, View};
 use proptest::prelude::*;
 
 use super::missing_text::report_in_full;

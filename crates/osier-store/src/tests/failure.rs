@@ -5,8 +5,8 @@ use std::sync::{
     atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
-use osier_core::{Entry, Verified, WireEntry, testing::topic};
-use osier_session::{Lsn, StoreId, View};
+use osier_core::{Entry, StoreId, Verified, WireEntry, testing::topic};
+use osier_view::{Lsn, View};
 use redb::backends::InMemoryBackend;
 
 use super::history::chain;

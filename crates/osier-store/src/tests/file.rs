@@ -2,8 +2,8 @@
 
 use std::{fs, path::Path};
 
-use osier_core::testing::topic;
-use osier_session::{StoreId, View};
+use osier_core::{StoreId, testing::topic};
+use osier_view::View;
 use redb::{Database, TableDefinition};
 
 use super::history::chain;

@@ -1,10 +1,9 @@
 //! Authors who have forked stay known (`STO-2`).
 
 use osier_core::{
-    Forks, TopicId,
+    Forks, StoreId, TopicId,
     testing::{Chain, topic},
 };
-use osier_session::StoreId;
 use redb::Database;
 
 use crate::{Batch, FORKS_SHOWN_MAX, Store, schema};

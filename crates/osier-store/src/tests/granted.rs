@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use osier_core::{
-    Control, Entry, EntryDraft, EntryHash, Forks, Kind, NodeId, Role, Seq, Ticket, Timestamp,
-    TopicSecret, Verified, Writing,
+    Control, Entry, EntryDraft, EntryHash, Forks, Kind, NodeId, Role, Seq, StoreId, Ticket,
+    Timestamp, TopicSecret, Verified, Writing,
     testing::{Chain, secret, topic},
 };
-use osier_session::{StoreId, View};
+use osier_view::View;
 use proptest::prelude::*;
 
 use super::{

@@ -4,10 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use osier_core::{
-    DropReason, Entry, EntryDraft, Item, Kind, Role, Seq, Timestamp, Verified, WireEntry,
+    DropReason, Entry, EntryDraft, Item, Kind, Role, Seq, StoreId, Timestamp, Verified, WireEntry,
     testing::{secret, topic},
 };
-use osier_session::{Lsn, StoreId, View};
+use osier_view::{Lsn, View};
 use proptest::prelude::*;
 use redb::{ReadableTable, WriteTransaction, backends::InMemoryBackend};
 
@@ -266,7 +266,7 @@ fn a_removed_topic_leaves_no_row() {
     let tables = schema::ReadTables::open(&store.begin_read().unwrap()).unwrap();
     assert_eq!(
         tables.missing_text(NO).unwrap(),
-        osier_session::MissingText::default()
+        osier_view::MissingText::default()
     );
 }
 

@@ -7,7 +7,7 @@ use osier_core::{
     limit::AUTHOR_TIPS_MAX, state_hash,
 };
 use osier_reconcile::{Item, testing::conform};
-use osier_session::{Lsn, Summary, View, range_item};
+use osier_view::{Lsn, Summary, View, range_item};
 
 use crate::{InsertOutcome, Snapshot};
 

@@ -1,9 +1,9 @@
 //! Completeness records, ledgers, losses, known peers and the port (`STO-22`).
 
 use osier_core::{
-    CompletenessRecord, KnownPeer, NodeId, Note, Role, Timestamp, TopicNotes, testing::topic,
+    CompletenessRecord, KnownPeer, NodeId, Note, Role, StoreId, Timestamp, TopicNotes,
+    testing::topic,
 };
-use osier_session::StoreId;
 
 use crate::{
     Batch, KNOWN_PEERS_MAX, Retention, Store, StoreOptions, TopicRecord, restore, testing::SimDisk,

@@ -1,7 +1,7 @@
 //! Random histories in any order and batching, against the model.
 
-use osier_core::testing::topic;
-use osier_session::{StoreId, View};
+use osier_core::{StoreId, testing::topic};
+use osier_view::View;
 use proptest::prelude::*;
 
 use super::{

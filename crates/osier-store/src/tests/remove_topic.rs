@@ -5,8 +5,8 @@ use std::{
     thread::JoinHandle,
 };
 
-use osier_core::{Entry, Role, TopicId, Verified, WireEntry, testing::topic};
-use osier_session::{Lsn, StoreId, Summary, View};
+use osier_core::{Entry, Role, StoreId, TopicId, Verified, WireEntry, testing::topic};
+use osier_view::{Lsn, Summary, View};
 use redb::backends::InMemoryBackend;
 
 use super::history::chain;

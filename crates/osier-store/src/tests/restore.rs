@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use osier_core::testing::topic;
-use osier_session::{StoreId, View};
+use osier_core::{StoreId, testing::topic};
+use osier_view::View;
 
 use super::history::chain;
 use crate::{Batch, Retention, Store, StoreFault, TopicRecord, compact, restore};

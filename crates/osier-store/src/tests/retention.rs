@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use osier_core::{
-    Coverage, Entry, EntryHash, Kind, OrderKey, Role, Verified,
+    Coverage, Entry, EntryHash, Kind, OrderKey, Role, StoreId, Verified,
     testing::{Chain, topic},
 };
-use osier_session::{StoreId, View};
+use osier_view::View;
 use proptest::prelude::*;
 
 use super::history::{chain, deal, honest, steps, write};

@@ -4,11 +4,11 @@ use std::{fs, path::Path, slice::from_ref};
 
 use bytes::Bytes;
 use osier_core::{
-    Control, DropReason, Entry, Kind, NodeId, Retraction, Role, Ticket, TopicSecret, Verified,
-    Writing,
+    Control, DropReason, Entry, Kind, NodeId, Retraction, Role, StoreId, Ticket, TopicSecret,
+    Verified, Writing,
     testing::{Chain, secret, topic},
 };
-use osier_session::{StoreId, View};
+use osier_view::View;
 use proptest::prelude::*;
 use redb::ReadableTableMetadata;
 

@@ -3,10 +3,11 @@
 use std::{collections::BTreeMap, slice::from_ref};
 
 use osier_core::{
-    Control, DropReason, Entry, Label, Retraction, Role, SubjectId, Verified, Writing,
+    Control, DropReason, Entry, Label, Retraction, Role, SubjectId, ValueContent, Verified,
+    Writing,
     testing::{Chain, topic},
 };
-use osier_session::{Lookup, ValueQuery, ValueSet, View, withheld_labels};
+use osier_view::{ValueRow, View};
 use proptest::prelude::*;
 
 use super::retraction::{
@@ -19,24 +20,34 @@ use crate::{
     testing::SimDisk,
 };
 
-fn lookup(store: &Store, subject: SubjectId) -> ValueSet {
-    let query = ValueQuery {
-        subject,
-        members: None,
-        upto: None,
-        limit: 1000,
+/// The latest entry in each slot of a subject.
+fn rows(store: &Store, subject: SubjectId) -> Vec<ValueRow> {
+    let mut rows = Vec::new();
+    let mut collect = |row| {
+        rows.push(row);
+        true
     };
     let view = store.snapshot(topic()).unwrap();
-    Lookup::of_query(&query).read(&view).unwrap()
+    view.values(&subject, None, &mut collect).unwrap();
+    rows
+}
+
+fn standing(store: &Store, subject: SubjectId) -> Vec<ValueRow> {
+    let mut rows = rows(store, subject);
+    rows.retain(|row| row.is_standing);
+    rows
 }
 
 fn texts(store: &Store, subject: SubjectId) -> Vec<String> {
-    let set = lookup(store, subject);
-    let standing = set.slots.values().filter(|value| value.is_standing());
-    let contents = standing.filter_map(osier_session::Labelled::content);
-    let mut texts: Vec<String> = contents
-        .map(|content| String::from_utf8(content.bytes.to_vec()).unwrap())
-        .collect();
+    let view = store.snapshot(topic()).unwrap();
+    let mut texts = Vec::new();
+    for row in standing(store, subject) {
+        let entry = view.entry(&row.mark.hash()).unwrap().unwrap();
+        if let Some(bytes) = entry.items()[usize::from(ValueContent::ITEM)].bytes() {
+            let content = ValueContent::parse(bytes).unwrap();
+            texts.push(String::from_utf8(content.bytes.to_vec()).unwrap());
+        }
+    }
     texts.sort();
     texts
 }
@@ -85,7 +96,7 @@ fn expected(entries: &[Verified<Entry>], message: &Entry) -> Vec<String> {
     let mut slots = BTreeMap::new();
     for entry in entries {
         if let Some(label) = Label::of(entry).filter(|label| label.subject == about(message)) {
-            let content = osier_core::ValueContent::parse(entry.items()[1].bytes().unwrap());
+            let content = ValueContent::parse(entry.items()[1].bytes().unwrap());
             let text = String::from_utf8(content.unwrap().bytes.to_vec()).unwrap();
             let is_set = label.is_set && !is_retracted(entry) && !is_retracted(message);
             slots.insert((entry.signer(), label.slot), is_set.then_some(text));
@@ -171,7 +182,7 @@ fn a_retracted_value_counts_as_cleared_and_its_predecessor_stays_hidden() {
     commit(&store, &[Chain::new(2).retract(names[1].hash())]);
     assert_eq!(texts(&store, profile()), ["rude"]);
     commit(&store, &[Chain::new(OWNER).retract(names[1].hash())]);
-    assert_eq!(lookup(&store, profile()).count(), 0);
+    assert_eq!(standing(&store, profile()).len(), 0);
 }
 
 /// `VAL-3`.
@@ -196,11 +207,11 @@ fn a_revocation_makes_the_older_value_current() {
 #[test]
 fn a_value_without_its_label_or_content_is_withheld_until_a_copy_fills_it_in() {
     let store = in_memory(Writing::Open, Retention::All);
-    let labels = || withheld_labels(&store.snapshot(topic()).unwrap()).unwrap();
+    let labels = || rows(&store, SubjectId::UNKNOWN).len();
     let mut chain = Chain::new(1);
     let values = ["a", "b"].map(|key| chain.set("profile", key, Some(key)));
     commit(&store, &[without(&values[0], 0), without(&values[1], 1)]);
-    assert_eq!((labels(), lookup(&store, profile()).count()), (1, 1));
+    assert_eq!((labels(), standing(&store, profile()).len()), (1, 1));
     assert!(texts(&store, profile()).is_empty());
     assert_clean(&store);
 
@@ -225,7 +236,7 @@ fn values_stay_on_disk_while_messages_are_offloaded() {
     let view = store.snapshot(topic()).unwrap();
     assert!(view.entry(&entries[1].hash()).is_err());
     assert_eq!(texts(&store, profile()), ["kept"]);
-    let outlines = view.outlines(osier_session::Lsn::START, 100).unwrap();
+    let outlines = view.outlines(osier_view::Lsn::START, 100).unwrap();
     assert_eq!(
         outlines.iter().filter(|entry| entry.is_readable).count(),
         10

@@ -5,11 +5,11 @@ use std::{fs, path::PathBuf};
 use data_encoding::HEXLOWER;
 use osier_core::{
     CompletenessRecord, DropReason, EntryHash, KnownPeer, NodeId, OrderKey, RevocationPoint, Role,
-    Seq, SetSum, SignedEntry, StateHash, Timestamp, WireEntry,
+    Seq, SetSum, SignedEntry, StateHash, StoreId, Timestamp, WireEntry,
     testing::{Chain, secret},
 };
 use osier_reconcile::{Sum, Summary};
-use osier_session::{Lsn, StoreId};
+use osier_view::Lsn;
 use serde_json::{Value, json};
 
 use crate::{

@@ -7,11 +7,11 @@ use std::{
 };
 
 use osier_core::{
-    CompletenessRecord, Entry, Note, Role, Timestamp, TopicId, Verified, WireEntry,
+    CompletenessRecord, Entry, Note, Role, StoreId, Timestamp, TopicId, Verified, WireEntry,
     testing::{Chain, secret, topic},
 };
-use osier_session::{Lsn, StoreId, Token, View};
-use redb::{Database, ReadableDatabase};
+use osier_view::{Lsn, Token, View};
+use redb::{Database, ReadableDatabase, ReadableTable};
 
 use super::{history::chain, missing_text::report_in_full};
 use crate::{

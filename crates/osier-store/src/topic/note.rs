@@ -12,7 +12,7 @@ use osier_core::{
     CompletenessRecord, KnownPeer, NodeId, Note, RunId, RunRecord, StoreId, Timestamp, TopicId,
     TopicNotes,
 };
-use osier_session::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
+use osier_view::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
 use redb::ReadableTable;
 
 use crate::{
@@ -58,7 +58,8 @@ impl Store {
     /// The UDP port at which members last reached this node. A backup keeps it.
     pub fn p2p_port(&self) -> Result<Option<u16>, StoreError> {
         self.read("read the port of", |txn| {
-            let row = txn.open_table(crate::schema::meta)?.get(P2P_PORT)?;
+            let meta = txn.open_table(crate::schema::meta)?;
+            let row = meta.get(P2P_PORT)?;
             row.map(|row| codec::decode(P2P_PORT, row.value()))
                 .transpose()
         })

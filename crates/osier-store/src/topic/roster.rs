@@ -1,7 +1,7 @@
 //! What the control topic of a closed space keeps beside its empty log (`CLO-12`).
 
 use osier_core::{CompletenessRecord, NodeId, Note, RosterStep, TopicId};
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::ReadableTable;
 
 use super::{note, number_or_create};

@@ -1,7 +1,7 @@
 //! A topic's local settings (`STO-228`). Those that earlier releases read stay in its record.
 
 use osier_core::{TopicId, decode_canonical, encode_canonical};
-use osier_session::Demand;
+use osier_view::Demand;
 use redb::ReadableTable;
 use serde::{Deserialize, Serialize};
 

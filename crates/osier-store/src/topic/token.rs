@@ -1,7 +1,7 @@
 //! Providers' resume tokens, committed with the entries that they cover (`CMP-205`).
 
 use osier_core::{NodeId, TopicId};
-use osier_session::{Token, limit::TOKEN_BYTES_MAX};
+use osier_view::{Token, limit::TOKEN_BYTES_MAX};
 use redb::ReadableTable;
 
 use crate::{

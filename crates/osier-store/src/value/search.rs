@@ -5,7 +5,7 @@
 //! reads that part once somebody asks for the topic's values.
 
 use osier_core::{Entry, Kind, OrderKey, Retraction};
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::ReadableTable;
 
 use crate::{

@@ -5,7 +5,7 @@
 //! is only logged. It waits in the *backlog*, which every read and every other write applies first.
 
 use osier_core::{Entry, EntryHash, Kind, NodeId, TopicId, frontier_leaf, frontier_root};
-use osier_session::Lsn;
+use osier_view::Lsn;
 use redb::ReadableDatabase;
 
 use crate::{

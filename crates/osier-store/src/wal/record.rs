@@ -1,9 +1,8 @@
 //! The bytes of the write-ahead log (`STO-217`).
 
 use osier_core::{
-    KeyedWrite, NodeId, Note, TopicId, WireEntry, decode_canonical, encode_canonical,
+    KeyedWrite, NodeId, Note, StoreId, TopicId, WireEntry, decode_canonical, encode_canonical,
 };
-use osier_session::StoreId;
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -12,7 +12,7 @@ use std::{
 };
 
 use parking_lot::{Condvar, Mutex};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use crate::file::forward_locks;
 
@@ -88,7 +88,7 @@ impl QueuedWrites {
                 unsynced = 0;
                 let _writing = self.0.writing.lock();
                 if let Err(error) = self.0.file.sync_data() {
-                    self.0.fail(&error);
+                    self.0.fail(&error.into());
                 }
             }
         }
@@ -163,7 +163,9 @@ impl WriteBehind {
             Operation::Write(offset, bytes) => self.file.write(offset, &bytes),
             Operation::Sync => self.file.sync_data(),
         };
-        outcome.inspect_err(|error| self.fail(error))?;
+        outcome
+            .map_err(io::Error::from)
+            .inspect_err(|error| self.fail(error))?;
         self.queue.lock().done += 1;
         Ok(true)
     }
@@ -207,11 +209,11 @@ impl std::ops::Deref for WriteBehindFile {
 }
 
 impl StorageBackend for WriteBehindFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let queue = self.queue.lock();
         // redb believes that the queued pages are written, so reads must see them.
         let last = queue.writes.range(..offset + out.len() as u64).next_back();
@@ -230,12 +232,12 @@ impl StorageBackend for WriteBehindFile {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         self.drain()?;
         self.file.set_len(length)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut queue = self.queue.lock();
         if queue.is_filled_by_caller() {
             // redb relies on syncs to order its writes, so each keeps its place in the queue.
@@ -247,7 +249,7 @@ impl StorageBackend for WriteBehindFile {
         self.file.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut queue = self.queue.lock();
         let may_join = queue.is_busy() && queue.joined_bytes < JOINED_BYTES_MAX;
         let is_commit = queue.is_filled_by_caller();
@@ -265,9 +267,10 @@ impl StorageBackend for WriteBehindFile {
         self.file.write(offset, data)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         let drained = self.drain();
-        self.file.close().and(drained)
+        self.file.close()?;
+        Ok(drained?)
     }
 
     forward_locks!(bool: try_lock_range try_lock_shared_range query_lock_range);

@@ -4,7 +4,7 @@ use std::{io, time::Duration};
 
 use osier_session::View;
 use osier_store::SoleFile;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use super::*;
 use crate::{ErrorKind, JoinOptions, Rank, Role};
@@ -42,26 +42,26 @@ fn index(offset: u64) -> usize {
 }
 
 impl StorageBackend for File {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.bytes.lock().len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         out.copy_from_slice(&self.bytes.lock()[index(offset)..][..out.len()]);
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         self.admit(length)?;
         self.bytes.lock().resize(index(length), 0);
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.bytes.lock()[index(offset)..][..data.len()].copy_from_slice(data);
         Ok(())
     }

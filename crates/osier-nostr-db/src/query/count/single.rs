@@ -7,6 +7,7 @@ use osier_nostr::{
     nip::nip45::{HllRule, Offset},
 };
 use osier_store::{Bound, RangeSet, Storage};
+use redb::ReadableTable;
 
 use crate::{
     error::Cause,

@@ -3,15 +3,14 @@
 use std::ops::RangeInclusive;
 
 use osier_core::{Completeness, Coverage, Seq, SessionId, SetSum, StateHash};
+use osier_view::{Lsn, Token, View, cache_coverage};
 
 use super::super::Granted;
 use crate::{
     marker::HistorySyncComplete,
     message::{Mode, Window},
-    refresh::{Matched, RefreshMarker, cache_coverage},
-    token::Token,
+    refresh::{Matched, RefreshMarker},
     version::WIRE_VERSION_REFRESH,
-    view::{Lsn, View},
 };
 
 /// Witness that count, last entry and set sum match (`CMP-8`).

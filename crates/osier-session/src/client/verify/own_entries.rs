@@ -6,14 +6,9 @@
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use osier_core::{EntryHash, Head, NodeId, OrderKey, Seq};
+use osier_view::{View, ViewError, tips_of};
 
-use crate::{
-    client::Granted,
-    limit::OWN_ENTRIES_CONFIRMED_MAX,
-    marker::Vouched,
-    view::{View, ViewError, tips_of},
-    window,
-};
+use crate::{client::Granted, limit::OWN_ENTRIES_CONFIRMED_MAX, marker::Vouched, window};
 
 /// `view` is a snapshot of the client's store, and `covers` describes the provider's.
 pub(super) fn held_by_provider(

@@ -4,11 +4,9 @@
 use std::collections::BTreeSet;
 
 use osier_core::EntryHash;
+use osier_view::{View, ViewError};
 
-use crate::{
-    limit::WITHHELD_MAX,
-    view::{View, ViewError},
-};
+use crate::limit::WITHHELD_MAX;
 
 #[derive(Debug, Default)]
 pub(crate) struct Withheld {

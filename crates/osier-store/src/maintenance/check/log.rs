@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use osier_core::{Entry, KeyCache, SignedEntry, Verified, authenticate};
-use osier_session::{Lsn, View};
+use osier_view::{Lsn, View};
 
 use super::{ADVICE_LOST, TopicCheck};
 use crate::{

@@ -1,10 +1,10 @@
 use std::fs;
 
 use osier_core::{
-    DropReason,
+    DropReason, StoreId,
     testing::{Chain, topic},
 };
-use osier_session::{StoreId, View};
+use osier_view::View;
 
 use super::*;
 use crate::{Batch, ItemLocation, StoreOptions};

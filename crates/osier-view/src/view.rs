@@ -1,18 +1,17 @@
 //! The read-only store interface that sessions use.
 
 use osier_core::{
-    Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, StoreId, SubjectId, TopicId,
+    Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId, SubjectId, TopicId,
     WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    message::Summary,
+    mark::Mark,
     offloaded::{LogRow, RowPage},
     omitted::Omitted,
-    unread::Outline,
-    value::ValueRow,
+    summary::Summary,
 };
 
 /// An entry's position in this node's log of a topic, from 1. Not comparable between nodes.
@@ -63,6 +62,26 @@ pub struct LogPage {
     pub done: bool,
 }
 
+/// What a store knows of an entry without reading its body or a bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Outline {
+    pub position: Lsn,
+    /// Unknown for some offloaded entries.
+    pub author: Option<NodeId>,
+    /// Whether it is a message that has some of its content.
+    pub is_readable: bool,
+}
+
+/// What a store's index says of the latest entry in a slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ValueRow {
+    pub mark: Mark,
+    pub slot: Slot,
+    pub position: Lsn,
+    /// Whether it sets the slot and is not retracted.
+    pub is_standing: bool,
+}
+
 /// An entry that a stored one links to, and that has not arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Hole {
@@ -80,7 +99,8 @@ pub struct ViewError {
 }
 
 impl ViewError {
-    pub(crate) fn not_stored() -> Self {
+    /// The error for a batch that the store did not take.
+    pub fn not_stored() -> Self {
         Self {
             doing: "storing a batch",
             cause: "the disk is nearly full or has failed; the log says which".to_owned(),

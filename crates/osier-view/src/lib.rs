@@ -1,0 +1,34 @@
+//! The interface between a store and the sync protocol: [`View`], and the types that cross it.
+//!
+//! The stores implement it and the sessions read through it. Neither depends on the other, so a change
+//! to the protocol does not compile the stores again.
+//!
+//! | module | contents |
+//! | --- | --- |
+//! | `view` | a snapshot of one topic, and its rows |
+//! | `summary` | a snapshot's size and hashes |
+//! | `mark` | the order of messages |
+//! | `offloaded` | what a store and a bucket exchange about offloaded entries |
+//! | `omitted` | what a replay or light node has left out |
+//! | `cache`, `token` | what sessions have a store keep |
+//! | `limit` | the bounds that both sides rely on |
+
+mod cache;
+pub mod limit;
+mod mark;
+mod offloaded;
+mod omitted;
+mod summary;
+mod token;
+mod view;
+
+pub use cache::{CacheEdit, Demand, cache_coverage};
+pub use mark::{Mark, MarkRange, MarkTextInvalid, is_message};
+pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
+pub use omitted::{Omitted, Uncached};
+pub use summary::Summary;
+pub use token::Token;
+pub use view::{
+    Hole, LogPage, Lsn, MissingText, Outline, Source, StorePoint, ValueRow, View, ViewError,
+    range_item, tips_of,
+};
