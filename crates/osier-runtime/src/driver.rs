@@ -355,6 +355,9 @@ impl Driver {
             } => self.swarms.join(topic, swarm, bootstrap),
             Output::JoinPeers { topic, peers } => self.swarms.join_peers(topic, peers),
             Output::LeaveGossip { topic } => self.swarms.leave(topic),
+            Output::Spinning { topic, timer } => {
+                tracing::warn!(%topic, timer, "a timer keeps waking itself, and was put off; please report this bug");
+            }
             Output::Broadcast { topic, bytes } => self.swarms.broadcast(topic, bytes),
             Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, &item),
             Output::Emit { topic, upto, event } => {

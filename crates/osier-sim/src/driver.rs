@@ -75,6 +75,11 @@ impl Driver {
                 .insert(*ask, (*peer, *binding, Hello::clone(hello)));
         }
         self.engine.handle(now, input);
+        let deadline = self.engine.deadline();
+        assert!(
+            deadline.is_none_or(|at| at > now.at),
+            "livelock: the engine asks to be woken without time passing"
+        );
     }
 
     /// Input for a session that has ended is ignored.
@@ -132,6 +137,9 @@ impl Driver {
             Output::Exchange { key, message } => {
                 let command = SessionCommand::Exchange(message);
                 return self.handle_session(key, SessionInput::Command(command), now);
+            }
+            Output::Spinning { timer, .. } => {
+                panic!("livelock: the timer {timer} keeps firing without time passing")
             }
             Output::OpenSession(ref open) => _ = self.dials.insert(open.key),
             Output::RefuseSession { ask, .. } => {

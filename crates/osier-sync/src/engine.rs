@@ -19,7 +19,7 @@ use crate::{
     output::{Output, Reply},
     own_chain::Writes,
     routes::{Routes, Side},
-    schedule::{Schedule, TopicTimer},
+    schedule::{Due, Round, Schedule, TopicTimer},
     space::{Space, SpaceContext, SpaceEvent},
     topic::{Topic, TopicEvent},
 };
@@ -125,10 +125,21 @@ impl Engine {
                 None => self.decline(input),
             },
         }
-        while let Some((topic, timer)) = self.schedule.pop_due(now.at) {
-            match timer {
-                TopicTimer::Space => self.tell_space(topic, SpaceEvent::Poll, now),
-                timer => self.dispatch(topic, TopicEvent::Timer(timer), now),
+        self.fire_timers(now);
+    }
+
+    fn fire_timers(&mut self, now: Now) {
+        let mut round = Round::at(now.at);
+        while let Some(due) = round.next(&mut self.schedule) {
+            match due {
+                Due::Fire((space, TopicTimer::Space)) => {
+                    self.tell_space(space, SpaceEvent::Poll, now);
+                }
+                Due::Fire((topic, timer)) => self.dispatch(topic, TopicEvent::Timer(timer), now),
+                Due::Spinning((topic, timer)) => {
+                    let timer = timer.into();
+                    self.outbox.push_back(Output::Spinning { topic, timer });
+                }
             }
         }
     }
@@ -138,7 +149,8 @@ impl Engine {
         self.outbox.pop_front()
     }
 
-    /// When the driver must send [`Input::Tick`], unless another input arrives first.
+    /// When the driver must send [`Input::Tick`], unless another input arrives first. It is always later
+    /// than the last input.
     pub fn deadline(&self) -> Option<Instant> {
         self.schedule.deadline()
     }

@@ -276,6 +276,13 @@ pub const TIMERS_COALESCED_MIN: usize = 256;
 /// The grid of those wake-ups, and so the longest that such a timer is late.
 pub const TIMER_SLACK: Duration = Duration::from_secs(8);
 
+/// How often one timer may fire after one input. Other timers can make it due again, but beyond this it
+/// is waking itself, and is put off.
+pub const TIMER_FIRINGS_MAX: u32 = 8;
+
+/// For how long it is put off. Its work stays within the deadlines, and costs next to no processor time.
+pub const SPINNING_TIMER_PAUSE: Duration = Duration::from_secs(1);
+
 /// A download is split if the rest would take longer than this, which dwarfs the extra round trips.
 pub const SPLIT_TIME_MIN: Duration = Duration::from_secs(5);
 

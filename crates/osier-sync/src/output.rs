@@ -115,6 +115,12 @@ pub enum Output {
         command: CommandId,
         result: Result<Reply, CommandError>,
     },
+    /// A timer kept setting itself for the same instant, and was put off. That is a bug in the engine: a
+    /// node logs it and goes on, and a simulation fails.
+    Spinning {
+        topic: TopicId,
+        timer: &'static str,
+    },
 }
 
 impl Output {

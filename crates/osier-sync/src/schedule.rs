@@ -1,12 +1,15 @@
 //! The timer queue that all topics share.
+//!
+//! Timers fire only through a [`Round`], which ends whatever their handlers do. After it, every deadline
+//! is in the future, so the engine cannot wake itself without time passing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Instant, NodeId, TopicId};
 
-use crate::limit::{TIMER_SLACK, TIMERS_COALESCED_MIN};
+use crate::limit::{SPINNING_TIMER_PAUSE, TIMER_FIRINGS_MAX, TIMER_SLACK, TIMERS_COALESCED_MIN};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
 pub(crate) enum TopicTimer {
     /// The topic's watermark may be due.
     Watermark,
@@ -102,7 +105,7 @@ impl Schedule {
         self.by_name.contains_key(&timer)
     }
 
-    pub(crate) fn pop_due(&mut self, now: Instant) -> Option<Timer> {
+    fn pop_due(&mut self, now: Instant) -> Option<Timer> {
         let (at, timer) = *self.by_time.first()?;
         if at > now {
             return None;
@@ -113,6 +116,40 @@ impl Schedule {
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.by_time.first().map(|(at, _)| *at)
+    }
+}
+
+/// The firing of all timers that are due at one instant.
+#[derive(Debug)]
+pub(crate) struct Round {
+    now: Instant,
+    firings: BTreeMap<Timer, u32>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Due {
+    Fire(Timer),
+    /// The timer has fired too often in this round, and has been put off instead.
+    Spinning(Timer),
+}
+
+impl Round {
+    pub(crate) const fn at(now: Instant) -> Self {
+        Self {
+            now,
+            firings: BTreeMap::new(),
+        }
+    }
+
+    pub(crate) fn next(&mut self, schedule: &mut Schedule) -> Option<Due> {
+        let timer = schedule.pop_due(self.now)?;
+        let firings = self.firings.entry(timer).or_default();
+        if *firings == TIMER_FIRINGS_MAX {
+            schedule.set(timer, self.now.after(SPINNING_TIMER_PAUSE));
+            return Some(Due::Spinning(timer));
+        }
+        *firings += 1;
+        Some(Due::Fire(timer))
     }
 }
 
@@ -132,6 +169,32 @@ mod tests {
         }
         assert_eq!(schedule.coalesce(at(99), at(0)), at(104));
         assert_eq!(schedule.coalesce(at(99), at(98)), at(99));
+    }
+
+    #[test]
+    fn timers_that_wake_themselves_or_each_other_are_put_off() {
+        let holes = (topic(), TopicTimer::Holes);
+        let runs = (topic(), TopicTimer::Runs);
+        let bystander = (topic(), TopicTimer::Space);
+        let now = Instant::START;
+        for cycle in [[holes, holes], [holes, runs]] {
+            let mut schedule = Schedule::default();
+            schedule.set(holes, now);
+            schedule.set(bystander, now);
+            let mut round = Round::at(now);
+            let mut others = Vec::new();
+            for _ in 0..100 {
+                match round.next(&mut schedule) {
+                    Some(Due::Fire(timer)) if timer == cycle[0] => schedule.set(cycle[1], now),
+                    Some(Due::Fire(timer)) if timer == cycle[1] => schedule.set(cycle[0], now),
+                    other => others.extend(other),
+                }
+            }
+            assert_eq!(others, [Due::Spinning(holes), Due::Fire(bystander)]);
+            let later = now.after(SPINNING_TIMER_PAUSE);
+            assert_eq!(schedule.deadline(), Some(later));
+            assert_eq!(Round::at(later).next(&mut schedule), Some(Due::Fire(holes)));
+        }
     }
 
     #[test]

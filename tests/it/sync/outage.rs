@@ -5,6 +5,8 @@ use std::{
     os::unix::fs::{MetadataExt, PermissionsExt, chown},
 };
 
+use serde_json::Value;
+
 use crate::support::{
     network::Network,
     node::{Folder, Node, is_complete, lines, reaches},
@@ -112,4 +114,37 @@ fn a_clean_stop_logs_no_error() {
     let member = Node::joined(&Program::present(), &ticket, "peer");
     let log = fs::read_to_string(member.stop().log_path()).expect("a node has a log");
     assert!(!log.contains("ERROR"), "{log}");
+}
+
+/// `LGT-16`. A count gives the server ten seconds to come back.
+#[test]
+fn an_unread_count_during_an_outage_does_not_freeze_a_light_member() {
+    let server = Node::start();
+    server.ok(&["space", "new", "club", "--closed"]);
+    server.ok(&["space", "topic", "club", "general"]);
+    server.ok(&["publish", "general", "--text", "before"]);
+    let invite = server.ok(&["space", "invite", "club"]);
+    let member = Node::start();
+    member.ok(&["space", "join", invite.trim(), "--role", "light"]);
+    wait_until("it has the topic", || {
+        member.ask("/v1/topics/general").0 == 200
+    });
+    member.until_state("general", is_complete);
+    let unread =
+        || -> Value { serde_json::from_str(&member.get("/v1/topics/general/unread")).unwrap() };
+
+    let id = server.id();
+    let server = server.stop();
+    member.until_state("general", |state| !reaches(state, &id));
+    assert_eq!(unread()["proven"], false);
+
+    ok(
+        &server.path(),
+        &["publish", "general", "--text", "meanwhile"],
+    );
+    let _server = Node::start_in(server);
+    wait_until("the count is proven", || unread()["proven"] == true);
+    assert_eq!(unread()["count"], 2);
+    assert!(!member.log().contains("keeps waking itself"));
+    member.stop();
 }

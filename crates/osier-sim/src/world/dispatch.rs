@@ -80,8 +80,9 @@ impl World {
             | Output::CancelSession { .. }
             | Output::AdvanceSubscriber { .. }
             | Output::Exchange { .. }
-            | Output::Notify { .. } => {
-                unreachable!("the driver routes session commands")
+            | Output::Notify { .. }
+            | Output::Spinning { .. } => {
+                unreachable!("the driver handles these")
             }
             Output::Audience(_) | Output::Roster { .. } => {
                 unreachable!("a world has no closed space")

@@ -57,7 +57,8 @@ impl World {
         topic: usize,
         wanted: Wanted,
     ) -> TimelineId {
-        let id = TimelineId(self.readers.len() as u64);
+        let last = self.readers.last_key_value();
+        let id = TimelineId(last.map_or(0, |(id, _)| id.0 + 1));
         let composer = Composer::new(
             self.node_id(node),
             osier_sync::Authors::Nodes(self.topics[topic].owner()),
@@ -87,6 +88,18 @@ impl World {
         };
         self.push_input(node, input);
         self.settle();
+    }
+
+    pub fn close_timeline(&mut self, timeline: TimelineId) {
+        let Reader { node, topic, .. } = self.readers[&timeline];
+        let input = Input::Timeline {
+            topic,
+            timeline,
+            wanted: None,
+        };
+        self.push_input(node, input);
+        self.settle();
+        self.readers.remove(&timeline);
     }
 
     pub fn timeline(&self, timeline: TimelineId) -> Option<&TimelineState> {

@@ -4,7 +4,7 @@ use osier_core::{
     Control, Role,
     testing::{Chain, secret, with_bad_signature},
 };
-use osier_session::{Demand, Lsn};
+use osier_session::{Demand, Lsn, ReadMark};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
 use osier_sync::TimelineId;
@@ -314,6 +314,47 @@ fn topics_that_are_not_shown_return_well_after_the_screen() {
     assert_eq!(world.pending(LIGHT, 1), Some(0));
     world.run_for(48 * SEC);
     assert_eq!(synced(&world), others.len());
+    no_violation(&world);
+}
+
+/// The light node shows nothing, and its archive has just stopped.
+fn outage_without_a_screen() -> World {
+    let mut world = with_history(3, 1);
+    world.start(LIGHT);
+    world.run_for(5 * SEC);
+    assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
+    world.stop(ARCHIVE);
+    world.run_for(SEC);
+    world
+}
+
+/// `LGT-16`.
+#[test]
+fn a_count_during_an_outage_is_proven_after_it() {
+    let mut world = outage_without_a_screen();
+    let count = world.open_unread(LIGHT, 0, ReadMark::START);
+    world.run_for(20 * SEC);
+    assert!(world.screen(count).unproven.is_some());
+    world.start(ARCHIVE);
+    world.run_for(10 * SEC);
+    assert_eq!(world.screen(count).unproven, None);
+    assert_eq!(world.screen(count).unread.count, 3);
+    no_violation(&world);
+}
+
+/// `LGT-16`: an application polls its badges, and each call ends at once while no archive is in reach.
+#[test]
+fn repeated_counts_do_not_keep_a_topic_from_returning() {
+    let mut world = outage_without_a_screen();
+    for second in 0..30 {
+        if second == 20 {
+            world.start(ARCHIVE);
+        }
+        let count = world.open_unread(LIGHT, 0, ReadMark::START);
+        world.close_timeline(count);
+        world.run_for(SEC);
+    }
+    assert_eq!(phase(&world, LIGHT), Some(TopicPhase::Synced));
     no_violation(&world);
 }
 

@@ -17,8 +17,11 @@ impl Topic {
             return at;
         }
         if self.timelines.is_any_open() && !self.completion.has_provider {
-            cx.routes
-                .pause_background(node, limit::BACKGROUND_AFTER_SCREEN, cx.now);
+            // An unread count is no screen. Its topic is in the background, and would pause itself.
+            if self.timelines.is_any_live() {
+                cx.routes
+                    .pause_background(node, limit::BACKGROUND_AFTER_SCREEN, cx.now);
+            }
             return at.min(cx.after_jittered(limit::REDIAL_FOR_TIMELINE));
         }
         if !self.is_light() {

@@ -220,6 +220,10 @@ impl Topic {
         if !self.peer_mut(node, cx.now).is_connected() {
             at = self.redial_at(node, at, cx);
         }
+        self.set_retry(node, at, cx);
+    }
+
+    fn set_retry(&mut self, node: NodeId, at: Instant, cx: &mut Context<'_>) {
         self.peer_mut(node, cx.now).retry_at = Some(at);
         cx.wake_at(TopicTimer::Retry(node), at);
     }
@@ -228,7 +232,9 @@ impl Topic {
     pub(crate) fn hasten_redials(&mut self, cx: &mut Context<'_>) {
         for node in self.peers_where(|node, peer| self.is_archive(node) && !peer.is_connected()) {
             if let Some(at) = self.peers[&node].retry_at {
-                self.retry_at(node, at, cx);
+                // A topic in the background draws a new turn, which must not replace an earlier one.
+                let hastened = self.redial_at(node, at, cx).min(at);
+                self.set_retry(node, hastened, cx);
             }
         }
     }
@@ -248,7 +254,7 @@ impl Topic {
     /// Called when a peer's backoff expires.
     pub(crate) fn retry(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.yields_to_screen(node, cx) {
-            return self.retry_at(node, cx.now, cx);
+            return self.retry_at(node, cx.now.after(limit::REDIAL_FOR_CACHE), cx);
         }
         let standing = self.trust.trusted(node);
         let is_needed = standing.is_some_and(|standing| self.rule.needs(standing.role));
