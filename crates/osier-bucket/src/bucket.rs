@@ -52,7 +52,7 @@ impl Bucket {
     pub fn open(location: &Location, credentials: Credentials) -> Result<Self> {
         Self::check_environment(location)?;
         connect::open(location, credentials)
-            .map_err(|error| BucketError::Invalid(format!("cannot use {location}: {error}")))
+            .map_err(|error| BucketError::of_client(location, &error))
     }
 
     /// Fails with the name of an environment variable that the location's service cannot use.

@@ -40,6 +40,7 @@ fn archiving_and_joining_survive_a_faulty_service() {
     };
     rig.lasting_faults_are_explained_after_few_requests();
     rig.broken_transfers_are_retried();
+    rig.a_system_without_root_certificates_reaches_the_service();
     rig.retry_after_is_obeyed();
     rig.a_kill_at_any_write_leaves_a_consistent_bucket();
     rig.stale_answers_lose_nothing();
@@ -105,6 +106,14 @@ impl Rig {
         assert_eq!(self.json(&["archive", TOPIC, PRIVATE])["entries"], 51);
         assert_eq!(self.check()["behind"], 0);
         self.proxy.heal();
+    }
+
+    fn a_system_without_root_certificates_reaches_the_service(&self) {
+        let empty = tempfile::tempdir().unwrap();
+        let mut check = self.command(&self.owner, &["archive", TOPIC, "--check"]);
+        // This replaces all of the system's places for certificates.
+        check.env("SSL_CERT_DIR", empty.path());
+        assert_eq!(json_of(&mut check)["behind"], 0);
     }
 
     fn retry_after_is_obeyed(&self) {

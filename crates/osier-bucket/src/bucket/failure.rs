@@ -2,9 +2,19 @@
 
 use std::{error::Error, iter};
 
-use crate::error::BucketError;
+use crate::{error::BucketError, location::Location};
 
 impl BucketError {
+    /// A client could not be built. reqwest says only "builder error", and leaves the reason to its source.
+    pub(super) fn of_client(location: &Location, error: &object_store::Error) -> Self {
+        let text = format!("cannot use {location}: {error}");
+        let cause = root_cause(error);
+        if text.contains(&cause) {
+            return Self::Invalid(text);
+        }
+        Self::Invalid(format!("{text}: {cause}"))
+    }
+
     pub(crate) fn of_request(object: &str, error: &object_store::Error) -> Self {
         use object_store::Error as E;
         let cause = root_cause(error);

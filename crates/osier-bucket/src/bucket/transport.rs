@@ -1,11 +1,11 @@
 //! What `object_store`'s HTTP client lacks: `Retry-After`, timeouts that allow for the size of an
-//! upload, a limit on error responses, and responses without a length.
+//! upload, a limit on error responses, responses without a length, and root certificates of its own.
 
 use std::time::{Duration, Instant, SystemTime};
 
 use futures_util::StreamExt;
 use object_store::{
-    ClientOptions,
+    Certificate, ClientOptions,
     client::{
         HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
         HttpService, ReqwestConnector,
@@ -24,13 +24,34 @@ pub(super) struct Connector;
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         // reqwest panics without a provider. An error means that there is one already.
+        #[expect(
+            deprecated,
+            reason = "the post-quantum alternative, aws-lc, would be a second library beside iroh's ring"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let options = options.clone().with_timeout(time_for(OBJECT_BYTES_MAX));
         Ok(HttpClient::new(Transport {
-            client: ReqwestConnector::default().connect(&options)?,
+            client: client(options)?,
             not_before: Mutex::new(Instant::now()),
         }))
     }
+}
+
+/// Trusts the system's root certificates, or Mozilla's if the system has none, as in a slim container.
+///
+/// Without any, reqwest builds no client, even for plain HTTP. That error has no type of its own, but any
+/// other one recurs in the second attempt.
+fn client(mut options: ClientOptions) -> object_store::Result<HttpClient> {
+    let connector = ReqwestConnector::default();
+    if let Ok(client) = connector.connect(&options) {
+        return Ok(client);
+    }
+    for root in webpki_root_certs::TLS_SERVER_ROOT_CERTS {
+        options = options.with_root_certificate(Certificate::from_der(root)?);
+    }
+    let client = connector.connect(&options)?;
+    tracing::info!("the system has no root certificates, so buckets use the built-in ones");
+    Ok(client)
 }
 
 #[derive(Debug)]
