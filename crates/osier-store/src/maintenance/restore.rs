@@ -2,13 +2,14 @@
 
 use std::{
     fs,
-    fs::{File, TryLockError},
+    fs::File,
     io,
+    ops::Bound::Unbounded,
     path::{Path, PathBuf},
 };
 
 use osier_core::StoreId;
-use redb::{Builder, CompactionMode};
+use redb::{Builder, CompactionMode, StorageBackend, backends::FileBackend};
 
 use crate::{
     error::{Cause, Result, StoreError, StoreFault, catch_corruption},
@@ -87,10 +88,11 @@ pub fn compact(path: &Path) -> Result<Compacted, StoreError> {
 fn copy(from: &Path, part: &Path) -> Result<u64> {
     check_kind(from)?;
     let mut source = File::open(from)?;
-    match source.try_lock_shared() {
-        Err(TryLockError::WouldBlock) => return Err(StoreFault::Locked.into()),
-        // An error means that the file system has no locks.
-        Ok(()) | Err(TryLockError::Error(_)) => {}
+    // redb locks ranges, which on Linux a lock on the file does not see. An error means that the file
+    // system has no locks.
+    let lock = FileBackend::new(source.try_clone()?);
+    if let Ok(false) = lock.try_lock_shared_range(Unbounded, Unbounded) {
+        return Err(StoreFault::Locked.into());
     }
     write_copy(&mut source, part)?;
     Probe::validate(part)?;
