@@ -13,15 +13,19 @@ HERE = Path(__file__).parent
 PACKAGES = ["current", "released"]
 
 
-def environment(package: str) -> dict[str, str]:
-    if package == "current":
-        return dict(os.environ)
+def released() -> Path:
     if "RELEASED_SDKS" not in os.environ:
-        pytest.skip("needs the earlier releases")
+        pytest.skip("needs a release")
     project = Path(os.environ["RELEASED_SDKS"]) / "python"
     # Python would silently fall back to the current package.
     assert (project / "osier_client").is_dir()
-    return {**os.environ, "PYTHONPATH": str(project)}
+    return project
+
+
+def environment(package: str) -> dict[str, str]:
+    if package == "current":
+        return dict(os.environ)
+    return {**os.environ, "PYTHONPATH": str(released())}
 
 
 def run(program: str, package: str, directory: Path) -> list[str]:
@@ -40,6 +44,13 @@ def test_every_released_export_is_still_there(tmp_path: Path) -> None:
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_released_chat_runs(package: str, tmp_path: Path) -> None:
     assert run("released/chat.py", package, tmp_path) == ["welcome retracted", "404"]
+
+
+@pytest.mark.parametrize("package", PACKAGES)
+def test_the_released_community_runs(package: str, tmp_path: Path) -> None:
+    if package == "released" and 'version = "0.2.0"' in (released() / "pyproject.toml").read_text():
+        pytest.skip("0.2.0 has no closed spaces")
+    assert run("released/community.py", package, tmp_path) == ["guest 1", "1"]
 
 
 @pytest.mark.parametrize("package", PACKAGES)

@@ -1,20 +1,26 @@
-//! Compatibility with the releases: protocol, stored data and interfaces. `cargo xtask test
-//! it` builds them.
+//! Compatibility with the releases: protocol, stored data and interfaces.
+//!
+//! `data_directory` and `offered` read what `recording` has kept of each release. The other tests run the
+//! releases' programs, which `cargo xtask test all-releases` builds.
 
 mod bucket;
 mod closed;
 mod data_directory;
 mod kept;
 mod offered;
+mod recording;
 mod replay;
 mod space;
 mod upgrade;
+
+use std::ops::RangeFrom;
 
 use serde_json::Value;
 
 use crate::support::{
     node::{Folder, Node, is_complete, lines},
     program::Program,
+    release::Release,
     watcher::Watcher,
 };
 
@@ -22,42 +28,42 @@ use crate::support::{
 const BEFORE: usize = 100;
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_released_owner_and_a_new_joiner_share_history() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         share(&release, &Program::present());
     }
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_new_owner_and_a_released_joiner_share_history() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         share(&Program::present(), &release);
     }
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_released_owner_and_a_new_archive_confirm_each_other() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         archive_together(&release, &Program::present());
     }
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_new_owner_and_a_released_archive_confirm_each_other() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         archive_together(&Program::present(), &release);
     }
 }
 
 /// `TML-11`: if it has no excerpts, its sessions prove the window.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_released_owner_proves_the_newest_messages_of_a_new_joiner() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         let owner = Node::start_of(&release, Folder::new());
         let ticket = owner.new_topic("notes");
         let written = lines("owner", BEFORE);
@@ -73,6 +79,16 @@ fn a_released_owner_proves_the_newest_messages_of_a_new_joiner() {
             assert_eq!(page["messages"][2]["items"][0]["text"], written[BEFORE - 1]);
         }
     }
+}
+
+/// Each release with this version, in both orders.
+fn both_ways(releases: RangeFrom<Release>) -> Vec<(Program, Program)> {
+    let mut pairs = Vec::new();
+    for release in Release::programs(releases) {
+        pairs.push((release.clone(), Program::present()));
+        pairs.push((Program::present(), release));
+    }
+    pairs
 }
 
 /// Each archive catches up on what the other took while it was off, and then confirms the history.

@@ -9,6 +9,7 @@ pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod program;
 pub(crate) mod random;
+pub(crate) mod release;
 pub(crate) mod strfry;
 pub(crate) mod watcher;
 

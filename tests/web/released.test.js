@@ -11,13 +11,13 @@ import { emptyDir } from "./support/files.js";
 import { blankTab, publish, untilProven, untilShown } from "./support/site.js";
 import { LIMIT, until } from "./support/wait.js";
 
-const RELEASES = ["0.2.0"];
+const RELEASES = ["0.2.0", "0.3.0", "0.3.0-closed"];
 
 for (const release of RELEASES) {
   const read = (name) => readFileSync(new URL(`released/${release}/${name}`, import.meta.url));
 
   test(`a profile of ${release} keeps its key, messages and pending writes`, LIMIT, async (t) => {
-    const { node, relayPort, messages } = JSON.parse(read("profile.json"));
+    const { node, relayPort, messages, values = [] } = JSON.parse(read("profile.json"));
     const dataDir = emptyDir();
     for (const name of ["key", "store.redb"]) {
       writeFileSync(join(dataDir, name), gunzipSync(read(`archive-${name}.gz`)), { mode: 0o600 });
@@ -45,6 +45,11 @@ for (const release of RELEASES) {
     });
     const texts = messages.map(({ text }) => text);
     assert.deepEqual(await archive.texts(), texts);
+    const profiles = archive.general.values("profile");
+    await until("the values are proven", () => profiles.status.proven);
+    const delivered = profiles.values.map(({ text }) => text);
+    profiles.close();
+    assert.deepEqual(delivered, values);
 
     assert.equal((await publish(tab, "upgraded")).code, "ok");
     await until("the archive has it", async () => (await archive.texts()).includes("upgraded"));

@@ -1,1 +1,1 @@
-"""Programs written for 0.2.0. Do not update them: a change that breaks them breaks users too."""
+"""Programs for the releases. Do not update them: a change that breaks them breaks users too."""

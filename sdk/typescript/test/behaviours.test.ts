@@ -30,7 +30,7 @@ describe("behaviours", { concurrency: true }, () => {
       after(() => subject.end());
       register(sdk, { ...BEHAVIOURS, ...HTTP }, () => subject);
       if (released) register(sdk, againstRelease(released), () => subject);
-      else test(`${sdk}: a node of release 0.2.0`, { skip: "needs the earlier releases" });
+      else test(`${sdk}: a node of release 0.2.0`, { skip: "runs in the suite all-releases" });
     });
   }
 });

@@ -1,9 +1,9 @@
-// The programs in `released/` were written for 0.2.0. Do not update them: a change that breaks them
-// breaks users too. They run against this node, with this package and with the released one.
+// The programs in `released/` were written for the releases. Do not update them: a change that breaks
+// them breaks users too. They run against this node, with this package and with a released one.
 
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
@@ -24,6 +24,14 @@ for (const [name, root] of Object.entries({ current, released })) {
     const chat = join(root, PROGRAMS, "chat.js");
     const { stdout } = await run(process.execPath, [chat], { cwd: emptyDir(), signal });
     assert.equal(stdout, "welcome retracted\n404\n");
+  });
+
+  test(`the released community runs with the ${name} package`, needs(root), async (t) => {
+    const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+    if (version === "0.2.0") return t.skip("0.2.0 has no closed spaces");
+    const options = { cwd: emptyDir(), signal: t.signal };
+    const { stdout } = await run(process.execPath, [join(root, PROGRAMS, "community.js")], options);
+    assert.equal(stdout, "guest 1\n1\n");
   });
 
   test(`the released example runs with the ${name} package`, needs(root), async (t) => {
@@ -47,7 +55,7 @@ test("every released export is still there", needs(released), () => {
 });
 
 function needs(root: string) {
-  return { ...LIMIT, skip: !root && "needs the earlier releases" };
+  return { ...LIMIT, skip: !root && "needs a release" };
 }
 
 /** Builds the released package with the programs inside, where "osier-client" means that package. */

@@ -11,6 +11,7 @@ use crate::support::{
     node::{Folder, Node, arg, is_complete, lines},
     ok,
     program::Program,
+    release::Release,
 };
 
 const TOPIC: &str = "lobby";
@@ -38,9 +39,9 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn released_peers_get_offloaded_history() {
-    serve_offloaded_history(&Program::releases());
+    serve_offloaded_history(&Release::programs(..));
 }
 
 fn serve_offloaded_history(joiners: &[Program]) {

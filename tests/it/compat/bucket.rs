@@ -1,23 +1,25 @@
 //! This version and the releases with buckets read each other's buckets. The first release has none.
 
-use super::{BEFORE, until_complete};
+use super::{BEFORE, recording::Recording, until_complete};
 use crate::support::{
     node::{Folder, Node, arg, lines},
+    ok,
     program::Program,
+    release::Release,
 };
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_bucket_of_the_release_is_read_and_continued() {
-    for release in &Program::releases()[1..] {
+    for release in &Release::programs(Release::Second..) {
         hand_over(release, &Program::present());
     }
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn the_release_reads_and_continues_a_new_bucket() {
-    for release in &Program::releases()[1..] {
+    for release in &Release::programs(Release::Second..) {
         hand_over(&Program::present(), release);
     }
 }
@@ -26,10 +28,7 @@ fn the_release_reads_and_continues_a_new_bucket() {
 fn hand_over(writer: &Program, reader: &Program) {
     let bucket = tempfile::tempdir().expect("a folder for the bucket");
     let url = arg(bucket.path());
-    let owner = Node::start_of(writer, Folder::new());
-    owner.new_topic("notes");
-    owner.publish_lines("notes", &lines("before", BEFORE));
-    owner.ok(&["archive", "notes", &url]);
+    let owner = uploader(writer, &url);
     let ticket = owner.ticket("notes");
     let lost = owner.stop();
     let join_from_bucket = |program: &Program, entries| {
@@ -54,4 +53,30 @@ fn hand_over(writer: &Program, reader: &Program) {
     owner.ok(&["archive", "--check", "--full"]);
     owner.stop();
     join_from_bucket(writer, BEFORE + 6);
+}
+
+fn uploader(program: &Program, url: &str) -> Node {
+    let owner = Node::start_of(program, Folder::new());
+    owner.new_topic("notes");
+    owner.publish_lines("notes", &lines("before", BEFORE));
+    owner.ok(&["archive", "notes", url]);
+    owner
+}
+
+pub(super) fn record(recording: &Recording) {
+    let url = arg(&recording.path("bucket"));
+    let lost = uploader(&recording.release.program(), &url).stop();
+    recording.keep("bucket.key", &lost.path().join("key"));
+}
+
+pub(super) fn restores_intact(recording: &Recording) {
+    let url = arg(&recording.path("bucket"));
+    let key = arg(&recording.path("bucket.key"));
+    let folder = Folder::new();
+    ok(&folder.path(), &["restore", &url, "--key", &key]);
+    let exported = ok(&folder.path(), &["export", "notes"]);
+    assert_eq!(
+        exported.lines().collect::<Vec<_>>(),
+        lines("before", BEFORE)
+    );
 }

@@ -1,15 +1,30 @@
-//! No earlier release can serve a closed space unguarded (`CLO-1`, `CLO-12`).
+//! Closed spaces, light members and values, which came with 0.3.0, hold across versions.
 
-use crate::support::{node::Node, program::Program};
+use serde_json::Value;
 
+use super::{both_ways, kept::lost, recording::Recording};
+use crate::support::{
+    files_have, json,
+    node::{Folder, Node},
+    ok,
+    program::Program,
+    release::Release,
+    wait_until,
+};
+
+const NODES: [&str; 3] = ["server", "light", "removed"];
+
+const MEMBERS: &[&str] = &["space", "members", "club"];
+
+/// No release before 0.3.0 can serve a closed space unguarded (`CLO-1`, `CLO-12`).
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn the_releases_refuse_the_links_and_the_store_of_a_closed_space() {
     let owner = Node::start();
     owner.ok(&["space", "new", "club", "--closed"]);
     let invite = owner.ok(&["space", "invite", "club"]);
     let folder = owner.stop();
-    for release in Program::releases() {
+    for release in Release::programs(..Release::V0_3) {
         let elsewhere = tempfile::tempdir().unwrap();
         let joined = release.run(elsewhere.path(), &["space", "join", invite.trim()]);
         assert!(!joined.status.success(), "{joined:?}");
@@ -17,4 +32,112 @@ fn the_releases_refuse_the_links_and_the_store_of_a_closed_space() {
         assert!(!opened.status.success(), "{opened:?}");
     }
     Node::start_in(folder).ok(&["space", "invite", "club"]);
+}
+
+#[test]
+#[ignore = "needs a release"]
+fn a_closed_space_works_across_versions() {
+    for (of_server, of_members) in &both_ways(Release::V0_3..) {
+        goes_on(
+            club(of_server, of_members),
+            &["welcome", "hello", "goodbye"],
+        );
+    }
+}
+
+/// The light member has a pending message.
+pub(super) fn record(recording: &Recording) {
+    let release = recording.release.program();
+    let folders = club(&release, &release).map(Node::stop);
+    let [server, light, _] = &folders;
+    release.ok(&light.path(), &["publish", "general", "--text", "pending"]);
+    let members = release.json(&server.path(), MEMBERS);
+    recording.write("members.json", &members.to_string());
+    for (name, folder) in NODES.iter().zip(&folders) {
+        recording.keep(name, &folder.path());
+    }
+}
+
+pub(super) fn opens_intact(recording: &Recording) {
+    let folders = NODES.map(|name| recording.folder(name));
+    for folder in &folders {
+        ok(&folder.path(), &["check"]);
+    }
+    let [server, ..] = &folders;
+    let members = json(&server.path(), MEMBERS);
+    assert_eq!(
+        lost(&recording.json("members.json"), &members),
+        [] as [String; 0]
+    );
+    goes_on(
+        folders.map(Node::start_in),
+        &["welcome", "hello", "goodbye", "pending"],
+    );
+}
+
+/// The [`NODES`] of a space with a private topic. Each has written a message, and the light member a value.
+fn club(of_server: &Program, of_members: &Program) -> [Node; 3] {
+    let server = Node::start_of(of_server, Folder::new());
+    server.ok(&["space", "new", "club", "--closed"]);
+    server.ok(&["space", "topic", "club", "general"]);
+    server.ok(&["space", "topic", "club", "staff", "--private"]);
+    server.ok(&["publish", "staff", "--text", "only for staff"]);
+    server.ok(&["publish", "general", "--text", "welcome"]);
+    let invite = server.ok(&["space", "invite", "club", "--uses", "2"]);
+    let join = |role, text| {
+        let member = Node::start_of(of_members, Folder::new());
+        member.ok(&["space", "join", invite.trim(), "--role", role]);
+        member.ok(&["publish", "general", "--text", text]);
+        member
+    };
+    let light = join("light", "hello");
+    light.ok(&["value", "set", "general", "profile", "name", "my name"]);
+    let removed = join("peer", "goodbye");
+    until_shown(&server, &["welcome", "hello", "goodbye"]);
+    until_named(&server);
+    server.ok(&["space", "remove-member", "club", &removed.id()]);
+    until_removed(&removed);
+    [server, light, removed]
+}
+
+/// The members have the history and can add to it, and nobody gets what it may not read.
+fn goes_on([server, light, removed]: [Node; 3], history: &[&str]) {
+    until_shown(&server, history);
+    light.ok(&["publish", "general", "--text", "after the removal"]);
+    for node in [&server, &light] {
+        until_shown(node, &[history, &["after the removal"]].concat());
+        until_named(node);
+    }
+    assert_eq!(get(&light, "/v1/topics/general/unread")["count"], 2);
+    assert_eq!(light.state("general")["light"], true);
+    assert_eq!(server.ok(&["export", "staff"]), "only for staff\n");
+    until_removed(&removed);
+    assert!(!files_have(&light.stop().path(), "only for staff"));
+    assert!(!files_have(&removed.stop().path(), "after the removal"));
+}
+
+fn until_shown(node: &Node, texts: &[&str]) {
+    wait_until(&format!("{texts:?} are proven"), || {
+        let page = get(node, "/v1/topics/general/messages");
+        let messages = page["messages"].as_array().expect("a list").iter();
+        let shown = messages.map(|message| &message["items"][0]["text"]);
+        page["status"]["proven"] == true && shown.eq(texts)
+    });
+}
+
+fn until_named(node: &Node) {
+    wait_until("the value is there", || {
+        node.get("/v1/topics/general/values?subject=profile")
+            .contains("my name")
+    });
+}
+
+fn until_removed(node: &Node) {
+    wait_until("the member knows of its removal", || {
+        get(node, "/v1/spaces/club/roster")["membership"] == "removed"
+    });
+}
+
+fn get(node: &Node, path: &str) -> Value {
+    serde_json::from_str(&node.get(path)).expect("it is JSON")
 }

@@ -5,51 +5,83 @@ use std::{collections::BTreeMap, path::Path};
 use osier_nostr::{Event, testing};
 use serde_json::{Value, json};
 
-use super::{kept::lost, lines};
+use super::{bucket, closed, kept::lost, lines, recording::Recording, space::messages};
 use crate::support::{
     client::Client,
     node::{Folder, Node, arg, is_complete},
     ok,
     program::Program,
+    release::Release,
 };
 
 /// What was published at the relay.
 const EVENTS: usize = 200;
 
+const NODES: [&str; 2] = ["owner", "replay"];
+
 #[test]
-#[ignore = "needs the earlier releases"]
 fn data_of_the_first_release_is_readable() {
-    opens_intact(&Program::released());
+    opens_intact(&Recording::of(Release::First));
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
 fn data_of_the_second_release_is_readable() {
-    opens_intact(&Program::released_with_buckets());
+    opens_intact(&Recording::of(Release::Second));
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
 fn data_of_the_third_release_is_readable() {
-    opens_intact(&Program::released_with_checkpoints());
+    opens_intact(&Recording::of(Release::V0_2));
+}
+
+#[test]
+fn data_of_the_fourth_release_is_readable() {
+    opens_intact(&Recording::of(Release::V0_3));
 }
 
 /// A node with plain lines, signed events, a granted topic and a space, and a replay node of it.
-fn opens_intact(released: &Program) {
-    let owner = Node::start_of(released, Folder::new());
-    let replay = fill(released, &owner);
+pub(super) fn record(recording: &Recording) {
+    let release = recording.release;
+    let owner = Node::start_of(&release.program(), Folder::new());
+    let replay = fill(release, &owner);
     let events = answers(&owner);
     assert_eq!(events["stored"].as_array().map(Vec::len), Some(EVENTS - 2));
-    let folders = [owner, replay].map(Node::kill);
+    recording.write("events.json", &events.to_string());
+    // Where a release has a write-ahead log, the kill leaves these only there.
+    for text in lines("last", 3) {
+        owner.publish_lines("granted", &[text]);
+    }
     // The first release wrongly exports the deleted note and the replaced profile until it purges them.
     let hidden = [r#""note 0""#, r#"\"old\""#];
-    let before = folders
-        .each_ref()
-        .map(|entry| account(released, &entry.path(), &hidden));
+    for (name, folder) in NODES.iter().zip([owner, replay].map(Node::kill)) {
+        recording.keep(name, &folder.path());
+        let account = account(&release.program(), &folder.path(), &hidden);
+        recording.write(&format!("{name}.json"), &account.to_string());
+    }
+    if release >= Release::Second {
+        bucket::record(recording);
+    }
+    if release >= Release::V0_3 {
+        closed::record(recording);
+    }
+}
 
-    for (folder, before) in folders.iter().zip(&before) {
+pub(super) fn opens_intact(recording: &Recording) {
+    open_topics_are_intact(recording);
+    if recording.release >= Release::Second {
+        bucket::restores_intact(recording);
+    }
+    if recording.release >= Release::V0_3 {
+        closed::opens_intact(recording);
+    }
+}
+
+fn open_topics_are_intact(recording: &Recording) {
+    let folders = NODES.map(|name| recording.folder(name));
+    for (name, folder) in NODES.iter().zip(&folders) {
+        let before = recording.json(&format!("{name}.json"));
         let now = account(&Program::present(), &folder.path(), &[]);
-        assert_eq!(lost(before, &now), [] as [String; 0]);
+        assert_eq!(lost(&before, &now), [] as [String; 0]);
         let report = ok(&folder.path(), &["check"]);
         assert!(report.contains("every table agrees"), "{report}");
     }
@@ -59,6 +91,7 @@ fn opens_intact(released: &Program) {
         owner.until_status(topic, is_complete);
     }
     // The hints may gain `finish`: the first release waited for a granted archive that never joined.
+    let events = recording.json("events.json");
     let now = answers(&owner);
     assert_eq!(lost(&events, &now), [] as [String; 0]);
     assert_eq!(now["stored"], events["stored"]);
@@ -70,7 +103,7 @@ fn opens_intact(released: &Program) {
 }
 
 /// Writes something of every kind, and returns the replay node of `notes`.
-fn fill(released: &Program, owner: &Node) -> Node {
+fn fill(release: Release, owner: &Node) -> Node {
     let ticket = owner.new_topic("notes");
     let file = owner.data().join("notes.txt");
     std::fs::write(&file, lines("line", 2000).join("\n")).expect("the folder takes a file");
@@ -78,13 +111,30 @@ fn fill(released: &Program, owner: &Node) -> Node {
     owner.ok(&["topic", "new", "granted", "--writing", "granted"]);
     owner.publish_lines("granted", &lines("by the owner", 3));
 
-    let replay = Node::start_of(released, Folder::new());
+    let replay = Node::start_of(&release.program(), Folder::new());
     replay.join_as(&ticket, "replay");
     let id = replay.id();
     owner.ok(&["grant", "granted", &id]);
     owner.trust("notes", &id, "replay");
     owner.ok(&["space", "new", "home"]);
     owner.ok(&["space", "add", "home", "notes"]);
+    if release >= Release::Second {
+        owner.ok(&["moderate", "ban", "kind", "30311", "--reason", "test"]);
+    }
+    if release >= Release::V0_2 {
+        owner.ok(&["space", "new", "team"]);
+        owner.ok(&["space", "topic", "team", "chat", "--writing", "granted"]);
+        owner.ok(&["grant", "team", &id, "--role", "writer"]);
+        for text in ["kept", "regretted"] {
+            owner.ok(&["publish", "chat", "--text", text]);
+        }
+        let written = messages(owner, "chat");
+        owner.ok(&[
+            "retract",
+            "chat",
+            written[1]["hash"].as_str().expect("a hash"),
+        ]);
+    }
     Client::connect(owner).publish_all(&events());
     replay.until_status("notes", |status| status["entries"] == 2000);
     replay

@@ -4,22 +4,33 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::kept::lost;
+use super::{kept::lost, recording::Recording};
 use crate::support::{
     node::{Folder, Node, arg},
     ok,
-    program::Program,
+    release::Release,
 };
 
-#[test]
-#[ignore = "needs the earlier releases"]
-fn every_command_has_the_flags_that_it_had() {
-    Program::releases().iter().for_each(has_the_flags_of);
+pub(super) fn record(recording: &Recording) {
+    let node = Node::start_of(&recording.release.program(), Folder::new());
+    recording.write("completions.bash", &node.ok(&["completions", "bash"]));
+    recording.write("openapi.json", &node.get("/openapi.json"));
+    let printed = node.ok(&["--print-config"]);
+    let mut settings: Vec<&str> = printed.lines().collect();
+    settings.retain(|line| !line.starts_with("data_dir"));
+    recording.write("config.toml", &settings.join("\n"));
 }
 
-fn has_the_flags_of(release: &Program) {
+#[test]
+fn every_command_has_the_flags_that_it_had() {
+    for release in Release::ALL {
+        has_the_flags_of(&Recording::of(release));
+    }
+}
+
+fn has_the_flags_of(recording: &Recording) {
     let folder = Folder::new();
-    let script = release.ok(&folder.path(), &["completions", "bash"]);
+    let script = recording.text("completions.bash");
     let script = with_hyphens(&script);
     let commands = commands(&script);
     assert!(commands.len() > 40, "{commands:?}");
@@ -71,15 +82,16 @@ fn commands(script: &str) -> Vec<(Vec<&str>, Vec<&str>)> {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
 fn every_released_setting_is_still_accepted() {
-    Program::releases().iter().for_each(takes_the_settings_of);
+    for release in Release::ALL {
+        takes_the_settings_of(&Recording::of(release));
+    }
 }
 
-fn takes_the_settings_of(release: &Program) {
+fn takes_the_settings_of(recording: &Recording) {
     let folder = Folder::new();
     let data = folder.path();
-    let printed = release.ok(&data, &["--print-config"]);
+    let printed = recording.text("config.toml");
     let file = data.with_extension("toml");
     std::fs::write(&file, &printed).expect("the folder takes a file");
     let taken = ok(&data, &["--config", &arg(&file), "--print-config"]);
@@ -95,20 +107,16 @@ fn without_source(line: &str) -> &str {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
 fn the_local_api_keeps_the_released_operations() {
-    Program::releases().iter().for_each(has_the_api_of);
+    for release in Release::ALL {
+        has_the_api_of(&Recording::of(release));
+    }
 }
 
 /// No path, parameter or field is gone, and none has become required.
-fn has_the_api_of(release: &Program) {
-    let of = |program| {
-        let node = Node::start_of(&program, Folder::new());
-        let text = node.get("/openapi.json");
-        serde_json::from_str::<Value>(&text).expect("JSON")
-    };
-    let mut before = of(release.clone());
-    let now = of(Program::present());
+fn has_the_api_of(recording: &Recording) {
+    let mut before = recording.json("openapi.json");
+    let now: Value = serde_json::from_str(&Node::start().get("/openapi.json")).expect("JSON");
     // The first release took raw bytes here too, but wrongly described them as a JSON array.
     let publish = &mut before["paths"]["/v1/topics/{t}/entries"]["post"]["requestBody"];
     let raw = &mut publish["content"]["application/octet-stream"]["schema"];

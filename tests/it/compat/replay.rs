@@ -9,6 +9,7 @@ use crate::support::{
     PATIENCE,
     node::{Folder, Node, is_complete, lines},
     program::Program,
+    release::Release,
 };
 
 fn replay_node(program: &Program, ticket: &str) -> Node {
@@ -21,9 +22,9 @@ fn replay_node(program: &Program, ticket: &str) -> Node {
 
 /// `TML-14`.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_timeline_gets_late_messages_with_and_without_a_subscription() {
-    for program in [Program::present(), Program::released_with_checkpoints()] {
+    for program in [vec![Program::present()], Release::programs(Release::V0_2..)].concat() {
         let archive = Node::start_of(&program, Folder::new());
         let ticket = archive.new_topic("news");
         let peer = Node::joined(&program, &ticket, "peer");
@@ -47,9 +48,9 @@ fn a_timeline_gets_late_messages_with_and_without_a_subscription() {
 
 /// `SES-209`.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn a_released_replay_node_erases_a_tip_whose_retraction_it_skips() {
-    let release = Program::released_with_checkpoints();
+    let release = Release::V0_2.program();
     let archive = Node::start();
     let ticket = archive.new_topic("news");
     let author = Node::joined(&release, &ticket, "peer");
@@ -70,12 +71,12 @@ fn a_released_replay_node_erases_a_tip_whose_retraction_it_skips() {
 
 /// `STO-227`.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn a_former_replay_node_fetches_its_history_once_it_is_upgraded() {
     let archive = Node::start();
     let ticket = archive.new_topic("news");
     archive.publish_lines("news", &lines("old", 300));
-    let node = replay_node(&Program::released_with_checkpoints(), &ticket);
+    let node = replay_node(&Release::V0_2.program(), &ticket);
     node.join_as(&ticket, "peer");
     node.until_status("news", |status| status["phase"] == "synced");
     assert!(node.status("news")["entries"].as_u64() < Some(300));

@@ -2,29 +2,34 @@
 
 use serde_json::Value;
 
+use super::both_ways;
 use crate::support::{
     node::{Folder, Node, arg, is_complete},
     ok,
     program::Program,
+    release::Release,
     run, wait_until,
 };
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn grants_and_retractions_cross_between_versions() {
-    let old = Program::released_with_checkpoints();
-    let new = Program::present();
-    for (of_owner, of_writer) in [(&old, &new), (&new, &old)] {
+    for (of_owner, of_writer) in &both_ways(Release::V0_2..) {
         let (owner, writer) = owner_and_writer(of_owner, of_writer);
         write_in_a_new_topic(&owner, &writer, "later");
     }
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn grants_and_retractions_outlast_an_upgrade() {
-    let release = Program::released_with_checkpoints();
-    let (owner, writer) = owner_and_writer(&release, &release);
+    for release in Release::programs(Release::V0_2..) {
+        upgrade_from(&release);
+    }
+}
+
+fn upgrade_from(release: &Program) {
+    let (owner, writer) = owner_and_writer(release, release);
     let folders = [owner.kill(), writer.stop()];
     for folder in &folders {
         assert_eq!(ok(&folder.path(), &["export", "chat"]), "kept\n");
@@ -44,11 +49,9 @@ fn grants_and_retractions_outlast_an_upgrade() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn grants_and_retractions_are_restored_from_the_other_versions_bucket() {
-    let old = Program::released_with_checkpoints();
-    let new = Program::present();
-    for (uploader, restorer) in [(&old, &new), (&new, &old)] {
+    for (uploader, restorer) in &both_ways(Release::V0_2..) {
         let bucket = tempfile::tempdir().expect("a folder for the bucket");
         let url = arg(bucket.path());
         let (owner, writer) = owner_and_writer(uploader, uploader);
@@ -108,7 +111,7 @@ fn until_retracted(node: &Node, topic: &str) {
     assert_eq!(node.ok(&["export", topic]), "kept\n");
 }
 
-fn messages(node: &Node, topic: &str) -> Value {
+pub(super) fn messages(node: &Node, topic: &str) -> Value {
     let page = node.get(&format!("/v1/topics/{topic}/messages"));
     let mut page: Value = serde_json::from_str(&page).expect("it is JSON");
     page["messages"].take()

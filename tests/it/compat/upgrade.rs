@@ -1,9 +1,10 @@
 //! A topic that was rightly complete stays complete after an upgrade, without a person's help.
 
-use super::{BEFORE, owner_and_archive, until_complete};
+use super::{BEFORE, both_ways, owner_and_archive, until_complete};
 use crate::support::{
     node::{Folder, Node, lines, reaches},
     program::Program,
+    release::Release,
 };
 
 fn upgraded(node: Node) -> Node {
@@ -11,9 +12,9 @@ fn upgraded(node: Node) -> Node {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn a_sole_owner_stays_complete() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         let owner = Node::start_of(&release, Folder::new());
         let ticket = owner.new_topic("notes");
         owner.publish_lines("notes", &lines("before", BEFORE));
@@ -29,9 +30,9 @@ fn a_sole_owner_stays_complete() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn two_archives_are_upgraded_one_after_the_other() {
-    for release in Program::releases() {
+    for release in Release::programs(..) {
         let (owner, archive) = owner_and_archive(&release, &release);
         let archive = upgraded(archive);
         until_complete([&owner, &archive], BEFORE + 1);
@@ -50,9 +51,9 @@ fn two_archives_are_upgraded_one_after_the_other() {
 
 /// In the first release such an archive was not complete.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn an_archive_whose_peer_had_left_in_sync_stays_complete() {
-    for release in &Program::releases()[1..] {
+    for release in &Release::programs(Release::Second..) {
         upgrade_after_the_owner_has_left(release);
     }
 }
@@ -69,4 +70,22 @@ fn upgrade_after_the_owner_has_left(release: &Program) {
     until_complete([&archive], BEFORE + 1);
     let status = archive.status("notes");
     assert_eq!(status["synced"]["away"][0]["node"], gone, "{status}");
+}
+
+/// Their versions of redb lock a file in different ways.
+#[test]
+#[ignore = "needs a release"]
+fn two_versions_take_turns_with_a_store_and_never_share_it() {
+    for (first, second) in both_ways(Release::V0_3..) {
+        let node = Node::start_of(&first, Folder::new());
+        node.publish_lines("lobby", &lines("kept", 1));
+        // Without this file, a command opens the store instead of asking the node.
+        std::fs::remove_file(node.data().join("run.json")).unwrap();
+        let refused = second.run(&node.data(), &["export", "lobby"]);
+        assert!(!refused.status.success(), "{refused:?}");
+        assert_eq!(
+            second.ok(&node.kill().path(), &["export", "lobby"]),
+            "kept 0\n"
+        );
+    }
 }

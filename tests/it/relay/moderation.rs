@@ -17,6 +17,7 @@ use crate::{
         node::{Folder, Node, arg, is_complete},
         ok,
         program::Program,
+        release::Release,
         run, wait_until,
     },
 };
@@ -66,9 +67,9 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn a_release_without_moderation_cannot_bring_a_removed_post_back() {
-    remove_for_good(Some(&Program::released()));
+    remove_for_good(Some(&Release::First.program()));
 }
 
 fn remove_for_good(release: Option<&Program>) {

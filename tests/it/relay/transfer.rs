@@ -20,6 +20,7 @@ use crate::{
         node::{Folder, Node, arg},
         poll,
         program::Program,
+        release::Release,
     },
 };
 
@@ -134,11 +135,11 @@ fn case_n2_25_a_mirror_gets_gift_wraps_sent_while_disconnected() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn case_n2_25_progress_saved_by_the_release_hides_nothing() {
     let wraps = BasicRelay::start(gift_wraps(1));
     let unpageable = BasicRelay::start(notes(400)).with(Quirk::IgnoresUntil);
-    let released = Program::released();
+    let released = Release::First.program();
     let folder = Folder::new();
     released.ok(&folder.path(), &["topic", "new", "lobby"]);
     for relay in [&wraps, &unpageable] {

@@ -421,7 +421,7 @@ pub(crate) fn now_ms() -> u64 {
 }
 
 /// Keeps permissions, because a node checks who can read its key.
-fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     if !from.is_dir() {
         return fs::copy(from, to).map(drop);
     }

@@ -23,7 +23,7 @@ fn beside_the_tests(name: &str) -> PathBuf {
     let binary = profile.join(name);
     assert!(
         binary.exists(),
-        "{} is missing: `cargo build` builds `osier`, and `cargo xtask test it` the releases",
+        "{} is missing: `cargo build` builds `osier`, and `cargo xtask test all-releases` the releases",
         binary.display()
     );
     binary
@@ -42,36 +42,12 @@ pub(crate) struct Program {
 impl Program {
     /// The one under test.
     pub(crate) fn present() -> Self {
-        Self::of(binary())
+        Self::named("osier")
     }
 
-    /// Those that users have, oldest first. `crates/xtask/src/released.rs` names the commits too.
-    pub(crate) fn releases() -> [Self; 3] {
-        [
-            Self::released(),
-            Self::released_with_buckets(),
-            Self::released_with_checkpoints(),
-        ]
-    }
-
-    /// The first release.
-    pub(crate) fn released() -> Self {
-        Self::of(beside_the_tests("osier-e7f97f7"))
-    }
-
-    /// The second release: it has buckets, but signs no checkpoints.
-    pub(crate) fn released_with_buckets() -> Self {
-        Self::of(beside_the_tests("osier-9f6db0f"))
-    }
-
-    /// The third release, 0.2.0: it signs checkpoints, retracts messages and shares a space's grants.
-    pub(crate) fn released_with_checkpoints() -> Self {
-        Self::of(beside_the_tests("osier-efb00b8"))
-    }
-
-    fn of(binary: PathBuf) -> Self {
+    pub(super) fn named(name: &str) -> Self {
         Self {
-            binary,
+            binary: beside_the_tests(name),
             wrapper: Vec::new(),
             address: Ipv4Addr::LOCALHOST.into(),
         }

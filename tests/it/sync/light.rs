@@ -13,6 +13,7 @@ use crate::support::{
     node::{Folder, Node, is_complete, lines, reaches},
     ok,
     program::Program,
+    release::Release,
     wait_until,
 };
 
@@ -234,9 +235,9 @@ fn a_ticket_names_the_relay_of_each_archive() {
 
 /// `LGT-2`.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn a_light_member_is_a_replay_node_until_its_archive_is_upgraded() {
-    for release in Program::releases() {
+    for release in Release::programs(..Release::V0_3) {
         let owner = large_owner(&release);
         let member = light_member(&owner);
         until_shown(&member, "new 59");

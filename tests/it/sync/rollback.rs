@@ -14,6 +14,7 @@ use crate::support::{
     node::{Folder, Node, is_complete, lines},
     poll,
     program::Program,
+    release::Release,
 };
 
 /// The entries that the lost copy writes.
@@ -67,10 +68,10 @@ fn the_original_hides_no_stale_copy_that_a_session_showed() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn a_declaration_after_a_rollback_completes_a_released_member() {
     let setting = Setting {
-        others: Program::released_with_checkpoints(),
+        others: Release::V0_2.program(),
         ..Setting::on_loopback()
     };
     let owner = new_owner(&setting.owner);

@@ -5,6 +5,7 @@ use crate::support::{
     node::{Folder, Node},
     ok,
     program::Program,
+    release::Release,
 };
 
 #[test]
@@ -57,9 +58,9 @@ fn a_ticket_wrapped_by_mail_is_accepted() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn space_tickets_work_across_versions() {
-    let old = Program::released();
+    let old = Release::First.program();
     let new = Program::present();
     for programs in [[&old, &new], [&new, &old]] {
         let [owner, member] = programs.map(|program| Node::start_of(program, Folder::new()));
@@ -84,9 +85,9 @@ fn space_tickets_work_across_versions() {
 }
 
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn an_unlabelled_topic_joined_as_a_space_does_not_wait_forever() {
-    let owner = Node::start_of(&Program::released(), Folder::new());
+    let owner = Node::start_of(&Release::First.program(), Folder::new());
     let joiner = Node::start();
     joiner.ok(&["space", "join", &owner.new_topic("chat")]);
     let (code, error) = fails(

@@ -7,6 +7,7 @@ use crate::support::{
     node::{Folder, Node, arg, is_complete, lines},
     ok,
     program::Program,
+    release::Release,
     wait_until,
 };
 
@@ -216,9 +217,9 @@ fn a_bucket_keeps_values_and_loses_the_retracted_ones() {
 
 /// `VAL-4`, `VAL-11`.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs older releases"]
 fn a_released_archive_carries_values_and_proves_them_once_it_is_upgraded() {
-    for release in Program::releases() {
+    for release in Release::programs(..Release::V0_3) {
         let archive = Node::start_of(&release, Folder::new());
         let ticket = archive.new_topic(TOPIC);
         archive.publish_lines(TOPIC, &lines("earlier", 20));

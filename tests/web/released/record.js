@@ -1,4 +1,4 @@
-// Records a profile with a release's module: node released/record.js PACKAGE OUT
+// Records a profile with a release's module: node released/record.js PACKAGE OUT [--closed]
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { until } from "../support/wait.js";
 /** The profile remembers its relay's port. Systems hand out only higher ones by themselves. */
 const RELAY_PORT = 23_817;
 
-const [unpacked, out] = process.argv.slice(2);
+const [unpacked, out, flag] = process.argv.slice(2);
 const directories = {
   ...CHAT,
   "/osier/dist/": pathToFileURL(join(unpacked, "dist/")),
@@ -20,7 +20,7 @@ const directories = {
   "/sdk/": new URL("../support/page/", import.meta.url),
 };
 const site = await serveSite(directories, 0);
-const archive = await Archive.start(3, RELAY_PORT);
+const archive = await Archive.start(3, RELAY_PORT, flag === "--closed");
 const browser = await launch();
 const tab = await browser.newPage();
 await tab.goto(`${site.origin}/sdk/index.html`);
@@ -38,6 +38,7 @@ await until("nothing is pending", () => {
 });
 await archive.close();
 await tab.evaluate(async () => {
+  await app.channel.set("profile", "name", "set offline");
   await app.channel.publish("offline 1");
   await app.channel.publish("offline 2");
 });
@@ -63,5 +64,5 @@ for (const name of ["key", "store.redb"]) {
   const content = readFileSync(join(archive.node.dataDir, name));
   writeFileSync(join(out, `archive-${name}.gz`), gzipSync(content));
 }
-const profile = { node, relayPort: RELAY_PORT, messages };
+const profile = { node, relayPort: RELAY_PORT, messages, values: ["set offline"] };
 writeFileSync(join(out, "profile.json"), `${JSON.stringify(profile, null, 2)}\n`);

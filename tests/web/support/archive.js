@@ -16,15 +16,15 @@ export class Archive {
    * Creates a space whose channel `general` has the messages "1" to `count`.
    * @param {number} count
    */
-  static async start(count, port = 0) {
+  static async start(count, port = 0, closed = false) {
     const archive = await Archive.run(join(emptyDir(), "data"), port);
-    archive.space = await archive.node.createSpace("Osier chat");
+    archive.space = await archive.node.createSpace("Osier chat", { closed });
     archive.general = await archive.space.createTopic("general");
     for (let first = 1; first <= count; first += BATCH) {
       const batch = numbers(first, Math.min(first + BATCH - 1, count));
       await archive.node.publish(archive.general.id, ...batch);
     }
-    archive.ticket = await archive.space.ticket();
+    archive.ticket = await (closed ? archive.space.invite() : archive.space.ticket());
     return archive;
   }
 

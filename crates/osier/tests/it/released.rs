@@ -8,4 +8,5 @@
 mod chat;
 mod types;
 mod v0_2;
+mod v0_3;
 mod watch;

@@ -15,6 +15,7 @@ use crate::support::{
     node::{Folder, Node, is_complete},
     ok,
     program::Program,
+    release::Release,
     wait_until,
 };
 
@@ -241,10 +242,10 @@ fn requests_that_came_through_a_node_without_groups_are_not_served() {
 
 /// GRP-202: the second node stays on the older release.
 #[test]
-#[ignore = "needs the earlier releases"]
+#[ignore = "needs a release"]
 fn groups_of_an_older_release_keep_working() {
     // The first release has no groups.
-    for release in &Program::releases()[1..] {
+    for release in &Release::programs(Release::Second..) {
         share_a_group_with(release);
     }
 }

@@ -10,6 +10,7 @@ use crate::support::{
     node::{Folder, Node, arg, lines},
     ok,
     program::Program,
+    release::Release,
 };
 
 /// The entries of the download that breaks off.
@@ -76,9 +77,9 @@ fn an_archive_restored_from_its_bucket_answers_for_its_first_run() {
 
 /// The owner has more writing runs than a checkpoint of that release lists, and never returns.
 #[test]
-#[ignore = "needs the earlier releases; takes long"]
+#[ignore = "needs older releases; takes long"]
 fn a_complete_topic_stays_complete_through_an_upgrade() {
-    let release = Program::released_with_checkpoints();
+    let release = Release::V0_2.program();
     let owner = new_owner(&release);
     let archive = new_archive(&release, &owner);
     let member = new_member(&release, &archive);
