@@ -10,21 +10,8 @@ permissions:
   contents: read
 
 jobs:
-  everything:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 180
-    # The tests install Debian's packages and create network namespaces, so they need root.
-    container:
-      image: rust:1-bookworm
-      options: --privileged --init
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          # The earlier releases are built from history.
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: ./.github/actions/tools
-      - run: .ci/run
+  every-change:
+    uses: ./.github/workflows/ci-run.yml
 
   # As an ordinary user, with nothing installed but Rust.
   cargo-test:

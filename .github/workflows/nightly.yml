@@ -1,4 +1,4 @@
-# Checks that can fail without a change to the code. A failure blocks the next release.
+# The slow checks, and those that can fail without a change to the code. A failure blocks the next release.
 # No host has run this workflow yet; only actionlint has checked it.
 name: nightly
 
@@ -21,13 +21,7 @@ jobs:
       - uses: ./.github/actions/tools
       - run: cargo xtask search --seconds 3600
 
-  advisories:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - run: rustup toolchain install
-      - run: cargo install --locked cargo-deny@0.19.0
-      - run: cargo deny check advisories
+  full:
+    uses: ./.github/workflows/ci-run.yml
+    with:
+      full: true

@@ -10,6 +10,11 @@ permissions:
   contents: read
 
 jobs:
+  full:
+    uses: ./.github/workflows/ci-run.yml
+    with:
+      full: true
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
@@ -25,7 +30,7 @@ jobs:
       - run: cargo xtask dist
       - name: Check that the tag names this version
         run: test "$(target/dist/osier -V)" = "osier ${GITHUB_REF_NAME#v}"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           if-no-files-found: error
@@ -39,13 +44,13 @@ jobs:
 
   # A job of its own, so that no build script runs with the right to write.
   draft:
-    needs: build
+    needs: [full, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "" ./*

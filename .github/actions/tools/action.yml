@@ -5,6 +5,6 @@ runs:
   steps:
     - run: rustup toolchain install
       shell: bash
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none

@@ -1,11 +1,11 @@
-//! Every check that is not a test.
+//! The linters for the native build and the documents.
 
 use anyhow::{Context, Result};
 
 use crate::{
-    api, arrows, chart, features, format, platforms,
+    api, arrows, chart, features, format,
     process::Cmd,
-    report, spec, tidy, web,
+    report, spec, tidy,
     workspace::{MANIFESTS, Workspace},
 };
 
@@ -17,6 +17,7 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
         arrows::run(),
         spec::run(),
         chart::check(),
+        features::dependencies(),
     ])?;
     for manifest in MANIFESTS {
         Cmd::new("cargo clippy --locked --workspace --all-targets")
@@ -31,9 +32,6 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
             .run()?;
     }
     api::run(workspace)?;
-    features::run()?;
-    platforms::run(workspace)?;
-    web::lint(workspace)?;
     println!("\nall checks passed");
     Ok(())
 }

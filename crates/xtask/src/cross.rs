@@ -1,7 +1,7 @@
 //! A toolchain with the standard library of other targets: rustup's where it can download them, and
 //! otherwise conda-forge's.
 
-use std::env;
+use std::{env, fs::File};
 
 use anyhow::{Result, bail};
 
@@ -16,6 +16,9 @@ const CONDA_RUST: &str = "1.96.0";
 
 /// A cargo that can compile for `targets`.
 pub(crate) fn cargo(workspace: &Workspace, targets: &[&str]) -> Result<Cmd> {
+    // Tasks run side by side, and only one may install a toolchain.
+    let turn = File::open("rust-toolchain.toml")?;
+    turn.lock()?;
     let added = Cmd::new("rustup target add").args(targets).output();
     if added.is_ok() {
         return Ok(Cmd::program("cargo"));

@@ -17,6 +17,16 @@ const OPTIONAL: [&str; 5] = [
 const WITH_C: [&str; 2] = ["blake3", "ring"];
 
 pub(crate) fn run() -> Result<()> {
+    dependencies()?;
+    // The program has all the features of the library, and `search` besides.
+    Cmd::new("cargo clippy --locked --package osier-cli --no-default-features -- -D warnings")
+        // The stand-in for a bucket has no size, and the map of open buckets is then always empty.
+        .args(["-A", "clippy::zero_sized_map_values"])
+        .run()
+}
+
+/// The part that compiles nothing.
+pub(crate) fn dependencies() -> Result<()> {
     let mut findings = built_twice()?;
     for package in packages("")? {
         if OPTIONAL.contains(&package.as_str()) {
@@ -30,12 +40,7 @@ pub(crate) fn run() -> Result<()> {
             ));
         }
     }
-    report::findings(&findings)?;
-    // The program has all the features of the library, and `search` besides.
-    Cmd::new("cargo clippy --locked --package osier-cli --no-default-features -- -D warnings")
-        // The stand-in for a bucket has no size, and the map of open buckets is then always empty.
-        .args(["-A", "clippy::zero_sized_map_values"])
-        .run()
+    report::findings(&findings)
 }
 
 /// The packages that `cargo test` would compile with other features than `cargo run`.

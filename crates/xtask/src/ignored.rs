@@ -6,27 +6,71 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::{
-    left_out::LeftOut, need::Need, process::Cmd, report, test, tool::Tool, workspace::Workspace,
+    left_out::LeftOut,
+    need::Need,
+    process::Cmd,
+    released, report, system,
+    test::{self, Suite},
+    tool::Tool,
+    workspace::Workspace,
 };
+
+/// The packages whose tests run nodes on real clocks.
+const END_TO_END: [&str; 2] = ["osier-tests", "osier"];
+
+/// End-to-end tests that run at once, for each core. They mostly wait for real clocks.
+const END_TO_END_PER_CORE: usize = 3;
+
+/// The modules of the simulator's tests that run fixed seeds.
+const SEEDS: [&str; 3] = ["seeds::", "closed::", "groups::"];
 
 #[derive(Debug, PartialEq, Eq)]
 struct IgnoredTest {
+    package: String,
     name: String,
     needs: Vec<Need>,
 }
 
-/// Runs the ignored tests among those that nextest's `filter` selects, `jobs` at a time.
-pub(crate) fn run(
-    workspace: &Workspace,
-    filter: &str,
-    jobs: usize,
-    left_out: &mut LeftOut,
-) -> Result<()> {
-    let tests = list(workspace, filter)?;
-    let needs: BTreeSet<Need> = tests.iter().flat_map(|test| test.needs.clone()).collect();
-    let mut nextest = test::nextest(workspace, filter)?
+impl IgnoredTest {
+    /// Never empty, so that the full run has every test.
+    fn suites(&self) -> &'static [Suite] {
+        if self.needs.contains(&Need::OlderReleases) {
+            &[Suite::AllReleases]
+        } else if self.needs.contains(&Need::Release) {
+            &[Suite::NewestRelease, Suite::AllReleases]
+        } else if !self.needs.contains(&Need::Time) {
+            &[Suite::It]
+        } else if self.is_end_to_end() {
+            &[Suite::ItLong]
+        } else if SEEDS.iter().any(|module| self.name.starts_with(module)) {
+            &[Suite::Seeds]
+        } else {
+            &[Suite::Long]
+        }
+    }
+
+    fn is_end_to_end(&self) -> bool {
+        END_TO_END.contains(&self.package.as_str())
+    }
+}
+
+/// Runs the ignored tests that belong to `suite`.
+pub(crate) fn run(workspace: &Workspace, suite: Suite, left_out: &mut LeftOut) -> Result<()> {
+    let mut tests = list(workspace)?;
+    tests.retain(|test| test.suites().contains(&suite));
+    ensure!(!tests.is_empty(), "the suite has no tests");
+    let mut jobs = system::cores();
+    if tests.iter().all(IgnoredTest::is_end_to_end) {
+        jobs *= END_TO_END_PER_CORE;
+    }
+    let mut nextest = test::nextest(workspace, "all()")?
         .args(["--run-ignored", "only", "-j", &jobs.to_string()])
-        .args(["--", "--exact"]);
+        .args(["--", "--exact"])
+        .args(tests.iter().map(|test| &test.name));
+    if suite == Suite::NewestRelease {
+        nextest = nextest.env("OSIER_TEST_RELEASE", released::NEWEST);
+    }
+    let needs: BTreeSet<Need> = tests.iter().flat_map(|test| test.needs.clone()).collect();
     let mut results = Vec::new();
     for need in needs {
         let with_need = tests.iter().filter(|test| test.needs.contains(&need));
@@ -47,11 +91,10 @@ pub(crate) fn run(
     report::all(results)
 }
 
-fn list(workspace: &Workspace, filter: &str) -> Result<Vec<IgnoredTest>> {
+fn list(workspace: &Workspace) -> Result<Vec<IgnoredTest>> {
     let listing = Tool::Nextest
         .command(workspace)?
-        .args("nextest list --run-ignored only --message-format json -E".split(' '))
-        .args([filter])
+        .args("nextest list --run-ignored only --message-format json".split(' '))
         .output()?;
     let listing: Value = serde_json::from_str(&listing)?;
     let binaries = listing["rust-suites"].as_object();
@@ -70,7 +113,9 @@ fn list(workspace: &Workspace, filter: &str) -> Result<Vec<IgnoredTest>> {
         let path = binary["binary-path"].as_str();
         let path = path.context("nextest listed a binary without a path")?;
         let printed = Cmd::program(path).args(["--exact"]).args(&names).output()?;
-        let found = parse(&printed)?;
+        let package = binary["package-name"].as_str();
+        let package = package.context("nextest listed a binary without a package")?;
+        let found = parse(package, &printed)?;
         ensure!(
             found.len() == names.len(),
             "{path} did not report all of its ignored tests:\n{printed}"
@@ -81,7 +126,7 @@ fn list(workspace: &Workspace, filter: &str) -> Result<Vec<IgnoredTest>> {
 }
 
 /// Reads lines such as `test sync::nat ... ignored, needs root`.
-fn parse(printed: &str) -> Result<Vec<IgnoredTest>> {
+fn parse(package: &str, printed: &str) -> Result<Vec<IgnoredTest>> {
     let mut tests = Vec::new();
     for line in printed.lines() {
         let Some((name, reason)) = line.split_once(" ... ignored") else {
@@ -90,7 +135,12 @@ fn parse(printed: &str) -> Result<Vec<IgnoredTest>> {
         let name = name.trim_start_matches("test ").to_owned();
         let needs = Need::parse(reason.trim_start_matches(", "))
             .with_context(|| format!("cannot tell what {name} needs"))?;
-        tests.push(IgnoredTest { name, needs });
+        let package = package.to_owned();
+        tests.push(IgnoredTest {
+            package,
+            name,
+            needs,
+        });
     }
     Ok(tests)
 }
@@ -103,10 +153,11 @@ mod tests {
     fn needs_are_read_from_the_output_of_a_test_binary() {
         let printed = "running 1 test\ntest a::b ... ignored, needs root\n\ntest result: ok.";
         let expected = IgnoredTest {
+            package: "osier".to_owned(),
             name: "a::b".to_owned(),
             needs: vec![Need::Root],
         };
-        assert_eq!(parse(printed).unwrap(), [expected]);
-        parse("test a::b ... ignored").unwrap_err();
+        assert_eq!(parse("osier", printed).unwrap(), [expected]);
+        parse("osier", "test a::b ... ignored").unwrap_err();
     }
 }

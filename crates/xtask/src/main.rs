@@ -67,12 +67,24 @@ enum Task {
         #[arg(long, default_value_t = 600)]
         seconds: u64,
     },
-    /// Run every check that is not a test, cheapest first
+    /// Run the linters for the native build and the documents, cheapest first
     Ci,
     /// Build the release files into target/dist
     Dist,
     /// Build the WebAssembly module into sdk/typescript/wasm
-    Web,
+    Web {
+        /// Run clippy on it instead
+        #[arg(long)]
+        lint: bool,
+    },
+    /// Build the program of the newest release, for the compatibility tests
+    Released {
+        /// Build those of all releases
+        #[arg(long)]
+        all: bool,
+    },
+    /// Look the dependencies up in the online database of security advisories
+    Advisories,
     /// Format all code
     Fmt {
         /// Change nothing; fail where something would change
@@ -126,7 +138,11 @@ fn run(task: Task) -> Result<()> {
         Task::Search { seconds } => search::run(seconds),
         Task::Ci => ci::run(&workspace),
         Task::Dist => dist::run(&workspace),
-        Task::Web => web::build(&workspace),
+        Task::Web { lint: true } => web::lint(&workspace),
+        Task::Web { lint: false } => web::build(&workspace),
+        Task::Released { all: true } => released::provide_all(&workspace),
+        Task::Released { all: false } => released::provide_newest(&workspace),
+        Task::Advisories => tidy::advisories(&workspace),
         Task::Fmt { check } => format::run(check),
         Task::Api => api::run(&workspace),
         Task::Arrows => arrows::run(),

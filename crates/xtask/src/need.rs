@@ -8,16 +8,19 @@ use crate::{released, system, tool, workspace::Workspace};
 pub(crate) enum Need {
     Time,
     Root,
-    Releases,
+    /// Works with the newest release, and with the older ones if they are built.
+    Release,
+    OlderReleases,
     S3,
     Azure,
     Faketime,
 }
 
-const REASONS: [(&str, Need); 6] = [
+const REASONS: [(&str, Need); 7] = [
     ("takes long", Need::Time),
     ("needs root", Need::Root),
-    ("needs the earlier releases", Need::Releases),
+    ("needs a release", Need::Release),
+    ("needs older releases", Need::OlderReleases),
     ("needs an S3 server", Need::S3),
     ("needs an Azure emulator", Need::Azure),
     ("needs libfaketime", Need::Faketime),
@@ -45,7 +48,8 @@ impl Need {
         match self {
             Self::Time => Ok(None),
             Self::Root => system::namespaces().map(|()| None),
-            Self::Releases => released::provide(workspace).map(|()| None),
+            Self::Release => released::provide_newest(workspace).map(|()| None),
+            Self::OlderReleases => released::provide_all(workspace).map(|()| None),
             Self::S3 => Ok(Some(("OSIER_TEST_WEED", tool::seaweedfs(workspace)?))),
             Self::Azure => Ok(Some(("OSIER_TEST_AZURITE", tool::azurite(workspace)?))),
             Self::Faketime => Ok(Some(("OSIER_TEST_FAKETIME", system::faketime()?))),

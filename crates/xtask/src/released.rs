@@ -11,61 +11,104 @@ use crate::{
     workspace::{Workspace, git},
 };
 
-/// `Program` in `tests/it/support` names these commits too.
-const COMMITS: [&str; 3] = [
+pub(crate) const V0_2: &str = "efb00b826a0d1ab57a79767b20fcab114a2c86b0";
+
+/// Oldest first. `Release` in `tests/it/support` names these commits too.
+const ALL: [&str; 4] = [
     "e7f97f795b01a2601d133ce835c670135ee691c9",
     "9f6db0fbf1c15a45545fe9c5c509952d4d546c35",
-    "efb00b826a0d1ab57a79767b20fcab114a2c86b0",
+    V0_2,
+    "62471039e91d4f52391f975f4f2c234d087f90df",
 ];
 
-/// Puts the binaries beside the tests.
-pub(crate) fn provide(workspace: &Workspace) -> Result<()> {
-    for commit in COMMITS {
-        provide_one(workspace, commit)?;
+pub(crate) const NEWEST: &str = ALL[ALL.len() - 1];
+
+/// The releases before the newest, from 0.2.0 on. The SDKs of those are tested.
+pub(crate) fn older_with_sdks() -> impl Iterator<Item = &'static str> {
+    let with_sdks = ALL.into_iter().skip_while(|commit| *commit != V0_2);
+    with_sdks.filter(|commit| *commit != NEWEST)
+}
+
+/// The versions of third-party crates that a release is built with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Dependencies {
+    /// Those of its own lock file, as users have it.
+    Released,
+    /// Those of the current lock file, where its manifest allows. The tests have compiled them already,
+    /// so an update of the dependencies does not double the cost of every change's checks.
+    Current,
+}
+
+/// Puts the newest release's binary beside the tests.
+pub(crate) fn provide_newest(workspace: &Workspace) -> Result<()> {
+    provide(workspace, NEWEST, Dependencies::Current)
+}
+
+/// Puts the binaries of all releases beside the tests.
+pub(crate) fn provide_all(workspace: &Workspace) -> Result<()> {
+    for commit in ALL {
+        provide(workspace, commit, Dependencies::Released)?;
     }
     Ok(())
 }
 
-/// Unpacks the newest release, and returns the directory of its SDKs.
-pub(crate) fn sdks(workspace: &Workspace) -> Result<Utf8PathBuf> {
-    let [.., newest] = COMMITS;
+pub(crate) fn binary_name(commit: &str) -> String {
+    format!("osier-{}", &commit[..7])
+}
+
+/// Unpacks a release, and returns the directory of its SDKs.
+pub(crate) fn sdks(workspace: &Workspace, commit: &str) -> Result<Utf8PathBuf> {
     let source = workspace.target.join("released-source");
-    unpack(newest, &source)?;
+    unpack(commit, &source)?;
     Ok(source.join("sdk"))
 }
 
-fn provide_one(workspace: &Workspace, commit: &str) -> Result<()> {
-    let name = format!("osier-{}", &commit[..7]);
-    let kept = workspace.cache.join("released").join(&name);
+fn provide(workspace: &Workspace, commit: &str, dependencies: Dependencies) -> Result<()> {
+    let name = binary_name(commit);
+    let mut kept = workspace.cache.join("released").join(&name);
+    // The binary as it was released serves both purposes.
+    if !kept.exists() && dependencies == Dependencies::Current {
+        kept.set_extension("updated");
+    }
     if !kept.exists() {
         let source = workspace.target.join(&name);
-        build(workspace, commit, &source)?;
+        build(workspace, commit, dependencies, &source)?;
         copy(&source.join("target/debug/osier"), &kept)?;
         fs::remove_dir_all(source)?;
     }
-    let beside_the_tests = workspace.binary(&name);
-    if !beside_the_tests.exists() {
-        copy(&kept, &beside_the_tests)?;
-    }
-    Ok(())
+    copy(&kept, &workspace.binary(&name))
 }
 
-fn build(workspace: &Workspace, commit: &str, source: &Utf8Path) -> Result<()> {
+fn build(
+    workspace: &Workspace,
+    commit: &str,
+    dependencies: Dependencies,
+    source: &Utf8Path,
+) -> Result<()> {
     unpack(commit, source)?;
-    // With the current profile, and the features that an example activates, many third-party crates
-    // that the suites have built are used again. Those whose features differ are built once more.
+    // Only builds with the same profile share third-party crates.
     let manifest = source.join("Cargo.toml");
     let old = fs::read_to_string(&manifest)?;
     let current = fs::read_to_string("Cargo.toml")?;
     fs::write(manifest, with_dev_profile_of(&old, &current)?)?;
-    Cmd::new("cargo build --locked --workspace --bin osier --example watch")
+    let cargo = match dependencies {
+        // Cargo locks a build directory, and the current code's tests may be running.
+        Dependencies::Released => Cmd::new("cargo build --locked --package osier-cli")
+            .env("CARGO_BUILD_BUILD_DIR", workspace.target.join("released")),
+        Dependencies::Current => {
+            fs::copy("Cargo.lock", source.join("Cargo.lock"))?;
+            // The whole workspace enables the features that the tests were built with.
+            Cmd::new("cargo build --workspace --bin osier")
+                .env("CARGO_BUILD_BUILD_DIR", &workspace.target)
+                // Any wrapper gives the release's own crates other file names than the current ones
+                // have, even while their versions are equal.
+                .env("RUSTC_WORKSPACE_WRAPPER", "env")
+        }
+    };
+    cargo
         .env("CARGO_INCREMENTAL", "0")
-        // Only intermediate files are shared, so the current program and examples stay in place.
-        .env("CARGO_BUILD_BUILD_DIR", &workspace.target)
+        // Only intermediate files are shared, so the current program stays in place.
         .env("CARGO_TARGET_DIR", source.join("target"))
-        // Any wrapper gives the release's own crates other file names than the current ones have,
-        // even while their versions are equal.
-        .env("RUSTC_WORKSPACE_WRAPPER", "env")
         .dir(source)
         .run()
 }

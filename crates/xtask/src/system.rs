@@ -1,6 +1,6 @@
 //! System packages: installed when running as root on Debian, and [`Unavailable`] elsewhere.
 
-use std::{env, path::Path, thread};
+use std::{env, fs::File, path::Path, thread};
 
 use anyhow::{Result, bail};
 use cargo_metadata::semver::Version;
@@ -101,6 +101,9 @@ fn install_unless(present: bool, packages: &str) -> Result<()> {
              equivalents yourself: {packages}"
         )));
     }
+    // Tasks run side by side, and `apt-get update` fails instead of waiting for another one.
+    let turn = File::open("/var/lib/apt")?;
+    turn.lock()?;
     Cmd::new("apt-get update -qq").run()?;
     Cmd::new("apt-get install -y -qq --no-install-recommends")
         .args(packages.split(' '))

@@ -12,17 +12,11 @@ use crate::{
     clients, dist, ignored, interop,
     left_out::LeftOut,
     process::Cmd,
-    report, system,
+    released, report, system,
     tool::Tool,
     web,
     workspace::{Workspace, XTASK_MANIFEST},
 };
-
-/// The packages whose tests run nodes on real clocks.
-const END_TO_END: &str = "(package(osier-tests) | package(osier))";
-
-/// End-to-end tests that run at once, for each core. They mostly wait for real clocks.
-const END_TO_END_PER_CORE: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
@@ -30,20 +24,39 @@ pub(crate) enum Suite {
     Quick,
     /// The tests of these tasks
     Xtask,
-    /// Long searches: model checking, many simulator seeds, large property tests
-    Long,
-    /// End-to-end tests that need root, earlier releases, storage servers or much time
+    /// The rest of the simulator's fixed seeds
+    Seeds,
+    /// End-to-end tests that need root, a storage server or a wrong clock
     It,
-    /// The Debian package, installed into a clean root
-    Package,
-    /// The dashboard and the example page in a real browser
+    /// End-to-end tests with the program of the newest release
+    NewestRelease,
+    /// The dashboard and the example page in Chromium
     Browser,
-    /// The node as WebAssembly, and the chat example, in a real browser
+    /// The node as WebAssembly, and the chat example, in Chromium
     Web,
-    /// Third-party Nostr clients and a relay against a running node
-    Interop,
     /// Client generators, and the TypeScript and Python packages against a running node
     Clients,
+    /// Model checking, the largest scenarios, and large property tests
+    Long,
+    /// End-to-end tests that take long
+    ItLong,
+    /// End-to-end tests with the programs and SDKs of every release
+    AllReleases,
+    /// The tests of `web` in Firefox
+    Firefox,
+    /// One round of mishaps in a community of real processes
+    Day,
+    /// The Debian package, installed into a clean root
+    Package,
+    /// Third-party Nostr clients and a relay against a running node
+    Interop,
+}
+
+impl Suite {
+    fn name(self) -> String {
+        let value = self.to_possible_value().expect("no suite is hidden");
+        value.get_name().to_owned()
+    }
 }
 
 /// Runs `suites` in order, or every test if none is named. A failure does not stop later suites.
@@ -61,7 +74,7 @@ pub(crate) fn run(
     let mut summary = Vec::new();
     let mut results = Vec::new();
     for suite in suites {
-        let name = format!("{suite:?}").to_lowercase();
+        let name = suite.name();
         println!("\n== cargo xtask test {name}");
         let start = Instant::now();
         let left_out_before = left_out.count();
@@ -76,7 +89,7 @@ pub(crate) fn run(
             }
             Ok(Some(())) => format!("passed in {seconds} s"),
         };
-        summary.push(format!("suite {name:<7} {outcome}"));
+        summary.push(format!("suite {name:<14} {outcome}"));
         results.push(result.map(drop).with_context(|| format!("suite {name}")));
     }
     println!("\n{}", summary.join("\n"));
@@ -86,17 +99,26 @@ pub(crate) fn run(
 
 fn run_suite(workspace: &Workspace, suite: Suite, left_out: &mut LeftOut) -> Result<()> {
     build()?;
-    let cores = system::cores();
     match suite {
         Suite::Quick => Cmd::new("cargo test --no-fail-fast").run(),
         Suite::Xtask => Cmd::new("cargo test --manifest-path")
             .args([XTASK_MANIFEST])
             .run(),
-        Suite::Long => ignored::run(workspace, &format!("not {END_TO_END}"), cores, left_out),
-        Suite::It => ignored::run(workspace, END_TO_END, END_TO_END_PER_CORE * cores, left_out),
+        Suite::Long | Suite::Seeds | Suite::ItLong | Suite::It | Suite::NewestRelease => {
+            ignored::run(workspace, suite, left_out)
+        }
+        Suite::AllReleases => {
+            released::provide_all(workspace)?;
+            report::all([
+                ignored::run(workspace, suite, left_out),
+                clients::with_older_releases(workspace),
+            ])
+        }
         Suite::Package => dist::test(workspace),
         Suite::Browser => browser(workspace),
-        Suite::Web => web::test(workspace),
+        Suite::Web => web::in_chromium(workspace),
+        Suite::Firefox => web::in_firefox(workspace),
+        Suite::Day => web::day(workspace),
         Suite::Clients => clients::run(workspace),
         Suite::Interop => interop::run(workspace, left_out),
     }
@@ -120,4 +142,25 @@ fn browser(workspace: &Workspace) -> Result<()> {
     cmd("npm test")
         .env("OSIER_BINARY", workspace.binary("osier"))
         .run()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_full_run_has_every_suite() {
+        let script = include_str!("../../../.ci/run");
+        for suite in Suite::value_variants() {
+            let call = match suite {
+                Suite::Quick => "step cargo test --no-fail-fast".to_owned(),
+                other => format!("suite {}", other.name()),
+            };
+            let mut lines = script.lines();
+            assert!(
+                lines.any(|line| line.ends_with(&call)),
+                ".ci/run lacks `{call}`"
+            );
+        }
+    }
 }

@@ -40,7 +40,14 @@ fn workflows(workspace: &Workspace) -> Result<()> {
     tool::actionlint(workspace)?.args(workflows).run()
 }
 
-/// Leaves out `advisories`, which downloads a database and can fail without any change here.
+/// Not part of [`run`], because it downloads a database and can fail without any change here.
+pub(crate) fn advisories(workspace: &Workspace) -> Result<()> {
+    Tool::Deny
+        .command(workspace)?
+        .args(["--locked", "check", "advisories"])
+        .run()
+}
+
 fn dependencies(workspace: &Workspace) -> Result<()> {
     report::all(MANIFESTS.map(|manifest| {
         Tool::Deny

@@ -32,9 +32,24 @@ pub(crate) fn lint(workspace: &Workspace) -> Result<()> {
         .run()
 }
 
-pub(crate) fn test(workspace: &Workspace) -> Result<()> {
-    system::node()?;
+pub(crate) fn in_chromium(workspace: &Workspace) -> Result<()> {
     system::chromium()?;
+    test(workspace, &["lint", "test"])
+}
+
+pub(crate) fn in_firefox(workspace: &Workspace) -> Result<()> {
+    system::firefox()?;
+    test(workspace, &["test:firefox"])
+}
+
+pub(crate) fn day(workspace: &Workspace) -> Result<()> {
+    system::chromium()?;
+    test(workspace, &["day"])
+}
+
+/// Runs npm scripts of `tests/web`.
+fn test(workspace: &Workspace, scripts: &[&str]) -> Result<()> {
+    system::node()?;
     build(workspace)?;
     let sdk = |line| Cmd::new(line).dir("sdk/typescript").run();
     sdk("npm ci --no-audit --no-fund --ignore-scripts")?;
@@ -43,16 +58,13 @@ pub(crate) fn test(workspace: &Workspace) -> Result<()> {
         Cmd::new(line)
             .dir("tests/web")
             .env("OSIER_BINARY", workspace.binary("osier"))
-            .run()
     };
-    npm("npm ci --no-audit --no-fund --ignore-scripts")?;
-    let in_chromium = report::all([npm("npm run lint"), npm("npm test"), npm("npm run day")]);
-    // A machine without Firefox still tests in Chromium, and a failure there comes first.
-    if let Err(missing) = system::firefox() {
-        in_chromium?;
-        return Err(missing);
-    }
-    report::all([in_chromium, npm("npm run test:firefox")])
+    npm("npm ci --no-audit --no-fund --ignore-scripts").run()?;
+    report::all(
+        scripts
+            .iter()
+            .map(|script| npm("npm run").args([script]).run()),
+    )
 }
 
 fn cargo(workspace: &Workspace, command: &str) -> Result<Cmd> {
