@@ -97,10 +97,10 @@ fn broken_rule(body: &Gossip) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use osier_core::testing::{Chain, secret, topic};
+    use osier_view::{Lsn, Summary};
 
     use super::*;
     use crate::limit::GOSSIP_PAYLOAD_BYTES_MAX as ROOM;
-    use osier_view::{Lsn, Summary};
 
     fn message(sequence: u64, body: Gossip) -> GossipMessage {
         GossipMessage {

@@ -45,9 +45,9 @@ pub(crate) fn holds(
 #[cfg(test)]
 mod tests {
     use osier_core::{RequestId, Role, TopicSecret, testing::secret};
+    use osier_view::Summary;
 
     use super::*;
-    use osier_view::Summary;
 
     fn keys(name: &str) -> TopicKeys {
         TopicKeys::derive(secret(1).node_id(), &TopicSecret::from_bytes([3; 32]), name)

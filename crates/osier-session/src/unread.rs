@@ -202,10 +202,10 @@ fn parse(text: &str) -> Option<ReadMark> {
 #[cfg(test)]
 mod tests {
     use osier_core::testing::{Chain, secret, topic};
+    use osier_view::Source;
 
     use super::*;
     use crate::testing::{MemorySource, without_text};
-    use osier_view::Source;
 
     const STORE: StoreId = StoreId::from_bytes([7; 16]);
 

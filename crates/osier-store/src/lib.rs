@@ -55,9 +55,9 @@ pub use file::sole::SoleFile;
 pub use offload::step::OffloadStep;
 #[cfg(any(test, feature = "testing"))]
 pub use offload::testing::MemoryBucket;
-pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 // Types that projections need.
 pub use osier_core::StoreId;
+pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 pub use osier_view::{LogRow, Lsn, View, ViewError};
 pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention, Unreplicated, Unseen};
 pub use snapshot::Snapshot;

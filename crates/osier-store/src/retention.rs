@@ -219,9 +219,8 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
 
 #[cfg(test)]
 mod tests {
-    use osier_core::StoreId;
     use osier_core::{
-        Role,
+        Role, StoreId,
         testing::{Chain, topic},
     };
 

@@ -97,9 +97,8 @@ fn drop_from_entry(
 
 #[cfg(test)]
 mod tests {
-    use osier_core::StoreId;
     use osier_core::{
-        Entry,
+        Entry, StoreId,
         testing::{Chain, topic},
     };
     use osier_view::View;
