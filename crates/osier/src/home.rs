@@ -20,6 +20,17 @@ const SMALL_FILE_BYTES_MAX: u64 = 64 * 1024;
 /// The permission bits of users outside a file's group.
 const OTHERS: u32 = 0o007;
 
+/// What a node or its daemon replaces or deletes in the data directory, whatever it finds there.
+const OVERWRITTEN: [&str; 7] = [
+    "p2p.port",
+    "relay.port",
+    "restored-without-key",
+    "run.json",
+    "run.json.new",
+    "search-index",
+    "store.redb.wal",
+];
+
 /// A node's data directory, and what can be done with it while the node is closed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
@@ -80,6 +91,17 @@ impl Home {
     /// Whether a node was ever started here.
     pub fn is_initialised(&self) -> bool {
         self.key_path().exists() || self.public_key_path().exists()
+    }
+
+    /// Whether a node may destroy a file that is put at `path`, which need not exist.
+    pub(crate) fn overwrites(&self, path: &Path) -> bool {
+        let is_overwritten = || {
+            let path = std::path::absolute(path).ok()?;
+            let path = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
+            let inside = path.strip_prefix(self.dir.canonicalize().ok()?).ok()?;
+            Some(OVERWRITTEN.iter().any(|name| inside.starts_with(name)))
+        };
+        is_overwritten().unwrap_or(false)
     }
 
     /// Creates the directory for its owner only, unless it exists.

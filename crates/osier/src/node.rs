@@ -260,8 +260,14 @@ impl Osier {
     /// Copies a snapshot of the store to a new file and returns its size in bytes.
     ///
     /// # Errors
-    /// If the file is there already or cannot be written.
+    /// If the file is there already, is one that the node uses, or cannot be written.
     pub async fn backup(&self, to: &Path) -> Result<u64> {
+        if self.home().overwrites(to) {
+            return Err(Error::invalid(format!(
+                "the node uses {} itself, and would overwrite a backup there; give another name",
+                to.display()
+            )));
+        }
         let store = self.inner.store()?;
         let to = to.to_owned();
         blocking(move || {

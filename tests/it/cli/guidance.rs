@@ -229,6 +229,18 @@ pub(super) fn suggested(text: &str) -> Vec<&str> {
 }
 
 #[test]
+fn a_backup_is_refused_where_the_node_would_overwrite_it() {
+    let folder = Folder::new();
+    let data = folder.path();
+    ok(&data, &["topic", "new", "diary"]);
+    for name in ["store.redb.wal", "../data/run.json"] {
+        let (_, error) = fails(&data, &["backup", &arg(&data.join(name))]);
+        assert!(error.contains("would overwrite"), "{error}");
+    }
+    ok(&data, &["backup", &arg(&data.join("store.redb.backup"))]);
+}
+
+#[test]
 fn a_backup_restored_without_its_key_gets_one_new_identity() {
     let old = Folder::new();
     let new = Folder::new();
