@@ -10,7 +10,10 @@ trap print_times EXIT
 step() {
   local outcome=passed TIMEFORMAT='%0R %0U %0S' clock="$records/$BASHPID.clock" wall user system
   printf '\n==== %s\n' "$*"
-  { time "$@" 2>&3 3>&- || outcome=FAILED; } 3>&2 2>"$clock"
+  # Outside a subshell, `time` would add the background steps that end meanwhile.
+  (
+    time "$@" 2>&3 3>&-
+  ) 3>&2 2>"$clock" || outcome=FAILED
   read -r wall user system < <(tail -n 1 "$clock")
   printf '%-6s %5d s %5d s  %s\n' "$outcome" "$wall" $((user + system)) "$*${remark:-}" | tee -a "$records/times"
 }
