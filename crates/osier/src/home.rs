@@ -99,7 +99,12 @@ impl Home {
             let path = std::path::absolute(path).ok()?;
             let path = path.parent()?.canonicalize().ok()?.join(path.file_name()?);
             let inside = path.strip_prefix(self.dir.canonicalize().ok()?).ok()?;
-            Some(OVERWRITTEN.iter().any(|name| inside.starts_with(name)))
+            // A restore keeps the old store's write-ahead log beside that store.
+            let is_kept_log = inside
+                .to_string_lossy()
+                .starts_with("store.redb.before-restore-")
+                && inside.extension() == Some("wal".as_ref());
+            Some(is_kept_log || OVERWRITTEN.iter().any(|name| inside.starts_with(name)))
         };
         is_overwritten().unwrap_or(false)
     }

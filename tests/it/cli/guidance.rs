@@ -233,7 +233,11 @@ fn a_backup_is_refused_where_the_node_would_overwrite_it() {
     let folder = Folder::new();
     let data = folder.path();
     ok(&data, &["topic", "new", "diary"]);
-    for name in ["store.redb.wal", "../data/run.json"] {
+    for name in [
+        "store.redb.wal",
+        "store.redb.before-restore-1.wal",
+        "../data/run.json",
+    ] {
         let (_, error) = fails(&data, &["backup", &arg(&data.join(name))]);
         assert!(error.contains("would overwrite"), "{error}");
     }
