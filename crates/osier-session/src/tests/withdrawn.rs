@@ -62,3 +62,15 @@ fn a_voucher_that_the_provider_held_still_vouches() {
     let ends = pair.provider_ends.as_slice();
     assert!(matches!(ends, [ProviderEnd::Served { .. }]), "{ends:?}");
 }
+
+/// `CMP-8`: a new grant lets the missing entries in again, but the one repair fetches only the last.
+#[test]
+fn a_provider_is_not_blamed_for_holes_that_a_revocation_has_opened() {
+    let all = entries(3, 3);
+    let (client, provider) = stores(&all[..2], &all);
+    let mut pair = Pair::new(PairConfig::new(&client, &provider));
+    client.withdraw(&all[0]);
+    client.withdraw(&all[1]);
+    let end = pair.run().client_end();
+    assert!(matches!(end, ClientEnd::LogChanged), "{end:?}");
+}

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use osier_core::{
     Coverage, Entry, EntryHash, Kind, OrderKey, Role, StoreId, Verified,
+    limit::AUTHOR_TIPS_MAX,
     testing::{Chain, topic},
 };
 use osier_view::View;
@@ -453,4 +454,25 @@ fn too_many_moderation_records_are_refused_and_not_cut_short() {
     };
     assert_eq!(list(3).unwrap().len(), 3);
     assert!(list(2).unwrap_err().cause.contains("more than 2 entries"));
+}
+
+/// `STO-222`: each removal brings another tip out of overflow, which the same commit must drop too.
+#[test]
+fn a_commit_drops_more_gap_tips_than_a_row_holds() {
+    let store = ring(Retention::Newest { entries: 1 });
+    let mut recent = Chain::new(1);
+    commit(&store, &[5_000, 6_000].map(|ms| recent.at(ms).next(b"new")));
+    store.prune(topic(), 7_000, None).unwrap();
+    assert!(floor(&store).is_some());
+
+    let mut old = Chain::new(2);
+    let mut tips = Vec::new();
+    for _ in 0..2 * AUTHOR_TIPS_MAX {
+        old.next(b"missing");
+        tips.push(old.at(1_000).next(b"tip"));
+    }
+    commit(&store, &tips);
+    let latest = tips.last().unwrap().hash();
+    assert_eq!(held(&store, &tips), BTreeSet::from([latest]));
+    clean(&store);
 }

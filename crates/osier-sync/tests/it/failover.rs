@@ -1,9 +1,9 @@
 //! Provider selection and failover (`POL-218`).
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use osier_core::{Duration, NodeId, Role};
-use osier_policy::Rule;
+use osier_policy::{Rank, Rule};
 use osier_session::{ClientEnd, Mode};
 use osier_status::{SyncEvent, TopicPhase};
 use osier_sync::{Input, Output, SessionEvent, SessionKey, TopicSetup, limit};
@@ -167,4 +167,58 @@ fn writers_that_are_away_are_dialled_in_turn() {
     }
     assert!(most <= 2 * limit::SESSIONS_ASKED_PER_TOPIC_MAX, "{most}");
     assert!(wakes < 1_500, "{wakes}");
+}
+
+/// Node 1 is the archive, and node 3 a trusted peer of this rank. The archive's is 100.
+fn with_trusted_peer(rank: u16) -> Harness {
+    let setup = TopicSetup {
+        trust: vec![
+            (node(1), Some((Rank::new(100), Role::Archive))),
+            (node(3), Some((Rank::new(rank), Role::Peer))),
+        ],
+        ..setup(1, Role::Peer)
+    };
+    Harness::open_with_setup(2, 1, setup)
+}
+
+/// Runs a session that a sign of loss overtakes, and that is too short to be hedged. Returns the
+/// sessions that were opened meanwhile and after it.
+fn overtake(harness: &mut Harness, key: SessionKey) -> BTreeMap<NodeId, SessionKey> {
+    harness.start_session(key, Mode::Equal);
+    harness.advance(100);
+    let topic = harness.topic;
+    harness.input(Input::GossipLagged { topic });
+    harness.advance(600);
+    harness.drain_session(key, &[]);
+    harness.take_opened().into_iter().collect()
+}
+
+#[test]
+fn an_archive_is_asked_once_the_session_of_a_better_peer_is_overtaken() {
+    let mut harness = with_trusted_peer(1);
+    harness.input(Input::Neighbor {
+        topic: harness.topic,
+        peer: node(1),
+        up: true,
+    });
+    let (first, key) = harness.next_opened().expect("the peer is asked");
+    assert_eq!(first, node(3));
+    assert!(overtake(&mut harness, key).contains_key(&node(1)));
+}
+
+#[test]
+fn an_archive_is_dialled_again_while_sessions_with_a_peer_follow_each_other() {
+    let mut harness = with_trusted_peer(200);
+    let (archive, dial) = harness.next_opened().expect("the archive is asked");
+    assert_eq!(archive, node(1));
+    harness.fail_dial(dial);
+    let (_, mut key) = harness.next_opened().expect("the peer is asked");
+    for _ in 0..5 {
+        let opened = overtake(&mut harness, key);
+        if opened.contains_key(&archive) {
+            return;
+        }
+        key = opened[&node(3)];
+    }
+    panic!("the archive's retry is put off again and again");
 }

@@ -1,9 +1,9 @@
 //! A failure stays reported through retries, until the provider answers (`POL-220`).
 
 use osier_core::Role;
-use osier_session::{ClientEnd, Mode, RefuseReason};
+use osier_session::{ClientEnd, CutReason, Mode, RefuseReason};
 use osier_status::{SyncEvent, TopicPhase, TopicState};
-use osier_sync::{Input, Output, SessionEvent, SessionKey};
+use osier_sync::{Input, Output, SessionEvent, SessionKey, limit};
 
 use crate::harness::{Harness, node};
 
@@ -137,4 +137,39 @@ fn a_returning_or_new_provider_ends_the_failure() {
         }
         assert_eq!(harness.phase(), TopicPhase::Syncing);
     }
+}
+
+/// So many dials have failed that the backoff is at least half a minute. Returns the next dial.
+fn after_a_long_outage() -> (Harness, SessionKey) {
+    let (mut harness, mut key) = timed_out();
+    for _ in 0..7 {
+        harness.fail_dial(key);
+        key = next_retry(&mut harness, "lost");
+    }
+    (harness, key)
+}
+
+#[test]
+fn a_past_outage_does_not_delay_the_retry_of_a_cut_session() {
+    let (mut harness, key) = after_a_long_outage();
+    harness.start_session(key, Mode::Heads);
+    let reason = CutReason::Head;
+    let event = SessionEvent::ClientEnded(ClientEnd::Cut { reason });
+    harness.input(Input::Session { key, event });
+    harness.advance(2_000);
+    assert_eq!(harness.count_opened(), 1);
+}
+
+/// The archive is back as a gossip neighbour just before the outage's last dial fails.
+#[test]
+fn a_past_outage_does_not_delay_the_dial_of_a_neighbouring_archive() {
+    let (mut harness, key) = after_a_long_outage();
+    harness.input(Input::Neighbor {
+        topic: harness.topic,
+        peer: node(0),
+        up: true,
+    });
+    harness.fail_dial(key);
+    harness.advance(2 * limit::REDIAL_FOR_NEIGHBOR.as_millis());
+    assert_eq!(harness.count_opened(), 1);
 }

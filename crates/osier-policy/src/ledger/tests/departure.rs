@@ -200,3 +200,18 @@ fn trusting_an_archive_again_brings_back_its_departure_and_its_announcement() {
     assert_eq!(account(&ledger, A), Account::Settled);
     assert_eq!(account(&ledger, B), Account::Ahead);
 }
+
+/// `POL-206`: the session still counts as evidence, but the store that has served it is gone.
+#[test]
+fn an_announcement_is_not_on_its_way_from_a_store_that_has_a_successor() {
+    let mut ledger = in_sync();
+    ledger.learn(&signed(A, 6, 200));
+    assert_eq!(ledger.account(id(A), true), Account::Settled);
+    let successor = signed_with(A, 0, 300, |checkpoint| {
+        checkpoint.store = store(7);
+        checkpoint.run = 2;
+    });
+    ledger.learn(&successor);
+    ledger.cover(&successor);
+    assert_eq!(ledger.account(id(A), true), Account::Ahead);
+}
