@@ -83,6 +83,10 @@ impl Inventory {
         let own_sent = received.iter().filter(|entry| entry.signer() == self.me);
         let own_last = own_sent.map(|entry| entry.header().seq()).max();
         let own_last = own_last.max(self.request.own_last);
+        // Positions up to the marker's count as archived, which would include later writes (`LGT-9`).
+        if marker.own_last > own_last {
+            return None;
+        }
 
         let mut surplus = Vec::new();
         let mut evicted = Vec::new();
