@@ -240,12 +240,14 @@ impl RefreshClient {
             omits_store,
             ..
         } = *incoming;
-        let reason = if judged.waiting.is_empty() {
-            CutReason::Set
-        } else {
-            CutReason::Unauthentic
-        };
+        // The sum would not reveal one that lies below the floor.
+        if !judged.waiting.is_empty() {
+            let reason = CutReason::Unauthentic;
+            self.end(ClientEnd::Cut { reason });
+            return Ok(());
+        }
         let Some(difference) = inventory.compare(&marker, judged.verified) else {
+            let reason = CutReason::Set;
             self.end(ClientEnd::Cut { reason });
             return Ok(());
         };
