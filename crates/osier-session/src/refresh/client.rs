@@ -174,7 +174,8 @@ impl RefreshClient {
             return Err(Violation::MarkerRequest.into());
         }
         let request = &inventory.request;
-        let is_too_deep = marker.floor < request.floor && !request.goal.may_deepen;
+        let may_deepen = request.goal.may_deepen && marker.completeness.is_complete();
+        let is_too_deep = marker.floor < request.floor && !may_deepen;
         if is_too_deep
             || !marker.completeness.is_well_formed()
             || !marker.summary.coverage.is_complete()
