@@ -177,6 +177,7 @@ impl RefreshClient {
         let may_deepen = request.goal.may_deepen && marker.completeness.is_complete();
         let is_too_deep = marker.floor < request.floor && !may_deepen;
         if is_too_deep
+            || !marker.is_consistent(request.digests.len())
             || !marker.completeness.is_well_formed()
             || !marker.summary.coverage.is_complete()
         {
@@ -384,6 +385,16 @@ fn is_retraction(view: &dyn View, hash: &EntryHash) -> Result<bool, ViewError> {
 }
 
 impl RefreshMarker {
+    /// Whether only compared ranges differ, and the cache fits in the snapshot (`LGT-6`).
+    fn is_consistent(&self, ranges: usize) -> bool {
+        match self.cached {
+            Some(cached) => {
+                self.differing >> ranges == 0 && cached.count() <= self.summary.set.count()
+            }
+            None => self.differing == 0,
+        }
+    }
+
     pub(crate) const fn mode(&self) -> Mode {
         if self.entries == 0 {
             Mode::Equal
