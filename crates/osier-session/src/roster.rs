@@ -62,6 +62,8 @@ pub struct RosterStream {
     /// Set on the client's side.
     request: Option<RequestId>,
     binding: [u8; 32],
+    /// Only until a client's first message. Both sides have the same binding, so a provider could send a proof back.
+    accepts_link: bool,
     outputs: VecDeque<SessionOutput>,
     unsent: VecDeque<Unsent>,
     /// The rest of the message that is being sent.
@@ -120,6 +122,7 @@ impl RosterStream {
         Self {
             request,
             binding,
+            accepts_link: request.is_none(),
             outputs: VecDeque::new(),
             unsent: VecDeque::new(),
             sending: Bytes::new(),
@@ -149,12 +152,17 @@ impl RosterStream {
                 let rule = "CLO-5: a link's proof is for this connection";
                 return Err(Malformed::rule(WHAT, rule));
             }
+            Ok(Exchange::Link(_)) if !self.accepts_link => {
+                let rule = "CLO-5: a link's proof is a client's first message";
+                return Err(Malformed::rule(WHAT, rule));
+            }
             Ok(message) => message,
             Err(EnvelopeError::Malformed(malformed)) => return Err(malformed),
             Err(EnvelopeError::Signature(_)) => {
                 return Err(Malformed::rule(WHAT, "ROS-1: its signatures are valid"));
             }
         };
+        self.accepts_link = false;
         self.waiting += 1;
         let output = SessionOutput::Roster(Box::new(message));
         self.outputs.push_back(output);
