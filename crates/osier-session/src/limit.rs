@@ -309,6 +309,9 @@ pub const NOTICES_WAITING_MAX: usize = 64;
 /// link well within a join's deadline.
 pub const ROSTER_PAGE_BYTES: usize = 64 * 1024;
 
+/// The bytes of a message in one `Roster` frame (`CLO-5`). A larger frame ends the stream.
+pub(crate) const ROSTER_PART_BYTES_MAX: usize = 256 * 1024;
+
 /// The messages of a roster stream that wait for the engine. Beyond this, the stream is not read.
 pub const ROSTER_MESSAGES_WAITING_MAX: usize = 4;
 

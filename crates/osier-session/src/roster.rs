@@ -28,8 +28,8 @@ use crate::{
     client::ClientConfig,
     fault::Fault,
     limit::{
-        BATCH_BYTES_TARGET, ROSTER_MESSAGES_UNSENT_MAX, ROSTER_MESSAGES_WAITING_MAX,
-        ROSTER_PAGE_BYTES,
+        ROSTER_MESSAGES_UNSENT_MAX, ROSTER_MESSAGES_WAITING_MAX, ROSTER_PAGE_BYTES,
+        ROSTER_PART_BYTES_MAX,
     },
     liveness::Moved,
     marker::FailureReason,
@@ -134,6 +134,13 @@ impl RosterStream {
     }
 
     fn on_part(&mut self, part: &RosterPart) -> Result<(), Malformed> {
+        if part.bytes.len() > ROSTER_PART_BYTES_MAX {
+            return Err(Malformed::TooLong {
+                what: "roster frame",
+                bytes: part.bytes.len(),
+                limit: ROSTER_PART_BYTES_MAX,
+            });
+        }
         let bytes = self.received.len() + part.bytes.len();
         if bytes > self.received_max {
             return Err(Malformed::TooLong {
@@ -248,7 +255,7 @@ impl Session for RosterStream {
         if self.sending.is_empty() {
             self.sending = self.next_message()?.to_bytes().into();
         }
-        let length = self.sending.len().min(BATCH_BYTES_TARGET);
+        let length = self.sending.len().min(ROSTER_PART_BYTES_MAX);
         let bytes = self.sending.split_to(length);
         let is_last = self.sending.is_empty();
         Some(Message::Roster(RosterPart { bytes, is_last }))
