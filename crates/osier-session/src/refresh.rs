@@ -25,6 +25,8 @@ mod client;
 mod inventory;
 mod provider;
 mod select;
+#[cfg(test)]
+mod tests;
 
 use std::ops::RangeInclusive;
 

@@ -17,8 +17,8 @@ use osier_core::{
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
 use osier_view::{
-    LogPage, Lsn, MissingText, Outline, Source, StorePoint, Summary, ValueRow, View, ViewError,
-    range_item,
+    LogPage, Lsn, MissingText, Omitted, Outline, Source, StorePoint, Summary, ValueRow, View,
+    ViewError, range_item,
 };
 
 use crate::value::{Labelled, ValueSet};
@@ -41,6 +41,7 @@ struct Log {
     last: Lsn,
     pruned: u64,
     coverage: Coverage,
+    omitted: Omitted,
 }
 
 impl Default for Log {
@@ -52,6 +53,7 @@ impl Default for Log {
             last: Lsn::START,
             pruned: 0,
             coverage: Coverage::Complete,
+            omitted: Omitted::default(),
         }
     }
 }
@@ -138,6 +140,14 @@ impl MemorySource {
         log.places.retain(|_, lsn| entries.contains_key(lsn));
         log.pruned += (before - log.entries.len()) as u64;
         log.coverage = Coverage::From { floor };
+    }
+
+    /// Notes the history outside a cache, as storing a refresh does.
+    #[cfg(test)]
+    pub(crate) fn note_uncached(&self, topic: TopicId, set: osier_core::SetSum) {
+        let mut topics = lock(&self.topics);
+        let log = Arc::make_mut(topics.entry(topic).or_default());
+        log.omitted.uncached = Some(set);
     }
 
     /// Removes an entry, as a revocation does. Earlier snapshots keep it.
@@ -452,6 +462,10 @@ impl View for MemoryView {
             .copied()
             .filter(|hole| Some(*hole) > after);
         Ok(later.take(max).collect())
+    }
+
+    fn omitted(&self) -> Result<Omitted, ViewError> {
+        Ok(self.log.omitted)
     }
 
     fn linked_by(&self, hash: &EntryHash) -> Result<Option<NodeId>, ViewError> {
