@@ -13,6 +13,9 @@
 //! The engine decides what to send. This only divides it into frames, and checks the signatures of what arrives,
 //! which would hold up the engine.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::VecDeque;
 
 use bytes::Bytes;
