@@ -170,10 +170,9 @@ impl Swarms {
     /// Confines a topic's gossip, both ways. What waits to be sent to a node that has lost access is dropped.
     pub(crate) fn set_audience(&self, audience: Audience) {
         self.inner.update(|state, now| {
-            let topic = audience.topic();
-            let overlay = &state.overlay;
+            let filter = state.overlay.filter();
             state.links.drop_broadcasts(|peer| {
-                overlay.admits(topic, peer) && !audience.admits(crate::net::node_id(*peer))
+                filter.is_expelled_by(&audience, crate::net::node_id(*peer))
             });
             state.overlay.set_audience(audience, now);
         });

@@ -50,10 +50,11 @@ pub use journal::{removed_topics, roster_step_to};
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
 pub use net::{BucketContents, BucketSource, EntryStream, HostAsk, RelayUse};
+pub use osier_persist::trust_entry;
 pub use problem::{Health, Problem, Problems};
 pub use timeline::TimelineFeed;
 pub use topic::{
     create_topic, is_space, keep_rule, mark_relays, mark_space, space_role, stored_roster,
-    topic_record, topic_rule, topic_ticket, trust_entry, uses_relays,
+    topic_record, topic_rule, topic_ticket, uses_relays,
 };
 pub use watch::EventStream;

@@ -1,34 +1,24 @@
-//! Translates engine commits into store batches, and runs store maintenance.
+//! Writes the engine's commits within the topics' limits, and runs store maintenance.
 
 mod eraser;
-mod merge;
 mod topic_sizes;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use osier_core::{Forks, TopicId};
-use osier_session::Keep;
-use osier_store::{
-    Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
-};
+use osier_persist::{Committer, Transaction};
+use osier_store::{Store, StoreError};
 use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
 use osier_task::Job;
 
-use self::{
-    eraser::Eraser,
-    merge::{Merge, new_entries},
-    topic_sizes::TopicSizes,
-};
-use crate::{clock::Clock, disk::CommitWriter, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
+use self::{eraser::Eraser, topic_sizes::TopicSizes};
+use crate::{clock::Clock, disk::CommitWriter, limit::PRUNE_EVERY_ENTRIES};
 
 #[derive(Debug)]
 pub(crate) struct StoreWriter {
     store: Store,
     clock: Clock,
-    /// New entries of each topic since it was last pruned.
-    unpruned: BTreeMap<TopicId, usize>,
-    /// Topics that need more prune steps, each with the unreplicated entries to spare.
-    pruning: BTreeMap<TopicId, Option<Unreplicated>>,
+    committer: Committer,
     /// The previous run may have exited in the middle of removing a topic.
     has_leftovers: bool,
     /// An older release may have stored forks without listing them.
@@ -44,31 +34,17 @@ pub(crate) struct StoreWriter {
 
 impl CommitWriter for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
-        let batch = batch_of(commits);
+        let transaction = Transaction::new(commits);
         if let Some(sizes) = &mut self.sizes {
-            sizes.admit(&self.store, commits, batch.has_only_records())?;
+            sizes.admit(&self.store, commits, transaction.batch().has_only_records())?;
         }
-        let committed = if batch.is_empty() {
-            Ok(Committed::default())
-        } else {
-            self.store.commit(&batch)
-        };
-        let committed = committed.map_err(|error| {
-            if error.is_disk_full() {
-                DiskError::Full(error.to_string())
-            } else {
-                DiskError::Other(error.to_string())
-            }
-        })?;
-        for (topic, result) in &committed.topics {
-            if !result.forked.is_empty() || !result.removed.is_empty() {
-                self.forked.insert(*topic);
+        let reports = self.committer.write(&transaction, self.now_ms())?;
+        for report in reports.iter().flatten() {
+            if !report.forked.is_empty() || !report.removed.is_empty() {
+                self.forked.insert(report.topic);
             }
         }
-        // The batch is durable, so nothing below may return an error.
-        let mut merge = Merge::new(committed);
-        let reports = commits.iter().map(|commit| self.report(commit, &mut merge));
-        Ok(reports.collect())
+        Ok(reports)
     }
 
     fn changed_forks(&mut self) -> Option<(TopicId, Forks)> {
@@ -104,13 +80,13 @@ impl CommitWriter for StoreWriter {
 
     fn needs_maintenance(&self) -> bool {
         let to_do = self.has_leftovers || self.has_unlisted;
-        to_do || !self.pruning.is_empty() || !self.forked.is_empty()
+        to_do || self.committer.is_pruning() || !self.forked.is_empty()
     }
 
     fn maintain(&mut self) -> Option<PruneReport> {
         self.eraser.poll();
-        if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
-            return self.continue_prune(topic, unreplicated);
+        if self.committer.is_pruning() {
+            return self.committer.continue_prune(self.now_ms());
         }
         if self.has_leftovers {
             self.has_leftovers = self.store.clear_removed().unwrap_or_else(|error| {
@@ -156,176 +132,18 @@ impl StoreWriter {
         Self {
             sizes: topic_bytes_max.map(TopicSizes::new),
             cache_limit: None,
+            committer: Committer::new(store.clone(), PRUNE_EVERY_ENTRIES),
             eraser: Eraser::new(store.clone()),
             store,
             clock,
-            unpruned: BTreeMap::new(),
-            pruning: BTreeMap::new(),
             has_leftovers: true,
             has_unlisted: true,
             forked: BTreeSet::new(),
         }
     }
 
-    fn report(&mut self, commit: &Commit, merge: &mut Merge) -> Vec<TopicReport> {
-        let Some(part) = merge.part(commit) else {
-            return Vec::new();
-        };
-        let topic = merge.topic(commit.topic);
-        let mut removed = Vec::new();
-        let mut missed = false;
-        if commit.prunes
-            && let Err(error) = self.prune_fully(commit, topic)
-        {
-            tracing::warn!(topic = ?commit.topic, %error, "cannot prune");
-        }
-        // The store reports one result for each topic of a transaction. What cannot be traced to
-        // one commit goes with the topic's last, so that it is reported once.
-        if part.last {
-            // A prune that fails is tried again with later entries.
-            if let Err(error) = self.prune(commit, topic) {
-                tracing::warn!(topic = ?commit.topic, %error, "cannot prune");
-            }
-            removed = std::mem::take(&mut topic.removed);
-            missed = topic.missed;
-        }
-        vec![TopicReport {
-            topic: commit.topic,
-            appended: part.appended,
-            holes_opened: part.holes_opened,
-            forked: part.forked,
-            summary: topic.summary,
-            last: topic.point.last,
-            holes: topic.hole_count,
-            withheld: part.withheld,
-            removed,
-            missed,
-            is_chain_partial: topic.is_chain_partial.clone(),
-            missing_text: topic.missing_text,
-        }]
-    }
-
-    /// Prunes without a pause, because the next session must start from the new floor (`SES-30`).
-    fn prune_fully(
-        &self,
-        commit: &Commit,
-        committed: &mut CommittedTopic,
-    ) -> Result<(), StoreError> {
-        let unreplicated = commit
-            .unreplicated
-            .map(|(author, from)| Unreplicated { author, from });
-        let pruned = self
-            .store
-            .prune(commit.topic, self.now_ms(), unreplicated)?;
-        note_prune(committed, &pruned);
-        Ok(())
-    }
-
-    /// Periodically runs one prune step on a topic with limited retention, and leaves the rest to
-    /// maintenance.
-    fn prune(&mut self, commit: &Commit, committed: &mut CommittedTopic) -> Result<(), StoreError> {
-        let topic = commit.topic;
-        let unreplicated = commit
-            .unreplicated
-            .map(|(author, from)| Unreplicated { author, from });
-        if let Some(known) = self.pruning.get_mut(&topic) {
-            *known = unreplicated;
-            return Ok(());
-        }
-        // The count starts at the threshold, so the first commit after a start prunes.
-        let unpruned = self.unpruned.entry(topic).or_insert(PRUNE_EVERY_ENTRIES);
-        *unpruned += new_entries(&committed.entries).count();
-        if *unpruned < PRUNE_EVERY_ENTRIES {
-            return Ok(());
-        }
-        *unpruned = 0;
-        let record = self.store.topic(topic)?;
-        if record.is_none_or(|record| record.retention == Retention::All) {
-            return Ok(());
-        }
-        let pruned = self.store.prune_step(topic, self.now_ms(), unreplicated)?;
-        note_prune(committed, &pruned);
-        if !pruned.done {
-            self.pruning.insert(topic, unreplicated);
-        }
-        Ok(())
-    }
-
-    fn continue_prune(
-        &mut self,
-        topic: TopicId,
-        unreplicated: Option<Unreplicated>,
-    ) -> Option<PruneReport> {
-        let step = self.store.prune_step(topic, self.now_ms(), unreplicated);
-        // A failed prune is given up too, or maintenance would retry it without a pause.
-        let has_more = step.as_ref().is_ok_and(|step| !step.done);
-        if !has_more {
-            self.pruning.remove(&topic);
-        }
-        match step {
-            Ok(step) => Some(PruneReport {
-                topic,
-                summary: step.summary,
-                last: step.last,
-                holes: step.holes,
-                missing_text: step.missing_text,
-            }),
-            Err(error) => {
-                tracing::warn!(?topic, %error, "cannot prune");
-                None
-            }
-        }
-    }
-
     fn now_ms(&self) -> u64 {
         self.clock.now().wall.as_millis()
-    }
-}
-
-/// A commit reports the state after the prune that followed it.
-const fn note_prune(committed: &mut CommittedTopic, pruned: &osier_store::PruneReport) {
-    committed.summary = pruned.summary;
-    committed.hole_count = pruned.holes;
-    committed.missing_text = Some(pruned.missing_text);
-}
-
-fn batch_of(commits: &[Commit]) -> Batch {
-    let mut batch = Batch::new();
-    for commit in commits {
-        if let Some(edit) = &commit.cache {
-            batch.edit_cache(commit.topic, edit.clone());
-        }
-        if let Some(me) = commit.spared {
-            batch.spare_author(commit.topic, me);
-        }
-        batch.extend(commit.entries.iter().cloned());
-        if let Some((provider, token)) = &commit.token {
-            batch.keep_token(commit.topic, *provider, token.clone());
-        }
-        for record in &commit.control {
-            let row = ControlRow {
-                seq: record.seq,
-                hash: record.hash,
-                bytes: record.control.to_bytes().into(),
-            };
-            batch.keep_control(commit.topic, row);
-        }
-        if let Some((node, entry)) = commit.trust {
-            batch.keep_trust(commit.topic, trust_row(node, entry));
-        }
-        for note in &commit.notes {
-            batch.keep_note(commit.topic, note.clone());
-        }
-    }
-    batch
-}
-
-/// A retention, as the engine knows it.
-pub(crate) const fn keep(retention: Retention) -> Option<Keep> {
-    match retention {
-        Retention::All => None,
-        Retention::Newest { entries } => Some(Keep::Newest { entries }),
-        Retention::Within { ms } => Some(Keep::Within { ms }),
     }
 }
 
@@ -336,7 +154,7 @@ mod tests {
         testing::{Chain, secret, topic},
     };
     use osier_session::{Lsn, StoreId, Token, View};
-    use osier_store::TopicRecord;
+    use osier_store::{Retention, TopicRecord};
     use osier_sync::BatchId;
 
     use super::*;

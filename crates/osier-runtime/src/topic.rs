@@ -1,19 +1,15 @@
-//! Stored topic records, and loading a topic's initial state without scanning its log.
+//! Stored topic records, and the setups that the engine gets for them.
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{
-    Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
-};
+use osier_core::{Completeness, NodeId, Role, Ticket, Timestamp, TopicId};
+use osier_persist::LoadError;
 use osier_roster::Log;
-use osier_session::{BucketMarker, Source, View, ViewError};
-use osier_store::{ControlRow, Retention, Snapshot, Store, StoreError, TopicRecord, TrustRow};
-use osier_sync::{AccessList, LightSetup, Rank, Rule, TopicSetup};
+use osier_session::{BucketMarker, ViewError};
+use osier_store::{Retention, Snapshot, Store, StoreError, TopicRecord};
+use osier_sync::{Rule, TopicSetup};
 
 use crate::{clock::Clock, error::NodeError, net::BucketSource};
-
-/// Sentinel rank for a distrusted node. Real ranks fit in a `u16`.
-const DISTRUSTED: u32 = u32::MAX;
 
 /// Version prefix of a record's settings.
 const SETTINGS: &str = "1 ";
@@ -170,90 +166,22 @@ fn load(
     record: &TopicRecord,
 ) -> Result<TopicSetup, NodeError> {
     let ticket = topic_ticket(record)?;
-    let topic = ticket.topic();
-    // Earlier releases left the floor when a replay node took another role, and so may a crash.
-    if record.retention == Retention::All
-        && let Err(error) = store.lift_floor(topic)
-    {
-        tracing::warn!(?topic, %error, "cannot accept older history until the next start");
-    }
-    let light =
-        light_setup(store, me, topic, record).map_err(failed("reading a topic's settings"))?;
-    let trust = store.trust(topic).map_err(failed("reading trust"))?;
-    let control = store.control(topic).map_err(failed("reading grants"))?;
-    let access = AccessList::read(control.iter().map(ControlRow::parts));
-    let tokens = store
-        .tokens(topic)
-        .map_err(failed("reading resume tokens"))?;
-    let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
-    // ENT-214: our chain continues after revoked entries too, or it would fork.
-    let cut_off = store
-        .cut_off_tip(topic, me)
-        .map_err(failed("reading revoked entries"))?;
-    let mut heads = Vec::new();
-    if view.summary().authors <= CHECKPOINT_TIPS_MAX as u64 {
-        heads = view.heads(None, CHECKPOINT_TIPS_MAX).map_err(unreadable)?;
-    }
-    let mut roster = None;
-    if ticket.closed_space() == Some(topic) {
-        roster = stored_roster(store, topic)?;
-    }
+    let own_bucket = buckets.and_then(|buckets| buckets.destination(ticket.topic(), record.role));
+    let setup =
+        osier_persist::load(store, me, record, ticket, topic_rule(record)?).map_err(not_loaded)?;
     Ok(TopicSetup {
-        roster,
-        heads,
-        missing_text: view.missing_text().map_err(unreadable)?,
-        own_bucket: buckets.and_then(|buckets| buckets.destination(topic, record.role)),
-        role: record.role,
-        keep: crate::store_writer::keep(record.retention),
-        light,
-        rule: topic_rule(record)?,
-        trust: trust.into_iter().map(trust_entry).collect(),
-        tokens,
-        access,
-        summary: view.summary(),
-        point: view.point(),
-        holes: view.hole_count(),
-        newest: view.newest().map_err(unreadable)?,
-        own_tip: view.last_of(&me).map_err(unreadable)?.max(cut_off),
-        notes: store
-            .notes(topic)
-            .map_err(failed("reading a topic's notes"))?,
-        forks: store.forks(topic).map_err(failed("reading forks"))?,
-        ticket,
+        own_bucket,
+        ..setup
     })
 }
 
 /// `None` if the store has no record of this closed space.
 pub fn stored_roster(store: &Store, space: TopicId) -> Result<Option<Arc<Log>>, NodeError> {
-    let rows = store
-        .roster_journal(space)
-        .map_err(failed("reading a roster"))?;
-    Ok(replay(&rows)?.map(Arc::new))
+    osier_persist::stored_roster(store, space).map_err(not_loaded)
 }
 
 pub(crate) fn replay(journal: &[Vec<u8>]) -> Result<Option<Log>, NodeError> {
-    Log::replay(journal).map_err(|damage| NodeError::StoreUnusable {
-        doing: "reading a roster",
-        cause: damage.to_string(),
-    })
-}
-
-/// Also turns the cache of a topic that has taken another role into a replica.
-fn light_setup(
-    store: &Store,
-    me: NodeId,
-    topic: TopicId,
-    record: &TopicRecord,
-) -> Result<Option<LightSetup>, StoreError> {
-    match store.settings(topic)?.and_then(|settings| settings.light) {
-        Some(demand) if record.role == Role::Replay && !store.offloads(topic) => {
-            Ok(Some(LightSetup {
-                demand,
-                is_cache: store.is_cache(topic)?,
-            }))
-        }
-        _ => store.end_cache(topic, me).map(|()| None),
-    }
+    osier_persist::replay_roster(journal).map_err(not_loaded)
 }
 
 pub(crate) fn bucket_marker(
@@ -267,32 +195,17 @@ pub(crate) fn bucket_marker(
     Ok((marker, view))
 }
 
-/// Decodes a row of the local trust list. `None` means distrusted.
-pub fn trust_entry(row: TrustRow) -> (NodeId, Option<(Rank, Role)>) {
-    let rank = u16::try_from(row.rank).ok();
-    (row.node, rank.map(|rank| (Rank::new(rank), row.role)))
-}
-
-/// The inverse of [`trust_entry`].
-pub(crate) fn trust_row(node: NodeId, entry: Option<(Rank, Role)>) -> TrustRow {
-    match entry {
-        Some((rank, role)) => TrustRow {
-            node,
-            rank: u32::from(rank.get()),
-            role,
-        },
-        None => TrustRow {
-            node,
-            rank: DISTRUSTED,
-            role: Role::Peer,
-        },
-    }
-}
-
 pub(crate) fn failed(doing: &'static str) -> impl Fn(StoreError) -> NodeError {
     move |error| NodeError::Store {
         doing,
         cause: Arc::new(error),
+    }
+}
+
+fn not_loaded(error: LoadError) -> NodeError {
+    match error {
+        LoadError::Store { doing, cause } => failed(doing)(cause),
+        LoadError::Unusable(error) => unreadable(error),
     }
 }
 
@@ -338,7 +251,9 @@ mod tests {
         let mut chain = Chain::in_topic(1, topic);
         batch.extend([chain.next(b"a"), chain.next(b"b"), entries[1].clone()]);
         store.commit(&batch).unwrap();
-        store.set_trust(topic, trust_row(other, None)).unwrap();
+        store
+            .set_trust(topic, osier_persist::trust_row(other, None))
+            .unwrap();
         keep_rule(&store, topic, Rule::StrictMajority).unwrap();
 
         let [setup] = load_all(&store, me, None).unwrap().try_into().unwrap();

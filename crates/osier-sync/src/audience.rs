@@ -1,6 +1,6 @@
 //! Whom a topic of a closed space may go to (`CLO-6`). Every way out of a node asks this.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use osier_core::{NodeId, TopicId};
 use osier_roster::Log;
@@ -30,6 +30,43 @@ impl Audience {
 
     pub(crate) const fn is_empty(&self) -> bool {
         self.log.is_none()
+    }
+}
+
+/// With whom a node exchanges each topic's gossip, in both directions.
+#[derive(Debug, Default)]
+pub struct GossipFilter {
+    /// Of the closed topics. One outlasts its swarm, which a light node leaves and joins again.
+    audiences: BTreeMap<TopicId, Audience>,
+}
+
+impl GossipFilter {
+    pub fn admits(&self, topic: TopicId, peer: NodeId) -> bool {
+        let audience = self.audiences.get(&topic);
+        audience.is_none_or(|audience| audience.admits(peer))
+    }
+
+    /// Whether `next` takes a peer's access away. The broadcasts that wait for that peer must be dropped.
+    pub fn is_expelled_by(&self, next: &Audience, peer: NodeId) -> bool {
+        self.admits(next.topic, peer) && !next.admits(peer)
+    }
+
+    /// Returns whether the node must join the topic's swarm anew, because the gossip protocol has no other way to
+    /// drop a neighbour from only one swarm.
+    #[must_use]
+    pub fn confine(
+        &mut self,
+        audience: Audience,
+        mut neighbors: impl Iterator<Item = NodeId>,
+    ) -> bool {
+        let must_rejoin = neighbors.any(|peer| !audience.admits(peer));
+        self.audiences.insert(audience.topic, audience);
+        must_rejoin
+    }
+
+    /// For a topic that has been closed.
+    pub fn forget(&mut self, topic: TopicId) {
+        self.audiences.remove(&topic);
     }
 }
 

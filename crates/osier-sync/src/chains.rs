@@ -13,7 +13,7 @@ pub type ChainEnds = BTreeMap<(TopicId, NodeId), Option<(Seq, EntryHash)>>;
 
 /// An author's stored entries, divided by whether their chain has a gap.
 #[derive(Debug)]
-pub struct Chains {
+pub(crate) struct Chains {
     author: NodeId,
     /// The highest entry without a gap below it.
     last_gapless: Option<EntryHash>,
@@ -22,7 +22,7 @@ pub struct Chains {
 
 impl Chains {
     /// Reads the header of each of the author's entries. Those of offloaded entries are on this disk too.
-    pub fn read(view: &dyn View, author: NodeId) -> Result<Self, ViewError> {
+    pub(crate) fn read(view: &dyn View, author: NodeId) -> Result<Self, ViewError> {
         let mut chains = Self {
             author,
             last_gapless: None,
@@ -41,16 +41,16 @@ impl Chains {
         Ok(chains)
     }
 
-    pub fn is_beyond_gap(&self, entry: EntryHash) -> bool {
+    pub(crate) fn is_beyond_gap(&self, entry: EntryHash) -> bool {
         self.beyond_gap.contains(&entry)
     }
 
-    pub fn count_beyond_gap(&self) -> usize {
+    pub(crate) fn count_beyond_gap(&self) -> usize {
         self.beyond_gap.len()
     }
 
     /// The last entry of the longest chain that a revocation can preserve.
-    pub fn cut(&self, view: &dyn View) -> Result<Option<(Seq, EntryHash)>, ViewError> {
+    pub(crate) fn cut(&self, view: &dyn View) -> Result<Option<(Seq, EntryHash)>, ViewError> {
         signed_from(view, self.author, self.last_gapless)
     }
 }
@@ -89,7 +89,7 @@ fn is_gapless(
 
 /// Walks an author's chain back from `start` to the first entry with a valid signature of its own. Revoked
 /// successors can no longer authenticate it (`ENT-10`).
-pub fn signed_from(
+pub(crate) fn signed_from(
     view: &dyn View,
     author: NodeId,
     start: Option<EntryHash>,

@@ -26,6 +26,7 @@
 //! | `topic::closed`, `audience`, `authors`, `chains` | what a roster means for one topic |
 //! | `topic::bucket` | when to read a bucket, and what it proves |
 //! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
+//! | `call` | the steps of a revocation, of overwriting a value and of replacing a server |
 //! | `reason` | the texts that explain an outcome to people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
@@ -36,6 +37,7 @@
 mod audience;
 mod authors;
 mod budget;
+mod call;
 mod chains;
 mod context;
 mod engine;
@@ -59,9 +61,10 @@ mod topic;
 mod trickle;
 mod unauthentic;
 
-pub use audience::Audience;
+pub use audience::{Audience, GossipFilter};
 pub use authors::Authors;
-pub use chains::{ChainEnds, Chains, signed_from};
+pub use call::{Overwrite, Replacement, ReplacementStep, Revocation, RevocationError, has_joined};
+pub use chains::ChainEnds;
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, LightSetup, PruneReport, SessionEvent, SessionKey,

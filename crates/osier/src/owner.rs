@@ -6,7 +6,7 @@ use bytes::Bytes;
 use osier_core::{Control, EntryHash, Kind, NodeId, Role, Seq, Writing};
 use osier_policy::{Access, AccessList, Rank, Standing};
 use osier_store::ControlRow;
-use osier_sync::{Chains, signed_from};
+use osier_sync::{Revocation, RevocationError};
 
 use crate::{
     error::{Error, Result},
@@ -137,13 +137,8 @@ impl Topic {
         }
         let last = match last {
             None => None,
-            Some(entry) => Some(self.cut_at(node, entry).await?),
+            Some(entry) => self.cut_at(node, entry).await?,
         };
-        if let Some((seq, _)) = last
-            && self.ticket.writing() == Writing::Granted
-        {
-            self.keep_retractions(node, seq).await?;
-        }
         let erased = last.is_none().then_some(node);
         let hash = self
             .publish_access(Control::Revoke { node, last }, erased)
@@ -180,51 +175,29 @@ impl Topic {
 
     /// The end of the node's chain, or its last entry before a gap (`ENT-241`).
     async fn cut_before_gap(&self, node: NodeId) -> Result<Option<(Seq, EntryHash)>> {
-        let read = self.read(move |view| {
-            let chains = Chains::read(view, node).map_err(Error::read)?;
-            Ok((
-                chains.cut(view).map_err(Error::read)?,
-                chains.count_beyond_gap(),
-            ))
-        });
-        let (last, beyond_gap) = read.await?;
-        if beyond_gap > 0 {
+        let read = self.read(move |view| Revocation::at_end(view, node).map_err(Error::read));
+        let revocation = read.await?;
+        if revocation.beyond_gap > 0 {
             tracing::warn!(
                 topic = self.name(),
                 %node,
-                entries = beyond_gap,
+                entries = revocation.beyond_gap,
                 "the revocation removes the entries that follow a gap in the node's chain"
             );
-            if let Some((seq, _)) = last {
-                self.keep_retractions(node, seq).await?;
-            }
         }
-        Ok(last)
+        self.publish_retractions(&revocation.retracted).await?;
+        Ok(revocation.last)
     }
 
-    async fn cut_at(&self, node: NodeId, entry: EntryHash) -> Result<(Seq, EntryHash)> {
-        let is_granted = self.ticket.writing() == Writing::Granted;
-        self.read(move |view| {
-            let found = signed_from(view, node, Some(entry)).map_err(Error::read)?;
-            let named = found.filter(|(_, found)| *found == entry);
-            let named = named.ok_or(Error::NotItsEntry { node, entry })?;
-            if !is_granted {
-                return Ok(named);
-            }
-            let chains = Chains::read(view, node).map_err(Error::read)?;
-            if !chains.is_beyond_gap(entry) {
-                return Ok(named);
-            }
-            let advice = match chains.cut(view).map_err(Error::read)? {
-                Some((_, last)) => format!("the last entry that can stay is {last}"),
-                None => "none of its entries can stay".to_owned(),
-            };
-            Err(Error::invalid(format!(
-                "the entry {entry} follows a gap in its author's chain, into which the author could go on \
-                 writing; {advice}"
-            )))
-        })
-        .await
+    async fn cut_at(&self, node: NodeId, entry: EntryHash) -> Result<Option<(Seq, EntryHash)>> {
+        let writing = self.ticket.writing();
+        let read = self.read(move |view| {
+            Revocation::after(view, writing, node, entry)
+                .map_err(|error| cut_refusal(error, node, entry))
+        });
+        let revocation = read.await?;
+        self.publish_retractions(&revocation.retracted).await?;
+        Ok(revocation.last)
     }
 
     pub(crate) async fn publish_control(&self, control: &Control) -> Result<EntryHash> {
@@ -264,6 +237,23 @@ impl Topic {
     pub(crate) fn access_list(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
         Ok(AccessList::read(rows.iter().map(ControlRow::parts)))
+    }
+}
+
+fn cut_refusal(error: RevocationError, node: NodeId, entry: EntryHash) -> Error {
+    match error {
+        RevocationError::NotItsEntry => Error::NotItsEntry { node, entry },
+        RevocationError::Read(error) => Error::read(error),
+        RevocationError::BeyondGap { last_possible } => {
+            let advice = match last_possible {
+                Some(last) => format!("the last entry that can stay is {last}"),
+                None => "none of its entries can stay".to_owned(),
+            };
+            Error::invalid(format!(
+                "the entry {entry} follows a gap in its author's chain, into which the author could go on \
+                 writing; {advice}"
+            ))
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
-use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role, Seq, SubjectId};
+use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role};
 use osier_session::{Mark, stored_entry};
 
 use crate::{
@@ -138,12 +138,20 @@ impl Topic {
             return Err(Error::PartialHistory);
         }
         let store = self.inner.store()?;
-        let standing = move |entry: &Entry| {
-            let has_content = entry.header().kind() == Kind::APPLICATION || is_value(entry);
-            let is_standing = has_content && !store.is_retracted(entry)?;
-            Ok(is_standing.then(|| entry.hash()))
-        };
-        self.search_chain(author, None, standing).await
+        self.read(move |view| {
+            let mut standing = Vec::new();
+            for (_, hash) in view.chain(&author, None, usize::MAX).map_err(Error::read)? {
+                let Some(entry) = stored_entry(view, &hash).map_err(Error::read)? else {
+                    continue;
+                };
+                let has_content = entry.header().kind() == Kind::APPLICATION || is_value(&entry);
+                if has_content && !store.is_retracted(&entry)? {
+                    standing.push(hash);
+                }
+            }
+            Ok(standing)
+        })
+        .await
     }
 
     /// Whether a record of `signer` removes a message. A target that has yet to arrive will come without its text.
@@ -161,58 +169,10 @@ impl Topic {
         Ok(header.kind().is_message() && self.authors()?.may_retract(signer, header.author()))
     }
 
-    /// Signs again, as the owner, the retractions that revoking `author` after `last` would remove
-    /// (`RET-5`).
-    pub(crate) async fn keep_retractions(&self, author: NodeId, last: Seq) -> Result<()> {
-        let target_of = |entry: &Entry| Ok(Retraction::of(entry).map(|record| record.target()));
-        let named = self.search_chain(author, Some(last), target_of).await?;
-        let effective = self.read(move |view| {
-            let mut targets = Vec::new();
-            for hash in named {
-                let target = stored_entry(view, &hash).map_err(Error::read)?;
-                // The values of others stay, even if the message leaves too.
-                let mut has_values = false;
-                let mut note = |_| {
-                    has_values = true;
-                    false
-                };
-                view.values(&SubjectId::of_message(hash), None, &mut note)
-                    .map_err(Error::read)?;
-                if target.is_some_and(|target| {
-                    target.signer() == author && (target.header().seq() <= last || has_values)
-                }) {
-                    targets.push(hash);
-                }
-            }
-            Ok(targets)
-        });
-        self.publish_retractions(&effective.await?).await?;
-        Ok(())
-    }
-
-    /// Collects what `select` finds in an author's entries after a position.
-    async fn search_chain(
+    pub(crate) async fn publish_retractions(
         &self,
-        author: NodeId,
-        after: Option<Seq>,
-        select: impl Fn(&Entry) -> Result<Option<EntryHash>> + Send + 'static,
+        targets: &[EntryHash],
     ) -> Result<Vec<EntryHash>> {
-        self.read(move |view| {
-            let mut found = Vec::new();
-            for (_, hash) in view
-                .chain(&author, after, usize::MAX)
-                .map_err(Error::read)?
-            {
-                if let Some(entry) = stored_entry(view, &hash).map_err(Error::read)? {
-                    found.extend(select(&entry)?);
-                }
-            }
-            Ok(found)
-        })
-        .await
-    }
-
-    async fn publish_retractions(&self, targets: &[EntryHash]) -> Result<Vec<EntryHash>> {
         let mut records = Vec::new();
         for batch in targets.chunks(BATCH_RECORDS_MAX) {
             let items = batch

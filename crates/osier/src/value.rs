@@ -11,7 +11,8 @@ mod view;
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Kind, NodeId, ValueDraft};
-use osier_session::{Mark, limit::QUERY_MEMBERS_MAX, stored_entry};
+use osier_session::{Mark, stored_entry};
+use osier_sync::Overwrite;
 pub use osier_sync::{Value, Values};
 
 pub use self::{
@@ -22,14 +23,6 @@ use crate::{
     error::{Error, Result},
     topic::Topic,
 };
-
-/// Which values of a member's other devices a write does away with.
-#[derive(Debug, Clone, Copy)]
-enum Replaced {
-    All,
-    /// Those that this node has, and that are dated after this entry, as by a clock that was ahead.
-    Hiding(EntryHash),
-}
 
 impl Topic {
     /// Sets this node's own value for a subject and a key, and returns the hash of the entry that does it.
@@ -70,8 +63,10 @@ impl Topic {
         let subject = subject.into();
         let bytes = Some(bytes.into());
         let hash = self.write_value(subject.clone(), key, bytes).await?;
-        self.retract_from_other_devices(&subject, key, Replaced::Hiding(hash))
-            .await?;
+        if let Some(overwrite) = Overwrite::new(&self.authors()?, self.inner.id(), key) {
+            let overwrite = overwrite.with_value(self.stored_mark(hash).await?);
+            self.retract_from_other_devices(&subject, overwrite).await?;
+        }
         Ok(hash)
     }
 
@@ -83,43 +78,28 @@ impl Topic {
     pub async fn unset(&self, subject: impl Into<Subject>, key: &str) -> Result<EntryHash> {
         let subject = subject.into();
         let hash = self.write_value(subject.clone(), key, None).await?;
-        self.retract_from_other_devices(&subject, key, Replaced::All)
-            .await?;
+        if let Some(overwrite) = Overwrite::new(&self.authors()?, self.inner.id(), key) {
+            self.retract_from_other_devices(&subject, overwrite).await?;
+        }
         Ok(hash)
     }
 
-    /// In a closed space a value is its member's, and a device cannot clear the slot of another (`CLO-9`).
     async fn retract_from_other_devices(
         &self,
         subject: &Subject,
-        key: &str,
-        replaced: Replaced,
+        mut overwrite: Overwrite,
     ) -> Result<()> {
-        let me = self.inner.id();
-        let mut others = self.devices_of_members(&[me])?;
-        others.retain(|device| *device != me);
-        let own = match replaced {
-            Replaced::Hiding(hash) if !others.is_empty() => self.stored_mark(hash).await?,
-            Replaced::Hiding(_) | Replaced::All => None,
-        };
-        for devices in others.chunks(QUERY_MEMBERS_MAX) {
-            let mut retracted = Vec::new();
-            loop {
-                // A view shows only the latest of them, so an earlier one appears once that is gone.
-                let mut view = self
-                    .values_of_devices(subject.clone(), devices.to_vec())
-                    .await?;
-                let update = match replaced {
-                    Replaced::All => view.loaded().await?,
-                    Replaced::Hiding(_) => view.next().await.ok_or(Error::Stopped)??,
-                };
-                let is_replaced = |value: &&Value| value.key == key && Some(value.mark) > own;
-                let mut standing = update.values.list.iter().filter(is_replaced);
-                let Some(value) = standing.find(|value| !retracted.contains(&value.mark)) else {
-                    break;
-                };
-                self.retract_at(value.mark).await?;
-                retracted.push(value.mark);
+        while let Some(devices) = overwrite.devices() {
+            let mut view = self
+                .values_of_devices(subject.clone(), devices.to_vec())
+                .await?;
+            let update = if overwrite.awaits_archives() {
+                view.loaded().await?
+            } else {
+                view.next().await.ok_or(Error::Stopped)??
+            };
+            if let Some(mark) = overwrite.on_read(&update.values) {
+                self.retract_at(mark).await?;
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ use iroh_gossip::proto::{
     util::TimerMap,
 };
 use osier_core::TopicId;
-use osier_sync::{Audience, Input};
+use osier_sync::{Audience, GossipFilter, Input};
 use osier_task::Instant;
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
@@ -59,8 +59,7 @@ pub(super) struct Overlay {
     epoch: Option<Instant>,
     swarms: BTreeMap<SwarmId, Membership>,
     topics: BTreeMap<TopicId, SwarmId>,
-    /// Of the closed topics. One outlasts its swarm, which a light node leaves and joins again.
-    audiences: BTreeMap<TopicId, Audience>,
+    filter: GossipFilter,
     outputs: VecDeque<Output>,
     /// For the driver, oldest first.
     messages: VecDeque<(TopicId, Bytes)>,
@@ -80,7 +79,7 @@ impl Overlay {
             epoch: None,
             swarms: BTreeMap::new(),
             topics: BTreeMap::new(),
-            audiences: BTreeMap::new(),
+            filter: GossipFilter::default(),
             outputs: VecDeque::new(),
             messages: VecDeque::new(),
             changed: BTreeSet::new(),
@@ -125,38 +124,31 @@ impl Overlay {
         }
     }
 
-    /// The protocol cannot drop a neighbour from only one swarm. So this node joins that swarm anew.
     pub(super) fn set_audience(&mut self, audience: Audience, now: Instant) {
-        let topic = audience.topic();
-        self.audiences.insert(topic, audience);
-        let Some(swarm) = self.topics.get(&topic).copied() else {
-            return;
-        };
-        let mut neighbors = self
-            .swarms
-            .get(&swarm)
-            .into_iter()
-            .flat_map(Membership::neighbors);
-        if neighbors.any(|peer| !self.admits(topic, peer)) {
-            drop(neighbors);
+        let swarm = self.topics.get(&audience.topic()).copied();
+        let membership = swarm.and_then(|swarm| self.swarms.get(&swarm));
+        let neighbors = membership.into_iter().flat_map(Membership::neighbors);
+        let must_rejoin = self
+            .filter
+            .confine(audience, neighbors.copied().map(node_id));
+        if must_rejoin && let Some(swarm) = swarm {
             self.command(swarm, Command::Quit, now);
             self.rejoin(swarm, now);
         }
     }
 
     pub(super) fn forget_audience(&mut self, topic: TopicId) {
-        self.audiences.remove(&topic);
+        self.filter.forget(topic);
     }
 
-    pub(super) fn admits(&self, topic: TopicId, peer: &EndpointId) -> bool {
-        let audience = self.audiences.get(&topic);
-        audience.is_none_or(|audience| audience.admits(node_id(*peer)))
+    pub(super) const fn filter(&self) -> &GossipFilter {
+        &self.filter
     }
 
     /// A swarm that this node has left only sends its goodbyes.
     pub(super) fn swarm_admits(&self, swarm: &SwarmId, peer: &EndpointId) -> bool {
         self.topic(swarm)
-            .is_none_or(|topic| self.admits(topic, peer))
+            .is_none_or(|topic| self.filter.admits(topic, node_id(*peer)))
     }
 
     pub(super) fn leave_all(&mut self, now: Instant) {

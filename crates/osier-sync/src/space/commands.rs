@@ -91,6 +91,19 @@ struct Command {
 }
 
 impl RosterCommand {
+    /// A term that changes only the sequencer.
+    pub fn name_sequencer(owner_key: NodeSecret, server: Server, handover: Handover) -> Self {
+        let plan = TermPlan {
+            sequencer: Some(server),
+            ..TermPlan::default()
+        };
+        Self::Term {
+            owner_key,
+            plan,
+            handover,
+        }
+    }
+
     /// The key that gets this node the roster, whether it is listed or not.
     const fn link(&self) -> Option<&NodeSecret> {
         match self {

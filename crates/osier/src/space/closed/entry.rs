@@ -4,7 +4,7 @@ use osier_core::{LinkKey, MemberId, Role, ServerToken, SpaceLink, Ticket, TopicS
 use osier_roster::{LinkKind, Server, TermDraft};
 use osier_runtime::{random_bytes, wall_clock};
 use osier_status::RosterError;
-use osier_sync::RosterCommand;
+use osier_sync::{RosterCommand, has_joined};
 
 use super::{refused, roster_error, servers::server_of};
 use crate::{Error, JoinOptions, Osier, Result, Space, light::JoinRole, node::JoinPlan};
@@ -156,11 +156,9 @@ impl Osier {
 
 impl Space {
     pub(super) async fn admit(&self, link: &SpaceLink) -> Result<()> {
-        // A link that is newer than the roster may be the way back after a removal that this node has not heard of.
-        if let Ok(log) = self.log()
-            && log.contains(link.record())
-            && log.halt().is_none()
-            && log.roster().live_member_of(self.node.id()).is_some()
+        if self
+            .log()
+            .is_ok_and(|log| has_joined(&log, self.node.id(), link.record()))
         {
             return Ok(());
         }

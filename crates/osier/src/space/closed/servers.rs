@@ -1,25 +1,14 @@
 //! The archives of a closed space, and what its owner's recovery link signs.
 
-use std::time::Duration;
-
 use osier_core::{MemberId, NodeId, RecordHash, ServerToken, SpaceLink};
 use osier_roster::{Change, Handover, Server, limit::LISTED_MAX};
 use osier_session::HostRequest;
 use osier_status::RosterError;
-use osier_sync::{RosterCommand, TermPlan};
+use osier_sync::{Replacement, ReplacementStep, RosterCommand, TermPlan};
 use osier_task::{Instant, sleep};
 
 use super::refused;
 use crate::{Error, JoinOptions, Osier, Result, Space, light::JoinRole, topic::with_addresses};
-
-/// How long the members in reach have to bring a new server what they hold, before the rest is declared lost. What
-/// comes later still counts, but a reader may have seen a proven window without it.
-const GATHERING: Duration = Duration::from_secs(5);
-
-/// The longest that it lasts while this node itself is still uploading.
-const GATHERING_MAX: Duration = Duration::from_secs(30);
-
-const GATHERING_POLL: Duration = Duration::from_millis(250);
 
 const NO_ROSTER: &str = "no node in reach has given this one the space's roster; check that this is the owner's \
     present recovery link, and use the token of an archive that is left, or a device that is in the space";
@@ -65,18 +54,8 @@ impl Space {
     pub async fn move_to(&self, token: &ServerToken, recovery: Option<&SpaceLink>) -> Result<()> {
         let owner_key = self.signer(recovery)?;
         self.add_archive(token).await?;
-        let plan = TermPlan {
-            sequencer: Some(server_of(token)),
-            ..TermPlan::default()
-        };
-        let handover = Handover::Drained;
-        self.command(RosterCommand::Term {
-            owner_key,
-            plan,
-            handover,
-        })
-        .await
-        .map(drop)
+        let term = RosterCommand::name_sequencer(owner_key, server_of(token), Handover::Drained);
+        self.command(term).await.map(drop)
     }
 
     /// Makes another member the owner, for good. Its present recovery link then moves the space, so make sure that
@@ -163,25 +142,31 @@ impl Space {
         Ok(node.ask_to_host(server, request).await?)
     }
 
-    /// Waits while the members bring a new server their entries.
-    async fn gather(&self, server: NodeId) -> Result<()> {
+    async fn replace_server(&self, recovery: &SpaceLink, token: &ServerToken) -> Result<()> {
         let began = Instant::now();
-        sleep(GATHERING).await;
-        for topic in self.joined_topics()? {
-            let is_uploading = async || {
-                let providers = topic
-                    .info()
-                    .await?
-                    .state
-                    .into_iter()
-                    .flat_map(|state| state.providers);
-                let mut at_server = providers.filter(|provider| provider.node == server);
-                Ok::<_, Error>(at_server.any(|provider| {
-                    provider.outcome_kind == osier_status::ProviderOutcome::Streaming
-                }))
-            };
-            while began.elapsed() < GATHERING_MAX && is_uploading().await? {
-                sleep(GATHERING_POLL).await;
+        let mut replacement = Replacement::new(recovery.secret(), server_of(token));
+        while let Some(step) = replacement.next(began.elapsed()) {
+            match step {
+                ReplacementStep::Host => self.ask_to_host(token).await?,
+                ReplacementStep::Command(command) => {
+                    let result = self.command(*command).await;
+                    if result.is_err() && self.log().is_err() {
+                        return Err(refused(RosterError::Unavailable(NO_ROSTER.to_owned())));
+                    }
+                    result?;
+                }
+                ReplacementStep::Join => {
+                    self.admit(recovery).await?;
+                    self.follow_roster().await?;
+                }
+                ReplacementStep::Wait(span) => {
+                    sleep(span).await;
+                    for topic in self.joined_topics()? {
+                        if let Some(state) = topic.info().await?.state {
+                            replacement.observe(&state);
+                        }
+                    }
+                }
             }
         }
         Ok(())
@@ -217,24 +202,7 @@ impl Osier {
         );
         let ticket = with_addresses(recovery.ticket().clone().without_addresses(), &known);
         self.enter(&ticket, JoinOptions::new().use_relay(), async |space| {
-            space.ask_to_host(token).await?;
-            let term = |handover| RosterCommand::Term {
-                owner_key: recovery.secret(),
-                plan: TermPlan {
-                    sequencer: Some(server.clone()),
-                    ..TermPlan::default()
-                },
-                handover,
-            };
-            let named = space.command(term(Handover::Skipped)).await;
-            if named.is_err() && space.log().is_err() {
-                return Err(refused(RosterError::Unavailable(NO_ROSTER.to_owned())));
-            }
-            named?;
-            space.admit(recovery).await?;
-            space.follow_roster().await?;
-            space.gather(server.node).await?;
-            space.command(term(Handover::DeclaredLost)).await.map(drop)
+            space.replace_server(recovery, token).await
         })
         .await
     }

@@ -7,38 +7,38 @@ use osier_session::Lsn;
 use osier_store::{Committed, CommittedTopic, InsertOutcome};
 use osier_sync::Commit;
 
-pub(super) struct Merge {
+pub(crate) struct Merge {
     committed: Committed,
     /// Entries per topic already assigned to a commit.
     assigned: BTreeMap<TopicId, usize>,
 }
 
 /// One commit's part.
-pub(super) struct Part {
-    pub(super) appended: Vec<(Lsn, EntryHash)>,
-    pub(super) forked: Vec<ForkProof>,
-    pub(super) withheld: Vec<EntryHash>,
+pub(crate) struct Part {
+    pub(crate) appended: Vec<(Lsn, EntryHash)>,
+    pub(crate) forked: Vec<ForkProof>,
+    pub(crate) withheld: Vec<EntryHash>,
     /// How many of the appended entries opened holes.
-    pub(super) holes_opened: u64,
+    pub(crate) holes_opened: u64,
     /// Whether no later commit of the merge has entries of the topic.
-    pub(super) last: bool,
+    pub(crate) last: bool,
 }
 
 impl Merge {
-    pub(super) fn new(committed: Committed) -> Self {
+    pub(crate) fn new(committed: Committed) -> Self {
         Self {
             committed,
             assigned: BTreeMap::new(),
         }
     }
 
-    pub(super) fn topic(&mut self, topic: TopicId) -> &mut CommittedTopic {
+    pub(crate) fn topic(&mut self, topic: TopicId) -> &mut CommittedTopic {
         let result = self.committed.topics.get_mut(&topic);
         result.expect("a commit with entries has made its topic")
     }
 
     /// Call once per commit, in order. Returns `None` for one that leaves the log alone.
-    pub(super) fn part(&mut self, commit: &Commit) -> Option<Part> {
+    pub(crate) fn part(&mut self, commit: &Commit) -> Option<Part> {
         if !commit.changes_log() {
             return None;
         }
@@ -80,7 +80,7 @@ impl Merge {
     }
 }
 
-pub(super) fn new_entries(
+pub(crate) fn new_entries(
     outcomes: &[(EntryHash, InsertOutcome)],
 ) -> impl Iterator<Item = (Lsn, EntryHash)> + '_ {
     outcomes.iter().filter_map(|(hash, outcome)| match outcome {
