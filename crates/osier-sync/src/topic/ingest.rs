@@ -108,6 +108,11 @@ impl Topic {
     ) {
         let batch = cx.next_batch();
         let screening = self.screen(&mut entries, &origin, cx.me);
+        if let Origin::Session((_, key), ..) = &origin
+            && let Some(session) = self.inbound.get_mut(key)
+        {
+            session.has_turned_away |= !screening.turned_away.is_empty();
+        }
         let places = || entries.iter().map(|entry| entry.order_key());
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);

@@ -31,8 +31,10 @@ pub(crate) struct InboundSession {
     entries: u64,
     /// The client's checkpoint once it has come, or the stand-in for an older release.
     checkpoint: Option<Arc<Heard>>,
-    /// Whether this node is known to hold all that the client does.
+    /// Whether the client has nothing more to send.
     is_covered: bool,
+    /// Whether a closed topic has refused some of its entries for now, although they may count (`CLO-7`).
+    pub(crate) has_turned_away: bool,
 }
 
 impl Topic {
@@ -129,6 +131,7 @@ impl Topic {
             entries: hello.summary.set.count(),
             checkpoint: is_older_release.then(|| Arc::new(stand_in)),
             is_covered: false,
+            has_turned_away: false,
             client,
             keeps_all: keeps_all(hello.role, &hello.summary),
             own: self.last_own(cx.me),
@@ -197,7 +200,7 @@ impl Topic {
         }
     }
 
-    /// Records that this node holds all that a client had when it asked.
+    /// Records that a client has sent all that it had when it asked.
     pub(crate) fn cover_client(&mut self, key: SessionKey, cx: &mut Context<'_>) {
         let Some(session) = self.inbound.get_mut(&key) else {
             return;
@@ -206,13 +209,15 @@ impl Topic {
         let client = session.client;
         let opened = session.opened;
         let entries = session.entries;
-        if let Some(heard) = session.checkpoint.clone() {
-            if heard.signed.is_none() {
-                self.present(&heard, opened, cx);
+        if !session.has_turned_away {
+            if let Some(heard) = session.checkpoint.clone() {
+                if heard.signed.is_none() {
+                    self.present(&heard, opened, cx);
+                }
+                self.cover_once_reported(heard);
             }
-            self.cover_once_reported(heard);
+            self.ledger.cover_hint(client, entries);
         }
-        self.ledger.cover_hint(client, entries);
         self.peer_mut(client, cx.now).may_be_ahead = false;
         self.mark_met(client);
         self.facts_changed = true;
