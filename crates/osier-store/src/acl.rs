@@ -54,6 +54,7 @@ pub(crate) fn insert_permitted(
     }
     let decision = AclDecision {
         drops_unlinked: batch.notes.contains(&Note::DropUnlinked),
+        is_closed: owner == NodeId::NOBODY,
         ..AclDecision::default()
     };
     apply(
@@ -166,6 +167,8 @@ struct AclDecision<'b> {
     /// Whether a new cut also removes the entries below it that are not linked to it. A replay node of a closed
     /// space never gets the chain that would disprove them, so it asks an archive again (`CLO-8`).
     drops_unlinked: bool,
+    /// Whether the topic is closed. A node that prunes then takes entries below a cut only on an archive's word.
+    is_closed: bool,
     is_chain_partial: BTreeMap<NodeId, bool>,
 }
 
@@ -233,11 +236,14 @@ impl<'b> AclDecision<'b> {
         }
 
         let dropped_seq = head.map_or(0, |head| head.dropped_seq);
-        let mut admit = |entry: &Entry| -> Result<bool> {
+        // After a wrong clock, the later part of a chain can be the one that is pruned. A batch that brings the cut may
+        // also have entries that were taken before it.
+        let is_vouched_for = self.is_closed && !batch.access_changed;
+        let mut admit = |entry: &Entry, is_vouched_for: bool| -> Result<bool> {
             let seq = entry.header().seq();
             let key = key::clamp(&entry.order_key());
             let permitted = on_chain.contains(&key.hash)
-|| point.leaves(seq, key.hash, dropped_seq)
+|| point.leaves(seq, key.hash, dropped_seq) || is_vouched_for && point.leaves(seq, key.hash, 0)
 || !revoked.contains(&key.hash) && tables.order.contains(&key::order(no, &key))?
 // Possibly pruned already: let retention reject it (`STO-222`).
 || Some(key) < topic.stats.floor && seq.get() <= dropped_seq;
@@ -247,12 +253,12 @@ impl<'b> AclDecision<'b> {
             Ok(permitted)
         };
         for entry in &batch.entries {
-            if !admit(entry)? {
+            if !admit(entry, is_vouched_for)? {
                 self.withheld.push(entry);
             }
         }
         for entry in quarantined {
-            if admit(&entry)? {
+            if admit(&entry, false)? {
                 self.released.push(entry);
             }
         }
