@@ -155,10 +155,18 @@ fn is_outdone<P: Proof>(
         return false;
     }
     let state = voucher.proof().map(Proof::state);
+
     let agreeing = candidates.iter().filter(|candidate| {
         rule.counts(candidate.standing.role) && candidate.proof().map(Proof::state) == state
     });
-    !rule.outvotes(agreeing.count(), ahead)
+    // No archive votes against its own announcement. An intact archive here can take the place of one that would.
+    let disputed = agreeing
+        .clone()
+        .filter(|candidate| candidate.provider.account == Account::Ahead)
+        .count();
+    let stands_in = facts.me.has_everything && Some(facts.me.state) == state;
+    let votes = agreeing.count() - disputed.saturating_sub(usize::from(stands_in));
+    !rule.outvotes(votes, ahead)
 }
 
 /// Waits for the archives that have announced more, and fails if they cannot send it.

@@ -222,6 +222,16 @@ fn a_majority_outvotes_an_announcement_but_a_tie_does_not() {
     assert_eq!(said(&storage_first(&facts)), None);
 }
 
+/// `POL-206`.
+#[test]
+fn an_archive_does_not_outvote_its_own_announcement() {
+    let facts = facts([
+        (node(1), trusted(drained(COMPLETE, 1))),
+        (node(2), ahead(drained(COMPLETE, 1))),
+    ]);
+    assert_eq!(said(&verdict(Rule::StrictMajority, &facts)), None);
+}
+
 #[test]
 fn a_new_store_does_not_stand_in_for_an_unseen_one() {
     for wiped in [trusted(incomplete(1)), ahead(outdated(1))] {
