@@ -203,6 +203,10 @@ impl Topic {
             .is_some_and(|before| !log.contains(before.roster().head()));
         let has_own_access_changed = closed.write_access(cx.me) != own_access;
         let has_new_archives = closed.archives() != archives;
+        if closed.audience.is_empty() && !was_barred {
+            // The archives go on where this node cannot see them, so they must not count as having left (`POL-205`).
+            self.ledger.sleep();
+        }
         let is_decided = before.as_ref().is_none_or(|before| {
             before.roster().last_decision() != log.roster().last_decision()
                 || before.halt() != log.halt()
