@@ -198,6 +198,11 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         self.note_summary(node, &theirs, cx.now);
+        if !self.is_whole() && self.is_archive(node) {
+            // A timeline must not be proven between the handshake and its checkpoint (`CMP-223`).
+            self.ledger
+                .hint(node, theirs.set.count(), Some(theirs.state));
+        }
         self.confirm_by_summary(node, &theirs, cx.me);
         let has_more = theirs.set.count() > self.held.summary.set.count();
         let peer = self.peer_mut(node, cx.now);
