@@ -19,7 +19,7 @@ mod tests;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use osier_core::{EnvelopeError, Instant, KeyCache, Malformed, NodeSecret, RequestId};
+use osier_core::{EnvelopeError, Instant, KeyCache, LinkKey, Malformed, NodeSecret, RequestId};
 use osier_roster::{
     Exchange, LinkProof, Position, Record,
     limit::{EXCHANGE_BYTES_MAX, RECORDS_MAX},
@@ -28,11 +28,12 @@ use osier_view::Summary;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    Token,
     client::ClientConfig,
     fault::Fault,
     limit::{
         ROSTER_MESSAGES_UNSENT_MAX, ROSTER_MESSAGES_WAITING_MAX, ROSTER_PAGE_BYTES,
-        ROSTER_PART_BYTES_MAX,
+        ROSTER_PART_BYTES_MAX, TOKEN_BYTES_MAX,
     },
     liveness::Moved,
     marker::FailureReason,
@@ -88,13 +89,30 @@ enum Unsent {
     },
 }
 
+impl Hello {
+    /// The link that has signed this very request for a roster. Unlike the connection's binding, a request differs by
+    /// its direction (`CLO-5`).
+    pub fn signing_link(&self, keys: &mut KeyCache) -> Option<LinkKey> {
+        let token = self
+            .token
+            .as_ref()
+            .filter(|token| token.0.len() <= TOKEN_BYTES_MAX)?;
+        match Exchange::parse(&token.0, keys) {
+            Ok(Exchange::Link(proof)) if proof.is_for(&self.proof) => Some(proof.link()),
+            _ => None,
+        }
+    }
+}
+
 impl RosterStream {
     /// Queues the whole request, so that the records come after one round trip.
     pub fn open(config: &ClientConfig, order: RosterOrder) -> Self {
-        let hello = Hello {
+        let mut hello = Hello {
             versions: vec![WIRE_VERSION_ROSTER],
             ..config.request(Summary::empty())
         };
+        let sign = |link| Token(Exchange::Link(LinkProof::sign(link, hello.proof)).to_bytes());
+        hello.token = order.link.as_ref().map(sign);
         let mut stream = Self::new(Some(config.request), config.binding);
         let hello = SessionOutput::Send(Message::Hello(hello));
         stream.outputs.push_back(hello);

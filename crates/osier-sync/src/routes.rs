@@ -1,8 +1,8 @@
 //! Allocates session keys and batch ids, and maps them back to their topics.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Duration, Instant, NodeId, TopicId};
+use osier_core::{Duration, Instant, LinkKey, NodeId, TopicId};
 
 use crate::input::{BatchId, SessionKey};
 
@@ -49,6 +49,9 @@ pub(crate) struct Routes {
     /// The sessions of each side, with one peer and with all. An archive has tens of thousands.
     counts: BTreeMap<(Side, Option<NodeId>), usize>,
     batches: BTreeMap<BatchId, TopicId>,
+    /// The peers that have been sent each link's proof. Only this node's own calls add to it. It is not kept with the
+    /// space, because a connection can outlast that.
+    pub(crate) proved_links: BTreeSet<(LinkKey, NodeId)>,
 }
 
 impl Routes {

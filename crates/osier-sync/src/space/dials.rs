@@ -177,6 +177,9 @@ impl Space {
         }
         let link = self.commands.link().cloned();
         let proved = link.as_ref().map(LinkKey::of);
+        cx.routes
+            .proved_links
+            .extend(proved.map(|link| (link, peer)));
         let position = position_for(log, peer);
         self.streams
             .insert(key, Stream::new(peer, Origin::Own(proved), log, cx.now));

@@ -140,7 +140,8 @@ impl Space {
             self.close_stream(earlier[0], cx);
         }
         let key = cx.next_session(peer, Side::Roster);
-        let stream = Stream::new(peer, Origin::Peer, self.log.as_deref(), cx.now);
+        let mut stream = Stream::new(peer, Origin::Peer, self.log.as_deref(), cx.now);
+        stream.link = hello.signing_link(cx.keys);
         self.streams.insert(key, stream);
         cx.push(Output::AdmitSession(AdmitSession {
             ask,
@@ -265,7 +266,14 @@ impl Space {
                 Sequel::Answer(Submitter { stream, id }, Err(Refusal::NotOwnerKey))
             }
             Exchange::Link(proof) => {
-                stream.link = Some(proof.link());
+                // Both ends have the same binding, so this may be this node's own proof.
+                if !cx
+                    .routes
+                    .proved_links
+                    .contains(&(proof.link(), stream.peer))
+                {
+                    stream.link = Some(proof.link());
+                }
                 return None;
             }
             Exchange::Records { records, is_last } => {
