@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 
 use clap::{Parser, ValueEnum};
-use osier_sim::Knobs;
+use osier_sim::{Exemption, Knobs, Setting};
 
 /// Runs simulations, each determined by its seed.
 #[derive(Debug, Parser)]
@@ -37,9 +37,18 @@ pub(crate) struct Args {
     /// Override a parameter of every seed; may be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
     set: Vec<(String, u64)>,
-    /// Run a closed space: invites, removals, devices and moves.
-    #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice", "storage", "groups"])]
-    pub(crate) closed: bool,
+    /// Give every seed a closed space, instead of one in three.
+    #[arg(long, conflicts_with_all = ["storage", "groups"])]
+    closed: bool,
+    /// Put all features and most faults into every run, instead of a few.
+    #[arg(long, conflicts_with_all = ["storage", "groups"])]
+    crowded: bool,
+    /// Print which features have met which faults, and which exemptions were needed.
+    #[arg(long, conflicts_with_all = ["storage", "groups"])]
+    pub(crate) reach: bool,
+    /// Check without one of the exemptions that `--reach` lists.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["storage", "groups"])]
+    without: Option<Exemption>,
     /// Run one node against a faulty bucket, instead of a network of nodes.
     #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice"])]
     pub(crate) storage: bool,
@@ -64,9 +73,8 @@ impl FaultKind {
     fn of_knob(name: &str) -> Option<Self> {
         match name {
             "liars" | "lie" => Some(Self::Liars),
-            "crashes" | "wipes" | "churns" | "mishaps" | "disk_fail_pcm" | "disk_full" => {
-                Some(Self::Crashes)
-            }
+            "crashes" | "wipes" | "churns" | "mishaps" | "lost_servers" | "forks"
+            | "disk_fail_pcm" | "disk_full" => Some(Self::Crashes),
             "partitions" | "asymmetric" | "clogs" | "breaks" | "lags" | "final_lag"
             | "gossip_loss_pct" => Some(Self::Partitions),
             "forkers" | "bad_signers" | "inventors" | "futurists" => Some(Self::Hostile),
@@ -77,7 +85,17 @@ impl FaultKind {
 
 impl Args {
     pub(crate) fn knobs(&self, seed: u64) -> Knobs {
-        let mut knobs = Knobs::draw(seed);
+        let setting = if self.closed {
+            Setting::ClosedSpace
+        } else {
+            Setting::of_seed(seed)
+        };
+        let mut knobs = if self.crowded {
+            Knobs::crowded(seed, setting)
+        } else {
+            Knobs::draw_in(seed, setting)
+        };
+        knobs.without = self.without.map_or(0, |exemption| exemption as u64);
         for name in Knobs::NAMES {
             if let Some(only) = self.scenario
                 && let Some(kind) = FaultKind::of_knob(name)

@@ -1,12 +1,17 @@
 //! A model of a writer's bucket: its uploads, and the ways in which it fails.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
 
 use osier_core::{
-    Checkpoint, Entry, KnownPeer, NodeSecret, RunList, Signed, Timestamp, Verified, WireEntry,
-    testing::secret,
+    Checkpoint, Entry, KnownPeer, NodeSecret, OrderKey, RunList, Signed, Timestamp, TopicId,
+    Verified, WireEntry, testing::secret,
 };
-use osier_session::{BucketFault, BucketMarker, Part};
+use osier_session::{BucketFault, BucketMarker, Copies, Part};
+use osier_store::{OffloadStorage, Store, TopicNo};
+use parking_lot::Mutex;
 
 use crate::clock::Time;
 
@@ -39,6 +44,9 @@ pub(crate) struct Bucket {
     uploads: Vec<Upload>,
     /// For a restore.
     pub(crate) members: Vec<KnownPeer>,
+    /// The journal of a closed space.
+    pub(crate) roster: Vec<Vec<u8>>,
+    pub(crate) offloaded: Arc<Offloaded>,
     pub(crate) runs: Vec<Signed<RunList>>,
     pub(crate) damage: Option<Damage>,
     /// When an operator last ended the damage.
@@ -64,6 +72,7 @@ impl Bucket {
             .map_or(0, |upload| upload.marker.time.as_millis());
         let time = upload.marker.time.max(Timestamp::from_millis(last + 1));
         upload.marker.time = time;
+        self.offloaded.add(&upload.log);
         self.uploads.push(upload);
         time
     }
@@ -116,6 +125,46 @@ impl Bucket {
         }
         download.push_back(None);
         Ok(download)
+    }
+}
+
+/// Every entry that was uploaded, for a store that offloads. It never fails, because the checks read that store too.
+/// The simulator in `storage` has those faults.
+#[derive(Debug, Default)]
+pub(crate) struct Offloaded(Mutex<BTreeMap<OrderKey, Arc<Verified<Entry>>>>);
+
+impl Offloaded {
+    fn add(&self, log: &[Verified<Entry>]) {
+        let mut entries = self.0.lock();
+        for entry in log {
+            if entry.has_all_text() || !entries.contains_key(&entry.order_key()) {
+                entries.insert(entry.order_key(), Arc::new(entry.clone()));
+            }
+        }
+    }
+}
+
+impl OffloadStorage for Offloaded {
+    fn connect(&self, _: &Store, _: TopicId, _: TopicNo) -> bool {
+        true
+    }
+
+    fn cached(&self, _: TopicNo, key: &OrderKey) -> Option<Arc<Verified<Entry>>> {
+        self.0.lock().get(key).cloned()
+    }
+
+    fn entry(
+        &self,
+        topic: TopicNo,
+        key: &OrderKey,
+    ) -> Result<Option<Arc<Verified<Entry>>>, String> {
+        Ok(self.cached(topic, key))
+    }
+
+    fn copies(&self, topic: TopicNo, keys: &[OrderKey]) -> Result<Copies, String> {
+        let revision = self.0.lock().len() as u64;
+        let entries = keys.iter().map(|key| self.cached(topic, key)).collect();
+        Ok(Copies { revision, entries })
     }
 }
 

@@ -7,15 +7,19 @@
 //! | `safety`, `granted` | acknowledged writes survive, and only allowed entries are stored |
 //! | `promise`, `resync`, `marker` | the events and session outcomes that a node reports |
 //! | `property`, `departure`, `history`, `checkpoint` | "complete" is true of what the disks hold |
-//! | `liveness`, `agreement`, `exemption` | the nodes converge on the same entries |
+//! | `liveness`, `agreement` | the nodes converge on the same entries |
 //! | `cache` | what a light node keeps and drops |
 //! | `false_alarm` | they need no person for that, unless something is lost |
+//! | `value` | the values on a proven screen |
+//! | `roster`, `exclusion` | a closed space's records, and what a removal ends |
+//! | `exemption` | lists what they all let pass, and why |
 
 mod agreement;
 mod cache;
 mod checkpoint;
 mod departure;
-mod exemption;
+pub(crate) mod exclusion;
+pub(crate) mod exemption;
 mod false_alarm;
 pub(crate) mod granted;
 mod history;
@@ -24,6 +28,7 @@ mod marker;
 mod promise;
 pub(crate) mod property;
 mod resync;
+pub(crate) mod roster;
 mod safety;
 pub(crate) mod value;
 
@@ -31,10 +36,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::Checkpoints;
 use departure::Departures;
+use exemption::{Exemption, Exemptions};
 use granted::{EntryInfo, Grants};
 use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
-use osier_session::Lsn;
+use osier_session::{Lsn, View};
 use osier_status::SyncEvent;
 use osier_sync::CommandId;
 use property::Truth;
@@ -89,6 +95,14 @@ pub(crate) struct Checks {
     lies: Vec<Option<Lie>>,
     outsiders: Vec<bool>,
     history: History,
+    exemptions: Exemptions,
+    pub(crate) rosters: roster::Rosters,
+    exclusion: exclusion::Exclusion,
+    /// The streams in which a liar has forged the marker of a refresh or an excerpt.
+    pub(crate) forged_streams: BTreeSet<u64>,
+    /// The entries that a liar has left out of a snapshot.
+    hidden: BTreeSet<EntryHash>,
+    is_closed: bool,
     pub(crate) truth: Truth,
     pub(crate) departures: Departures,
     checkpoints: Checkpoints,
@@ -144,6 +158,8 @@ impl Checks {
         Self {
             history: History::new(knobs.gossip_loss_pct > 0),
             slack: SEC + disk + skew,
+            exemptions: Exemptions::without(knobs.without),
+            is_closed: knobs.closed > 0,
             has_bad_signers: knobs.bad_signers > 0,
             ..Self::default()
         }
@@ -167,6 +183,20 @@ impl Checks {
 
     pub(crate) fn is_liar(&self, node: NodeIndex) -> bool {
         self.lies[node].is_some()
+    }
+
+    pub(crate) fn may_hide_entries(&self, node: NodeIndex) -> bool {
+        self.is_liar(node) && self.excuses(Exemption::LiarsOwnDisk)
+    }
+
+    pub(crate) fn note_hidden(&mut self, liar: NodeIndex, topic: TopicId, shown: &dyn View) {
+        let held = self.held(liar, topic).into_iter().map(|(_, hash)| hash);
+        self.hidden
+            .extend(held.filter(|hash| !shown.holds(hash).expect("memory can be read")));
+    }
+
+    fn was_hidden_by_a_liar(&self, hash: &EntryHash) -> bool {
+        self.hidden.contains(hash) && self.excuses(Exemption::LiarsWord)
     }
 
     pub(crate) fn is_withdrawn(&self, hash: &EntryHash) -> bool {
@@ -211,15 +241,6 @@ impl Checks {
         held.map(|(hash, key)| (*key, *hash)).collect()
     }
 
-    pub(crate) fn newest(&self, node: NodeIndex, topic: TopicId) -> Option<OrderKey> {
-        let holdings = self.holdings.get(&(node, topic))?;
-        let held = holdings
-            .log
-            .iter()
-            .filter(|(hash, _)| holdings.at.contains_key(hash));
-        held.map(|(_, key)| *key).max()
-    }
-
     pub(crate) fn floor(&self, node: NodeIndex, topic: TopicId) -> Option<OrderKey> {
         self.holdings.get(&(node, topic))?.floor
     }
@@ -262,6 +283,7 @@ impl Checks {
     pub(crate) fn wiped(&mut self, node: NodeIndex) {
         self.disks[node] += 1;
         self.history.wiped(node);
+        self.rosters.wiped(node, self.history.is_archive(node));
         self.truth.wiped(node);
         self.departures.forgets(node, |_| false);
         self.holdings.retain(|(of, _), _| *of != node);

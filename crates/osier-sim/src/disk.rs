@@ -2,21 +2,24 @@
 //! write and its report to the engine take time, so a crash can fall before or between them.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
 
-use osier_core::{Entry, EntryHash, NodeId, Role, Seq, SignedEntry, TopicId, Verified, WireEntry};
+use osier_core::{
+    Entry, EntryHash, NodeId, Seq, SignedEntry, Timestamp, TopicId, Verified, WireEntry,
+};
 use osier_nostr_db::{EventDb, EventIndex};
-use osier_policy::Rank;
+use osier_persist::{Committer, Transaction};
 use osier_session::{Lsn, Source, StoreId, View};
 use osier_store::{
-    Batch, Committed, CommittedTopic, ControlRow, InsertOutcome, Store, StoreOptions,
+    Batch, Store, StoreOptions,
     testing::{DiskFault, SimDisk},
 };
 use osier_sync::{BatchId, Commit, DiskError, TopicReport};
 
 use crate::{
+    bucket::Offloaded,
     clock::Time,
     relay::{self, Indexing},
 };
@@ -38,8 +41,7 @@ pub(crate) struct Storage {
     pub(crate) indexing: Indexing,
     image: SimDisk,
     backup: Option<SimDisk>,
-    /// Edits to the node's trust list.
-    pub(crate) trust: BTreeMap<(TopicId, NodeId), Option<(Rank, Role)>>,
+    bucket: Option<Arc<Offloaded>>,
 }
 
 #[derive(Debug, Default)]
@@ -79,28 +81,35 @@ impl WriteQueue {
 impl Storage {
     pub(crate) fn new(id: StoreId, indexing: Indexing) -> Self {
         let image = SimDisk::new();
-        let (store, index) = open(&image, id, indexing);
+        let (store, index) = open(&image, id, indexing, None);
         Self {
             indexing,
             store,
             index,
             image,
             backup: None,
-            trust: BTreeMap::new(),
+            bucket: None,
         }
     }
 
     /// Simulates power loss after `writes` writes of the transaction `torn`. Synced data survives,
     /// along with a random subset of later sectors.
-    pub(crate) fn crash(&mut self, torn: &[Commit], writes: u64, seed: u64) {
+    pub(crate) fn crash(&mut self, torn: &[Commit], wall: Timestamp, writes: u64, seed: u64) {
         if !torn.is_empty() {
             self.image.fail_after(writes, DiskFault::Broken);
-            let trust = self.trust.clone();
-            self.write(torn);
-            self.trust = trust;
+            self.write(torn, wall);
         }
         self.image = self.image.crash(seed);
-        (self.store, self.index) = open(&self.image, self.store.id(), self.indexing);
+        self.reopen(self.store.id());
+    }
+
+    fn reopen(&mut self, id: StoreId) {
+        (self.store, self.index) = open(&self.image, id, self.indexing, self.bucket.clone());
+    }
+
+    pub(crate) fn offload_to(&mut self, bucket: Arc<Offloaded>) {
+        self.bucket = Some(Arc::clone(&bucket));
+        connect(&self.store, bucket);
     }
 
     pub(crate) fn back_up(&mut self, seed: u64) {
@@ -113,7 +122,7 @@ impl Storage {
             return false;
         };
         self.image = backup;
-        (self.store, self.index) = open(&self.image, id, self.indexing);
+        self.reopen(id);
         if records_loss {
             let marked = self.store.mark_restored(id);
             marked.expect("memory can be written");
@@ -135,21 +144,21 @@ impl Storage {
         };
         self.back_up(seed);
         self.image = backup;
-        (self.store, self.index) = open(&self.image, self.store.id(), self.indexing);
+        self.reopen(self.store.id());
         true
     }
 
     /// A copy of the disk. `unused` is the id that an empty one would get.
     pub(crate) fn copy(&self, seed: u64, unused: StoreId) -> Self {
         let image = self.image.crash(seed);
-        let (store, index) = open(&image, unused, self.indexing);
+        let (store, index) = open(&image, unused, self.indexing, self.bucket.clone());
         Self {
             indexing: self.indexing,
             store,
             index,
             image,
             backup: None,
-            trust: self.trust.clone(),
+            bucket: self.bucket.clone(),
         }
     }
 
@@ -166,105 +175,28 @@ impl Storage {
         self.store.commit(batch).expect("memory can be written");
     }
 
-    pub(crate) fn write(&mut self, commits: &[Commit]) -> Outcomes {
-        let mut batch = Batch::new();
-        for commit in commits {
-            if let Some(edit) = &commit.cache {
-                batch.edit_cache(commit.topic, edit.clone());
-            }
-            if let Some(me) = commit.spared {
-                batch.spare_author(commit.topic, me);
-            }
-            batch.extend(commit.entries.iter().cloned());
-            if let Some((provider, token)) = &commit.token {
-                batch.keep_token(commit.topic, *provider, token.clone());
-            }
-            for word in &commit.control {
-                let row = ControlRow {
-                    seq: word.seq,
-                    hash: word.hash,
-                    bytes: word.control.to_bytes().into(),
-                };
-                batch.keep_control(commit.topic, row);
-            }
-            for note in &commit.notes {
-                batch.keep_note(commit.topic, note.clone());
-            }
-        }
-        match self.store.commit(&batch) {
-            Ok(committed) => self.report(commits, committed),
-            Err(error) => failed(commits, &error.to_string()),
-        }
-    }
-
-    fn report(&mut self, commits: &[Commit], committed: Committed) -> Outcomes {
-        let mut topics = committed.topics;
-        let mut outcomes = Vec::with_capacity(commits.len());
-        for commit in commits {
-            if let Some((node, trust)) = commit.trust {
-                self.trust.insert((commit.topic, node), trust);
-            }
-            let mut reports = Vec::new();
-            if let Some(of_topic) = topics.get_mut(&commit.topic) {
-                let mine: Vec<_> = of_topic.entries.drain(..commit.entries.len()).collect();
-                reports.push(self.topic_report(commit, of_topic, &mine));
-            }
-            outcomes.push((commit.batch, Ok(reports)));
-        }
-        outcomes
-    }
-
-    fn topic_report(
-        &self,
-        commit: &Commit,
-        of_topic: &mut CommittedTopic,
-        outcomes: &[(EntryHash, InsertOutcome)],
-    ) -> TopicReport {
-        let mut appended: Vec<(Lsn, EntryHash)> = outcomes
-            .iter()
-            .filter_map(|(hash, outcome)| match outcome {
-                InsertOutcome::New(lsn) => Some((*lsn, *hash)),
-                InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => {
-                    None
-                }
-            })
-            .collect();
-        let releases = !of_topic.released.is_empty();
-        appended.append(&mut of_topic.released);
-        appended.sort_unstable();
-        let withheld = outcomes
-            .iter()
-            .filter(|(_, outcome)| *outcome == InsertOutcome::Withheld);
-        let new: BTreeSet<EntryHash> = appended.iter().map(|(_, hash)| *hash).collect();
-        let authors: BTreeSet<NodeId> = commit.entries.iter().map(Verified::signer).collect();
-        let (forked, later): (Vec<_>, Vec<_>) = std::mem::take(&mut of_topic.forked)
-            .into_iter()
-            .partition(|fork| releases || authors.contains(&fork.author));
-        of_topic.forked = later;
-        TopicReport {
-            topic: commit.topic,
-            appended,
-            holes_opened: self.holes_opened(commit, &new),
-            forked,
-            summary: of_topic.summary,
-            last: of_topic.point.last,
-            holes: of_topic.hole_count,
-            withheld: withheld.map(|(hash, _)| *hash).collect(),
-            removed: std::mem::take(&mut of_topic.removed),
-            missed: std::mem::take(&mut of_topic.missed),
-            is_chain_partial: of_topic.is_chain_partial.clone(),
-            missing_text: of_topic.missing_text,
-        }
-    }
-
-    /// Counts new entries that link to a missing one.
-    fn holes_opened(&self, commit: &Commit, new: &BTreeSet<EntryHash>) -> u64 {
-        let view = self.view(commit.topic);
-        let open = |entry: &&Verified<Entry>| {
-            let held = |hash| view.holds(&hash).expect("memory can be read");
-            new.contains(&entry.hash()) && !entry.header().links().all(held)
+    /// Prunes after every commit, because a run writes less than the real node lets gather.
+    pub(crate) fn write(&mut self, commits: &[Commit], wall: Timestamp) -> Outcomes {
+        let mut committer = Committer::new(self.store.clone(), 0);
+        let mut reports = match committer.write(&Transaction::new(commits), wall.as_millis()) {
+            Ok(reports) => reports,
+            Err(error) => return failed(commits, &error.to_string()),
         };
-        commit.entries.iter().filter(open).count() as u64
+        while let Some(pruned) = committer.continue_prune(wall.as_millis()) {
+            let mut reports = reports.iter_mut().flatten();
+            let last = reports
+                .rfind(|report| report.topic == pruned.topic)
+                .expect("a commit began it");
+            last.summary = pruned.summary;
+            last.holes = pruned.holes;
+            last.missing_text = Some(pruned.missing_text);
+        }
+        if self.bucket.is_some() && self.store.take_retraction_flag() {
+            // It fails only in the write that a crash interrupts.
+            _ = self.store.finish_retractions();
+        }
+        let batches = commits.iter().map(|commit| commit.batch);
+        batches.zip(reports.into_iter().map(Ok)).collect()
     }
 }
 
@@ -290,7 +222,12 @@ pub(crate) fn tip(view: &dyn View, author: NodeId) -> Option<(Seq, EntryHash)> {
 }
 
 /// Panics if a crash left the store or index unable to open.
-fn open(image: &SimDisk, id: StoreId, indexing: Indexing) -> (Store, Option<EventIndex>) {
+fn open(
+    image: &SimDisk,
+    id: StoreId,
+    indexing: Indexing,
+    bucket: Option<Arc<Offloaded>>,
+) -> (Store, Option<EventIndex>) {
     let db = relay::index(indexing);
     let mut options = StoreOptions::new().cache_bytes(CACHE_BYTES);
     if let Some(db) = &db {
@@ -300,9 +237,20 @@ fn open(image: &SimDisk, id: StoreId, indexing: Indexing) -> (Store, Option<Even
     let store = image
         .open(options, id)
         .expect("whatever a crash leaves is a store");
+    // As in the daemon, the bucket comes before the index, which keeps a view of the store.
+    if let Some(bucket) = bucket {
+        connect(&store, bucket);
+    }
     let attach = |db: Arc<EventDb>| db.attach(&store, &mut |_, _| {});
     let index = db.map(attach).transpose();
     (store.clone(), index.expect("memory is written"))
+}
+
+fn connect(store: &Store, bucket: Arc<Offloaded>) {
+    store
+        .set_offload_storage(bucket)
+        .expect("memory can be read");
+    store.finish_retractions().expect("the bucket answers");
 }
 
 pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {

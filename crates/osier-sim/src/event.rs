@@ -36,6 +36,14 @@ impl<E> Queue<E> {
         (at <= until).then(|| (at, first.remove()))
     }
 
+    pub(crate) fn retain(&mut self, keeps: impl Fn(&E) -> bool) {
+        self.events.retain(|_, event| keeps(event));
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
+        self.events.values()
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.events.len()
     }

@@ -1,8 +1,12 @@
 //! The parameters of a run, drawn from its seed. Most runs enable only a few kinds of fault, so
 //! that one kind cannot mask another (swarm testing).
 
+use std::fmt;
+
 use crate::{
+    event::NodeIndex,
     liar::Lie,
+    reach::Setting,
     rng::{Rng, RngStream},
 };
 
@@ -52,6 +56,14 @@ knobs! {
     liars: 0,
     /// Offset into the list of [`crate::Lie`]s, from which liars take consecutive ones.
     lie: 0,
+    /// How often faults and their repair follow each other, with a week of ordinary life between.
+    rounds: 1,
+    /// Times that the server of a closed space is replaced.
+    lost_servers: 0,
+    /// Times that it is made to fork the roster.
+    forks: 0,
+    /// What people do in a closed space: see [`crate::Deed`].
+    deeds: 0,
     /// Crashes, each followed by a restart.
     crashes: 0,
     /// How many of the crashes lose the disk.
@@ -63,8 +75,12 @@ knobs! {
     absent: 0,
     /// Restores from an earlier backup.
     restores: 0,
+    /// Restores from the first node's bucket.
+    bucket_restores: 0,
     /// Nodes with a bucket that the first ticket names, starting with the owner.
     buckets: 0,
+    /// If the first node has a bucket: how many entries it keeps on its disk. 0 is all.
+    offloads: 0,
     /// Stops, suspensions, rollbacks, restores, commands on a stopped node, and dropped text.
     mishaps: 0,
     partitions: 0,
@@ -105,6 +121,8 @@ knobs! {
     ring: 30,
     /// Including the owner.
     archives: 1,
+    /// Further servers, to which a closed space can move.
+    spares: 0,
     topics: 1,
     /// Honest nodes.
     nodes: 2,
@@ -138,7 +156,7 @@ knobs! {
     wall_skew_s: 0,
     /// Duration of the fault phase.
     fault_s: 10,
-    /// 0 is storage-first, 1 first-trusted, 2 strict-majority.
+    /// 0 is storage-first, 1 first-trusted, 2 strict-majority, 3 a quorum of two.
     rule: 0,
     /// Whether every node trusts every other.
     mutual: 0,
@@ -155,12 +173,25 @@ knobs! {
     retractions: 0,
     /// Values that are set or cleared. With any, timelines bring their messages' values.
     values: 0,
+    /// Times that an application counts its unread messages.
+    counts: 0,
+    /// Whether each device of a closed space keeps a timeline open in each topic.
+    windows: 0,
+    /// With 1, the topics are those of a closed space whose servers are members' devices. With 2, its servers are no
+    /// members.
+    closed: 0,
+    /// An [`crate::Exemption`] that the checks do without, never drawn.
+    without: 0,
     /// A deliberate [`crate::Flaw`] for testing the checkers, never drawn.
     canary: 0,
 }
 
 impl Knobs {
     pub fn draw(seed: u64) -> Self {
+        Self::draw_in(seed, Setting::of_seed(seed))
+    }
+
+    pub fn draw_in(seed: u64, setting: Setting) -> Self {
         let mut rng = Rng::new(seed, RngStream::Knobs);
         let mut knobs = Self::calm();
         draw_shape(&mut knobs, &mut rng);
@@ -172,15 +203,20 @@ impl Knobs {
         if rng.chance(if knobs.absent > 0 { 40 } else { 10 }) {
             knobs.buckets = rng.range(1, 2);
         }
-        if rng.chance(25) {
+        if rng.chance(30) {
             knobs = draw_ordinary_life(&knobs, &mut rng);
+        }
+        if setting == Setting::ClosedSpace {
+            draw_space(&mut knobs, &mut rng);
+        }
+        if knobs.buckets > 0 && knobs.archives > 0 && rng.chance(35) {
+            knobs.offloads = rng.range(2, 10);
         }
         if rng.chance(30) {
             knobs.timelines = rng.range(2, 12);
             knobs.retractions = rng.range(0, 6);
         }
-        // The liars know how to lie only in sessions.
-        if knobs.liars == 0 && rng.chance(45) {
+        if rng.chance(45) {
             knobs.lights = rng.range(1, 3);
         }
         if rng.chance(if knobs.lights + knobs.timelines > 0 {
@@ -190,17 +226,92 @@ impl Knobs {
         }) {
             knobs.values = rng.range(5, 40);
         }
+        if rng.chance(30) {
+            knobs.counts = rng.range(2, 10);
+        }
         knobs
+    }
+
+    /// All features and most faults in one run, twice in a row. Consecutive seeds take the rules in turn.
+    pub fn crowded(seed: u64, setting: Setting) -> Self {
+        let variant = seed / 4 % 2;
+        let common = Self {
+            liars: 1,
+            lie: seed % Lie::random_pool().count() as u64,
+            rounds: 2,
+            crashes: 1,
+            wipes: 1,
+            restores: 1,
+            bucket_restores: 1,
+            buckets: 1,
+            offloads: seed % 3 * 4,
+            mishaps: 5,
+            partitions: 1,
+            disk_full: 1,
+            wall_jumps: 1,
+            replays: 2,
+            lights: 1,
+            ring: 8,
+            archives: 2,
+            nodes: 5,
+            fault_s: 40,
+            rule: seed % 4,
+            timelines: 2,
+            retractions: 2,
+            values: 5,
+            counts: 3,
+            ..Self::calm()
+        };
+        match setting {
+            Setting::Topics => Self {
+                granted: variant,
+                relays: 1 - variant,
+                ..common
+            },
+            Setting::ClosedSpace => Self {
+                closed: 1 + variant,
+                deeds: 24,
+                lost_servers: 1,
+                forks: 1,
+                ..common
+            },
+        }
     }
 
     /// The indexes of the light nodes.
     pub(crate) fn light_nodes(&self) -> std::ops::Range<u64> {
         let first = self.nodes.saturating_sub(self.lights);
-        first.max(self.archives).max(self.buckets).max(1)..self.nodes
+        first.max(self.servers()).max(self.buckets).max(1)..self.nodes
+    }
+
+    /// How many of the first nodes run as archives.
+    pub(crate) fn servers(&self) -> u64 {
+        if self.closed == 0 {
+            return self.archives;
+        }
+        (self.archives.max(1) + self.spares).min(self.nodes)
+    }
+
+    /// The node of the person who owns the topics.
+    pub(crate) fn founder(&self) -> NodeIndex {
+        let is_hosted = self.closed == 2 && self.servers() < self.nodes;
+        usize::try_from(if is_hosted { self.servers() } else { 0 }).expect("few nodes")
     }
 
     pub(crate) fn bucket_writers(&self) -> usize {
         usize::try_from(self.buckets.min(self.nodes)).expect("few nodes")
+    }
+}
+
+/// The knobs that differ from a calm run.
+impl fmt::Display for Knobs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let calm = Self::calm();
+        let changed = Self::NAMES
+            .iter()
+            .filter(|name| calm.get(name) != self.get(name));
+        let words = changed.filter_map(|name| Some(format!("{name}={}", self.get(name)?)));
+        f.write_str(&words.collect::<Vec<_>>().join(" "))
     }
 }
 
@@ -220,12 +331,7 @@ fn draw_shape(knobs: &mut Knobs, rng: &mut Rng) {
     knobs.writes = rng.range(1, 16);
     knobs.burst = *rng.pick(&[1, 1, 2, 5, 12]);
     knobs.backlog = *rng.pick(&[0, 0, 0, 10, 50, 120]);
-    knobs.rule = u64::from(rng.chance(25));
-    // Replay nodes can disagree permanently on a hostile author's tips, which would block a
-    // majority.
-    if knobs.replays == 0 && rng.chance(8) {
-        knobs.rule = 2;
-    }
+    knobs.rule = *rng.pick(&[0, 0, 0, 0, 0, 0, 1, 1, 2, 3]);
     // Never both: the relay oracle does not model revoked entries.
     if rng.chance(15) {
         knobs.granted = 1;
@@ -310,13 +416,20 @@ fn draw_losses(knobs: &mut Knobs, rng: &mut Rng) {
 /// Honest nodes on a working network, for long enough that mishaps combine.
 fn draw_ordinary_life(drawn: &Knobs, rng: &mut Rng) -> Knobs {
     let archives = rng.range(1, 3);
+    let members = rng.range(1, 3);
+    let rounds = *rng.pick(&[1, 1, 1, 2, 3]);
     Knobs {
         archives,
-        nodes: archives + rng.range(1, 2),
-        grants: u64::from(rng.chance(50)),
+        nodes: archives + members,
+        replays: u64::from(rng.chance(30)),
+        rule: drawn.rule,
+        granted: drawn.granted,
+        relays: drawn.relays,
+        rounds,
+        grants: u64::from(drawn.granted == 0 && rng.chance(50)),
         buckets: rng.range(0, 1),
-        mishaps: rng.range(3, 12),
-        fault_s: rng.range(40, 120),
+        mishaps: rng.range(3, 12).div_ceil(rounds),
+        fault_s: rng.range(40, 120) / rounds,
         writes: rng.range(4, 24),
         late: rng.range(0, 2),
         partitions: drawn.partitions,
@@ -330,6 +443,35 @@ fn draw_ordinary_life(drawn: &Knobs, rng: &mut Rng) -> Knobs {
         report_ms: drawn.report_ms,
         ..Knobs::calm()
     }
+}
+
+/// A roster takes the place of grants and trust lists, and a closed topic takes no Nostr events.
+fn draw_space(knobs: &mut Knobs, rng: &mut Rng) {
+    let archives = knobs.archives.clamp(1, 2);
+    let spares = u64::from(rng.chance(50));
+    *knobs = Knobs {
+        closed: rng.range(1, 2),
+        archives,
+        spares,
+        nodes: archives + spares + rng.range(2, 5),
+        replays: *rng.pick(&[0, 0, 1, 2]),
+        ring: rng.range(5, 20),
+        absent: knobs.absent.min(archives),
+        buckets: knobs.buckets.min(archives),
+        late: knobs.late.min(1),
+        liars: knobs.liars.min(1),
+        deeds: rng.range(5, 50).div_ceil(knobs.rounds),
+        lost_servers: *rng.pick(&[0, 0, 0, 0, 1, 2]),
+        forks: u64::from(rng.chance(15)),
+        windows: u64::from(rng.chance(60)),
+        fault_s: knobs.fault_s.max(15),
+        granted: 0,
+        outsiders: 0,
+        grants: 0,
+        mutual: 0,
+        relays: 0,
+        ..knobs.clone()
+    };
 }
 
 fn draw_large(knobs: &mut Knobs, rng: &mut Rng) {

@@ -2,6 +2,7 @@
 //!
 //! A liar can sign anything with its own key, but cannot sign for others.
 
+mod forgery;
 mod marker;
 mod omission;
 mod stream;
@@ -83,6 +84,8 @@ impl Lie {
 #[derive(Debug)]
 pub(crate) enum Outgoing {
     Message(Message),
+    /// A marker on which no client may rely.
+    Forged(Message),
     Raw(Bytes),
     /// A message with an extra delay.
     Later(Message, Time),
@@ -130,6 +133,9 @@ impl Liar {
     ) -> Vec<Outgoing> {
         if self.silent {
             return Vec::new();
+        }
+        if let Some(forged) = self.forge(&message, rng) {
+            return vec![Outgoing::Forged(forged)];
         }
         let corrupted = match self.lie {
             Lie::EarlyMarker => self.marker_first(message),

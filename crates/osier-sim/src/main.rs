@@ -13,7 +13,7 @@ use std::{
 
 use args::Args;
 use clap::Parser;
-use osier_sim::{Knobs, Outcome, TraceMode, closed, groups, run_knobs, run_twice, shrink, storage};
+use osier_sim::{Knobs, Outcome, TraceMode, groups, run_knobs, run_twice, shrink, storage};
 use parking_lot::Mutex;
 use report::Totals;
 
@@ -33,10 +33,11 @@ fn main() -> ExitCode {
     if !args.trace {
         std::panic::set_hook(Box::new(|_| {}));
     }
-    if args.closed {
-        return run_closed(&args);
-    }
+
     let totals = run_all(&args);
+    if args.reach {
+        println!("{}", totals.reach);
+    }
     println!("{totals}");
     let Some((seed, outcome)) = totals.first_failure() else {
         return ExitCode::SUCCESS;
@@ -66,12 +67,6 @@ fn run_storage(args: &Args) -> ExitCode {
             println!("{}", outcome.trace.join("\n"));
         }
         outcome.violation
-    })
-}
-
-fn run_closed(args: &Args) -> ExitCode {
-    count_violations(args, |seed| {
-        closed::run(seed, None, trace_mode(args)).violation
     })
 }
 

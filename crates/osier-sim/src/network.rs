@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use osier_core::TopicId;
 use osier_session::FrameDecoder;
+use osier_sync::OpenSession;
 
 use crate::{
     clock::{MS, SEC, Time},
@@ -56,6 +58,10 @@ pub(crate) struct End {
     pub(crate) node: NodeIndex,
     pub(crate) epoch: Epoch,
     pub(crate) reader: Reader,
+    /// Whether no frame has been written towards it, and the stream is one for entries.
+    pub(crate) awaits_first: bool,
+    /// Whether its node was admitted while it had access.
+    pub(crate) was_admitted: bool,
     pub(crate) chunks: VecDeque<(Time, Chunk)>,
     pub(crate) unread_bytes: usize,
     last: Time,
@@ -82,6 +88,7 @@ pub(crate) enum Chunk {
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) connection: u64,
+    pub(crate) topic: TopicId,
     pub(crate) ends: [End; 2],
 }
 
@@ -168,7 +175,7 @@ impl Network {
         &mut self,
         connection: &Connection,
         opener: NodeIndex,
-        key: osier_sync::SessionKey,
+        request: &OpenSession,
     ) -> u64 {
         let id = self.next_id();
         let [one, other] = connection.ends;
@@ -181,6 +188,8 @@ impl Network {
             node,
             epoch,
             reader,
+            was_admitted: false,
+            awaits_first: request.roster_stream.is_none(),
             chunks: VecDeque::new(),
             unread_bytes: 0,
             last: 0,
@@ -188,11 +197,18 @@ impl Network {
             admitted_at: None,
         };
         let ends = [
-            end(mine, Reader::Session(key)),
+            end(mine, Reader::Session(request.key)),
             end(theirs, Reader::AwaitingHello(FrameDecoder::new())),
         ];
         let connection = connection.id;
-        self.streams.insert(id, Stream { connection, ends });
+        self.streams.insert(
+            id,
+            Stream {
+                connection,
+                topic: request.topic,
+                ends,
+            },
+        );
         id
     }
 

@@ -1,11 +1,12 @@
 //! The configuration and state of a node in a world.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::{NodeId, NodeSecret, RequestId, Role, TopicId};
 use osier_policy::{Rank, Rule};
+use osier_roster::Log;
 use osier_session::{Demand, FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
-use osier_sync::{Input, SessionKey};
+use osier_sync::{GossipFilter, Input, SessionKey};
 
 use crate::{
     clock::{Clock, Time},
@@ -29,11 +30,23 @@ pub struct NodeSpec {
     pub trust: Vec<(NodeIndex, Rank, Role)>,
     /// Indexes of the topics to join.
     pub topics: Vec<usize>,
+    pub person: Person,
     pub lie: Option<Lie>,
     /// Ignores write access: writes without a grant, and stores and serves any author.
     pub outsider: bool,
+    /// Whether it signs no request for a roster with a link, like release 0.3.0 and like a node that only repeats a proof.
+    pub signs_no_hello: bool,
     pub drift_ppm: i64,
     pub wall_off_ms: i64,
+}
+
+/// Whose device a node is when a closed space is founded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Person {
+    Member,
+    /// The member of this earlier node.
+    SameAs(NodeIndex),
+    Nobody,
 }
 
 impl NodeSpec {
@@ -46,8 +59,10 @@ impl NodeSpec {
             rule: Rule::StorageFirst,
             trust: Vec::new(),
             topics: vec![0],
+            person: Person::Member,
             lie: None,
             outsider: false,
+            signs_no_hello: false,
             drift_ppm: 0,
             wall_off_ms: 0,
         }
@@ -105,6 +120,8 @@ pub(crate) struct Node {
     pub(crate) storage: Storage,
     pub(crate) up: Option<Running>,
     pub(crate) memory: LiarState,
+    /// It will not start again.
+    pub(crate) is_retired: bool,
 }
 
 impl Node {
@@ -120,6 +137,7 @@ impl Node {
             storage: Storage::new(StoreId::from_bytes(rng.bytes()), indexing),
             up: None,
             memory: LiarState::default(),
+            is_retired: false,
         }
     }
 
@@ -136,6 +154,11 @@ pub(crate) struct Running {
     pub(crate) sessions: BTreeMap<SessionKey, Transport>,
     pub(crate) timer: Timer,
     pub(crate) sleep: Option<Sleep>,
+    /// The roster that its application has been shown.
+    pub(crate) roster: Option<Arc<Log>>,
+    pub(crate) gossip_filter: GossipFilter,
+    /// How many are scheduled.
+    pub(crate) tasks: usize,
 }
 
 /// A suspension.

@@ -1,11 +1,12 @@
 //! Random grants and revocations by the owner of a granted topic.
 
-use osier_core::{Control, EntryHash, KeyCache, NodeId, Role, Seq, SignedEntry};
+use osier_core::{Control, EntryHash, NodeId, Role, Seq};
+use osier_sync::Revocation;
 
 use crate::{
     clock::{SEC, Time},
     knobs::Knobs,
-    rng::{Rng, RngStream},
+    rng::Rng,
     workload::Action,
     world::World,
 };
@@ -20,12 +21,12 @@ pub enum AccessChange {
 }
 
 /// Alternates grants and revocations for most honest nodes and hostile authors.
-pub(crate) fn plan_access(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time, Action)> {
+pub(crate) fn plan_access(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(Time, Action)> {
     let mut plan = Vec::new();
     if knobs.granted == 0 {
         return plan;
     }
-    let mut rng = Rng::new(seed, RngStream::Granting);
+
     let nodes = usize::try_from(knobs.nodes).expect("few nodes");
     let topics = usize::try_from(knobs.topics).expect("few topics");
     let span = knobs.fault_s * SEC;
@@ -63,46 +64,58 @@ impl World {
         author_index: usize,
         change: AccessChange,
     ) {
-        let nodes = self.nodes_honest();
-        let node = match author_index.checked_sub(nodes) {
+        if !self.is_awake(0) {
+            return;
+        }
+        let node = match author_index.checked_sub(self.nodes_honest()) {
             None => self.node_id(author_index),
             Some(author) => self.authors[author].id(),
         };
         let is_light = self.knobs.light_nodes().contains(&(author_index as u64));
-        let control = match change {
-            AccessChange::Grant => Control::Grant {
-                node,
-                rank: if is_light { Control::WRITER_RANK } else { 200 },
-                role: Role::Peer,
-            },
-            AccessChange::Revoke { back } => Control::Revoke {
-                node,
-                last: self.revocation_point(topic, node, back),
-            },
-        };
-        if self.is_up(0) {
-            self.publish_control(0, topic, &control);
+        match change {
+            AccessChange::Grant => {
+                let rank = if is_light { Control::WRITER_RANK } else { 200 };
+                let role = Role::Peer;
+                self.publish_control(0, topic, &Control::Grant { node, rank, role });
+            }
+            AccessChange::Revoke { back } => self.revoke(topic, node, back),
         }
     }
 
-    /// The owner's newest validly signed entry of `author`, skipping the last `back`.
+    /// Has the owner revoke a node, without the last `back` of its entries.
+    pub fn revoke(&mut self, topic: usize, node: NodeId, back: usize) {
+        let Revocation {
+            last, retracted, ..
+        } = self.revocation(topic, node, back);
+        for target in retracted {
+            self.retract(0, topic, target);
+        }
+        self.publish_control(0, topic, &Control::Revoke { node, last });
+    }
+
+    /// The last entry that [`World::revoke`] would keep.
     pub fn revocation_point(
         &self,
         topic: usize,
         author: NodeId,
         back: usize,
     ) -> Option<(Seq, EntryHash)> {
+        self.revocation(topic, author, back).last
+    }
+
+    /// An owner whose choice is refused names the entry before it.
+    fn revocation(&self, topic: usize, author: NodeId, back: usize) -> Revocation {
         let view = self.view(0, topic);
+        if back == 0 {
+            return Revocation::at_end(&*view, author).expect("memory is read");
+        }
+        let writing = self.topics[topic].writing();
         let chain = view
             .chain(&author, None, usize::MAX)
             .expect("memory is read");
-        let mut keys = KeyCache::new();
-        let left = chain.len().checked_sub(back)?;
-        let proven = chain[..left].iter().rev().find(|(_, hash)| {
-            let entry = view.entry(hash).expect("memory is read");
-            let entry = entry.and_then(|wire| SignedEntry::parse(wire).ok());
-            entry.is_some_and(|entry| entry.verify(&mut keys).is_ok())
-        });
-        proven.copied()
+        let mut choices = chain.iter().rev().skip(back);
+        choices
+            .find_map(|(_, hash)| Revocation::after(&*view, writing, author, *hash).ok())
+            .unwrap_or_default()
     }
 }

@@ -6,17 +6,20 @@
 //! if something is lost do they get the help that their status asks for.
 
 use osier_core::Role;
+use osier_session::{Lsn, is_message};
 
 use crate::{
     check::{Violation, liveness::Core},
     clock::{SEC, Time},
+    disk::read_log,
     event::NodeIndex,
     knobs::Knobs,
+    liar::Lie,
     node::NodeSpec,
     run::{converge, run},
     trace::TraceMode,
     workload::{Action, Mishap},
-    world::{Flaw, World},
+    world::World,
 };
 
 pub const OWNER: NodeIndex = 0;
@@ -27,6 +30,9 @@ pub const THIRD: NodeIndex = 2;
 pub const MEMBER: NodeIndex = 3;
 /// It has no grant, and has not joined yet.
 pub const STRANGER: NodeIndex = 4;
+
+/// With the knob `liars`: a trusted archive that hides entries at the beginning, and then stays away.
+const LIAR: NodeIndex = 5;
 
 /// After a step, this lets links time out and waits for providers end.
 const PAUSE: Time = 12 * SEC;
@@ -85,10 +91,10 @@ impl Plot {
     }
 
     /// Returns the first path on which something is wrong.
-    pub fn check(&self, flaw: Option<Flaw>) -> Option<(Vec<Step>, Violation)> {
+    pub fn check(&self, knobs: &Knobs) -> Option<(Vec<Step>, Violation)> {
         (0..self.paths()).find_map(|number| {
             let path = self.path(number);
-            let violation = follow(&path, flaw, TraceMode::Off)?;
+            let violation = follow(&path, knobs, TraceMode::Off)?;
             Some((path, violation))
         })
     }
@@ -104,14 +110,13 @@ impl Plot {
     }
 }
 
-/// Runs one path.
-pub fn follow(path: &[Step], flaw: Option<Flaw>, mode: TraceMode) -> Option<Violation> {
+/// Runs one path. The knobs can add a flaw, a liar or a closed space.
+pub fn follow(path: &[Step], knobs: &Knobs, mode: TraceMode) -> Option<Violation> {
     let knobs = Knobs {
         nodes: 5,
         buckets: 1,
         mishaps: path.len() as u64,
-        canary: flaw.map_or(0, |flaw| flaw as u64),
-        ..Knobs::calm()
+        ..knobs.clone()
     };
     let story = |world: &mut World| {
         begin(world);
@@ -130,6 +135,9 @@ fn begin(world: &mut World) {
     for spec in [&archive, &archive, &archive, &peer, &peer] {
         world.add_node(spec.clone());
     }
+    if world.knobs.liars > 0 {
+        world.add_node(archive.lying(Lie::Stale));
+    }
     world.add_topic(&[OWNER, ARCHIVE, MEMBER]);
     // Nodes are alone for long, so news does not spread by itself.
     world.checks.network_fault(0);
@@ -140,6 +148,13 @@ fn begin(world: &mut World) {
         world.start(node);
     }
     world.run_for(3 * SEC);
+    if world.knobs.liars > 0 {
+        world.befall(LIAR, Mishap::Grant);
+        world.start(LIAR);
+        world.run_for(PAUSE);
+        world.retire(LIAR);
+        world.run_for(PAUSE);
+    }
     world.upload(OWNER);
     for node in [OWNER, ARCHIVE, MEMBER] {
         world.act(&Action::BackUp { node });
@@ -229,9 +244,12 @@ fn write_unseen(world: &mut World, node: NodeIndex) {
 }
 
 fn drop_newest_text(world: &mut World, node: NodeIndex) {
-    let entries = world.state(node, 0).map_or(0, |state| state.entries);
-    // The choice is among the entries with text, which the two grants are not.
-    let choice = usize::try_from(entries.saturating_sub(3)).expect("few entries");
+    let log = read_log(&*world.view(node, 0), Lsn::START);
+    let choice = log
+        .values()
+        .filter(|entry| is_message(entry))
+        .count()
+        .saturating_sub(1);
     world.befall(node, Mishap::DropText { choice });
 }
 

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use osier_sim::{Knobs, Outcome, SEC, Shrunk, command};
+use osier_sim::{Knobs, Outcome, ReachTable, SEC, Shrunk, command};
 
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
@@ -11,6 +11,7 @@ pub(crate) struct Totals {
     events: u64,
     drained: u64,
     undrained: u64,
+    pub(crate) reach: ReachTable,
     real: Duration,
     failures: Vec<(u64, Outcome)>,
 }
@@ -18,6 +19,7 @@ pub(crate) struct Totals {
 impl Totals {
     pub(crate) fn add(&mut self, seed: u64, outcome: Outcome) {
         self.seeds += 1;
+        self.reach.add(&outcome.reach);
         self.virtual_s += outcome.virtual_time / SEC;
         self.events += outcome.event_count;
         self.drained += outcome.sessions.0;
@@ -63,11 +65,6 @@ pub(crate) fn failure(seed: u64, knobs: &Knobs, outcome: &Outcome) {
 
 pub(crate) fn shrunk(seed: u64, shrunk: &Shrunk) {
     println!("after {} runs it fails {}", shrunk.runs, shrunk.violation);
-    let calm = Knobs::calm();
-    let left = Knobs::NAMES
-        .iter()
-        .filter(|name| calm.get(name) != shrunk.knobs.get(name));
-    let left = left.map(|name| format!("{name}={}", shrunk.knobs.get(name).unwrap_or(0)));
-    println!("what is left: {}", left.collect::<Vec<_>>().join(" "));
+    println!("what is left: {}", shrunk.knobs);
     println!("replay: {}", command(seed, &shrunk.knobs));
 }

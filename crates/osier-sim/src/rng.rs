@@ -16,6 +16,7 @@ pub(crate) enum RngStream {
     NostrWorkload,
     Granting,
     Timelines,
+    People,
 }
 
 #[derive(Debug, Clone)]

@@ -1,22 +1,28 @@
 //! Runs one seed: builds a world, injects faults, heals them and checks convergence.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+mod heal;
+mod space;
+
+use std::{
+    num::NonZeroU32,
+    panic::{AssertUnwindSafe, catch_unwind},
+};
 
 use osier_core::Role;
 use osier_policy::Rule;
 use osier_session::Demand;
 
+pub(crate) use self::heal::converge;
 use crate::{
-    check::{
-        Violation,
-        liveness::{CONVERGED_WITHIN, Core, Waits},
-    },
+    check::Violation,
     clock::{MS, SEC, Time},
     event::NodeIndex,
     knobs::Knobs,
     liar::Lie,
-    node::NodeSpec,
+    node::{NodeSpec, Person},
     owner::plan_access,
+    people::{Deed, plan_deeds},
+    reach::{ReachTable, Setting},
     rng::{Rng, RngStream},
     trace::TraceMode,
     workload::{Action, plan_faults, plan_timelines, plan_writes},
@@ -32,6 +38,7 @@ pub struct Outcome {
     pub digest: (u64, [u8; 32]),
     /// Client sessions that drained, and those that did not.
     pub sessions: (u64, u64),
+    pub reach: ReachTable,
 }
 
 /// A panic during the run counts as a violation.
@@ -49,7 +56,13 @@ pub(crate) fn run(mut world: World, story: impl FnOnce(&mut World)) -> Outcome {
             .unwrap_or("no message");
         world.fail(format!("panic: {text}"));
     }
+    let setting = if world.space.is_some() {
+        Setting::ClosedSpace
+    } else {
+        Setting::Topics
+    };
     Outcome {
+        reach: world.reach.table(setting, world.checks.needed_exemptions()),
         violation: world.violation().cloned(),
         virtual_time: world.now(),
         event_count: world.event_count,
@@ -58,22 +71,98 @@ pub(crate) fn run(mut world: World, story: impl FnOnce(&mut World)) -> Outcome {
     }
 }
 
+/// What a run's plans are drawn from.
+struct Planners {
+    faults: Rng,
+    writes: Rng,
+    access: Rng,
+    reads: Rng,
+}
+
 fn whole_run(world: &mut World) {
-    let core = build(world);
-    run_faults(world);
-    if world.violation().is_none() {
-        heal(world, &core);
+    let rng = |stream| Rng::new(world.seed, stream);
+    let mut planners = Planners {
+        faults: rng(RngStream::Fault),
+        writes: rng(RngStream::Workload),
+        access: rng(RngStream::Granting),
+        reads: rng(RngStream::Timelines),
+    };
+    let knobs = world.knobs.clone();
+    world.trace.note(0, 0, format_args!("** {knobs}"));
+    build(world, &mut planners.faults);
+    for round in 0..knobs.rounds {
+        if round > 0 {
+            pass_a_week(world);
+            world.resume_faults(&knobs);
+        }
+        plan_round(world, &mut planners);
+        run_faults(world);
+        if world.violation().is_none() {
+            heal::heal(world);
+        }
+        if world.violation().is_some() {
+            return;
+        }
+    }
+    if world.space.is_some() {
+        space::check_newcomer(world);
     }
 }
 
-/// Adds nodes and topics, schedules the workload and faults, and returns the honest nodes.
-fn build(world: &mut World) -> Vec<NodeIndex> {
+/// Everybody writes, until the caches have dropped what they had. Idle days would take long to simulate, so the nodes
+/// are off for the rest. Then people come back, and one of them has a new phone.
+fn pass_a_week(world: &mut World) {
+    world.cancel_plans();
+    let nodes = world.running_nodes();
+    let writers = (nodes.len() - world.knobs.founder()) as u64;
+    for _ in 0..4 {
+        for node in &nodes {
+            world.publish(*node, 0, world.knobs.ring.div_ceil(2 * writers));
+        }
+        world.run_for(SEC);
+    }
+    world.run_for(3 * SEC);
+    nodes.iter().rev().for_each(|node| world.stop(*node));
+    world.run_for(7 * 24 * 3_600 * SEC);
+    for node in &nodes {
+        world.start(*node);
+    }
+    world.run_for(3 * SEC);
+    for node in &nodes {
+        world.count_unread(*node, 0);
+    }
+    if world.space.is_some() {
+        for deed in [Deed::CreatePrivateTopic, Deed::Move, Deed::ChangePhone] {
+            let node = *world.rng.people.pick(&nodes[world.knobs.founder()..]);
+            world.perform(node, deed);
+            world.run_for(2 * SEC);
+        }
+    }
+}
+
+fn plan_round(world: &mut World, planners: &mut Planners) {
     let knobs = world.knobs.clone();
-    let mut rng = Rng::new(world.seed, RngStream::Fault);
+    let plans = [
+        plan_access(&knobs, world.authors.len(), &mut planners.access),
+        plan_deeds(&knobs, &mut planners.access),
+        plan_writes(&knobs, world.authors.len(), &mut planners.writes),
+        plan_faults(&knobs, &mut planners.faults),
+        plan_timelines(&knobs, &mut planners.reads),
+    ];
+    for (at, action) in plans.concat() {
+        world.plan(world.now() + SEC + at, action);
+    }
+}
+
+/// Adds nodes and topics, and plans the nodes' starts.
+fn build(world: &mut World, rng: &mut Rng) {
+    let knobs = world.knobs.clone();
+
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let all = honest + usize::try_from(knobs.liars).expect("few nodes");
     for index in 0..all {
-        let spec = spec_of(index, &knobs, &mut rng);
+        let mut spec = spec_of(index, &knobs, rng);
+        spec.person = person_of(index, world, rng);
         world.add_node(spec);
     }
     for _ in 0..knobs.outsiders {
@@ -86,18 +175,16 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
         world.checks.network_fault(0);
     }
     let other = rng.index(honest);
-    for _ in 0..knobs.topics {
-        world.add_topic(&[0, other]);
+    if knobs.closed > 0 {
+        let servers = 0..usize::try_from(knobs.servers()).expect("few nodes");
+        world.add_topic(&servers.chain([other]).collect::<Vec<_>>());
+    } else {
+        for _ in 0..knobs.topics {
+            world.add_topic(&[0, other]);
+        }
     }
     world.add_hostile_authors();
-    let mut writes = Rng::new(world.seed, RngStream::Workload);
-    let plan = plan_writes(&knobs, world.authors.len(), &mut writes);
-    let changes = plan_access(world.seed, &knobs, world.authors.len());
     plan_outsiders(world, &knobs, all);
-    let reads = plan_timelines(&knobs, &mut Rng::new(world.seed, RngStream::Timelines));
-    for (at, action) in [changes, plan, plan_faults(&knobs, &mut rng), reads].concat() {
-        world.plan(at + SEC, action);
-    }
     // The last nodes start late, so the owner and first archives are normally up.
     let late = usize::try_from(knobs.late).expect("few nodes");
     let archives = usize::try_from(knobs.archives).expect("few nodes");
@@ -109,32 +196,47 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
         } else {
             rng.below(300 * MS)
         };
-        world.plan(at, Action::Start { node });
+        world.plan(world.now() + at, Action::Start { node });
     }
     if knobs.backlog > 0 {
-        world.start(0);
-        world.publish(0, 0, knobs.backlog);
+        world.start(knobs.founder());
+        world.publish(knobs.founder(), 0, knobs.backlog);
     }
-    (0..honest).collect()
+}
+
+fn person_of(node: NodeIndex, world: &World, rng: &mut Rng) -> Person {
+    let founder = world.knobs.founder();
+    if node == founder || world.knobs.closed == 0 {
+        return Person::Member;
+    }
+    if node < founder || node as u64 >= world.knobs.nodes {
+        return Person::Nobody;
+    }
+    let earlier = founder + rng.index(node - founder);
+    match rng.below(10) {
+        0..2 => Person::Nobody,
+        2..5 if world.nodes[earlier].spec.person != Person::Nobody => Person::SameAs(earlier),
+        _ => Person::Member,
+    }
 }
 
 fn plan_outsiders(world: &mut World, knobs: &Knobs, first: NodeIndex) {
     for node in first..world.node_count() {
-        world.plan(100 * MS, Action::Start { node });
+        world.plan(world.now() + 100 * MS, Action::Start { node });
         for second in (1..knobs.fault_s).step_by(3) {
             let publish = Action::Publish {
                 node,
                 topic: 0,
                 entries: 2,
             };
-            world.plan(second * SEC, publish);
+            world.plan(world.now() + second * SEC, publish);
         }
     }
 }
 
 /// Node 0 owns the topics. Archives come first, then peers, replay nodes and liars.
 fn role_of(node: u64, knobs: &Knobs) -> Role {
-    if node < knobs.archives || node >= knobs.nodes {
+    if node < knobs.servers() || node >= knobs.nodes {
         Role::Archive
     } else if knobs.light_nodes().contains(&node)
         || node >= knobs.nodes - knobs.replays.min(knobs.nodes - 1)
@@ -165,6 +267,10 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
     spec.rule = match knobs.rule {
         1 => Rule::FirstTrusted,
         2 => Rule::StrictMajority,
+        3 => Rule::Quorum {
+            n: NonZeroU32::new(2).expect("not zero"),
+            role: None,
+        },
         _ => Rule::StorageFirst,
     };
     spec.topics = (0..usize::try_from(knobs.topics).expect("few topics")).collect();
@@ -173,6 +279,7 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
         if other == number
             || knobs.light_nodes().contains(&other)
             || knobs.grants == 1
+            || knobs.closed > 0
             || role == Role::Peer && knobs.mutual == 0
         {
             continue;
@@ -189,7 +296,7 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
 }
 
 fn run_faults(world: &mut World) {
-    let end = world.knobs.fault_s * SEC + SEC;
+    let end = world.now() + world.knobs.fault_s * SEC + SEC;
     let deaf = (world.knobs.final_lag == 1).then(|| world.nodes_honest() - 1);
     world.run_until(end);
     if let Some(node) = deaf
@@ -197,108 +304,5 @@ fn run_faults(world: &mut World) {
     {
         // It misses the final writes and gets only a lag notice.
         world.drop_gossip(node, true);
-    }
-}
-
-/// Runs until every node is synced, and if something is lost, an operator does what they ask for.
-pub(crate) fn converge(world: &mut World, cores: &[Core]) {
-    let start = world.now();
-    let mut waits = Waits::default();
-    while world.violation().is_none() {
-        let wrong = cores.iter().find_map(|core| world.unconverged(core));
-        let Some(what) = wrong else {
-            return;
-        };
-        if world.now() - start > CONVERGED_WITHIN {
-            for core in cores {
-                world.trace_statuses(core);
-            }
-            return world.fail(format!("not converged in time: {what}"));
-        }
-        for core in cores {
-            if let Some(what) = waits.observe(world, core) {
-                return world.fail(what);
-            }
-            if world.disagreement(&core.nodes, core.topic).is_none() && world.needs_a_person(core) {
-                world.follow_next_step(&core.nodes, core.topic);
-            }
-        }
-        world.run_for(500 * MS);
-    }
-}
-
-fn heal(world: &mut World, core: &[NodeIndex]) {
-    world.end_faults();
-    for liar in core.len()..world.node_count() {
-        if world.is_up(liar) {
-            world.stop(liar);
-        }
-    }
-    for node in core {
-        if !world.is_up(*node) {
-            world.start(*node);
-        }
-    }
-    world.run_for(5 * SEC);
-    // Writes after healing must spread too, without the sessions that recovery triggers.
-    for writer in [0, core.len() / 2] {
-        world.publish(writer, 0, 1);
-        world.run_for(500 * MS);
-    }
-    world.run_for(2 * SEC);
-    if world.knobs.final_lag == 1 {
-        world.notify_lag(core.len() - 1);
-    }
-    let topics = world.topics.len();
-    let cores: Vec<Core> = (0..topics)
-        .map(|topic| Core {
-            nodes: core.to_vec(),
-            topic,
-        })
-        .collect();
-    converge(world, &cores);
-    world.run_for(2 * SEC);
-    // The last commands may still be waiting for the disk, or for a recovery.
-    world.run_while(12 * SEC, |world| world.is_answering(core));
-    // What they have written has yet to spread.
-    converge(world, &cores);
-    world.run_while(CONVERGED_WITHIN, |world| {
-        world.unproven_timeline().is_some()
-    });
-    if let Some(what) = world.unproven_timeline() {
-        world.fail(what);
-    }
-    let unerased = |world: &World| {
-        cores.iter().find_map(|core| {
-            world
-                .unerased(&core.nodes, core.topic)
-                .or_else(|| world.wrong_cache(core))
-        })
-    };
-    for _ in 0..CONVERGED_WITHIN / SEC {
-        if world.violation().is_some() || unerased(world).is_none() {
-            break;
-        }
-        world.run_for(SEC);
-    }
-    if let Some(what) = unerased(world) {
-        world.fail(what);
-    }
-    // Long enough for a window that is out of date to be noticed.
-    if world.knobs.timelines + world.knobs.lights + world.knobs.values > 0 {
-        world.run_for(7 * SEC);
-    }
-    let left_pending = |world: &World| cores.iter().find_map(|core| world.left_pending(core));
-    world.run_while(CONVERGED_WITHIN, |world| left_pending(world).is_some());
-    if let Some(what) = left_pending(world) {
-        world.fail(what);
-    }
-    if let Some(what) = world.relay_mismatch(core) {
-        world.fail(what);
-    }
-    // The owner's changes of access can be planned for as late as this.
-    world.run_while(CONVERGED_WITHIN, |world| world.is_answering(core));
-    if let Some(what) = cores.iter().find_map(|core| world.unfinished(core)) {
-        world.fail(what);
     }
 }

@@ -9,6 +9,7 @@ use crate::{
     event::NodeIndex,
     knobs::Knobs,
     owner::AccessChange,
+    people::Deed,
     rng::Rng,
 };
 
@@ -56,6 +57,14 @@ pub enum Action {
         node: NodeIndex,
         topic: usize,
         limit: u32,
+    },
+    CountUnread {
+        node: NodeIndex,
+        topic: usize,
+    },
+    Deed {
+        node: NodeIndex,
+        deed: Deed,
     },
     Start {
         node: NodeIndex,
@@ -200,6 +209,15 @@ pub(crate) fn plan_timelines(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)
         ));
     }
     plan.extend(plan_values(knobs, rng));
+    let nodes = usize::try_from(knobs.nodes).expect("few nodes");
+    for _ in 0..knobs.counts {
+        // The last nodes are the light and replay nodes, which ask the archives.
+        let node = rng.index(nodes).max(rng.index(nodes));
+        plan.push((
+            rng.below(knobs.fault_s * SEC),
+            Action::CountUnread { node, topic: 0 },
+        ));
+    }
     plan
 }
 
@@ -257,12 +275,12 @@ fn plan_light(node: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Actio
                 entries: rng.range(1, 4),
             },
             Action::Publish {
-                node: 0,
+                node: knobs.founder(),
                 topic,
                 entries: rng.range(1, knobs.ring),
             },
             Action::Retract {
-                node: *rng.pick(&[0, node]),
+                node: *rng.pick(&[knobs.founder(), node]),
                 topic,
                 choice: rng.index(10),
             },
@@ -331,6 +349,10 @@ fn plan_buckets(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
             plan.push((rng.below(end), Action::DamageBucket { node, damage }));
         }
     }
+    for _ in 0..knobs.bucket_restores {
+        let mishap = Mishap::RestoreFromBucket;
+        plan.push((rng.range(end / 2, end), Action::Mishap { node: 0, mishap }));
+    }
     plan
 }
 
@@ -384,7 +406,11 @@ fn plan_mishaps(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
                     plan.push((at + run * SEC, befall(Mishap::WriteWhileStopped)));
                 }
             }
-            9 => plan.push((at, befall(Mishap::RestoreFromBucket))),
+            9 => {
+                let node = rng.index(knobs.bucket_writers());
+                let mishap = Mishap::RestoreFromBucket;
+                plan.push((at, Action::Mishap { node, mishap }));
+            }
             10 => plan.push((
                 at,
                 befall(Mishap::Trust {

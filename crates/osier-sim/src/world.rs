@@ -7,8 +7,9 @@
 //! | `dispatch`, `disk`, `bucket` | runs the engines, and executes their commits and reads |
 //! | `link`, `session`, `send`, `receive`, `swarm` | connections, sessions, streams and gossip |
 //! | `lifecycle`, `inject`, `mishap`, `operator` | what happens to nodes, and what people do to them |
-//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `value` | feeds the checks |
-//! | `probe`, `meter` | shows scenarios what has happened |
+//! | `space`, `task` | a closed space, and the calls that take several steps |
+//! | `announce`, `claim`, `pending`, `relay`, `timeline`, `screen`, `value`, `unread`, `retraction` | feeds the checks |
+//! | `probe`, `meter`, `usage` | shows scenarios and `reach` what has happened |
 //! | `flaw` | deliberate bugs that the checks must find |
 
 macro_rules! trace {
@@ -37,17 +38,24 @@ mod retraction;
 mod screen;
 mod send;
 mod session;
+mod space;
 mod swarm;
+mod task;
 mod timeline;
+mod unread;
+mod usage;
 mod value;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
-use osier_sync::{Input, Inspection, OpenSession, SessionKey, TimelineId};
+use osier_session::ReadMark;
+use osier_status::CommandError;
+use osier_sync::{CommandId, Input, Inspection, OpenSession, Reply, SessionKey, TimelineId};
 
-pub use self::flaw::Flaw;
+pub use self::{flaw::Flaw, space::Link};
+pub(crate) use self::{space::request, task::Task};
 use crate::{
     author::Author,
     bucket::{Bucket, Download},
@@ -59,6 +67,7 @@ use crate::{
     knobs::Knobs,
     network::Network,
     node::{Node, NodeSpec},
+    reach::Reach,
     relay::{Indexing, NostrWorkload},
     rng::{Rng, RngStream},
     trace::{Trace, TraceMode},
@@ -103,6 +112,10 @@ enum NodeEvent {
     /// The command that restores a node from its bucket looks whether it is through.
     Restoring,
     DiskDone,
+    Task {
+        after: Option<CommandId>,
+        task: Box<Task>,
+    },
     DiskReport(Outcomes),
     Gossip {
         from: NodeIndex,
@@ -138,6 +151,7 @@ pub(crate) struct Rngs {
     pub(crate) disk: Rng,
     pub(crate) liar: Rng,
     pub(crate) fault: Rng,
+    pub(crate) people: Rng,
 }
 
 #[derive(Debug)]
@@ -149,6 +163,7 @@ pub struct World {
     pub(crate) work: VecDeque<Work>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) topics: Vec<Ticket>,
+    pub(crate) space: Option<space::Space>,
     pub(crate) network: Network,
     pub(crate) overlay: Overlay,
     pub(crate) disks: Vec<DiskState>,
@@ -173,6 +188,9 @@ pub struct World {
     dropped_text: BTreeSet<(NodeIndex, EntryHash)>,
     announcements: announce::Announcements,
     readers: BTreeMap<TimelineId, timeline::Reader>,
+    next_timeline: u64,
+    /// What applications have saved for each topic, and when.
+    read_marks: BTreeMap<(NodeIndex, usize), (ReadMark, Time)>,
     pending_reports: pending::PendingReports,
     /// Present if the nodes are relays.
     pub(crate) nostr: Option<NostrWorkload>,
@@ -180,6 +198,10 @@ pub struct World {
     /// Whether the fault phase is over.
     pub(crate) calm: bool,
     pub(crate) next_command: u64,
+    pub(crate) replies: BTreeMap<CommandId, Result<Reply, CommandError>>,
+    /// How many replacements of a server have succeeded.
+    replacements: u64,
+    pub(crate) reach: Reach,
     pub(crate) event_count: u64,
 }
 
@@ -217,6 +239,7 @@ impl World {
                 disk: rng(RngStream::Disk),
                 liar: rng(RngStream::Liar),
                 fault: rng(RngStream::Fault),
+                people: rng(RngStream::People),
             },
             trace: Trace::new(mode),
             drops_gossip: Vec::new(),
@@ -227,6 +250,12 @@ impl World {
             meter: meter::Meter::default(),
             calm: false,
             next_command: 0,
+            space: None,
+            replies: BTreeMap::new(),
+            replacements: 0,
+            reach: Reach::default(),
+            next_timeline: 0,
+            read_marks: BTreeMap::new(),
             event_count: 0,
         }
     }
@@ -242,9 +271,15 @@ impl World {
         index
     }
 
-    /// Adds a topic whose ticket lists the `bootstrap` nodes.
+    /// Adds a topic whose ticket lists the `bootstrap` nodes. With the knob `closed`, it founds a space with all
+    /// topics instead, which takes some seconds.
     pub fn add_topic(&mut self, bootstrap: &[NodeIndex]) -> usize {
         let index = self.topics.len();
+        if self.knobs.closed > 0 {
+            assert_eq!(index, 0, "a world has one closed space");
+            self.found_space(bootstrap);
+            return index;
+        }
         let secret = TopicSecret::from_bytes(self.rng.node.bytes());
         let name = format!("topic {index}");
         let owner = self.node_id(0);
@@ -275,6 +310,10 @@ impl World {
         self.topics[index].topic()
     }
 
+    pub(crate) fn topic_number(&self, id: TopicId) -> Option<usize> {
+        self.topics.iter().position(|ticket| ticket.topic() == id)
+    }
+
     pub fn node_id(&self, index: NodeIndex) -> NodeId {
         self.nodes[index].id
     }
@@ -301,7 +340,7 @@ impl World {
             assert!(at >= self.now, "time does not go backwards");
             self.now = at;
             self.event_count += 1;
-            let most = EVENTS_MAX * (self.nodes.len() as u64).max(NODES_MIN);
+            let most = EVENTS_MAX * (self.nodes.len() as u64).max(NODES_MIN) * self.knobs.rounds;
             if self.event_count > most {
                 self.fail(format!("livelock: more than {most} events"));
             }
@@ -368,6 +407,7 @@ impl World {
                 NodeEvent::Part { key, rest } => self.part_arrives(node, key, rest),
                 NodeEvent::Inspect(inspection) => self.inspect(node, inspection),
                 NodeEvent::Restoring => self.finish_restoring(node),
+                NodeEvent::Task { after, task } => self.run_task(node, after, *task),
                 NodeEvent::DiskDone => self.disk_done(node),
                 NodeEvent::DiskReport(results) => self.reported(node, results),
                 NodeEvent::Gossip { from, packet } => self.hop(from, node, &packet),

@@ -22,7 +22,7 @@ const END_TO_END: [&str; 2] = ["osier-tests", "osier"];
 const END_TO_END_PER_CORE: usize = 3;
 
 /// The modules of the simulator's tests that run fixed seeds.
-const SEEDS: [&str; 3] = ["seeds::", "closed::", "groups::"];
+const SEEDS: [&str; 2] = ["seeds::", "groups::"];
 
 #[derive(Debug, PartialEq, Eq)]
 struct IgnoredTest {

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{AuthorTips, Head, NodeId, OrderKey, StateHash, state_hash};
+use osier_core::{AuthorTips, EntryHash, Head, NodeId, OrderKey, StateHash, state_hash};
 
-use super::exemption;
+use super::exemption::Exemption;
 use crate::{event::NodeIndex, world::World};
 
 impl World {
@@ -29,9 +29,12 @@ impl World {
             if has_pruned.contains(&true) {
                 let both = [*first, *node];
                 differing.retain(|author| {
-                    !self.is_hostile(author)
-                        && !exemption::has_forked(self, both, topic, author)
-                        && !exemption::is_gone(self, members, topic, author)
+                    let is_forked =
+                        self.is_hostile(author) || has_forked(self, both, topic, author);
+                    let is_excused = is_forked && self.checks.excuses(Exemption::PrunedFork)
+                        || is_gone(self, members, topic, author)
+                            && self.checks.excuses(Exemption::VanishedEntry);
+                    !is_excused
                 });
             }
             if !differing.is_empty() {
@@ -98,4 +101,40 @@ fn state_and_tips(world: &World, node: NodeIndex, topic: usize) -> (StateHash, V
         "a state hash is made of tips"
     );
     (view.summary().state, heads)
+}
+
+/// Whether `author` lost its disk and forked its chain by writing before it had resynced. A replay
+/// node that pruned one branch cannot detect the fork (`STO-12`).
+fn has_forked(world: &World, nodes: [NodeIndex; 2], topic: usize, author: &NodeId) -> bool {
+    let index = world.index_of(*author);
+    index.is_some_and(|index| world.checks.has_lost_disk(index))
+        && nodes.into_iter().any(|node| {
+            let chain = world.view(node, topic).chain(author, None, usize::MAX);
+            let chain = chain.expect("memory is read");
+            chain.windows(2).any(|pair| pair[0].0 == pair[1].0)
+        })
+}
+
+/// Whether an entry of `author` vanished with a lost disk or a liar: a full node links to it, and
+/// no member holds it.
+fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author: &NodeId) -> bool {
+    let is_held = |hash: &EntryHash| {
+        let mut views = members.iter().map(|node| world.view(*node, topic));
+        views.any(|view| view.holds(hash).expect("memory is read"))
+    };
+    let id = world.topic(topic);
+    let mut whole = members
+        .iter()
+        .filter(|node| world.checks.floor(**node, id).is_none());
+    let mut all = 0..world.node_count();
+    all.any(|node| world.checks.has_lost_disk(node) || world.checks.is_liar(node))
+        && whole.any(|node| {
+            let view = world.view(*node, topic);
+            let holes = view.holes(None, usize::MAX).expect("memory is read");
+            let mut own = holes.into_iter().filter(|hole| {
+                let links = view.links(author, hole);
+                links.expect("memory is read")
+            });
+            own.any(|hole| !is_held(&hole))
+        })
 }

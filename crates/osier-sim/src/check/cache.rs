@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use osier_core::{EntryHash, Kind, Role, TopicId};
 use osier_session::{Lsn, is_message};
 
-use super::liveness::Core;
+use super::{exemption::Exemption, liveness::Core};
 use crate::{disk::read_log, event::NodeIndex, world::World};
 
 impl World {
@@ -59,20 +59,25 @@ impl World {
         }
     }
 
-    /// Says how a cache differs from the owner's history, once that has settled.
+    /// Says how a cache differs from the first node's history, once that has settled.
     pub(crate) fn wrong_cache(&self, core: &Core) -> Option<String> {
         let topic = self.topic(core.topic);
         let mut caches = core
             .nodes
             .iter()
             .filter(|node| self.is_cache(**node, topic));
-        caches.find_map(|node| self.cache_difference(*node, core.topic))
+        caches.find_map(|node| self.cache_difference(*node, core.nodes[0], core.topic))
     }
 
-    fn cache_difference(&self, node: NodeIndex, topic: usize) -> Option<String> {
+    fn cache_difference(
+        &self,
+        node: NodeIndex,
+        archive: NodeIndex,
+        topic: usize,
+    ) -> Option<String> {
         let floor = self.view(node, topic).summary().coverage.floor();
         let cached = read_log(&*self.view(node, topic), Lsn::START);
-        let history = read_log(&*self.view(0, topic), Lsn::START);
+        let history = read_log(&*self.view(archive, topic), Lsn::START);
         let mut extra: BTreeSet<EntryHash> = cached.values().map(|entry| entry.hash()).collect();
         for entry in history.values() {
             let is_needed = floor.is_none_or(|floor| {
@@ -99,7 +104,8 @@ impl World {
             .filter(|entry| entry.header().time() <= self.wall(node))
             .count() as u64;
         let has_steady_clock = self.knobs.wall_jumps == 0 && self.knobs.wall_skew_s == 0;
-        let is_too_large = has_steady_clock && past > self.nodes[node].spec.retained * 9 / 4;
+        let is_too_large = past > self.nodes[node].spec.retained * 9 / 4
+            && (has_steady_clock || !self.checks.excuses(Exemption::CacheWithWrongClock));
         is_too_large.then(|| format!("the cache of n{node} has {past} messages"))
     }
 }

@@ -61,8 +61,9 @@ impl Checks {
         }
         let mine = self.holdings.get(&(node, topic))?;
         let missing = upload.entries.iter().find(|(key, hash)| {
-            let is_needed = Some(*key) >= mine.floor && !self.withdrawn.contains(hash);
-            is_needed && mine.at.get(hash).is_none_or(|at| *at > upto)
+            Some(*key) >= mine.floor
+                && mine.at.get(hash).is_none_or(|at| *at > upto)
+                && !self.is_withdrawn_for(node, hash)
         });
         let missing =
             missing.map(|(_, hash)| format!("{hash:?} of n{} is not held", upload.writer));

@@ -1,46 +1,105 @@
-//! Exemptions from the agreement check for replay nodes, after a disk was lost or a liar left.
+//! The one list of cases in which a check lets pass what it would otherwise report.
+//!
+//! A check asks [`Checks::excuses`] last, once it knows that the case applies. `sim --reach` therefore shows how many
+//! runs need each exemption, and `--without NAME` shows what it hides.
 
-use osier_core::{EntryHash, NodeId};
+use std::{cell::RefCell, collections::BTreeSet};
 
-use crate::{event::NodeIndex, world::World};
+use super::Checks;
 
-/// Whether `author` lost its disk and forked its chain by writing before it had resynced. A replay
-/// node that pruned one branch cannot detect the fork (`STO-12`).
-pub(super) fn has_forked(
-    world: &World,
-    nodes: [NodeIndex; 2],
-    topic: usize,
-    author: &NodeId,
-) -> bool {
-    let index = world.index_of(*author);
-    index.is_some_and(|index| world.checks.has_lost_disk(index))
-        && nodes.into_iter().any(|node| {
-            let chain = world.view(node, topic).chain(author, None, usize::MAX);
-            let chain = chain.expect("memory is read");
-            chain.windows(2).any(|pair| pair[0].0 == pair[1].0)
-        })
+/// The values of the knob `without`.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter, strum::EnumString,
+)]
+pub enum Exemption {
+    // What "complete" and "proven" do not promise.
+    /// An entry that a revocation or a cut has removed is no part of the history.
+    Withdrawn = 1,
+    /// A person has declared the history complete on a node that lacked the entry.
+    DeclaredLost,
+    /// Restoring an archive that knows of no other is such a declaration for its earlier disks.
+    RestoredAlone,
+    /// Under a rule that asks for agreement, more archives outvote fewer, so that one liar cannot block the topic. The
+    /// outvoted ones are listed as away (`POL-207`).
+    Outvoted,
+    /// A node that stops within seconds of an announcement, or while its disk fails, may not have stored it.
+    UnstoredNews,
+    /// Nothing can show that a liar has more than it admits, or bind it to what it has announced.
+    LiarsOwnDisk,
+    /// What a node says of an archive that is away, or of an earlier time, rests on the word of the others. It may lack the
+    /// entries that a trusted liar has left out.
+    LiarsWord,
+
+    // What a node that prunes cannot know.
+    /// A replay node that has pruned one branch of a chain cannot detect the fork (`STO-12`).
+    PrunedFork,
+    /// A replay node keeps the tip before an entry that has vanished with a lost disk or a liar.
+    VanishedEntry,
+    /// Nothing may be left to prove that an archive has the own entries that a node has pruned.
+    PrunedPending,
+    /// A relay that has pruned a deletion or a replacement shows other events than the rest.
+    PrunedEvents,
+    /// A cache keeps messages that were dated in the future beside its size.
+    CacheWithWrongClock,
+
+    // When nodes cannot finish alone.
+    /// No archive may take what a light node has written after it lost write access. That stays pending (`LGT-9`).
+    RevokedWriter,
+    /// Nor what was written under a grant that is gone with an archive's disk. The node names the refusal.
+    LostGrant,
+    /// The node trusts no running archive, or none that a person could declare complete.
+    NoProvider,
+    /// Two running nodes have one key, so one of them is always away.
+    Clone,
+    /// After faults of links, disks or buckets, retries have backed off for up to a minute.
+    BackedOff,
+    /// A hostile author can overflow the buffer of unauthenticated entries, which cuts an honest session.
+    UnauthenticFlood,
+    /// A session is cut while only one side has heard of a change of write access.
+    AccessInTransit,
+
+    // Known faults. Each has a scenario in `tests/it/scenarios/known_fault.rs`, which its fix must change.
+    /// A server that is restored or replaced loses confirmed entries and changes, and its cuts delete them elsewhere.
+    LostServer,
+    /// A cut keeps only one branch of a device that was put back from a copy.
+    CutFork,
+    /// While archives differ, a count is that of one of them, and not that of all that they have.
+    OneArchivesCount,
+    /// Among the values that a page leaves out, those of one member's devices are counted separately.
+    DevicesCounted,
+    /// An offloaded message has no author, so its own author counts it as unread.
+    OffloadedAuthor,
+    /// Members do not know the bucket of a closed space's server, so one that offloads confirms none of their entries.
+    OffloadingServer,
 }
 
-/// Whether an entry of `author` vanished with a lost disk or a liar: a full node links to it, and
-/// no member holds it.
-pub(super) fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author: &NodeId) -> bool {
-    let is_held = |hash: &EntryHash| {
-        let mut views = members.iter().map(|node| world.view(*node, topic));
-        views.any(|view| view.holds(hash).expect("memory is read"))
-    };
-    let id = world.topic(topic);
-    let mut whole = members
-        .iter()
-        .filter(|node| world.checks.floor(**node, id).is_none());
-    let mut all = 0..world.node_count();
-    all.any(|node| world.checks.has_lost_disk(node) || world.checks.is_liar(node))
-        && whole.any(|node| {
-            let view = world.view(*node, topic);
-            let holes = view.holes(None, usize::MAX).expect("memory is read");
-            let mut own = holes.into_iter().filter(|hole| {
-                let links = view.links(author, hole);
-                links.expect("memory is read")
-            });
-            own.any(|hole| !is_held(&hole))
-        })
+#[derive(Debug, Default)]
+pub(super) struct Exemptions {
+    without: u64,
+    /// Checks only read the world.
+    needed: RefCell<BTreeSet<Exemption>>,
+}
+
+impl Exemptions {
+    pub(super) fn without(without: u64) -> Self {
+        Self {
+            without,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn grant(&self, exemption: Exemption) -> bool {
+        self.needed.borrow_mut().insert(exemption);
+        self.without != exemption as u64
+    }
+}
+
+impl Checks {
+    pub(crate) fn excuses(&self, exemption: Exemption) -> bool {
+        self.exemptions.grant(exemption)
+    }
+
+    pub(crate) fn needed_exemptions(&self) -> BTreeSet<Exemption> {
+        self.exemptions.needed.borrow().clone()
+    }
 }

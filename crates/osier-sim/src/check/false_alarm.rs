@@ -7,15 +7,18 @@ use osier_core::Role;
 use osier_status::BucketOutcome;
 
 use super::liveness::Core;
-use crate::world::World;
+use crate::{event::NodeIndex, world::World};
 
 impl World {
     pub(crate) fn needs_a_person(&self, core: &Core) -> bool {
-        // A liar leaves for good, and may have announced entries that never existed.
-        self.checks.has_liars()
-            || self.has_lost_announced_entries(core)
-            || self.has_lost_an_archives_disk()
+        self.has_lost_announced_entries(core)
+            || self.has_lost_an_archives_disk(core)
             || self.has_failed_bucket(core)
+            || self
+                .checks
+                .rosters
+                .unaccounted
+                .contains(&self.topic(core.topic))
     }
 
     pub(super) fn has_lost_announced_entries(&self, core: &Core) -> bool {
@@ -29,13 +32,20 @@ impl World {
     }
 
     /// A disk that was wiped or restored is an absent archive. It was seen to leave if a complete
-    /// archive saw that, and has not lost its own disk.
-    fn has_lost_an_archives_disk(&self) -> bool {
+    /// archive saw that, and is still an archive with the same disk.
+    fn has_lost_an_archives_disk(&self, core: &Core) -> bool {
+        let can_testify = |witness: &NodeIndex| {
+            let roster = self.roster(core.nodes[0]).map(|log| log.roster());
+            core.nodes.contains(witness)
+                && !self.checks.has_lost_disk(*witness)
+                && roster
+                    .is_none_or(|roster| roster.archives().contains_key(&self.node_id(*witness)))
+        };
         let mut replaced = self.checks.departures.replaced_disks().iter();
         replaced.any(|disk| {
             let is_archive = self.nodes[disk.node].spec.role == Role::Archive || disk.node == 0;
             let mut witnesses = disk.witnesses.iter();
-            is_archive && witnesses.all(|witness| self.checks.has_lost_disk(*witness))
+            is_archive && !witnesses.any(can_testify)
         })
     }
 

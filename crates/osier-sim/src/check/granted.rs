@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use osier_core::{
     Control, Entry, EntryHash, NodeId, OrderKey, Seq, TopicId, Verified, WriteAccess,
 };
-use osier_session::{Labelled, Mark, is_message};
+use osier_session::{Labelled, Lsn, Mark, is_message};
 use osier_sync::Commit;
 
-use super::Checks;
+use super::{Checks, exemption::Exemption, roster::writes};
 use crate::{clock::Time, disk::Storage, event::NodeIndex};
 
 /// The position of a control record in the owner's chain.
@@ -27,17 +27,6 @@ impl Grants {
             self.0.insert(node, (place, leave));
         }
     }
-
-    /// Ancestry of the revocation point is not checked here; the agreement check covers it.
-    fn allow(&self, hash: &EntryHash, entry: &EntryInfo) -> bool {
-        match self.0.get(&entry.author).map(|(_, leave)| *leave) {
-            Some(WriteAccess::All) => true,
-            Some(WriteAccess::UpTo(Some((seq, head)))) => {
-                entry.seq < seq || entry.seq == seq && *hash == head
-            }
-            Some(WriteAccess::UpTo(None)) | None => false,
-        }
-    }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -46,6 +35,7 @@ pub(crate) struct EntryInfo {
     /// Its place in a timeline, if it is a message.
     pub(crate) mark: Option<Mark>,
     pub(crate) is_control: bool,
+    pub(super) topic: TopicId,
     author: NodeId,
     seq: Seq,
 }
@@ -56,6 +46,7 @@ impl EntryInfo {
             key: entry.order_key(),
             mark: is_message(entry).then(|| Mark::of(entry)),
             is_control: entry.header().kind() == osier_core::Kind::CONTROL,
+            topic: entry.header().topic(),
             author: entry.signer(),
             seq: entry.header().seq(),
         }
@@ -65,6 +56,43 @@ impl EntryInfo {
 impl Checks {
     pub(crate) fn grants_in(&mut self, topic: TopicId, owner: NodeId) {
         self.owners.insert(topic, owner);
+    }
+
+    pub(super) fn limits_writers(&self, topic: TopicId) -> bool {
+        self.is_closed || self.owners.contains_key(&topic)
+    }
+
+    pub(crate) fn topic_of(&self, hash: &EntryHash) -> Option<TopicId> {
+        Some(self.known.get(hash)?.topic)
+    }
+
+    /// Whether the records on a node's disk let an entry count. The agreement check covers the ancestry of a cut.
+    fn allows(&self, node: NodeIndex, hash: &EntryHash) -> bool {
+        let entry = &self.known[hash];
+        let access = match self.rosters.stored(node) {
+            Some(log) => Some(log.roster().write_access(entry.topic, entry.author)),
+            None => self
+                .grants
+                .get(&(node, entry.topic))
+                .and_then(|grants| Some(grants.0.get(&entry.author)?.1)),
+        };
+        match access {
+            Some(WriteAccess::All) => true,
+            Some(WriteAccess::UpTo(Some((seq, head)))) => {
+                entry.seq < seq || entry.seq == seq && *hash == head
+            }
+            Some(WriteAccess::UpTo(None)) | None => false,
+        }
+    }
+
+    /// Whether a node may lack an entry because that does not count. An archive can take one before it hears of the cut.
+    pub(super) fn is_withdrawn_for(&self, node: NodeIndex, hash: &EntryHash) -> bool {
+        let knows_author = self
+            .rosters
+            .stored(node)
+            .is_some_and(|log| log.roster().member_of(self.known[hash].author).is_some());
+        (self.withdrawn.contains(hash) || knows_author && !self.allows(node, hash))
+            && self.excuses(Exemption::Withdrawn)
     }
 
     /// An entry's position, if it is by `author`.
@@ -95,7 +123,7 @@ impl Checks {
 
     /// Reloads control records at startup: a write interrupted by a crash may have survived.
     pub(crate) fn read_grants(&mut self, node: NodeIndex, storage: &Storage, topic: TopicId) {
-        if !self.owners.contains_key(&topic) {
+        if !self.limits_writers(topic) {
             return;
         }
         let grants = self.grants.entry((node, topic)).or_default();
@@ -105,18 +133,16 @@ impl Checks {
             }
         }
         let view = storage.view(topic);
-        let holdings = self.holdings.entry((node, topic)).or_default();
-        let gone: Vec<EntryHash> = holdings
-            .at
-            .keys()
-            .filter(|hash| !view.holds(hash).expect("memory can be read"))
-            .filter(|hash| {
-                self.known
-                    .get(hash)
-                    .is_some_and(|entry| !grants.allow(hash, entry))
-            })
-            .copied()
-            .collect();
+        let mut gone: Vec<EntryHash> = self.held_upto(node, topic, Lsn::new(u64::MAX)).collect();
+        let has_cut = |hash| {
+            self.rosters
+                .stored(node)
+                .is_some_and(|log| !writes(log.roster(), topic, self.known[&hash].author))
+        };
+        gone.retain(|hash| {
+            !view.holds(hash).expect("memory can be read")
+                && (!self.allows(node, hash) || has_cut(*hash))
+        });
         self.withdraw(node, topic, &gone);
     }
 
@@ -137,20 +163,18 @@ impl Checks {
             return;
         };
         // A cache lacks the grants. `cache` compares it with the history instead.
-        if self.is_liar(node) || self.outsiders[node] || self.caches.contains(&(node, topic)) {
+        if self.outsiders[node] || self.caches.contains(&(node, topic)) {
             return;
         }
         let Some(holdings) = self.holdings.get(&(node, topic)) else {
             return;
         };
-        let none = Grants::default();
-        let grants = self.grants.get(&(node, topic)).unwrap_or(&none);
         // Below its floor, a replay node holds only tips.
         let floor = holdings.floor.unwrap_or(OrderKey::MIN);
         let wrong = holdings.at.keys().find(|hash| {
             let entry = self.known.get(hash);
             entry.is_some_and(|entry| {
-                entry.key >= floor && entry.author != owner && !grants.allow(hash, entry)
+                entry.key >= floor && entry.author != owner && !self.allows(node, hash)
             })
         });
         if let Some(hash) = wrong.copied() {

@@ -47,6 +47,10 @@ impl History {
         }
     }
 
+    pub(super) fn is_archive(&self, node: NodeIndex) -> bool {
+        self.archives.contains_key(&node)
+    }
+
     pub(super) fn started(&mut self, now: Time, node: NodeIndex) {
         if node > 0 {
             self.first_join.get_or_insert(now);
@@ -101,7 +105,10 @@ impl Checks {
         self.history.unreliable_since.get_or_insert(now);
     }
 
-    /// The bound cannot hold in runs with liars.
+    pub(crate) fn started(&mut self, now: Time, node: NodeIndex) {
+        self.history.started(now, node);
+    }
+
     pub(super) fn lacks_history(
         &self,
         now: Time,
@@ -109,9 +116,6 @@ impl Checks {
         topic: TopicId,
         upto: Lsn,
     ) -> Option<String> {
-        if self.has_liars() {
-            return None;
-        }
         let first_join = self.history.first_join.unwrap_or(now);
         self.history.archives.iter().find_map(|(archive, uptimes)| {
             let known = self.history.known_until(now, uptimes).max(first_join);
@@ -130,6 +134,8 @@ impl Checks {
         };
         // A node's own write is on its disk a moment before the node is told so.
         let upto = (archive != node).then_some(upto);
-        self.lacks_of(&prefix, node, OrderKey::MIN, upto)
+        self.lacks_of(&prefix, node, OrderKey::MIN, upto, |hash| {
+            self.was_hidden_by_a_liar(hash)
+        })
     }
 }

@@ -6,6 +6,7 @@ use osier_core::Role;
 use osier_status::TopicPhase;
 use osier_sync::Rule;
 
+use super::exemption::Exemption;
 use crate::{
     clock::{SEC, Time},
     event::NodeIndex,
@@ -28,12 +29,11 @@ impl Waits {
     /// Says which node has waited for too long. Runs with faulty links, disks or buckets have only
     /// the bound of [`CONVERGED_WITHIN`], because their retries have backed off.
     pub(crate) fn observe(&mut self, world: &World, core: &Core) -> Option<String> {
-        let is_ready = world.knobs.mishaps > 0
-            && !world.has_damaged_bucket()
-            && core
-                .nodes
-                .iter()
-                .all(|node| world.reaches_archives(*node, core.topic))
+        let may_have_backed_off = world.knobs.mishaps == 0 || world.has_damaged_bucket();
+        let is_ready = core
+            .nodes
+            .iter()
+            .all(|node| world.reaches_archives(*node, core.topic))
             && world.disagreement(&core.nodes, core.topic).is_none();
         for node in &core.nodes {
             let step = world
@@ -48,7 +48,9 @@ impl Waits {
                 }
             };
             let since = *self.0.entry((*node, core.topic)).or_insert(world.now());
-            if world.now() - since > DECIDED_WITHIN {
+            if world.now() - since > DECIDED_WITHIN
+                && !(may_have_backed_off && world.checks.excuses(Exemption::BackedOff))
+            {
                 return Some(format!("no verdict and no next step in time: {what}"));
             }
         }
@@ -69,7 +71,7 @@ impl World {
         let members = core
             .nodes
             .iter()
-            .filter(|n| self.nodes[**n].spec.topics.contains(&core.topic));
+            .filter(|n| self.space.is_some() || self.nodes[**n].spec.topics.contains(&core.topic));
         let members: Vec<NodeIndex> = members.copied().collect();
         if let Some(what) = self.disagreement(&members, core.topic) {
             return Some(what);
@@ -80,22 +82,23 @@ impl World {
         })
     }
 
-    /// An archive that runs and is connected has nothing elsewhere, unless somebody lies or its key
+    /// An archive that runs and is connected has nothing elsewhere, unless its key
     /// is in use twice. A majority that goes on without lost entries must list their archive (`POL-207`).
     fn needlessly_away(&self, node: NodeIndex, core: &Core) -> Option<String> {
-        if self.knobs.liars > 0 {
-            return None;
-        }
         let state = self.state(node, core.topic)?;
         let can_outvote = matches!(state.rule, Rule::Quorum { .. } | Rule::StrictMajority);
-        if can_outvote && self.has_lost_announced_entries(core) {
-            return None;
-        }
+
         for away in &state.synced?.away {
             let mut providers = state.providers.iter();
             let is_connected = providers.any(|other| other.node == away.node && other.connected);
             let with_key = self.nodes.iter().filter(|other| other.id == away.node);
-            if is_connected && with_key.count() == 1 {
+            let is_excused = || {
+                with_key.count() > 1 && self.checks.excuses(Exemption::Clone)
+                    || can_outvote
+                        && self.has_lost_announced_entries(core)
+                        && self.checks.excuses(Exemption::Outvoted)
+            };
+            if is_connected && !is_excused() {
                 let archive = self.index_of(away.node)?;
                 return Some(format!("n{node} lists n{archive} as away"));
             }
@@ -111,7 +114,7 @@ impl World {
             .synced
             .as_ref()
             .is_none_or(|synced| synced.as_of.is_none());
-        if state.phase == TopicPhase::Synced && is_current || !self.can_be_synced(node, topic) {
+        if state.phase == TopicPhase::Synced && is_current || !self.must_be_synced(node, topic) {
             return None;
         }
         let providers = state.providers.iter().map(|provider| {
@@ -130,6 +133,10 @@ impl World {
         ))
     }
 
+    pub(crate) fn must_be_synced(&self, node: NodeIndex, topic: usize) -> bool {
+        self.can_be_synced(node, topic) || !self.checks.excuses(Exemption::NoProvider)
+    }
+
     /// Whether a node is an archive or trusts one, so that at least a person can make it complete.
     ///
     /// This deliberately avoids `osier_policy`. A verdict judges the sessions that took place, so
@@ -139,8 +146,10 @@ impl World {
         let spec = &self.nodes[node].spec;
         // A majority needs other nodes once any is trusted or granted (`POL-5`).
         let knows_nobody = trusted.is_empty() && spec.trust.is_empty() && self.knobs.granted == 0;
-        let by_itself =
-            spec.role == Role::Archive && (spec.rule != Rule::StrictMajority || knows_nobody);
+        let by_itself = spec.role == Role::Archive
+            && (matches!(spec.rule, Rule::StorageFirst | Rule::FirstTrusted)
+                || knows_nobody
+                || self.space.is_some());
         // An owner that is no archive cannot be declared complete after a loss.
         let can_confirm = |archive: &NodeIndex| {
             let is_archive = self.nodes[*archive].spec.role == Role::Archive;
@@ -173,7 +182,11 @@ impl World {
     }
 
     pub(crate) fn is_answering(&self, core: &[NodeIndex]) -> bool {
-        core.iter().any(|node| self.checks.unanswered(*node) > 0)
+        core.iter().any(|node| self.unanswered(*node) > 0)
+    }
+
+    fn unanswered(&self, node: NodeIndex) -> usize {
+        self.checks.unanswered(node) + self.nodes[node].up.as_ref().map_or(0, |up| up.tasks)
     }
 
     /// Finds lost writes, unanswered commands and unfinished event streams at the end of a run.
@@ -182,7 +195,7 @@ impl World {
             if let Some(hash) = self.checks.acknowledged_lost(*node) {
                 return Some(format!("n{node} has lost acknowledged {hash:?}"));
             }
-            let unanswered = self.checks.unanswered(*node);
+            let unanswered = self.unanswered(*node);
             if unanswered > 0 {
                 return Some(format!(
                     "n{node} left {unanswered} commands without an answer"

@@ -4,6 +4,7 @@ use osier_core::OrderKey;
 use osier_session::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched, WIRE_VERSION_REFRESH};
 use osier_sync::SessionEvent;
 
+use super::exemption::Exemption;
 use crate::{event::NodeIndex, node::Transport, world::World};
 
 impl World {
@@ -16,6 +17,15 @@ impl World {
         let peer = transport.peer;
         let honest = !self.checks.is_liar(peer);
         match event {
+            SessionEvent::Refreshed(_)
+            | SessionEvent::ClientEnded(ClientEnd::Drained(_) | ClientEnd::Excerpted(_))
+                if self.checks.forged_streams.contains(&transport.stream) =>
+            {
+                let lie = self.checks.lies[peer];
+                self.fail(format!(
+                    "n{node} relies on a forged marker of n{peer} ({lie:?})"
+                ));
+            }
             // Another refresh may have changed the cache since, so it is checked with the verdict.
             SessionEvent::ClientEnded(ClientEnd::Drained(evidence))
                 if evidence.version() == WIRE_VERSION_REFRESH =>
@@ -39,7 +49,7 @@ impl World {
                     ClientEnd::Fault(fault) if honest && fault.blames_peer() => {
                         self.fail(format!("n{node} blames honest n{peer}: {fault}"));
                     }
-                    ClientEnd::Cut { reason } if honest && !self.may_be_cut(*reason) => {
+                    ClientEnd::Cut { reason } if honest && !self.may_be_cut(transport, *reason) => {
                         self.fail(format!("n{node} rejects honest n{peer}: {reason:?}"));
                     }
                     _ => {}
@@ -55,13 +65,17 @@ impl World {
         }
     }
 
-    /// Whether a session with an honest provider may end incomplete. A hostile author can overflow
-    /// the buffer of unauthenticated entries.
-    fn may_be_cut(&self, reason: CutReason) -> bool {
+    /// Whether a session with an honest provider may end incomplete.
+    fn may_be_cut(&self, transport: &Transport, reason: CutReason) -> bool {
         match reason {
-            CutReason::Unauthentic => self.checks.has_bad_signers,
-            // One side may not have all control records yet.
-            CutReason::Withheld | CutReason::Head => !self.checks.owners.is_empty(),
+            CutReason::Unauthentic => {
+                self.checks.has_bad_signers && self.checks.excuses(Exemption::UnauthenticFlood)
+            }
+
+            CutReason::Withheld | CutReason::Head => {
+                self.checks.limits_writers(transport.topic)
+                    && self.checks.excuses(Exemption::AccessInTransit)
+            }
             _ => false,
         }
     }

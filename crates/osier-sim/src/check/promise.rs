@@ -1,6 +1,6 @@
 //! The promise to applications: never "complete" when it is not, never waiting without saying why.
 
-use osier_core::{Coverage, OrderKey, SessionId, TopicId};
+use osier_core::{Coverage, EntryHash, OrderKey, SessionId, TopicId};
 use osier_session::Lsn;
 use osier_status::{BehindCause, ProviderOutcome, SyncEvent, Synced};
 
@@ -27,12 +27,14 @@ impl Checks {
 
     pub(crate) fn stopped(&mut self, now: Time, node: NodeIndex) {
         self.history.stopped(now, node);
+        self.rosters.stopped(node);
         self.watches.retain(|(of, _), _| *of != node);
         self.published.retain(|(of, _), _| *of != node);
     }
 
     /// A suspended node owes no events.
     pub(crate) fn suspended(&mut self, node: NodeIndex, span: Time) {
+        self.rosters.suspended(node, span);
         for ((of, _), watch) in &mut self.watches {
             if *of == node {
                 watch.due = watch.due.map(|due| due + span + START);
@@ -154,7 +156,7 @@ impl Checks {
         if prefix.topic != topic {
             return Some("the session is of another topic".to_owned());
         }
-        self.lacks_of(prefix, node, floor, upto)
+        self.lacks_of(prefix, node, floor, upto, |_| false)
     }
 
     pub(super) fn lacks_of(
@@ -163,6 +165,7 @@ impl Checks {
         node: NodeIndex,
         floor: OrderKey,
         upto: Option<Lsn>,
+        is_excused: impl Fn(&EntryHash) -> bool,
     ) -> Option<String> {
         let topic = prefix.topic;
         assert_eq!(
@@ -178,7 +181,7 @@ impl Checks {
         let from = floor.max(own_floor);
         let mut needed = theirs.log[..prefix.len]
             .iter()
-            .filter(|(hash, key)| *key >= from && !self.withdrawn.contains(hash));
+            .filter(|(hash, key)| *key >= from && theirs.at.contains_key(hash));
         let omits_controls =
             self.caches.contains(&(node, topic)) && mine.is_some_and(|mine| mine.floor.is_some());
         let lacking = needed.find(|(hash, _)| {
@@ -187,6 +190,8 @@ impl Checks {
             }
             let place = mine.and_then(|mine| mine.at.get(hash));
             place.is_none_or(|place| upto.is_some_and(|upto| *place > upto))
+                && !self.is_withdrawn_for(node, hash)
+                && !is_excused(hash)
         });
         lacking.map(|(hash, _)| format!("{hash:?} of n{}'s snapshot is not held", prefix.provider))
     }

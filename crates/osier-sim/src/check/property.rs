@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{EntryHash, Timestamp, TopicId};
 use osier_session::{Lsn, Mark};
 
-use super::Checks;
+use super::{Checks, exemption::Exemption};
 use crate::{
     clock::{SEC, Time},
     event::NodeIndex,
@@ -31,6 +31,8 @@ pub(crate) struct Truth {
     taken: BTreeMap<(NodeIndex, TopicId), BTreeMap<EntryHash, Moment>>,
     /// The nodes that have stored each entry, on any of their disks.
     holders: BTreeSet<(EntryHash, NodeIndex)>,
+    /// When each entry first became durable anywhere.
+    written: BTreeMap<EntryHash, Time>,
     /// When an entry that had arrived without its text gained it.
     filled: BTreeMap<(NodeIndex, EntryHash), Time>,
     /// By receiver: the archive, an entry that it announced, and when that first arrived.
@@ -84,6 +86,11 @@ impl Truth {
         let taken = self.taken.entry((node, topic)).or_default();
         taken.entry(hash).or_insert(Moment { time, wall });
         self.holders.insert((hash, node));
+        self.written.entry(hash).or_insert(time);
+    }
+
+    pub(crate) fn written(&self, hash: &EntryHash) -> Option<Time> {
+        self.written.get(hash).copied()
     }
 
     pub(crate) fn holders(&self, hash: &EntryHash) -> impl Iterator<Item = NodeIndex> + use<'_> {
@@ -152,7 +159,7 @@ impl Checks {
         let lacking = self
             .known
             .keys()
-            .filter(|hash| !self.has(node, topic, hash));
+            .filter(|hash| self.topic_of(hash) == Some(topic) && !self.has(node, topic, hash));
         let lacking: Vec<EntryHash> = lacking.copied().collect();
         self.truth.declared_lost.extend(lacking);
         self.departures.declared();
@@ -163,27 +170,31 @@ impl Checks {
 
     /// A node stops. Its disk has been failing until `healthy_since`.
     pub(crate) fn loses_memory(&mut self, node: NodeIndex, now: Time, healthy_since: Time) {
-        let is_stored =
-            |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
+        let is_stored = |heard: Time| {
+            heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now
+                || !self.exemptions.grant(Exemption::UnstoredNews)
+        };
         self.truth.stopped(node, is_stored);
         self.departures.looks_away(node, now);
         self.departures.forgets(node, is_stored);
     }
 
     /// Every message that any node has stored.
-    pub(crate) fn messages(&self) -> impl Iterator<Item = (EntryHash, Mark)> {
-        let known = self.known.iter();
+    pub(crate) fn messages(&self, topic: TopicId) -> impl Iterator<Item = (EntryHash, Mark)> {
+        let known = self
+            .known
+            .iter()
+            .filter(move |(_, info)| info.topic == topic);
         known.filter_map(|(hash, info)| Some((*hash, info.mark?)))
     }
 
     /// Says why a claim is false, if it is.
     pub(crate) fn refutes(&self, claim: &Claim) -> Option<String> {
-        // A node that vouches falsely, or hides what it holds, is beyond any rule but a majority.
-        if self.has_liars() {
-            return None;
-        }
         let mut unheard = Vec::new();
         for (archive, since) in &claim.archives {
+            if self.may_hide_entries(*archive) {
+                continue;
+            }
             if let Some(what) = self.lacks_durable(claim, *archive, *since) {
                 return Some(what);
             }
@@ -195,10 +206,9 @@ impl Checks {
             }
             unheard.push(what);
         }
-        if claim.votes > unheard.len() {
-            return None;
-        }
-        unheard.into_iter().next()
+        let is_outvoted = claim.votes > unheard.len();
+        let first = unheard.into_iter().next();
+        first.filter(|_| !(is_outvoted && self.excuses(Exemption::Outvoted)))
     }
 
     /// Says why a node that vouches for itself must not list its archives as away.
@@ -226,9 +236,7 @@ impl Checks {
                 && heard.any(|((by, _), at)| *by == disk.node && *at < disk.at)
         });
         let archive = unaccounted?.node;
-        if self.has_liars() {
-            return None;
-        }
+
         Some(format!(
             "no running archive saw the earlier disk of n{archive} go away"
         ))
@@ -249,7 +257,10 @@ impl Checks {
             is_in_time && since.is_none_or(|since| moment.wall < since)
         };
         let mut claimed = taken.iter().filter(|(_, moment)| is_claimed(moment));
-        let (hash, _) = claimed.find(|(hash, _)| self.is_missing(claim, hash))?;
+        let is_hearsay = since.is_some() || matches!(claim.about, About::Earlier(_));
+        let (hash, _) = claimed.find(|(hash, _)| {
+            self.is_missing(claim, hash) && !(is_hearsay && self.was_hidden_by_a_liar(hash))
+        })?;
         Some(format!(
             "{hash:?} was durable on n{archive} and is not held"
         ))
@@ -270,7 +281,9 @@ impl Checks {
         let mut claimed = announced
             .iter()
             .filter(|((by, _), heard)| *by == archive && (since.is_some() || **heard < began));
-        let ((_, hash), _) = claimed.find(|((_, hash), _)| self.is_missing(claim, hash))?;
+        let ((_, hash), _) = claimed.find(|((_, hash), _)| {
+            self.is_missing(claim, hash) && !self.was_hidden_by_a_liar(hash)
+        })?;
         Some(format!("n{archive} announced {hash:?}, which is not held"))
     }
 
@@ -281,6 +294,8 @@ impl Checks {
             Some(lacking) => lacking.contains(hash),
             None => position.is_none_or(|position| *position > claim.upto),
         };
-        is_lacking && !self.withdrawn.contains(hash) && !self.truth.declared_lost.contains(hash)
+        is_lacking
+            && !self.is_withdrawn_for(claim.node, hash)
+            && !(self.truth.declared_lost.contains(hash) && self.excuses(Exemption::DeclaredLost))
     }
 }

@@ -41,9 +41,10 @@ impl Checks {
         }
         for (topic, mut new) in appended {
             new.sort_unstable();
+            let limits_writers = self.limits_writers(topic);
             let holdings = self.holdings.entry((node, topic)).or_default();
             // A replay node stores a pruned entry again when a revocation makes it a tip.
-            let may_return = holdings.floor.is_some() && self.owners.contains_key(&topic);
+            let may_return = holdings.floor.is_some() && limits_writers;
             let mut wrong = None;
             for (lsn, hash) in &new {
                 let again = holdings.at.contains_key(hash) && !may_return;
@@ -114,50 +115,47 @@ impl Checks {
     }
 
     /// A restart must preserve everything stored. A write interrupted by a crash may survive too.
-    pub(crate) fn started(
+    pub(crate) fn read_disk(
         &mut self,
         now: Time,
         wall: Timestamp,
         node: NodeIndex,
         storage: &Storage,
-        topics: &[TopicId],
+        topic: TopicId,
     ) {
-        self.history.started(now, node);
-        for topic in topics {
-            self.read_grants(node, storage, *topic);
-            let holdings = self.holdings.entry((node, *topic)).or_default();
-            let view = storage.view(*topic);
-            let floor = holdings.floor.unwrap_or(OrderKey::MIN);
-            let held = |hash: &EntryHash| holdings.at.contains_key(hash);
-            let mut kept = holdings
-                .log
-                .iter()
-                .filter(|(hash, key)| *key >= floor && held(hash));
-            let lost = kept.find(|(hash, _)| !view.holds(hash).expect("memory can be read"));
-            let lost = lost.map(|(hash, _)| *hash);
-            // A disk that was restored brings its own floor.
-            holdings.floor = holdings.floor.or(view.summary().coverage.floor());
-            for (lsn, entry) in read_log(&*view, holdings.last) {
-                holdings.last = lsn;
-                let hash = entry.hash();
-                let key = entry.order_key();
-                self.known.insert(hash, EntryInfo::of(&entry));
-                if !entry.has_all_text() {
-                    self.textless.insert((node, hash));
-                }
-                if holdings.floor.is_none() && holdings.at.contains_key(&hash) {
-                    self.truth.filled(node, hash, now);
-                    continue;
-                }
-                holdings.log.push((hash, key));
-                holdings.at.insert(hash, lsn);
-                self.truth.took((node, *topic), hash, now, wall);
+        self.read_grants(node, storage, topic);
+        let holdings = self.holdings.entry((node, topic)).or_default();
+        let view = storage.view(topic);
+        // A restored disk brings its own floor, and an interrupted write may have pruned.
+        holdings.floor = holdings.floor.max(view.summary().coverage.floor());
+        let floor = holdings.floor.unwrap_or(OrderKey::MIN);
+        let held = |hash: &EntryHash| holdings.at.contains_key(hash);
+        let mut kept = holdings
+            .log
+            .iter()
+            .filter(|(hash, key)| *key >= floor && held(hash));
+        let lost = kept.find(|(hash, _)| !view.holds(hash).expect("memory can be read"));
+        let lost = lost.map(|(hash, _)| *hash);
+        for (lsn, entry) in read_log(&*view, holdings.last) {
+            holdings.last = lsn;
+            let hash = entry.hash();
+            let key = entry.order_key();
+            self.known.insert(hash, EntryInfo::of(&entry));
+            if !entry.has_all_text() {
+                self.textless.insert((node, hash));
             }
-            self.history
-                .record_length(now, node, *topic, holdings.log.len());
-            if let Some(hash) = lost {
-                self.fail(now, format!("n{node}: a restart has lost {hash:?}"));
+            if holdings.floor.is_none() && holdings.at.contains_key(&hash) {
+                self.truth.filled(node, hash, now);
+                continue;
             }
+            holdings.log.push((hash, key));
+            holdings.at.insert(hash, lsn);
+            self.truth.took((node, topic), hash, now, wall);
+        }
+        self.history
+            .record_length(now, node, topic, holdings.log.len());
+        if let Some(hash) = lost {
+            self.fail(now, format!("n{node}: a restart has lost {hash:?}"));
         }
     }
 

@@ -2,18 +2,43 @@
 //!
 //! It reads whole logs, and uses neither the stores' index nor the code that chooses values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{
-    Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, ValueContent, Verified,
+    Entry, EntryHash, Label, NodeId, Retraction, Seq, Slot, SubjectId, TopicId, ValueContent,
+    Verified,
 };
+use osier_roster::Roster;
 use osier_session::Mark;
 use osier_sync::Values;
 
+/// Whose entries are one person's, and who may retract them (`RET-2`, `CLO-9`).
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Authorship<'a> {
+    /// With the topic's owner.
+    Nodes(NodeId),
+    Members(&'a Roster, TopicId),
+}
+
+impl Authorship<'_> {
+    pub(crate) fn are_one_person(self, one: NodeId, other: NodeId) -> bool {
+        self.person(one) == self.person(other)
+    }
+
+    fn person(self, device: NodeId) -> [u8; 32] {
+        match self {
+            Self::Members(roster, _) if let Some(member) = roster.member_of(device) => {
+                *member.as_bytes()
+            }
+            _ => *device.as_bytes(),
+        }
+    }
+}
+
 /// The values and retractions of some logs.
 #[derive(Debug)]
-pub(crate) struct ValueLog {
-    owner: NodeId,
+pub(crate) struct ValueLog<'r> {
+    authorship: Authorship<'r>,
     /// Of several copies, one with content.
     values: BTreeMap<EntryHash, (Label, Verified<Entry>)>,
     /// Targets and signers.
@@ -32,13 +57,13 @@ pub(crate) enum WrongValue {
     Miscounts(SubjectId, u64),
 }
 
-impl ValueLog {
+impl<'r> ValueLog<'r> {
     pub(crate) fn of<'a>(
-        owner: NodeId,
+        authorship: Authorship<'r>,
         entries: impl Iterator<Item = &'a Verified<Entry>>,
     ) -> Self {
         let mut log = Self {
-            owner,
+            authorship,
             values: BTreeMap::new(),
             records: Vec::new(),
             emptied: Vec::new(),
@@ -66,7 +91,17 @@ impl ValueLog {
         let mut targets = vec![(value.hash(), value.header().author())];
         targets.extend(label.message());
         targets.iter().any(|(hash, author)| {
-            self.records.contains(&(*hash, *author)) || self.records.contains(&(*hash, self.owner))
+            let is_moderated = match self.authorship {
+                Authorship::Nodes(owner) => self.records.contains(&(*hash, owner)),
+                Authorship::Members(roster, topic) => roster
+                    .topics()
+                    .get(&topic)
+                    .is_some_and(|topic| topic.retracted.contains(hash)),
+            };
+            is_moderated
+                || self.records.iter().any(|(target, signer)| {
+                    target == hash && self.authorship.are_one_person(*signer, *author)
+                })
         })
     }
 
@@ -126,7 +161,13 @@ impl ValueLog {
                     && version(later) >= version(entry)
                     && (!allowed.is_set(later) || shown.older >= Some(Mark::of(later)))
             });
-            if self.is_set(entry) && is_on_page && !is_ended {
+            let is_replaced = shown.list.iter().any(|value| {
+                value.author != entry.signer()
+                    && self.authorship.are_one_person(value.author, entry.signer())
+                    && key_of(entry).as_ref() == Some(&value.key)
+                    && value.mark > Mark::of(entry)
+            });
+            if self.is_set(entry) && is_on_page && !is_ended && !is_replaced {
                 wrong.push(WrongValue::Lacks(entry.hash()));
             }
         }
@@ -140,12 +181,26 @@ impl ValueLog {
         wrong
     }
 
+    /// The values that are set, of each device.
+    pub(crate) fn standing(&self, subject: SubjectId) -> impl Iterator<Item = &Verified<Entry>> {
+        self.latest(subject)
+            .into_values()
+            .filter(|entry| self.is_set(entry))
+    }
+
     pub(crate) fn count(&self, subject: SubjectId) -> u64 {
-        let latest = self.latest(subject).into_values();
-        latest.filter(|entry| self.is_set(entry)).count() as u64
+        let standing = self.standing(subject);
+        let keys: BTreeSet<_> = standing
+            .map(|entry| (self.authorship.person(entry.signer()), key_of(entry)))
+            .collect();
+        keys.len() as u64
     }
 }
 
 fn version(entry: &Entry) -> (Seq, EntryHash) {
     (entry.header().seq(), entry.hash())
+}
+
+fn key_of(value: &Entry) -> Option<String> {
+    Some(ValueContent::parse(value.items()[1].bytes()?).ok()?.key)
 }

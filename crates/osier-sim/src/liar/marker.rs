@@ -1,8 +1,6 @@
 //! Lies in the signed marker.
 
-use osier_core::{
-    EntryHash, KeyCache, NodeId, NodeSecret, RequestId, SessionId, Signed, StateHash, TopicId,
-};
+use osier_core::{EntryHash, KeyCache, NodeSecret, Payload, SessionId, Signed, StateHash};
 use osier_session::{HistorySyncComplete, Message, Streamed, Token};
 
 use super::{Liar, LiarState, Lie};
@@ -73,11 +71,15 @@ impl Liar {
                 None => marker.covers.authors += 1,
             },
             Lie::WrongState => marker.covers.state = StateHash::from_bytes(rng.bytes()),
-            Lie::OtherRequest => marker.request = RequestId::from_bytes(rng.bytes()),
-            Lie::OtherRequester => marker.requester = NodeId::from_bytes(rng.bytes()),
             Lie::OtherSession => marker.session = SessionId::from_bytes(rng.bytes()),
-            Lie::OtherTopic => marker.topic = TopicId::from_bytes(rng.bytes()),
-            _ => {}
+            _ => self.unbind(
+                (
+                    &mut marker.topic,
+                    &mut marker.requester,
+                    &mut marker.request,
+                ),
+                rng,
+            ),
         }
     }
 }
@@ -95,11 +97,11 @@ fn recount(marker: &mut HistorySyncComplete, change: impl Fn(u64) -> u64) {
     }
 }
 
-fn resigned(
-    marker: &Signed<HistorySyncComplete>,
+pub(super) fn resigned<T: Payload + Clone>(
+    marker: &Signed<T>,
     secret: &NodeSecret,
-    change: impl FnOnce(&mut HistorySyncComplete),
-) -> Signed<HistorySyncComplete> {
+    change: impl FnOnce(&mut T),
+) -> Signed<T> {
     let verified = marker.clone().verify(&mut KeyCache::new());
     let mut content = verified.expect("an own marker holds").into_inner();
     change(&mut content);

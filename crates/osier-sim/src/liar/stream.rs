@@ -4,7 +4,7 @@ use bytes::Bytes;
 use osier_core::{KeyCache, SetSum, TopicId, WireEntry, testing::Chain};
 use osier_session::{Alive, Entries, Message, Mode, Phase, Token, encode_frame};
 
-use super::{Liar, Lie, Outgoing};
+use super::{Liar, Lie, Outgoing, forgery::is_marker};
 use crate::{
     clock::{MS, SEC},
     rng::Rng,
@@ -23,7 +23,7 @@ impl Liar {
                 self.held.push(message);
                 Vec::new()
             }
-            Message::Complete(_) => {
+            _ if is_marker(&message) => {
                 let mut all = vec![message];
                 all.append(&mut self.held);
                 all
@@ -38,14 +38,13 @@ impl Liar {
                 self.silent = true;
                 first_half(entries)
             }
-            (Lie::NeverAnswers, _) | (Lie::Stalls, Message::Complete(_)) => {
+            (Lie::Stalls | Lie::NoMarker, other) if !is_marker(&other) => vec![other],
+            (Lie::NeverAnswers | Lie::Stalls, _) => {
                 self.silent = true;
                 Vec::new()
             }
             (Lie::Truncates, Message::Entries(entries)) if self.sent == 0 => first_half(entries),
-            (Lie::Truncates, Message::Entries(_)) | (Lie::NoMarker, Message::Complete(_)) => {
-                Vec::new()
-            }
+            (Lie::Truncates, Message::Entries(_)) | (Lie::NoMarker, _) => Vec::new(),
             (Lie::Withholds | Lie::WithholdsAndCounts, Message::Entries(entries)) => {
                 without_some(entries, rng).into_iter().collect()
             }
@@ -74,7 +73,7 @@ impl Liar {
 
     pub(super) fn late(message: Message) -> Vec<Outgoing> {
         match message {
-            Message::Complete(_) => vec![Outgoing::Later(message, 8 * SEC)],
+            _ if is_marker(&message) => vec![Outgoing::Later(message, 8 * SEC)],
             other => vec![Outgoing::Message(other)],
         }
     }

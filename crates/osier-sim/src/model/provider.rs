@@ -169,7 +169,9 @@ impl Provider {
         for outgoing in liar.corrupt(message, &mut self.memory, &mut self.rng) {
             match outgoing {
                 // The checker chooses the delay.
-                Outgoing::Message(message) | Outgoing::Later(message, _) => {
+                Outgoing::Message(message)
+                | Outgoing::Forged(message)
+                | Outgoing::Later(message, _) => {
                     self.outgoing.push((key, Frame::Message(message)));
                 }
                 // A malformed frame ends the stream.

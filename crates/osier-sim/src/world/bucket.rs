@@ -1,17 +1,21 @@
 //! Uploads to the first topic's buckets, and reads of them.
 
-use osier_core::{Completeness, Note};
+use std::sync::Arc;
+
+use osier_core::{Completeness, Note, Role, RosterStep};
 use osier_session::{BucketMarker, Lsn, ReadEvent, View};
 use osier_status::BucketOutcome;
 use osier_store::Batch;
-use osier_sync::{BucketStatement, Input, ReadBucket, SessionEvent, SessionKey};
+use osier_sync::{BucketStatement, Input, ReadBucket, SessionEvent, SessionKey, further_devices};
 
-use super::{NodeEvent, World, lifecycle::keep_record};
+use super::{NodeEvent, World};
 use crate::{
     bucket::{Bucket, Damage, Download, Upload},
+    check::exemption::Exemption,
     clock::{MS, SEC, Time},
     disk::read_log,
     event::{Epoch, NodeIndex},
+    reach::{Fault, Feature},
 };
 
 /// The duration of one request.
@@ -70,8 +74,37 @@ impl World {
         if let Some(runs) = runs {
             bucket.runs = runs.sign(topic, &node.secret);
         }
+        if let Some(space) = self.topics[0].closed_space() {
+            bucket.roster = node
+                .storage
+                .store
+                .roster_journal(space)
+                .expect("memory can be read");
+        }
         let time = bucket.upload(upload);
         self.checks.uploaded(self.now, index, node.id, topic, time);
+        self.reach.used(Feature::Upload);
+        while node
+            .storage
+            .store
+            .offload_step(topic)
+            .expect("the bucket answers")
+        {}
+    }
+
+    /// Whether a node is an archive that keeps only the newest entries of the first topic on its disk.
+    pub(crate) fn offloads(&self, index: NodeIndex) -> bool {
+        index == 0
+            && self.knobs.offloads > 0
+            && self.knobs.buckets > 0
+            && self.nodes[index].spec.role == Role::Archive
+    }
+
+    pub(super) fn connect_bucket(&mut self, index: NodeIndex) {
+        if self.offloads(index) {
+            let offloaded = Arc::clone(&self.buckets.entry(index).or_default().offloaded);
+            self.nodes[index].storage.offload_to(offloaded);
+        }
     }
 
     /// A download that has stalled stays so after its bucket is repaired.
@@ -99,10 +132,27 @@ impl World {
     /// Replaces a stopped node's disk with what `osier restore` finds in its bucket, and starts it.
     pub fn restore_from_bucket(&mut self, index: NodeIndex) {
         self.wipe(index);
-        let node = &mut self.nodes[index];
+        self.reach.met(Fault::BucketRestore);
         let ticket = &self.topics[0];
-        keep_record(&node.storage, ticket, &node.spec, false);
+        self.keep_record(index, ticket, false);
         let mut batch = Batch::new();
+        if let Some(space) = &self.space {
+            self.keep_record(index, &self.topics[space.control], false);
+            let rows = self
+                .buckets
+                .get(&index)
+                .map(|bucket| bucket.roster.clone())
+                .unwrap_or_default();
+            if let Some(log) = osier_persist::replay_roster(&rows).expect("a store wrote it") {
+                let step = RosterStep {
+                    rows,
+                    devices: further_devices(&log, 0),
+                    created: Vec::new(),
+                };
+                batch.keep_note(self.control_topic(), Note::Roster(step));
+            }
+        }
+        let node = &mut self.nodes[index];
         for member in self
             .buckets
             .get(&index)
@@ -114,7 +164,10 @@ impl World {
         node.storage.put(&batch);
         node.storage.record_loss();
         self.start(index);
-        self.finish_restoring(index);
+        // In a closed space, the declaration is the owner's (`BKT-211`).
+        if self.space.is_none() {
+            self.finish_restoring(index);
+        }
     }
 
     /// Once the bucket is read, the command declares that it and the members have all that is left.
@@ -125,7 +178,9 @@ impl World {
         match own.map(|bucket| bucket.outcome) {
             _ if state.has_everything => {}
             Some(BucketOutcome::Verified) => {
-                if self.archives_in(&state, &[]).is_empty() {
+                if self.archives_in(&state, &[]).is_empty()
+                    && self.checks.excuses(Exemption::RestoredAlone)
+                {
                     self.checks.departures.restored_alone(index);
                 }
                 self.command(index, 0, |command, topic| Input::DeclareRestored {

@@ -55,7 +55,7 @@ impl World {
     /// The trusted nodes that stand behind a claim, if the topic's rule counts votes.
     pub(super) fn votes_for(&self, index: NodeIndex, state: &TopicState, away: &[Away]) -> usize {
         let spec = &self.nodes[index].spec;
-        if !matches!(spec.rule, Rule::StrictMajority | Rule::Quorum { .. }) {
+        if !matches!(state.rule, Rule::StrictMajority | Rule::Quorum { .. }) {
             return 0;
         }
         let is_away = |node| away.iter().any(|archive| archive.node == node);
@@ -123,12 +123,11 @@ impl World {
                 continue;
             }
             for (archive, since) in &claim.archives {
-                // Nothing can show that a liar has text which it denies.
                 if since.is_none()
-                    && !self.checks.is_liar(*archive)
                     && self.checks.truth.had((*archive, topic), hash, began)
                     && !self.checks.truth.was_filled_since(*archive, *hash, began)
                     && self.has_text(*archive, topic, hash)
+                    && !self.checks.may_hide_entries(*archive)
                 {
                     return Some(format!(
                         "n{archive} has the text of {hash:?}, which is not held"
@@ -173,6 +172,18 @@ impl World {
             ))
         });
         listed.collect()
+    }
+
+    pub(super) fn honest_archives_present(
+        &self,
+        state: &TopicState,
+        away: &[Away],
+    ) -> Vec<NodeIndex> {
+        let archives = self.archives_in(state, away).into_iter();
+        let present = archives.filter_map(|(archive, since)| since.is_none().then_some(archive));
+        present
+            .filter(|archive| !self.checks.may_hide_entries(*archive))
+            .collect()
     }
 
     /// Records that a provider has described a session's snapshot to its client.
@@ -229,6 +240,9 @@ impl World {
             && state.role == Role::Archive
             && is_complete
             && is_trusted
+            && self
+                .roster(witness)
+                .is_none_or(|log| log.roster().archives().contains_key(&self.node_id(witness)))
             && state.providers.iter().any(is_drained)
     }
 }

@@ -1,7 +1,6 @@
 //! Executes commits and reports their results.
 
-use osier_core::Role;
-use osier_store::Unreplicated;
+use osier_core::Note;
 use osier_sync::{Commit, Input};
 
 use super::{NodeEvent, World};
@@ -9,6 +8,7 @@ use crate::{
     clock::MS,
     disk::{Outcomes, failed},
     event::NodeIndex,
+    reach::Fault,
 };
 
 impl World {
@@ -48,47 +48,37 @@ impl World {
         if broken || self.disks[index].full_until > self.now {
             trace!(self, index, "{} commits fail", commits.len());
             self.disks[index].failed_at = self.now;
+            self.reach.met(Fault::FailedWrite);
             return failed(&commits, "the disk is full");
         }
-        let mut results = node.storage.write(&commits);
+        let wall = node.clock.read(self.now).wall;
+        let results = node.storage.write(&commits, wall);
         let kept = results.iter().any(|(_, result)| result.is_ok());
         self.checks.note_commits(index, &commits, kept);
+        for commit in &commits {
+            self.note_written(index, commit);
+            if commit
+                .notes
+                .iter()
+                .any(|note| matches!(note, Note::Roster(_)))
+            {
+                self.note_stored_roster(index);
+            }
+        }
         for commit in commits.iter().filter(|commit| !commit.control.is_empty()) {
             self.checks.asked(self.now, index, commit.topic);
         }
         for commit in commits.iter().filter(|commit| commit.cache.is_some()) {
             self.note_evictions(index, commit.topic);
         }
-        let node = &self.nodes[index];
-        let wall = node.clock.read(self.now).wall;
         self.checks.stored(self.now, wall, index, &results);
-        if node.spec.role == Role::Replay {
-            self.prune(index, &commits, &mut results);
+        for report in results
+            .iter()
+            .flat_map(|(_, result)| result.iter().flatten())
+        {
+            self.checks.pruned(index, report.topic, &report.summary);
         }
         results
-    }
-
-    /// Prunes the topics of a replay node as part of the same write.
-    fn prune(&mut self, index: NodeIndex, commits: &[Commit], results: &mut Outcomes) {
-        let node = &self.nodes[index];
-        let wall = node.clock.read(self.now).wall.as_millis();
-        for report in results
-            .iter_mut()
-            .flat_map(|(_, result)| result.iter_mut().flatten())
-        {
-            let mut of_topic = commits.iter().filter(|commit| commit.topic == report.topic);
-            let last = of_topic.next_back().and_then(|commit| commit.unreplicated);
-            let unreplicated = last.map(|(author, from)| Unreplicated { author, from });
-            let pruned = node
-                .storage
-                .store
-                .prune(report.topic, wall, unreplicated)
-                .expect("memory is written");
-            report.summary = pruned.summary;
-            report.missing_text = Some(pruned.missing_text);
-            report.holes = node.storage.view(report.topic).hole_count();
-            self.checks.pruned(index, report.topic, &pruned.summary);
-        }
     }
 
     pub(super) fn reported(&mut self, index: NodeIndex, results: Outcomes) {

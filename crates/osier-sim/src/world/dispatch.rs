@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use osier_core::{NodeId, TopicId};
-use osier_session::Message;
-use osier_status::SyncEvent;
-use osier_sync::{Input, Inspection, OpenSession, Output, SessionEvent};
+use osier_core::{NodeId, RefuseReason, TopicId};
+use osier_session::{Lsn, Message};
+use osier_status::{CommandError, SyncEvent};
+use osier_sync::{CommandId, Input, Inspection, OpenSession, Output, Reply, SessionEvent};
 
 use super::{Flaw, NodeEvent, Work, World};
 use crate::{
@@ -24,13 +24,27 @@ impl World {
         if let Some(sleep) = &mut up.sleep {
             return sleep.inputs.push(input);
         }
+        if matches!(
+            input,
+            Input::Session {
+                event: SessionEvent::Roster(_),
+                ..
+            }
+        ) && self.is_stolen(index)
+        {
+            return;
+        }
         self.note_heard(index, &input);
         let Some(input) = self.flawed_input(index, input) else {
             return;
         };
         trace!(self, index, "<- {}", Brief(&input));
         let now = self.nodes[index].clock.read(self.now);
-        self.nodes[index].running().driver.handle(input, now);
+        let keeps_sessions =
+            self.has_flaw(Flaw::KeepsSessions) && matches!(input, Input::Durable { .. });
+        let driver = &mut self.nodes[index].running().driver;
+        driver.ignores_cancellations = keeps_sessions;
+        driver.handle(input, now);
         self.check_pending(index);
         self.poll_driver(index);
     }
@@ -73,6 +87,9 @@ impl World {
             }
             Output::RefuseSession { ask, refuse } => {
                 trace!(self, index, "-> refuse {:?}", refuse.reason);
+                if self.has_flaw(Flaw::AdmitsTheRemoved) && refuse.reason == RefuseReason::Roster {
+                    self.write_message(ask.0, CLIENT, &Message::UploadEnd);
+                }
                 self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));
                 self.close_end(ask.0, PROVIDER);
             }
@@ -84,9 +101,8 @@ impl World {
             | Output::Spinning { .. } => {
                 unreachable!("the driver handles these")
             }
-            Output::Audience(_) | Output::Roster { .. } => {
-                unreachable!("a world has no closed space")
-            }
+            Output::Audience(audience) => self.confine_gossip(index, audience),
+            Output::Roster { log, .. } => self.on_roster(index, &log),
             Output::JoinGossip {
                 topic, bootstrap, ..
             } => self.join_swarm(index, topic, bootstrap),
@@ -97,32 +113,47 @@ impl World {
                 trace!(self, index, "-> ephemeral {item:?}");
                 self.ephemerals.push((index, item));
             }
-            Output::Emit { topic, upto, event } => {
-                trace!(self, index, "-> {event:?} upto {}", upto.get());
-                self.tell_screens(index, topic, &event);
-                if let SyncEvent::ProviderDown { provider } = &event
-                    && self.was_last_provider(index, topic, *provider)
-                {
-                    self.checks.asked(self.now, index, topic);
-                }
-                if let SyncEvent::HistorySynced(synced) = &event {
-                    self.check_status(index, topic, synced.coverage);
-                    self.check_complete(index, topic, upto, synced);
-                }
-                if matches!(
-                    event,
-                    SyncEvent::HistorySynced(_) | SyncEvent::HistorySyncFailed { .. }
-                ) {
-                    self.check_complete_until(index, topic);
-                }
-                self.checks.emitted(self.now, index, topic, upto, event);
-            }
+            Output::Emit { topic, upto, event } => self.on_event(index, topic, upto, event),
             Output::Timeline { timeline, state } => self.on_timeline(index, timeline, state),
-            Output::Reply { command, result } => {
-                trace!(self, index, "-> {command:?} {result:?}");
-                self.checks.replied(self.now, index, command, &result);
-            }
+            Output::Reply { command, result } => self.on_reply(index, command, result),
         }
+    }
+
+    fn on_event(&mut self, index: NodeIndex, topic: TopicId, upto: Lsn, event: SyncEvent) {
+        trace!(self, index, "-> {topic:?} {event:?} upto {}", upto.get());
+        self.tell_screens(index, topic, &event);
+        if let SyncEvent::ProviderDown { provider } = &event
+            && self.was_last_provider(index, topic, *provider)
+        {
+            self.checks.asked(self.now, index, topic);
+        }
+        if let SyncEvent::HistorySynced(synced) = &event {
+            self.note_synced(index, topic);
+            self.check_status(index, topic, synced.coverage);
+            self.check_complete(index, topic, upto, synced);
+        }
+        if matches!(
+            event,
+            SyncEvent::HistorySynced(_) | SyncEvent::HistorySyncFailed { .. }
+        ) {
+            self.check_complete_until(index, topic);
+        }
+        self.checks.emitted(self.now, index, topic, upto, event);
+    }
+
+    fn on_reply(
+        &mut self,
+        index: NodeIndex,
+        command: CommandId,
+        result: Result<Reply, CommandError>,
+    ) {
+        trace!(self, index, "-> {command:?} {result:?}");
+        self.checks.replied(self.now, index, command, &result);
+        self.check_call(command, &result);
+        if let Ok(Reply::Published(hashes)) = &result {
+            self.note_published(index, hashes);
+        }
+        self.replies.insert(command, result);
     }
 
     pub(super) fn inspect(&mut self, index: NodeIndex, inspection: Inspection) {
@@ -146,9 +177,12 @@ impl World {
 
     fn open_session(&mut self, index: NodeIndex, open: Box<OpenSession>) {
         let key = open.key;
-        let request = open.request;
+        let topic = open.topic;
         let provider = open.provider;
-        trace!(self, index, "-> open {key:?} {request:?} with {provider:?}");
+        trace!(
+            self,
+            index, "-> open {key:?} in {topic:?} with {provider:?}"
+        );
         if open.runs.is_none() {
             self.checks.asked(self.now, index, open.topic);
         }

@@ -4,11 +4,12 @@
 
 use osier_core::{Checkpoint, Completeness, KeyCache, Kind, Seq, SetSum, Signed, StateHash, Tips};
 use osier_policy::{Ledger, RunStart, StoredLedger};
-use osier_session::Lsn;
+use osier_roster::{Exchange, Log};
+use osier_session::{Lsn, Message, RosterPart};
 use osier_sync::{Input, Output, SessionEvent, TopicSetup};
 
 use super::World;
-use crate::{disk::read_log, event::NodeIndex};
+use crate::{check::exclusion::Sent, disk::read_log, event::NodeIndex};
 
 /// The values of the knob `canary`. Those from `NoSummary` to `IgnoresText` remove one part of `POL-5`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter)]
@@ -43,6 +44,15 @@ pub enum Flaw {
     EvictsPending,
     /// A subscription brings no values (`VAL-10`).
     DropsValues,
+    /// A request that the roster refuses is served. This one and the rest are the ways out of a closed space (`CLO-6`).
+    AdmitsTheRemoved,
+    /// A node opens a session with a device that it knows is removed.
+    AsksTheRemoved,
+    /// A removal cancels no running session.
+    KeepsSessions,
+    GossipsToAll,
+    /// A removed device is sent all records.
+    SendsAllRecords,
 }
 
 impl World {
@@ -129,6 +139,24 @@ impl World {
             }
             Output::OpenSession(open) if self.has_flaw(Flaw::IgnoresText) => open.text.asks = false,
             _ => {}
+        }
+    }
+
+    /// The leaks that no output of the engine could be turned into.
+    pub(super) fn leak_to_the_removed(&mut self, index: NodeIndex, log: &Log) {
+        for to in self.others(index) {
+            if log.roster().member_of(self.node_id(to)).is_none() {
+                continue;
+            }
+            if self.has_flaw(Flaw::AsksTheRemoved) {
+                self.check_sent((index, to), self.topic(0), Sent::First(&Message::UploadEnd));
+            } else if self.has_flaw(Flaw::SendsAllRecords) {
+                let records = log.records().to_vec();
+                let is_last = true;
+                let bytes = Exchange::Records { records, is_last }.to_bytes().into();
+                let message = Message::Roster(RosterPart { bytes, is_last });
+                self.check_sent((index, to), self.control_topic(), Sent::Further(&message));
+            }
         }
     }
 

@@ -12,7 +12,9 @@ use crate::{
     clock::Time,
     event::NodeIndex,
     gossip::{Packet, sign},
+    knobs::Knobs,
     network::Downlink,
+    reach::Fault,
     workload::Action,
 };
 
@@ -50,14 +52,17 @@ impl World {
                 topic,
                 choice,
             } => self.set_any_value((node, topic), choice),
-            Action::ReadValues { node, topic, limit } if self.is_awake(node) => {
+            Action::CountUnread { node, topic } => self.count_unread(node, topic),
+            Action::Deed { node, deed } if !self.calm => self.perform(node, deed),
+            Action::ReadValues { node, topic, limit } if self.can_read(node, topic) => {
                 self.open_values(node, topic, limit);
             }
-            Action::Start { node } if !self.is_up(node) => self.start(node),
+            Action::Start { node } => self.start_if_possible(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {
                 self.restart_in(node, span);
                 if wipe {
                     self.wipe(node);
+                    self.reach.met(Fault::LostDisk);
                 }
             }
             Action::Stop { node, span } if self.is_up(node) && !self.calm => {
@@ -75,6 +80,7 @@ impl World {
             }
             Action::Cut { from, to, span } if !self.calm => {
                 self.cut(from, to);
+                self.reach.met(Fault::Partition);
                 self.plan(self.now + span, Action::Heal { from, to });
             }
             Action::Heal { from, to } if !self.calm => self.heal(from, to),
@@ -105,17 +111,19 @@ impl World {
         let before = self.nodes[index].clock.read(self.now);
         self.checks.truth.clock_showed(index, before.wall);
         self.nodes[index].clock.jump_wall(by_ms);
+        self.reach.met(Fault::WrongClock);
         self.notice_sleep(index, before);
     }
 
     /// Publishes `entries` entries in one command.
     pub fn publish(&mut self, index: NodeIndex, topic: usize, entries: u64) {
-        let next = CommandId(self.next_command + 1);
         if let Some(events) = &mut self.nostr {
             let entries = (0..entries).map(|_| events.items()).collect();
-            return self.write(index, topic, Kind::NOSTR, entries);
+            self.write(index, topic, Kind::NOSTR, entries);
+            return;
         }
-        let body = |at: u64| vec![Bytes::from(format!("n{index} {next:?} {at}"))];
+        let text = self.new_text(index, topic);
+        let body = |at: u64| vec![Bytes::from(format!("{text} {at}"))];
         let entries = (0..entries).map(body).collect();
         self.write(index, topic, Kind::APPLICATION, entries);
     }
@@ -136,7 +144,8 @@ impl World {
     pub fn raise_demand(&mut self, index: NodeIndex, demand: Demand) {
         let spec = &mut self.nodes[index].spec;
         spec.light = spec.light.max(Some(demand));
-        for topic in spec.topics.clone() {
+        for topic in self.topics_of(index) {
+            let topic = self.topic_number(topic).expect("it was added");
             self.command(index, topic, |command, topic| Input::Demand {
                 command,
                 topic,
@@ -167,16 +176,16 @@ impl World {
         topic: usize,
         kind: Kind,
         entries: Vec<Vec<Bytes>>,
-    ) {
-        if self.is_awake(index) {
-            self.command(index, topic, |command, topic| Input::Publish {
-                key: None,
-                command,
-                topic,
-                kind,
-                entries,
-            });
-        }
+    ) -> Option<CommandId> {
+        let input = |command, topic| Input::Publish {
+            key: None,
+            command,
+            topic,
+            kind,
+            entries,
+        };
+        self.is_awake(index)
+            .then(|| self.command(index, topic, input))
     }
 
     pub fn declare_complete(&mut self, index: NodeIndex, topic: usize) {
@@ -186,18 +195,19 @@ impl World {
     }
 
     /// Issues a command, which the checkers expect to be answered exactly once.
-    pub(super) fn command(
+    pub(crate) fn command(
         &mut self,
         index: NodeIndex,
         topic: usize,
         input: impl FnOnce(CommandId, TopicId) -> Input,
-    ) {
+    ) -> CommandId {
         self.next_command += 1;
         let command = CommandId(self.next_command);
         let topic = self.topic(topic);
         self.checks.command_issued(index, topic, command);
         self.push_input(index, input(command, topic));
         self.settle();
+        command
     }
 
     /// Publishes a control entry, which takes effect only if the node owns the topic.
@@ -366,5 +376,16 @@ impl World {
         }
         self.knobs.disk_fail_pcm = 0;
         self.knobs.gossip_loss_pct = 0;
+    }
+
+    pub(crate) fn resume_faults(&mut self, knobs: &Knobs) {
+        self.knobs.clone_from(knobs);
+        self.drops_gossip.fill(false);
+        self.calm = false;
+    }
+
+    pub(crate) fn cancel_plans(&mut self) {
+        self.queue
+            .retain(|event| !matches!(event, Event::Action(_)));
     }
 }

@@ -7,16 +7,17 @@ use osier_core::{
     Verified,
 };
 use osier_session::StoreId;
-use osier_store::{Batch, ControlRow, Retention, TopicRecord};
-use osier_sync::{AccessList, Input, LightSetup, TopicSetup};
+use osier_store::{Batch, Retention, TopicRecord};
+use osier_sync::{GossipFilter, Input, TopicSetup};
 
 use super::{Event, Flaw, World, bucket::BUCKET_URL};
 use crate::{
     clock::MS,
-    disk::{Storage, WriteQueue, tip},
+    disk::{Storage, WriteQueue},
     driver::Driver,
     event::{NodeIndex, Timer},
-    node::{NodeSpec, Running},
+    node::{Node, Running},
+    reach::Fault,
     workload::Action,
 };
 
@@ -33,20 +34,19 @@ impl World {
             sessions: BTreeMap::new(),
             timer: Timer::default(),
             sleep: None,
+            roster: None,
+            gossip_filter: GossipFilter::default(),
+            tasks: 0,
         });
-        trace!(self, index, "starts, epoch {}", node.epoch);
-        let topics = self.topics_of(index);
-        for topic in &topics {
-            self.note_evictions(index, *topic);
+        trace!(self, index, "starts as {:?}, epoch {}", node.id, node.epoch);
+        self.checks.started(self.now, index);
+        self.connect_bucket(index);
+        if self.space.is_some() {
+            self.note_stored_roster(index);
         }
-        let storage = &self.nodes[index].storage;
-        let wall = self.nodes[index].clock.read(self.now).wall;
-        self.checks.started(self.now, wall, index, storage, &topics);
         self.check_index(index);
-        for topic in topics {
-            let setup = self.setup(index, topic);
-            self.checks.opened(self.now, index, topic, setup.point.last);
-            self.push_input(index, Input::Open(Box::new(setup)));
+        for topic in self.topics_of(index) {
+            self.open_topic(index, topic);
         }
         // Peers soon notice that their connections from before the restart are dead.
         for connection in self.network.connections_of(index) {
@@ -54,6 +54,34 @@ impl World {
             self.queue.push(at, Event::IdleTimeout { connection });
         }
         self.settle();
+        if !self.is_founding() {
+            self.follow_roster(index);
+            self.settle();
+        }
+    }
+
+    pub(crate) fn start_if_possible(&mut self, index: NodeIndex) {
+        if !self.is_up(index) && !self.nodes[index].is_retired {
+            self.start(index);
+        }
+    }
+
+    /// Stops a node for good.
+    pub fn retire(&mut self, index: NodeIndex) {
+        self.nodes[index].is_retired = true;
+        if self.is_up(index) {
+            self.stop(index);
+        }
+    }
+
+    pub(super) fn open_topic(&mut self, index: NodeIndex, topic: TopicId) {
+        self.note_evictions(index, topic);
+        let wall = self.wall(index);
+        self.checks
+            .read_disk(self.now, wall, index, &self.nodes[index].storage, topic);
+        let setup = self.setup(index, topic);
+        self.checks.opened(self.now, index, topic, setup.point.last);
+        self.push_input(index, Input::Open(Box::new(setup)));
     }
 
     /// Reads a topic's initial state from the store.
@@ -66,62 +94,44 @@ impl World {
         let node = &self.nodes[index];
         let spec = &node.spec;
         let storage = &node.storage;
-        let is_made_here = index == 0 && !self.checks.has_lost_disk(index);
-        keep_record(storage, &ticket, spec, is_made_here);
-        let view = storage.view(id);
-        let cut_off = storage
-            .store
-            .cut_off_tip(id, node.id)
+        let is_made_here = index == 0 && self.space.is_none() && !self.checks.has_lost_disk(index);
+        self.keep_record(index, &ticket, is_made_here);
+        let store = &storage.store;
+        let stored = store.settings(id).expect("memory can be read");
+        if stored.and_then(|settings| settings.light) != spec.light {
+            let edited = store.edit_settings(id, |settings| settings.light = spec.light);
+            edited.expect("memory can be written");
+        }
+        let record = store
+            .topic(id)
+            .expect("memory can be read")
+            .expect("it was kept above");
+        let mut setup = osier_persist::load(store, node.id, &record, ticket, spec.rule)
             .expect("memory can be read");
-        let own_trust = spec.trust.iter().map(|(peer, rank, role)| {
-            let id = self.nodes[*peer].id;
-            (id, Some((*rank, *role)))
-        });
-        let edited = storage.trust.iter().filter(|((of, _), _)| *of == id);
-        let trust = own_trust.chain(edited.map(|((_, peer), entry)| (*peer, *entry)));
-        let tokens = storage.store.tokens(id).expect("memory can be read");
-        let rows = storage.store.control(id).expect("memory can be read");
-        let mut access = AccessList::read(rows.iter().map(ControlRow::parts));
+        let configured = spec
+            .trust
+            .iter()
+            .map(|(peer, rank, role)| (self.node_id(*peer), Some((*rank, *role))));
+        setup.trust.splice(..0, configured);
         if spec.outsider {
             // An outsider forges its own grant, newer than any record of the owner.
             let last = Seq::new(u64::MAX).expect("not zero");
             let node = node.id;
             let rank = 1;
             let role = spec.role;
-            access.note(last, EntryHash::MAX, Control::Grant { node, rank, role });
+            setup
+                .access
+                .note(last, EntryHash::MAX, Control::Grant { node, rank, role });
         }
         let has_bucket = id == self.topic(0) && index < self.knobs.bucket_writers();
-        TopicSetup {
-            roster: None,
-            heads: view.heads(None, usize::MAX).expect("memory can be read"),
-            missing_text: view.missing_text().expect("memory can be read"),
-            own_bucket: has_bucket.then(|| BUCKET_URL.to_owned()),
-            access,
-            ticket,
-            role: spec.role,
-            keep: (spec.role == Role::Replay).then_some(osier_session::Keep::Newest {
-                entries: spec.retained,
-            }),
-            light: spec.light.map(|demand| LightSetup {
-                demand,
-                is_cache: self.is_cache(index, id),
-            }),
-            rule: spec.rule,
-            trust: trust.collect(),
-            tokens,
-            summary: view.summary(),
-            point: view.point(),
-            holes: view.hole_count(),
-            newest: self.checks.newest(index, id),
-            own_tip: tip(&*view, node.id).max(cut_off),
-            notes: storage.store.notes(id).expect("memory can be read"),
-            forks: storage.store.forks(id).expect("memory can be read"),
-        }
+        setup.own_bucket = has_bucket.then(|| BUCKET_URL.to_owned());
+        setup
     }
 
     /// Kills a node. Peers notice only by timeout.
     pub fn crash(&mut self, index: NodeIndex) {
         trace!(self, index, "crashes");
+        self.reach.met(Fault::Crash);
         self.before_stop(index);
         let up = self.nodes[index].up.take();
         // Half of the crashes interrupt a write.
@@ -131,7 +141,8 @@ impl World {
         }
         let writes = self.rng.disk.below(12);
         let seed = self.rng.disk.bits();
-        self.nodes[index].storage.crash(&torn, writes, seed);
+        let wall = self.wall(index);
+        self.nodes[index].storage.crash(&torn, wall, writes, seed);
         self.checks.stopped(self.now, index);
         let later = self.now + self.network.idle;
         for connection in self.network.connections_of(index) {
@@ -192,6 +203,7 @@ impl World {
         let records_loss = !self.has_flaw(Flaw::KeepsStoreId);
         if self.nodes[index].storage.restore(id, records_loss) {
             trace!(self, index, "is restored from a backup");
+            self.reach.met(Fault::Restore);
             self.disk_replaced(index);
         }
     }
@@ -202,7 +214,16 @@ impl World {
         self.plan(self.now + span, Action::Start { node: index });
     }
 
-    pub(super) fn topics_of(&self, index: NodeIndex) -> Vec<TopicId> {
+    pub(crate) fn running_nodes(&self) -> Vec<NodeIndex> {
+        (0..self.nodes.len())
+            .filter(|node| self.is_up(*node))
+            .collect()
+    }
+
+    pub(crate) fn topics_of(&self, index: NodeIndex) -> Vec<TopicId> {
+        if self.space.is_some() {
+            return self.closed_topics_of(index);
+        }
         let topics = &self.nodes[index].spec.topics;
         topics.iter().map(|topic| self.topic(*topic)).collect()
     }
@@ -210,38 +231,40 @@ impl World {
     pub fn is_up(&self, index: NodeIndex) -> bool {
         self.nodes[index].up.is_some()
     }
-}
 
-/// Creates the store's record of a topic on the first start.
-pub(super) fn keep_record(storage: &Storage, ticket: &Ticket, spec: &NodeSpec, is_made_here: bool) {
-    let topic = ticket.topic();
-    let known = storage.store.topic(topic).expect("memory can be read");
-    if known.is_some() {
-        return;
-    }
-    let role = spec.role;
-    let retention = match role {
-        Role::Replay => Retention::Newest {
-            entries: spec.retained,
-        },
-        Role::Archive | Role::Peer => Retention::All,
-    };
-    let record = TopicRecord {
-        // Without a ticket, the store treats the topic as open.
-        ticket: if spec.outsider {
-            Vec::new()
+    /// Creates the store's record of a topic on the first start.
+    pub(super) fn keep_record(&self, index: NodeIndex, ticket: &Ticket, is_made_here: bool) {
+        let Node { storage, spec, .. } = &self.nodes[index];
+        let topic = ticket.topic();
+        let known = storage.store.topic(topic).expect("memory can be read");
+        if known.is_some() {
+            return;
+        }
+        let newest = |entries| (Role::Replay, Retention::Newest { entries });
+        let (role, retention) = match spec.role {
+            Role::Archive if self.offloads(index) && topic == self.topic(0) => {
+                newest(self.knobs.offloads)
+            }
+            Role::Replay => newest(spec.retained),
+            role => (role, Retention::All),
+        };
+        let record = TopicRecord {
+            // Without a ticket, the store treats the topic as open.
+            ticket: if spec.outsider {
+                Vec::new()
+            } else {
+                ticket.to_string().into_bytes()
+            },
+            role,
+            retention,
+            policy: Vec::new(),
+        };
+        let kept = if is_made_here {
+            let start = Timestamp::from_millis(0);
+            storage.store.create_topic(topic, &record, start)
         } else {
-            ticket.to_string().into_bytes()
-        },
-        role,
-        retention,
-        policy: Vec::new(),
-    };
-    let kept = if is_made_here {
-        let start = Timestamp::from_millis(0);
-        storage.store.create_topic(topic, &record, start)
-    } else {
-        storage.store.set_topic(topic, &record)
-    };
-    kept.expect("memory can be written");
+            storage.store.set_topic(topic, &record)
+        };
+        kept.expect("memory can be written");
+    }
 }

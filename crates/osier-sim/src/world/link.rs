@@ -16,7 +16,7 @@ impl World {
         }
         let peer = self.index_of(open.provider);
         if let Some(connection) = peer.and_then(|peer| self.connect(index, peer)) {
-            self.start_client(index, &connection, *open);
+            self.start_client(index, &connection, &open);
         } else if peer.is_none()
 // Some dials are refused immediately instead of timing out.
 || (tries == 0 && self.rng.fault.chance(25)) || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN

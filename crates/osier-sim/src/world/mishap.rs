@@ -1,16 +1,18 @@
 //! The mishaps of ordinary life: sleep, copies of a disk, commands on a stopped node, lost text.
 
 use osier_core::{Control, DropReason, EntryHash, Kind, Role};
+use osier_roster::Change;
 use osier_session::{Lsn, StoreId};
 use osier_store::ItemLocation;
 use osier_sync::{Input, Now, has_slept};
 
-use super::{Event, Work, World};
+use super::{Event, Work, World, request};
 use crate::{
     clock::{MS, SEC, Time},
     disk::read_log,
     event::NodeIndex,
     node::{NodeSpec, Sleep},
+    reach::Fault,
     workload::{Action, Mishap},
 };
 
@@ -25,7 +27,7 @@ impl World {
     pub(crate) fn befall(&mut self, node: NodeIndex, mishap: Mishap) {
         match mishap {
             Mishap::Suspend { span } => self.suspend(node, span),
-            Mishap::WriteWhileStopped if !self.is_up(node) => {
+            Mishap::WriteWhileStopped if !self.is_up(node) && !self.nodes[node].is_retired => {
                 self.start_for_a_command(node);
                 self.publish(node, 0, 2);
             }
@@ -39,6 +41,7 @@ impl World {
                 self.crash(node);
                 self.restore_from_bucket(node);
             }
+            Mishap::Grant if self.space.is_some() => self.appoint(node),
             Mishap::Grant => {
                 let id = self.node_id(node);
                 let role = self.nodes[node].spec.role;
@@ -52,11 +55,24 @@ impl World {
                 }
                 self.publish_control(0, 0, &grant);
             }
-            Mishap::Trust { archive } if self.is_awake(node) && archive != node => {
+            Mishap::Trust { archive }
+                if self.is_awake(node) && archive != node && self.space.is_none() =>
+            {
                 self.trust(node, 0, archive, Some((100, Role::Archive)));
             }
             Mishap::DropText { choice } if self.is_awake(node) => _ = self.drop_text(node, choice),
             _ => {}
+        }
+    }
+
+    /// The members of a closed space need no grant.
+    fn appoint(&mut self, node: NodeIndex) {
+        if self.nodes[node].spec.role == Role::Archive {
+            self.give_ticket(node);
+            self.call(
+                self.knobs.founder(),
+                request(Change::SetArchive(self.server(node))),
+            );
         }
     }
 
@@ -72,6 +88,7 @@ impl World {
             return;
         }
         trace!(self, index, "is suspended");
+        self.reach.met(Fault::Sleep);
         let until = self.now + span;
         let others = self.others(index);
         self.nodes[index].running().sleep = Some(Sleep {
@@ -149,8 +166,15 @@ impl World {
     pub fn roll_back(&mut self, index: NodeIndex) {
         assert!(!self.is_up(index), "n{index} is running");
         let seed = self.rng.disk.bits();
+        let mut lost_topics = self.topics_of(index);
         if self.nodes[index].storage.swap_with_backup(seed) {
+            lost_topics.retain(|topic| {
+                self.nodes[index].spec.role == Role::Archive
+                    && !self.topics_of(index).contains(topic)
+            });
+            self.checks.rosters.unaccounted.extend(lost_topics);
             trace!(self, index, "is rolled back");
+            self.reach.met(Fault::Rollback);
             // A copy that was restored, and never started, is still a restored disk.
             let notes = self.nodes[index].storage.store.notes(self.topic(0));
             if notes.expect("memory can be read").has_lost_entries {
@@ -178,6 +202,9 @@ impl World {
             .filter(|(node, _)| *node == original);
         let dropped: Vec<_> = dropped.map(|(_, hash)| (index, *hash)).collect();
         self.dropped_text.extend(dropped);
+        if let Some(space) = &mut self.space {
+            space.ticket_holders.insert(index);
+        }
         index
     }
 

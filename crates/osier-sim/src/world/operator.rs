@@ -2,6 +2,7 @@
 
 use osier_core::{NodeId, Role};
 use osier_status::NextStep;
+use osier_sync::{Input, Rule};
 
 use super::World;
 use crate::{
@@ -22,6 +23,47 @@ impl World {
                 .and_then(|detail| detail.next_step);
             if step.is_some_and(|step| self.take_step(*node, topic, &step)) {
                 return;
+            }
+        }
+    }
+
+    /// A liar has left for good. Each node whose status asks for it stops trusting it, and declares nothing lost.
+    pub(crate) fn distrust_named_liars(&mut self, core: &Core) {
+        for node in &core.nodes {
+            let step = self
+                .detail(*node, core.topic)
+                .and_then(|detail| detail.next_step);
+            if let Some(NextStep::ReachArchives(mut named)) = step {
+                named.retain(|id| {
+                    self.index_of(*id)
+                        .is_some_and(|archive| self.checks.is_liar(archive))
+                });
+                self.take_step(*node, core.topic, &NextStep::ReachArchives(named));
+            }
+        }
+    }
+
+    /// A node with fewer running providers than its quorum takes the default rule, until its next start.
+    pub(crate) fn give_up_impossible_quorums(&mut self, core: &Core) {
+        for node in &core.nodes {
+            let Some(state) = self.state(*node, core.topic) else {
+                continue;
+            };
+            let trusted = state.providers.iter().filter(|provider| provider.trusted);
+            let voters = trusted
+                .filter_map(|provider| self.index_of(provider.node))
+                .filter(|voter| self.is_up(*voter));
+            if let Rule::Quorum { n, .. } = state.rule
+                && voters.count() < n.get() as usize
+            {
+                let topic = self.topic(core.topic);
+                self.push_input(
+                    *node,
+                    Input::SetRule {
+                        topic,
+                        rule: Rule::default(),
+                    },
+                );
             }
         }
     }

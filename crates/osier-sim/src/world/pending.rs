@@ -5,11 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{NodeId, TopicId, Writing};
+use osier_core::{EntryHash, NodeId, TopicId, Writing};
 use osier_sync::Archived;
 
 use super::World;
-use crate::{check::liveness::Core, event::NodeIndex};
+use crate::{
+    check::{exemption::Exemption, liveness::Core, roster::writes},
+    event::NodeIndex,
+};
 
 #[derive(Debug, Default)]
 pub(super) struct PendingReports {
@@ -31,10 +34,6 @@ impl World {
 
     /// Checks what a node reports, if that has changed.
     pub(super) fn check_pending(&mut self, index: NodeIndex) {
-        // A trusted archive can sign anything.
-        if self.checks.has_liars() {
-            return;
-        }
         for number in 0..self.topics.len() {
             let topic = self.topic(number);
             let Some(archived) = self.archived(index, topic) else {
@@ -68,6 +67,7 @@ impl World {
         let trusted = self.pending_reports.trusted.entry((me, topic)).or_default();
         trusted.extend(archives);
         let trusted = &self.pending_reports.trusted[&(me, topic)];
+        let mut confirmed = Vec::new();
         for hash in self.checks.held_upto(index, topic, upto) {
             let Some(seq) = self.checks.seq_in_chain(&hash, me) else {
                 continue;
@@ -79,8 +79,19 @@ impl World {
                     "n{index}: {hash:?} is not pending, and no trusted archive has stored it"
                 ));
             }
+            confirmed.extend(archived.contains(seq).then_some(hash));
         }
+        self.note_confirmed(index, topic, &confirmed);
         None
+    }
+
+    /// What an archive writes itself is never pending.
+    pub(super) fn note_published(&mut self, index: NodeIndex, entries: &[EntryHash]) {
+        if let Some(topic) = entries.first().and_then(|hash| self.checks.topic_of(hash))
+            && self.archived(index, topic) == Some(Archived::everything())
+        {
+            self.note_confirmed(index, topic, entries);
+        }
     }
 
     /// Says which node has a pending entry, although it trusts an archive that keeps everything.
@@ -96,7 +107,20 @@ impl World {
             if pending == 0 || !archives.into_iter().any(is_whole) {
                 continue;
             }
-            // No archive may take what a light node has written beyond its revocation.
+            let has_offloading_server =
+                self.space.is_some() && core.topic == 0 && self.offloads(core.nodes[0]);
+            if has_offloading_server && self.checks.excuses(Exemption::OffloadingServer) {
+                continue;
+            }
+            let is_removed = self
+                .roster(index)
+                .is_some_and(|log| !writes(log.roster(), topic, self.node_id(index)));
+            if is_removed
+                && self.is_cache(index, topic)
+                && self.checks.excuses(Exemption::RevokedWriter)
+            {
+                continue;
+            }
             let rows = self.nodes[0]
                 .storage
                 .store
@@ -106,23 +130,30 @@ impl World {
                 osier_sync::AccessList::read(rows.iter().map(osier_store::ControlRow::parts));
             if self.is_cache(index, topic) && access.grant(self.node_id(index)) == Some(false) {
                 let allowed = access.revoked_after(self.node_id(index));
-                if self.archived(index, topic)?.pending(allowed) == 0 {
+                if self.archived(index, topic)?.pending(allowed) == 0
+                    && self.checks.excuses(Exemption::RevokedWriter)
+                {
                     continue;
                 }
             }
-            // Nor what it has written under a grant that is gone with an archive's disk. It must say so.
-            let is_ungranted = self.topics[core.topic].writing() == Writing::Granted
+            let is_ungranted = self.space.is_none()
+                && self.topics[core.topic].writing() == Writing::Granted
                 && access.grant(self.node_id(index)).is_none();
             let detail = self.detail(index, core.topic);
-            if is_ungranted && detail.is_some_and(|detail| detail.refused_by.is_some()) {
+            if is_ungranted
+                && detail.is_some_and(|detail| detail.refused_by.is_some())
+                && self.checks.excuses(Exemption::LostGrant)
+            {
                 continue;
             }
-            // Nothing may be left to prove the entries that a replay node has pruned.
             let archived = self.archived(index, topic)?;
             let me = self.node_id(index);
             let held = self.checks.held(index, topic).into_iter();
             let mut own = held.filter_map(|(_, hash)| self.checks.seq_in_chain(&hash, me));
-            if is_whole(index) || own.any(|seq| !archived.contains(seq)) {
+            if is_whole(index)
+                || own.any(|seq| !archived.contains(seq))
+                || !self.checks.excuses(Exemption::PrunedPending)
+            {
                 return Some(format!("n{index} has {pending} pending entries for good"));
             }
         }

@@ -22,7 +22,7 @@ impl World {
     }
 
     fn probe_complete_until(&mut self) {
-        if self.checks.has_liars() || self.nodes.is_empty() {
+        if self.nodes.is_empty() {
             return;
         }
         let turn = usize::try_from(self.event_count / 64).expect("few events");
@@ -48,7 +48,7 @@ impl World {
             let Some(up) = &node.up else { continue };
             let served = up.served_sessions();
             let asked = up.client_sessions() + up.driver.dials.len();
-            let asked_max = 64 * node.spec.topics.len();
+            let asked_max = 64 * up.driver.engine.topics().count();
             if served > osier_sync::limit::SESSIONS_SERVED_MAX || asked > asked_max {
                 let what = format!("n{index}: {served} sessions served, {asked} asked");
                 self.fail(what);

@@ -82,7 +82,8 @@ impl World {
             decoder.push(&bytes);
             match decoder.next_message() {
                 Ok(None) => {}
-                Ok(Some(Message::Hello(hello))) => {
+                Ok(Some(message @ (Message::Hello(_) | Message::ClosedHello(_)))) => {
+                    let (hello, roster) = message.into_hello().expect("it is a hello");
                     stream.ends[end].reader = Reader::AwaitingGrant(std::mem::take(decoder));
                     let node = stream.ends[end].node;
                     let peer = stream.ends[CLIENT].node;
@@ -91,7 +92,7 @@ impl World {
                         peer: self.node_id(peer),
                         binding: self.network.connections[&pair(node, peer)].binding,
                         hello: Box::new(hello),
-                        roster: None,
+                        roster,
                     };
                     return self.push_input(node, request);
                 }

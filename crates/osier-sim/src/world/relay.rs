@@ -1,7 +1,7 @@
 //! Checks the event indexes of relays.
 
 use super::World;
-use crate::{event::NodeIndex, relay};
+use crate::{check::exemption::Exemption, event::NodeIndex, relay};
 
 impl World {
     /// After any restart, the index must match the log.
@@ -32,6 +32,7 @@ impl World {
             if topics
                 .iter()
                 .any(|topic| self.checks.floor(*node, *topic).is_some())
+                && self.checks.excuses(Exemption::PrunedEvents)
             {
                 continue;
             }

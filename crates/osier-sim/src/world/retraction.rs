@@ -2,14 +2,24 @@
 
 use osier_core::{EntryHash, Kind, Retraction};
 use osier_session::Lsn;
+use osier_sync::CommandId;
 
 use super::World;
 use crate::{check::value::ValueLog, disk::read_log, event::NodeIndex};
 
 impl World {
     pub fn retract(&mut self, node: NodeIndex, topic: usize, target: EntryHash) {
+        self.write_retraction(node, topic, target);
+    }
+
+    pub(super) fn write_retraction(
+        &mut self,
+        node: NodeIndex,
+        topic: usize,
+        target: EntryHash,
+    ) -> Option<CommandId> {
         let record = Retraction::new(target).to_bytes();
-        self.write(node, topic, Kind::RETRACTION, vec![vec![record.into()]]);
+        self.write(node, topic, Kind::RETRACTION, vec![vec![record.into()]])
     }
 
     /// Retracts one of the stored messages or values that the node may retract, counting from the latest.
@@ -17,11 +27,11 @@ impl World {
         if !self.is_awake(node) {
             return;
         }
-        let owner = self.topics[topic].owner();
+        let authors = self.authors_at(node, topic);
         let mut log = read_log(&*self.view(node, topic), Lsn::START);
         log.retain(|_, entry| {
             [Kind::APPLICATION, Kind::VALUE].contains(&entry.header().kind())
-                && Retraction::applies(self.node_id(node), owner, entry.header())
+                && authors.may_retract(self.node_id(node), entry.signer())
         });
         if let Some(target) = log.values().nth_back(choice % log.len().max(1)) {
             self.retract(node, topic, target.hash());
@@ -38,7 +48,10 @@ impl World {
             for archive in archives {
                 let view = self.view(archive, topic);
                 let history = read_log(&*view, Lsn::START);
-                let values = ValueLog::of(self.topics[topic].owner(), history.values());
+                let values = ValueLog::of(
+                    self.authorship(archive, self.topic(topic)),
+                    history.values(),
+                );
                 for entry in log.values() {
                     if view.is_retracted(entry).expect("memory can be read")
                         || values.retracts(entry)

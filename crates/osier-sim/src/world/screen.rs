@@ -28,6 +28,8 @@ pub(super) struct Screen {
     pub(super) composer: Composer,
     news: News,
     next_look: Time,
+    /// Whether a closed space's window may have changed since it was composed.
+    pub(super) is_stale: bool,
     /// When each was first seen.
     differences: BTreeMap<Difference, Time>,
 }
@@ -46,6 +48,7 @@ impl Screen {
             composer,
             news: News::default(),
             next_look: 0,
+            is_stale: false,
             differences: BTreeMap::new(),
         }
     }
@@ -54,22 +57,30 @@ impl Screen {
 impl World {
     /// What the application of a timeline sees now.
     pub fn screen(&mut self, id: TimelineId) -> Composition {
-        let wall = self.wall(self.readers[&id].node);
+        let Reader { node, topic, .. } = self.readers[&id];
+        let wall = self.wall(node);
         let reader = self.readers.get_mut(&id).expect("it was opened");
         let view = self.nodes[reader.node].storage.view(reader.topic);
         let news = std::mem::take(&mut reader.screen.news);
         let composer = &mut reader.screen.composer;
         let wanted = composer.wanted.clone();
         let composed = composer.compose(&*view, reader.state.as_ref(), &news, wall);
-        if composer.wanted != wanted {
+        let composed = composed.expect("memory can be read");
+        let wants_more = composer.wanted != wanted;
+        self.check_authors(node, topic, &composed);
+        if wants_more {
             self.scroll_back(id, 0);
         }
-        composed.expect("memory can be read")
+        composed
     }
 
     pub(super) fn tell_screens(&mut self, node: NodeIndex, topic: TopicId, event: &SyncEvent) {
         let readers = self.readers.values_mut();
         for reader in readers.filter(|reader| (reader.node, reader.topic) == (node, topic)) {
+            reader.screen.is_stale |= matches!(
+                event,
+                SyncEvent::Appended { .. } | SyncEvent::Withdrawn { .. }
+            );
             let news = &mut reader.screen.news;
             match event {
                 SyncEvent::Appended { from, upto, phase } if *phase == EntryPhase::Live => {
@@ -83,8 +94,21 @@ impl World {
 
     pub(super) fn probe_screens(&mut self) {
         for id in self.readers.keys().copied().collect::<Vec<_>>() {
+            let Reader { node, epoch, .. } = self.readers[&id];
+            // A thief's program discards the roster's records, so its screen is not the product's.
+            if !self.is_current(node, epoch) || self.is_stolen(node) {
+                continue;
+            }
+            // What a removed device has signed must not be shown even for a moment.
+            if std::mem::take(&mut self.screen_mut(id).is_stale) && self.knows_of_a_removal(node) {
+                self.screen(id);
+            }
             let reader = &self.readers[&id];
-            let node = reader.node;
+            if self.now < reader.screen.next_look && reader.screen.differences.is_empty()
+                || !reader.is_watched()
+            {
+                continue;
+            }
             let archives = self.archives_in_reach(reader);
             let Some(sources) = archives.clone().or_else(|| self.own_source(reader)) else {
                 self.screen_mut(id).differences.clear();
@@ -107,9 +131,22 @@ impl World {
             for difference in found {
                 let since = *screen.differences.entry(difference).or_insert(now);
                 if now - since > FRESH_WITHIN {
+                    trace!(self, node, "shows {shown:?}");
                     return self.fail(format!("n{node}: {id:?} stays proven: {difference:?}"));
                 }
             }
+        }
+    }
+
+    fn knows_of_a_removal(&self, node: NodeIndex) -> bool {
+        self.roster(node)
+            .is_some_and(|log| log.roster().last_removal() != log.roster().space())
+    }
+
+    /// What is on a node's screens must suit the roster that its application knows now.
+    pub(super) fn redraw_screens(&mut self, node: NodeIndex) {
+        for reader in self.readers.values_mut() {
+            reader.screen.is_stale |= reader.node == node;
         }
     }
 
@@ -117,7 +154,7 @@ impl World {
         &mut self.readers.get_mut(&id).expect("it was opened").screen
     }
 
-    /// The archives on whose word a window is proven. `None` if it is not, or if one of them lies or
+    /// The honest archives on whose word a window is proven. `None` if it is not, or if one of them
     /// cannot send now. A complete topic has its own checks.
     fn archives_in_reach(&self, reader: &Reader) -> Option<Vec<NodeIndex>> {
         let TimelineVerdict::Proven {
@@ -131,15 +168,12 @@ impl World {
         if !self.is_current(reader.node, reader.epoch) || !self.is_awake(reader.node) {
             return None;
         }
-        let mut archives = self.archives_in(&self.topic_state(reader.node, reader.topic)?, away);
-        archives.retain(|(_, away_since)| away_since.is_none());
-        let archives: Vec<NodeIndex> = archives.into_iter().map(|(archive, _)| archive).collect();
+        let archives =
+            self.honest_archives_present(&self.topic_state(reader.node, reader.topic)?, away);
         let can_send = |archive: &NodeIndex| {
-            self.is_awake(*archive)
-                && !self.checks.is_liar(*archive)
-                && self.network.is_working(*archive, reader.node, self.now)
+            self.is_awake(*archive) && self.network.is_working(*archive, reader.node, self.now)
         };
-        archives.iter().all(can_send).then_some(archives)
+        (!archives.is_empty() && archives.iter().all(can_send)).then_some(archives)
     }
 
     /// A complete node's messages are its log, but its values come from an index.

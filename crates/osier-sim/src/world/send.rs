@@ -4,6 +4,7 @@ use osier_session::{Message, encode_frame};
 
 use super::{Event, World};
 use crate::{
+    check::exclusion::Sent,
     event::NodeIndex,
     liar::Outgoing,
     network::{Chunk, Reader},
@@ -12,7 +13,17 @@ use crate::{
 
 impl World {
     /// Sends a message, through the node's lie if it has one.
-    pub(super) fn send(&mut self, index: NodeIndex, transport: &mut Transport, message: Message) {
+    pub(super) fn send(
+        &mut self,
+        index: NodeIndex,
+        transport: &mut Transport,
+        mut message: Message,
+    ) {
+        if let Message::Hello(hello) = &mut message
+            && self.nodes[index].spec.signs_no_hello
+        {
+            hello.token = None;
+        }
         if matches!(message, Message::Want(_)) && !transport.transcript.markers.is_empty() {
             transport.transcript.repaired = true;
         }
@@ -25,6 +36,10 @@ impl World {
         for outgoing in liar.corrupt(message, memory, &mut self.rng.liar) {
             match outgoing {
                 Outgoing::Message(message) => self.write_message(transport.stream, end, &message),
+                Outgoing::Forged(message) => {
+                    self.checks.forged_streams.insert(transport.stream);
+                    self.write_message(transport.stream, end, &message);
+                }
                 Outgoing::Later(message, wait) => {
                     let chunk = Chunk::Bytes(encode_frame(&message));
                     self.network
@@ -39,9 +54,19 @@ impl World {
     }
 
     pub(super) fn write_message(&mut self, stream: u64, end: usize, message: &Message) {
-        if let Some(open) = self.network.streams.get(&stream) {
-            let from = open.ends[1 - end].node;
+        if let Some(open) = self.network.streams.get_mut(&stream) {
+            let [from, to] = [1 - end, end].map(|end| open.ends[end].node);
+            let topic = open.topic;
+            let is_first = std::mem::take(&mut open.ends[end].awaits_first);
+            // A receipt waits for the disk, so it ends an exchange that began at the admission.
+            let has_begun = open.ends[end].was_admitted && matches!(message, Message::Receipt(_));
+            let sent = if is_first && !has_begun {
+                Sent::First(message)
+            } else {
+                Sent::Further(message)
+            };
             trace!(self, from, "-> stream {stream} {}", message.name());
+            self.check_sent((from, to), topic, sent);
         }
         self.write_chunk(stream, end, Chunk::Bytes(encode_frame(message)));
     }

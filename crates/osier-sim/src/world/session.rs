@@ -11,13 +11,14 @@ use super::{Flaw, NodeEvent, Work, World};
 use crate::{
     clock::MS,
     event::{NodeIndex, Timer},
-    liar::{Liar, censored},
+    liar::{Liar, Lie, censored},
     network::{CLIENT, Connection, PROVIDER, Reader},
     node::{Transcript, Transport},
+    reach::Fault,
 };
 
 impl World {
-    pub(super) fn start_client(&mut self, index: NodeIndex, link: &Connection, open: OpenSession) {
+    pub(super) fn start_client(&mut self, index: NodeIndex, link: &Connection, open: &OpenSession) {
         let key = open.key;
         let topic = open.topic;
         let request = open.request;
@@ -25,8 +26,8 @@ impl World {
         let source = self.nodes[index].storage.source();
         let now = self.instant(index);
         let driver = &mut self.nodes[index].running().driver;
-        if driver.connected(open, link.binding, source, now) {
-            let stream = self.network.open(link, index, key);
+        if driver.connected(open.clone(), link.binding, source, now) {
+            let stream = self.network.open(link, index, open);
             self.attach(key, topic, stream, Some(request));
             let address = format!("sim:{}", self.index_of(peer).expect("a node"));
             self.push_input(
@@ -47,12 +48,21 @@ impl World {
         let stream = grant.ask.0;
         trace!(self, index, "-> grant {key:?} {session:?}");
         let client = self.node_id(self.network.streams[&stream].ends[CLIENT].node);
+        let has_access = !self.excludes(index, client, topic);
+        self.network.streams.get_mut(&stream).expect("open").ends[CLIENT].was_admitted = has_access;
         let now = self.instant(index);
+        let lie = self.lie_of(index);
         let node = &mut self.nodes[index];
-        let source = if let Some(lie) = node.spec.lie.filter(|lie| lie.omits()) {
+        let source = if let Some(lie) = lie.filter(|lie| lie.omits()) {
             // A client cannot detect this lie alone, so it is not held to the real snapshot.
             let id = StoreId::from_bytes(self.rng.liar.bytes());
-            censored(lie, &*node.storage.view(topic), client, id)
+            let source = censored(lie, &*node.storage.view(topic), client, id);
+            self.checks.note_hidden(
+                index,
+                topic,
+                &*source.view(topic).expect("memory can be read"),
+            );
+            source
         } else {
             self.checks.granted(index, topic, session);
             node.storage.source()
@@ -77,8 +87,11 @@ impl World {
             Reader::AwaitingGrant(rest) => rest,
             _ => FrameDecoder::new(),
         };
+        let lie = self.lie_of(index).filter(|_| end == PROVIDER);
+        if lie.is_some() {
+            self.reach.met(Fault::Liar);
+        }
         let node = &mut self.nodes[index];
-        let lie = if end == PROVIDER { node.spec.lie } else { None };
         let transport = Transport {
             topic,
             stream,
@@ -97,6 +110,10 @@ impl World {
             work_done_at: None,
         };
         node.running().sessions.insert(key, transport);
+    }
+
+    fn lie_of(&self, index: NodeIndex) -> Option<Lie> {
+        self.nodes[index].spec.lie.filter(|_| !self.is_founding())
     }
 
     /// Runs a session until it blocks or ends.

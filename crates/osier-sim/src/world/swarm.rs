@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use osier_core::{NodeId, TopicId};
-use osier_sync::Input;
+use osier_sync::{Audience, Input};
 
-use super::{Event, NodeEvent, World, link::across};
+use super::{Event, Flaw, NodeEvent, World, link::across};
 use crate::{
+    check::exclusion::Sent,
     clock::{MS, Time},
     event::NodeIndex,
     gossip::{NEIGHBORS_MAX, Packet, REJOIN_WAIT_MAX, REJOIN_WAIT_MIN},
@@ -27,6 +28,31 @@ impl World {
             self.request_neighbor(index, topic, with);
         }
         self.schedule_rejoin(index, topic);
+    }
+
+    pub(super) fn confine_gossip(&mut self, index: NodeIndex, audience: Audience) {
+        if self.has_flaw(Flaw::GossipsToAll) {
+            return;
+        }
+        let topic = audience.topic();
+        let neighbors = self.neighbors(topic, index);
+        let ids: Vec<NodeId> = neighbors.iter().map(|other| self.node_id(*other)).collect();
+        if self.nodes[index]
+            .running()
+            .gossip_filter
+            .confine(audience, ids.into_iter())
+        {
+            for other in neighbors {
+                self.unlink(topic, index, other);
+                self.request_neighbor(index, topic, other);
+            }
+            self.push_input(index, Input::GossipLagged { topic });
+        }
+    }
+
+    fn gossips_with(&self, index: NodeIndex, topic: TopicId, other: NodeIndex) -> bool {
+        let up = self.nodes[index].up.as_ref();
+        up.is_some_and(|up| up.gossip_filter.admits(topic, self.node_id(other)))
     }
 
     fn request_neighbor(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
@@ -61,7 +87,12 @@ impl World {
     }
 
     pub(super) fn add_neighbor(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
-        if !self.network.connects(index, with) || !self.overlay.link(topic, index, with) {
+        let are_willing =
+            self.gossips_with(index, topic, with) && self.gossips_with(with, topic, index);
+        if !are_willing
+            || !self.network.connects(index, with)
+            || !self.overlay.link(topic, index, with)
+        {
             return;
         }
         trace!(self, index, "neighbour of n{with} in {topic:?}");
@@ -170,6 +201,10 @@ impl World {
     }
 
     pub(crate) fn send_hop(&mut self, from: NodeIndex, to: NodeIndex, packet: &Packet) {
+        if !self.gossips_with(from, packet.topic, to) {
+            return;
+        }
+        self.check_sent((from, to), packet.topic, Sent::Gossip(&packet.bytes));
         let rng = &mut self.network.rng;
         let lost = rng.chance(self.knobs.gossip_loss_pct);
         let copies = 1 + u8::from(rng.chance(self.knobs.gossip_double_pct));
@@ -186,6 +221,9 @@ impl World {
     }
 
     pub(super) fn hop(&mut self, from: NodeIndex, to: NodeIndex, packet: &Packet) {
+        if !self.gossips_with(to, packet.topic, from) {
+            return;
+        }
         let Some(member) = self.overlay.member(packet.topic, to) else {
             return;
         };

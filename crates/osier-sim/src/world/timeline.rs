@@ -7,13 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Away, EntryHash, TopicId};
 use osier_session::{Anchor, Mark, MarkRange};
-use osier_sync::{Composer, Input, Scope, TimelineId, TimelineState, TimelineVerdict, Wanted};
+use osier_sync::{
+    Authors, Composer, Input, Scope, TimelineId, TimelineState, TimelineVerdict, Wanted,
+};
 
 use super::{World, screen::Screen};
 use crate::{
-    check::property::{About, Claim},
+    check::{
+        liveness::Core,
+        property::{About, Claim},
+    },
     clock::Time,
     event::{Epoch, NodeIndex},
+    reach::Feature,
 };
 
 /// An application's timeline. It ends when its node stops.
@@ -24,6 +30,13 @@ pub(super) struct Reader {
     pub(super) topic: TopicId,
     pub(super) state: Option<TimelineState>,
     pub(super) screen: Screen,
+}
+
+impl Reader {
+    /// Whether a person looks at it. The others serve a write, and are closed with their first answer.
+    pub(super) fn is_watched(&self) -> bool {
+        !matches!(&self.screen.composer.wanted.scope, Scope::Values(query) if query.members.is_some())
+    }
 }
 
 impl World {
@@ -57,13 +70,9 @@ impl World {
         topic: usize,
         wanted: Wanted,
     ) -> TimelineId {
-        let last = self.readers.last_key_value();
-        let id = TimelineId(last.map_or(0, |(id, _)| id.0 + 1));
-        let composer = Composer::new(
-            self.node_id(node),
-            osier_sync::Authors::Nodes(self.topics[topic].owner()),
-            wanted,
-        );
+        let id = TimelineId(self.next_timeline);
+        self.next_timeline += 1;
+        let composer = Composer::new(self.node_id(node), self.authors_at(node, topic), wanted);
         let reader = Reader {
             node,
             epoch: self.nodes[node].epoch,
@@ -108,17 +117,38 @@ impl World {
 
     /// Opens a timeline, or scrolls back in the one that the node has.
     pub(super) fn read_timeline(&mut self, node: NodeIndex, topic: usize, size: u32) {
-        if !self.is_awake(node) {
+        if !self.can_read(node, topic) {
             return;
         }
-        let place = (node, self.nodes[node].epoch, self.topics[topic].topic());
-        let readers = self.readers.iter();
-        let mut readers =
-            readers.filter(|(_, reader)| reader.screen.composer.wanted.scope.has_messages());
-        match readers.find(|(_, reader)| (reader.node, reader.epoch, reader.topic) == place) {
-            Some((id, _)) => self.scroll_back(*id, size),
+        match self.window_of(node, self.topic(topic)) {
+            Some(id) => self.scroll_back(id, size),
             None => _ = self.open_timeline(node, topic, None, size),
         }
+    }
+
+    pub(super) fn can_read(&self, node: NodeIndex, topic: usize) -> bool {
+        self.is_awake(node) && self.state(node, topic).is_some()
+    }
+
+    /// A running node's first timeline with messages.
+    pub(crate) fn window_of(&self, node: NodeIndex, topic: TopicId) -> Option<TimelineId> {
+        let found = self.readers.iter().find(|(_, reader)| {
+            (reader.node, reader.topic) == (node, topic)
+                && self.is_current(node, reader.epoch)
+                && reader.screen.composer.wanted.scope.has_messages()
+        });
+        found.map(|(id, _)| *id)
+    }
+
+    pub(crate) fn has_readers(&self) -> bool {
+        !self.readers.is_empty()
+    }
+
+    /// As the node's application knows them.
+    pub(super) fn authors_at(&self, node: NodeIndex, topic: usize) -> Authors {
+        self.roster(node)
+            .cloned()
+            .map_or(Authors::Nodes(self.topics[topic].owner()), Authors::Members)
     }
 
     pub(super) fn on_timeline(&mut self, index: NodeIndex, id: TimelineId, state: TimelineState) {
@@ -138,7 +168,18 @@ impl World {
                 self.fail(format!("n{index}: a timeline is proven, and {what}"));
             }
         }
-        self.readers.get_mut(&id).expect("it was opened").state = Some(state);
+        let reader = self.readers.get_mut(&id).expect("it was opened");
+        if matches!(state.verdict, TimelineVerdict::Proven { .. }) {
+            let scope = &reader.screen.composer.wanted.scope;
+            if scope.has_messages() {
+                self.reach.used(Feature::Timeline);
+            }
+            if scope.has_values() && !self.checks.values.is_empty() {
+                self.reach.used(Feature::Values);
+            }
+        }
+        reader.screen.is_stale = true;
+        reader.state = Some(state);
     }
 
     /// The messages of a range that were ever written, and that the application cannot show.
@@ -152,7 +193,7 @@ impl World {
         let view = self.nodes[index].storage.view(topic);
         let is_fetched = |mark: &Mark| state.excerpts.iter().any(|held| held.contains_key(mark));
         let mut lacking = BTreeSet::new();
-        for (hash, mark) in self.checks.messages() {
+        for (hash, mark) in self.checks.messages(topic) {
             let is_stored = view.holds(&hash).expect("memory can be read");
             if range.contains(&mark) && !is_stored && !is_fetched(&mark) {
                 lacking.insert(hash);
@@ -182,9 +223,11 @@ impl World {
     }
 
     /// Says which timeline is not proven, although its node has a complete archive to ask.
-    pub(crate) fn unproven_timeline(&self) -> Option<String> {
+    pub(crate) fn unproven_timeline(&self, core: &Core) -> Option<String> {
         for (id, reader) in &self.readers {
-            if !self.is_current(reader.node, reader.epoch) {
+            let is_of_core =
+                reader.topic == self.topic(core.topic) && core.nodes.contains(&reader.node);
+            if !is_of_core || !self.is_current(reader.node, reader.epoch) {
                 continue;
             }
             let state = self.topic_state(reader.node, reader.topic)?;
@@ -199,6 +242,7 @@ impl World {
             if !archives.is_empty()
                 && archives.iter().all(is_complete)
                 && !matches!(verdict, Some(TimelineVerdict::Proven { .. }))
+                && self.must_be_synced(reader.node, core.topic)
             {
                 return Some(format!("{id:?} of n{} is {verdict:?}", reader.node));
             }

@@ -3,13 +3,20 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{Entry, EntryHash, Kind, NodeId, SubjectId, ValueDraft, Verified};
+use osier_core::{Entry, EntryHash, Kind, SubjectId, TopicId, ValueDraft, Verified};
 use osier_session::{Lsn, Mark, MarkRange, ReadMark, UnreadQuery, ValueQuery, is_message};
-use osier_sync::{Composition, Scope, TimelineId, TimelineState, Wanted};
+use osier_sync::{Composition, Overwrite, Scope, TimelineId, TimelineState, Wanted};
 
-use super::{World, timeline::Reader};
+use super::{
+    World,
+    task::{Task, ValueWrite},
+    timeline::Reader,
+};
 use crate::{
-    check::value::{ValueLog, WrongValue},
+    check::{
+        exemption::Exemption,
+        value::{Authorship, ValueLog, WrongValue},
+    },
     disk::read_log,
     event::NodeIndex,
 };
@@ -35,8 +42,25 @@ impl World {
             key: key.to_owned(),
             bytes: text.map(|text| Bytes::copy_from_slice(text.as_bytes())),
         };
+        let subject = draft.subject;
         let items = draft.into_items(&self.nodes[node].secret);
-        self.write(node, topic, Kind::VALUE, vec![items.expect("it is small")]);
+        let command = self.write(node, topic, Kind::VALUE, vec![items.expect("it is small")]);
+        if command.is_some()
+            && let Some(overwrite) =
+                Overwrite::new(&self.authors_at(node, topic), self.node_id(node), key)
+        {
+            let write = ValueWrite {
+                topic,
+                subject,
+                overwrite,
+            };
+            let task = if text.is_some() {
+                Task::NoteValue(write)
+            } else {
+                Task::ReadOtherDevices(write)
+            };
+            self.begin_task(node, command, task);
+        }
     }
 
     /// Writes about one of the latest messages on any disk. A node can hear of a message outside Osier, so
@@ -53,7 +77,7 @@ impl World {
             .values()
             .nth_back(choice / 7 % 4)
             .map(|entry| Mark::of(entry));
-        let text = format!("n{node} {}", self.next_command);
+        let text = self.new_text(node, topic);
         self.set_value(
             (node, topic),
             message.filter(|_| !choice.is_multiple_of(3)),
@@ -87,11 +111,15 @@ impl World {
         range: MarkRange,
     ) -> BTreeSet<EntryHash> {
         let mut subjects = BTreeSet::new();
+        let mut authors = None;
         match &reader.screen.composer.wanted.scope {
-            Scope::Values(query) => _ = subjects.insert(query.subject),
+            Scope::Values(query) => {
+                subjects.insert(query.subject);
+                authors = query.members.as_ref();
+            }
             // A message that has just reached one archive gets its values from the others as they come.
             Scope::MessagesWithValues => {
-                for (hash, mark) in self.checks.messages() {
+                for (hash, mark) in self.checks.messages(reader.topic) {
                     let mut excerpts = state.excerpts.iter();
                     if range.contains(&mark) && excerpts.all(|held| held.contains_key(&mark)) {
                         subjects.insert(SubjectId::of_message(hash));
@@ -112,7 +140,9 @@ impl World {
             // An entry that a set leaves out may be the value, or its successor.
             let is_reflected = sets.any(|set| set.reflects(value) || set.older.is_some());
             let is_stored = view.holds(&hash).expect("memory can be read");
-            if subjects.contains(&subject) && !is_reflected && !is_stored {
+            let is_asked_for = subjects.contains(&subject)
+                && authors.is_none_or(|authors| authors.contains(&value.entry().signer()));
+            if is_asked_for && !is_reflected && !is_stored {
                 lacking.insert(hash);
             }
         }
@@ -144,8 +174,8 @@ impl World {
             read_log(&*self.nodes[*node].storage.view(reader.topic), Lsn::START).into_values()
         };
         let mut entries: Vec<Verified<Entry>> = sources.iter().flat_map(log_of).collect();
-        let owner = self.owner_of(reader);
-        let required = ValueLog::of(owner, entries.iter());
+        let authorship = self.authorship(reader.node, reader.topic);
+        let required = ValueLog::of(authorship, entries.iter());
         entries.extend(self.trusted_providers(reader).iter().flat_map(log_of));
         let is_subscribed = reader
             .state
@@ -155,30 +185,41 @@ impl World {
         entries.extend(log_of(&reader.node).filter(|entry| {
             !is_subscribed || entry.signer() == me || entry.header().kind() == Kind::RETRACTION
         }));
-        let allowed = ValueLog::of(owner, entries.iter());
+        let allowed = ValueLog::of(authorship, entries.iter());
         let mut wrong = Vec::new();
         for (subject, values) in subjects {
             let mut found = required.refutes(&allowed, subject, values);
-            // While archives differ, a count is that of the one with most (`VAL-9`).
+
             let counts = sources.iter().map(|source| {
                 let log: Vec<_> = log_of(source).collect();
-                ValueLog::of(owner, log.iter()).count(subject)
+                ValueLog::of(authorship, log.iter()).count(subject)
             });
             if values.has_more()
                 && counts.collect::<BTreeSet<u64>>() != [required.count(subject)].into()
             {
-                found.retain(|wrong| !matches!(wrong, WrongValue::Miscounts(..)));
+                found.retain(|wrong| {
+                    !matches!(wrong, WrongValue::Miscounts(..))
+                        || !self.checks.excuses(Exemption::OneArchivesCount)
+                });
             }
+            let counts_devices = values.has_more()
+                && (required.count(subject)..=required.standing(subject).count() as u64)
+                    .contains(&values.count);
+            found.retain(|wrong| {
+                !(matches!(wrong, WrongValue::Miscounts(..))
+                    && counts_devices
+                    && self.checks.excuses(Exemption::DevicesCounted))
+            });
             wrong.extend(found);
         }
         wrong
     }
 
-    fn owner_of(&self, reader: &Reader) -> NodeId {
-        let ticket = self
-            .topics
-            .iter()
-            .find(|ticket| ticket.topic() == reader.topic);
-        ticket.expect("the topic was added").owner()
+    /// As a node's disk has it.
+    pub(super) fn authorship(&self, node: NodeIndex, topic: TopicId) -> Authorship<'_> {
+        match self.checks.rosters.stored(node) {
+            Some(log) => Authorship::Members(log.roster(), topic),
+            None => Authorship::Nodes(self.topics[0].owner()),
+        }
     }
 }

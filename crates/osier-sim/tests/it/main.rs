@@ -1,6 +1,5 @@
 //! Random runs, scripted runs and model checking.
 
-mod closed;
 mod groups;
 mod model;
 mod scenarios;

@@ -11,7 +11,7 @@
 
 mod canary;
 mod explore;
-mod plot;
+pub(crate) mod plot;
 
 use explore::explore;
 use osier_sim::{

@@ -398,7 +398,7 @@ fn an_author_of_many_forks_costs_no_more_than_its_row() {
         commit(&store, std::slice::from_ref(fork));
     }
     let head = store.snapshot(topic()).unwrap().heads(None, 1).unwrap();
-    assert_eq!(head.len(), osier_core::limit::AUTHOR_TIPS_MAX);
+    assert_eq!(head.len(), AUTHOR_TIPS_MAX);
     clean(&store);
     let mut sorted: Vec<_> = forks.iter().map(|fork| fork.hash()).collect();
     sorted.sort_unstable();

@@ -2,7 +2,7 @@
 //! is reached again (`POL-5`, `CMP-42`, `CMP-43`, `CMP-44`).
 
 use osier_sim::{
-    Flaw, TraceMode,
+    Knobs, TraceMode,
     plot::{ARCHIVE, MEMBER, OWNER, Plot, STRANGER, Step, Step::*, follow},
 };
 
@@ -11,7 +11,7 @@ fn going_away(node: usize) -> Vec<Step> {
 }
 
 /// One archive is away while the other writes and then meets with a mishap.
-fn one_misses_the_other(away: usize, writer: usize) -> Plot {
+pub(crate) fn one_misses_the_other(away: usize, writer: usize) -> Plot {
     let mut fates = vec![
         Stop(writer),
         Restore(writer),
@@ -31,14 +31,14 @@ fn one_misses_the_other(away: usize, writer: usize) -> Plot {
 }
 
 /// The first steps give the archive time to store what the owner has announced.
-fn a_known_disk_is_replaced_unseen() -> Plot {
+pub(crate) fn a_known_disk_is_replaced_unseen() -> Plot {
     let mut plot = Plot(vec![vec![Restart(MEMBER)], vec![BackUp(OWNER)]]);
     plot.0.extend(one_misses_the_other(ARCHIVE, OWNER).0);
     plot
 }
 
 /// An archive that the others saw leave comes back unseen.
-fn an_announcement_is_lost() -> Plot {
+pub(crate) fn an_announcement_is_lost() -> Plot {
     Plot(vec![
         vec![Stop(OWNER), Kill(OWNER)],
         vec![Stop(ARCHIVE), Suspend(ARCHIVE)],
@@ -109,7 +109,7 @@ fn a_third_archive_joins() -> Plot {
     ])
 }
 
-fn clocks_are_wrong() -> Plot {
+pub(crate) fn clocks_are_wrong() -> Plot {
     let clocks = || {
         vec![
             ClockForward(OWNER),
@@ -138,7 +138,7 @@ fn copies_and_text() -> Plot {
 }
 
 /// Without the bucket, which has all text.
-fn text_comes_from_a_member() -> Plot {
+pub(crate) fn text_comes_from_a_member() -> Plot {
     Plot(vec![
         vec![Write(OWNER)],
         vec![DropText(MEMBER)],
@@ -150,11 +150,11 @@ fn text_comes_from_a_member() -> Plot {
 
 fn holds(plot: &Plot) {
     println!("{} paths", plot.paths());
-    let Some((path, violation)) = plot.check(None) else {
+    let Some((path, violation)) = plot.check(&Knobs::calm()) else {
         return;
     };
     if std::env::var_os("OSIER_SIM_TRACE").is_some() {
-        follow(&path, None, TraceMode::Print);
+        follow(&path, &Knobs::calm(), TraceMode::Print);
     }
     panic!("{path:?}: {violation}");
 }
@@ -210,30 +210,4 @@ fn wrong_clocks_make_no_time_late() {
 fn copies_and_dropped_text_lose_nothing() {
     holds(&copies_and_text());
     holds(&text_comes_from_a_member());
-}
-
-#[test]
-#[ignore = "takes long"]
-fn removing_any_part_of_the_design_is_found() {
-    let flaws = [
-        (Flaw::NoSummary, an_announcement_is_lost()),
-        (Flaw::ForgetsCheckpoints, an_announcement_is_lost()),
-        (Flaw::CoversByCount, an_announcement_is_lost()),
-        (
-            Flaw::AssumesDepartures,
-            one_misses_the_other(ARCHIVE, OWNER),
-        ),
-        (Flaw::LocalTimes, clocks_are_wrong()),
-        (Flaw::KeepsStoreId, a_known_disk_is_replaced_unseen()),
-        (Flaw::NeverSleeps, one_misses_the_other(ARCHIVE, OWNER)),
-        (Flaw::IgnoresText, text_comes_from_a_member()),
-    ];
-    let mut unnoticed = Vec::new();
-    for (flaw, plot) in flaws {
-        match plot.check(Some(flaw)) {
-            Some((path, violation)) => println!("{flaw:?}: {path:?}: {violation}"),
-            None => unnoticed.push(flaw),
-        }
-    }
-    assert_eq!(unnoticed, []);
 }

@@ -213,6 +213,30 @@ fn an_owner_restored_from_its_bucket_confirms_nothing_by_itself() {
 
 /// `CMP-211`.
 #[test]
+fn an_own_bucket_that_was_rolled_back_confirms_nothing() {
+    let mut world = uploaded(30, 1);
+    upload_more(&mut world, 20);
+    world.stop(OWNER);
+    world.wipe(OWNER);
+    world.start(OWNER);
+    reaches(&mut world, OWNER, 50, 3 * SEC);
+
+    world.crash(OWNER);
+    damage(&mut world, Some(Damage::RolledBack));
+    world.start(OWNER);
+    world.run_for(15 * SEC);
+    no_violation(&world);
+    assert!(has_emitted(&world, OWNER, |event| match event {
+        SyncEvent::HistorySyncFailed { reasons } => reasons
+            .iter()
+            .any(|(_, why)| why.to_string().contains("rolled back")),
+        _ => false,
+    }));
+    assert_ne!(phase(&world, OWNER), Some(TopicPhase::Synced));
+}
+
+/// `CMP-211`.
+#[test]
 fn a_checkpoint_from_the_future_is_refused() {
     let mut world = uploaded(5, 1);
     let node = OWNER;

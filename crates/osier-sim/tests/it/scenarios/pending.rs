@@ -1,11 +1,11 @@
 //! Whether an archive has a node's own writes (`CMP-219`, `CMP-220`).
 
 use osier_core::{Role, testing::Chain};
-use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
+use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_status::SyncEvent;
 
 use super::support::{
-    entries, joined_through, no_violation, reaches, sessions_begun, start_all, tuned, world,
+    entries, joined_through, no_violation, reaches, sessions_begun, start_all, world,
 };
 
 /// Each kind of member. The replay node prunes in these scenarios.
@@ -178,20 +178,4 @@ fn a_replay_node_is_confirmed_by_an_archive_with_a_hole() {
     world.open_timeline(1, 0, None, 5);
     world.publish(1, 0, 3);
     clears(&mut world, 1, 2 * SEC);
-}
-
-#[test]
-fn the_check_finds_a_node_that_assumes_too_much() {
-    let specs = vec![NodeSpec::archive(), NodeSpec::peer()];
-    let mut world = tuned(specs, |knobs| knobs.canary = Flaw::AssumesArchived as u64);
-    start_all(&mut world);
-    world.run_for(5 * SEC);
-    world.stop(0);
-    world.publish(1, 0, 1);
-    world.run_for(SEC);
-    world.stop(1);
-    world.start(1);
-    world.run_for(SEC);
-    let what = &world.violation().expect("the check fails").what;
-    assert!(what.contains("no trusted archive has stored it"), "{what}");
 }

@@ -4,7 +4,8 @@ use osier_core::{
     Control, Coverage, Entry, Role, Verified,
     testing::{Chain, secret},
 };
-use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, TraceMode, World, run_knobs};
+use osier_session::Lsn;
+use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::{SyncEvent, TopicPhase};
 
 use super::{
@@ -251,14 +252,6 @@ fn archive_is_complete_again_after_gossip_fills_a_gap() {
     assert_eq!(vouchers(&world, 0).last(), Some(&world.node_id(0)));
 }
 
-/// Values would change all that follows in a run.
-fn without_values(seed: u64) -> Knobs {
-    Knobs {
-        values: 0,
-        ..Knobs::draw(seed)
-    }
-}
-
 fn archive_and_replay_node() -> Vec<NodeSpec> {
     vec![NodeSpec::archive(), NodeSpec::replay(4)]
 }
@@ -322,30 +315,35 @@ fn a_clock_jump_does_not_put_off_the_failure() {
     )));
 }
 
-/// `CMP-44`: in this seed a node serves a session from a snapshot with a commit that it has not
-/// been told of yet. Covering the client's checkpoint then would prove an entry that no watcher
-/// has.
+/// `CMP-44`: a node serves a session from a snapshot with a commit that it has not been told of yet.
+/// Covering the client's checkpoint then would prove an entry that no watcher has.
 #[test]
 fn complete_until_does_not_run_ahead_of_watchers() {
-    let seed = 237_595_793_076_949;
-    let outcome = run_knobs(seed, &without_values(seed), TraceMode::Off);
-    assert_eq!(outcome.violation, None);
-}
-
-/// `CMP-218`: in this seed a member hears of a rolled-back archive's second run before its first.
-/// The archive's declaration must reach the first run all the same.
-#[test]
-fn a_declaration_reaches_a_member_that_heard_of_the_rollback_first() {
-    let seed = 204_613_297_533_833;
-    let outcome = run_knobs(seed, &without_values(seed), TraceMode::Off);
-    assert_eq!(outcome.violation, None);
-}
-
-/// `CMP-211`: in this seed a restored archive reads its own bucket, restarts, and finds the bucket
-/// rolled back. The older upload must not confirm the history.
-#[test]
-fn an_own_bucket_that_was_rolled_back_confirms_nothing() {
-    let seed = 771_234_500_000_874;
-    let outcome = run_knobs(seed, &without_values(seed), TraceMode::Off);
-    assert_eq!(outcome.violation, None);
+    let mut unreported = 0;
+    for pause_ms in (0..200).step_by(25) {
+        let mut world = tuned(vec![NodeSpec::archive(); 2], |knobs| {
+            knobs.report_ms = 1_500;
+        });
+        start_all(&mut world);
+        world.run_for(20 * SEC);
+        world.publish(0, 0, 1);
+        assert!(world.run_while(10 * SEC, |world| {
+            world.read_log(1, 0, Lsn::START).is_empty()
+        }));
+        world.run_for(pause_ms * MS);
+        let restart = world.now();
+        world.stop(0);
+        world.start(0);
+        assert!(world.run_while(10 * SEC, |world| sessions_begun(world, 0, restart) == 0));
+        let is_reported = has_emitted(&world, 1, |event| {
+            matches!(event, SyncEvent::Appended { .. })
+        });
+        unreported += u32::from(!is_reported);
+        world.run_for(10 * SEC);
+        no_violation(&world);
+    }
+    assert!(
+        unreported > 0,
+        "no session was served between a commit and its report"
+    );
 }

@@ -1,7 +1,7 @@
 //! Nostr relays serve the same events, and each index matches its log.
 
 use osier_core::Role;
-use osier_sim::{Knobs, NodeSpec, SEC, TraceMode, World, run_knobs};
+use osier_sim::{Knobs, NodeSpec, SEC, Setting, TraceMode, World, run_knobs};
 
 use super::support::{no_violation, reaches, sessions_begun, start_all, tuned};
 
@@ -89,7 +89,9 @@ fn case_pl_14_a_bad_item_is_passed_over_and_not_fetched_again() {
 #[ignore = "takes long"]
 fn seeds_with_relays_have_no_violation() {
     for seed in 1..=6 {
-        let mut knobs = Knobs::draw(seed);
+        let mut knobs = Knobs::draw_in(seed, Setting::Topics);
+        knobs.granted = 0;
+        knobs.outsiders = 0;
         knobs.relays = 1;
         let outcome = run_knobs(seed, &knobs, TraceMode::Off);
         assert_eq!(outcome.violation, None, "seed {seed}");

@@ -8,7 +8,7 @@ use osier_sync::{Replacement, ReplacementStep, RosterCommand, TermPlan};
 use osier_task::{Instant, sleep};
 
 use super::refused;
-use crate::{Error, JoinOptions, Osier, Result, Space, light::JoinRole, topic::with_addresses};
+use crate::{JoinOptions, Osier, Result, Space, light::JoinRole, topic::with_addresses};
 
 const NO_ROSTER: &str = "no node in reach has given this one the space's roster; check that this is the owner's \
     present recovery link, and use the token of an archive that is left, or a device that is in the space";

@@ -1,0 +1,141 @@
+//! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds. A fix
+//! changes the assertion, and deletes the exemption.
+
+use osier_core::Role;
+use osier_session::ReadMark;
+use osier_sim::{Action, Knobs, MS, NodeSpec, Person, SEC, World};
+
+use super::support::{entries, no_violation, start_all, tuned};
+
+const SERVER: usize = 0;
+const MEMBER: usize = 1;
+const OTHER: usize = 2;
+
+fn running(members: &[NodeSpec], tune: impl FnOnce(&mut Knobs)) -> World {
+    let mut world = tuned([&[NodeSpec::archive()], members].concat(), tune);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world
+}
+
+fn offloading(knobs: &mut Knobs) {
+    knobs.buckets = 1;
+    knobs.offloads = 2;
+}
+
+fn write(world: &mut World, node: usize, messages: u64) {
+    for _ in 0..messages {
+        world.publish(node, 0, 1);
+        world.run_for(10 * MS);
+    }
+    world.run_for(5 * SEC);
+    no_violation(world);
+}
+
+fn proven_count(world: &mut World, node: usize) -> u32 {
+    let view = world.open_unread(node, 0, ReadMark::START);
+    world.run_for(SEC);
+    let shown = world.screen(view);
+    assert_eq!(shown.unproven, None);
+    shown.unread.count
+}
+
+/// `LostServer`. All five should stay.
+#[test]
+fn a_removal_after_a_rollback_deletes_delivered_messages() {
+    let mut world = running(&[NodeSpec::peer(), NodeSpec::peer()], |knobs| {
+        knobs.closed = 1;
+    });
+    world.act(&Action::BackUp { node: SERVER });
+    write(&mut world, MEMBER, 5);
+    assert_eq!(
+        (world.pending(MEMBER, 0), entries(&world, OTHER)),
+        (Some(0), 5)
+    );
+    for node in [MEMBER, OTHER, SERVER] {
+        world.stop(node);
+    }
+    world.roll_back(SERVER);
+    world.start(SERVER);
+    world.remove_member(MEMBER);
+    world.start(OTHER);
+    world.run_for(10 * SEC);
+    no_violation(&world);
+    assert_eq!(entries(&world, OTHER), 0);
+}
+
+/// `CutFork`. All three should stay.
+#[test]
+fn a_removal_deletes_one_branch_of_a_device_that_was_put_back() {
+    let mut world = running(&[NodeSpec::peer()], |knobs| knobs.closed = 1);
+    world.act(&Action::BackUp { node: MEMBER });
+    write(&mut world, MEMBER, 2);
+    world.stop(MEMBER);
+    world.roll_back(MEMBER);
+    world.start(MEMBER);
+    write(&mut world, MEMBER, 1);
+    assert_eq!(entries(&world, SERVER), 3);
+    world.remove_member(MEMBER);
+    no_violation(&world);
+    assert_eq!(entries(&world, SERVER), 2);
+}
+
+/// `OneArchivesCount`. It should be 305, or not proven.
+#[test]
+fn archives_that_have_lost_each_other_prove_a_count_that_is_too_low() {
+    let light = NodeSpec::light(100).trusting(OTHER, 100, Role::Archive);
+    let mut world = running(&[light, NodeSpec::archive()], |_| {});
+    write(&mut world, SERVER, 300);
+    world.run_for(30 * SEC);
+    world.partition(&[SERVER], &[OTHER]);
+    write(&mut world, SERVER, 3);
+    write(&mut world, OTHER, 2);
+    assert_eq!(proven_count(&mut world, MEMBER), 303);
+}
+
+/// `DevicesCounted`. The member has one value.
+#[test]
+fn a_page_without_room_counts_a_value_for_each_device() {
+    let phone = NodeSpec {
+        person: Person::SameAs(SERVER),
+        ..NodeSpec::peer()
+    };
+    let mut world = running(&[phone], |knobs| knobs.closed = 1);
+    for device in [SERVER, MEMBER] {
+        world.set_value((device, 0), None, "day", Some("Friday"));
+        world.run_for(SEC);
+    }
+    let counts = [100, 0].map(|limit| {
+        let view = world.open_values(SERVER, 0, limit);
+        world.screen(view).values.count
+    });
+    assert_eq!(counts, [1, 2]);
+}
+
+/// `OffloadedAuthor`. It should stay 40.
+#[test]
+fn own_messages_become_unread_when_they_are_offloaded() {
+    let mut world = running(&[NodeSpec::light(10)], offloading);
+    write(&mut world, MEMBER, 5);
+    write(&mut world, SERVER, 40);
+    world.run_for(30 * SEC);
+    assert_eq!(proven_count(&mut world, MEMBER), 40);
+    world.upload(SERVER);
+    assert!(proven_count(&mut world, MEMBER) > 40);
+}
+
+/// `OffloadingServer`. The server should get both messages, and neither should stay pending.
+#[test]
+fn a_server_that_offloads_confirms_nothing() {
+    let mut world = running(&[NodeSpec::light(10), NodeSpec::peer()], |knobs| {
+        offloading(knobs);
+        knobs.closed = 1;
+    });
+    write(&mut world, MEMBER, 1);
+    write(&mut world, OTHER, 1);
+    world.run_for(60 * SEC);
+    assert_eq!(
+        [MEMBER, OTHER].map(|node| world.pending(node, 0)),
+        [Some(1); 2]
+    );
+}
