@@ -38,7 +38,7 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
             _ => {}
         }
     }
-    if voucher.is_some_and(|row| is_contradicted(rule, &all, row, facts.me.account)) {
+    if voucher.is_some_and(|row| is_contradicted(rule, &all, row, facts)) {
         let may_send = |row: &&Row<'_>| row.provider.account == Account::Ahead && row.open();
         let ranked = best_first(&all);
         let waiting: Vec<_> = ranked.iter().filter(may_send).map(|row| row.node).collect();
@@ -106,15 +106,19 @@ fn own_word_waits_for(all: &[Row<'_>], facts: &TestFacts) -> Option<Vec<NodeId>>
 
 /// `POL-5`, `POL-206`: nothing is complete while announced entries are missing, unless the rule
 /// goes by votes and more nodes agree with the voucher than have announced such entries.
-fn is_contradicted(rule: Rule, all: &[Row<'_>], voucher: Row<'_>, mine: Account) -> bool {
+/// Those have no vote, but this node may vote in the place of one.
+fn is_contradicted(rule: Rule, all: &[Row<'_>], voucher: Row<'_>, facts: &TestFacts) -> bool {
     let is_ahead = |row: &&Row<'_>| row.provider.account == Account::Ahead;
-    let against = all.iter().filter(is_ahead).count() + usize::from(mine == Account::Ahead);
+    let against =
+        all.iter().filter(is_ahead).count() + usize::from(facts.me.account == Account::Ahead);
     let agrees = |row: &&Row<'_>| row.counts(rule) && row.state() == voucher.state();
+    let (announcers, voters): (Vec<&Row<'_>>, Vec<_>) =
+        all.iter().filter(agrees).partition(is_ahead);
+    let i_agree = facts.me.has_everything && Some(facts.me.state) == voucher.state();
+    let votes = voters.len() + usize::from(i_agree && !announcers.is_empty());
     let stands = match rule {
         Rule::StorageFirst | Rule::FirstTrusted => against == 0,
-        Rule::StrictMajority | Rule::Quorum { .. } => {
-            against == 0 || all.iter().filter(agrees).count() > against
-        }
+        Rule::StrictMajority | Rule::Quorum { .. } => against == 0 || votes > against,
     };
     voucher.says() == Some(Coverage::Complete) && !stands
 }
