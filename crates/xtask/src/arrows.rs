@@ -25,7 +25,11 @@ const LAYERS: &[(&str, u8, &str)] = &[
     ("sync", 5, "core roster session policy status"),
     ("nostr-db", 5, "core fs nostr store"),
     ("persist", 6, "core roster session sync store"),
-    ("runtime", 7, "core task roster session status sync store persist"),
+    (
+        "runtime",
+        7,
+        "core task roster session status sync store persist",
+    ),
     (
         "bucket",
         8,
