@@ -320,8 +320,12 @@ fn a_clock_jump_does_not_put_off_the_failure() {
 #[test]
 fn complete_until_does_not_run_ahead_of_watchers() {
     let mut unreported = 0;
-    for pause_ms in (0..200).step_by(25) {
-        let mut world = tuned(vec![NodeSpec::archive(); 2], |knobs| {
+    for seed in 0..24 {
+        let specs = vec![
+            NodeSpec::archive().trusting(1, 100, Role::Archive),
+            NodeSpec::archive(),
+        ];
+        let mut world = seeded(seed, specs, &[0], |knobs| {
             knobs.report_ms = 1_500;
         });
         start_all(&mut world);
@@ -330,7 +334,6 @@ fn complete_until_does_not_run_ahead_of_watchers() {
         assert!(world.run_while(10 * SEC, |world| {
             world.read_log(1, 0, Lsn::START).is_empty()
         }));
-        world.run_for(pause_ms * MS);
         let restart = world.now();
         world.stop(0);
         world.start(0);
