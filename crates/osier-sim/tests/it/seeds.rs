@@ -38,17 +38,21 @@ fn the_program_runs_seeds() {
 #[test]
 #[ignore = "takes long"]
 fn in_plain_topics_every_feature_meets_every_fault() {
-    check(Setting::Topics, 1_000..1_060, 2_000..2_016);
+    check(Setting::Topics, 1_000..1_060, (2_000..2_016).chain([2_023]));
 }
 
 #[test]
 #[ignore = "takes long"]
 fn in_a_closed_space_every_feature_meets_every_fault() {
-    check(Setting::ClosedSpace, 3_000..3_030, 4_000..4_028);
+    check(
+        Setting::ClosedSpace,
+        3_000..3_030,
+        (4_000..4_028).chain([4_031]),
+    );
 }
 
 /// Runs the seeds `drawn` as they are. They would take thousands to reach the rare pairs, which `crowded` are for.
-fn check(setting: Setting, drawn: Range<u64>, crowded: Range<u64>) {
+fn check(setting: Setting, drawn: Range<u64>, crowded: impl Iterator<Item = u64>) {
     let drawn = drawn.map(|seed| (seed, Knobs::draw_in(seed, setting)));
     let crowded = crowded.map(|seed| (seed, Knobs::crowded(seed, setting)));
     let (surprises, reached) = run(drawn.chain(crowded));
