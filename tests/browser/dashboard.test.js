@@ -181,6 +181,9 @@ test("a failing provider reads the same while it is retried", async (t) => {
       const parts = document.querySelectorAll("#topics, .hero, #waiting, .who, .how");
       window.seen.add([...parts].map((it) => it.textContent).join());
     }).observe(document.body, { childList: true, subtree: true, attributes: true });
+    // The pause between two dials is under a second, and can fall between two of the page's own
+    // refreshes every time. Navigating refreshes at once.
+    setInterval(() => window.dispatchEvent(new Event("hashchange")), 100);
   });
   for (const hasText of ["trying again in", "trying again now", "trying again in"]) {
     await page.locator(".deadline", { hasText }).waitFor();
