@@ -124,10 +124,14 @@ fn combine(
     let omitted = count_max.saturating_sub(all.count());
     let older = answers.iter().filter_map(|set| set.older).max();
     for value in stored.slots.values() {
-        // If an archive has it and has left it out, it is counted already.
         let mark = Mark::of(value.entry());
         let is_on_page = older < Some(mark) && lookup.upto.is_none_or(|upto| mark <= upto);
-        if sources.own.is_pending(value.entry())
+        // If an archive has it and has left it out, it is counted already. That archive need not be one whose word
+        // ends "pending" (`CLO-10`).
+        let may_be_counted = omitted > 0
+            && !all.slots.contains_key(&value.slot())
+            && !lookup.favours(sources.own.me);
+        if (sources.own.is_pending(value.entry()) && !may_be_counted)
             || (sources.own.is_awaited(value.entry()) && is_on_page)
         {
             all.merge(value.clone());
