@@ -316,10 +316,17 @@ impl Space {
             return None;
         }
         let head = staged.log().map(|log| log.roster().head());
-        // A peer on a branch that loses is sent this one, so no rejection needs an answer. But no honest node has an
-        // invalid record, and each try costs a copy of the log.
-        if let Err(Rejection::Invalid { .. }) = staged.offer(&records) {
-            self.close_stream(key, cx);
+        match staged.offer(&records) {
+            // No honest node has an invalid record, and each try costs a copy of the log.
+            Err(Rejection::Invalid { .. }) => self.close_stream(key, cx),
+            // The peer takes the records that have passed in this stream to be here, which those of a fork are not.
+            Err(Rejection::Unconnected) => {
+                let stream = self.streams.get_mut(&key)?;
+                stream.told.position = false;
+                stream.is_due = true;
+            }
+            // A peer on a branch that loses is sent this one.
+            Ok(()) | Err(Rejection::Superseded | Rejection::RivalTransfer | Rejection::Forked) => {}
         }
         if staged.log().map(|log| log.roster().head()) != head && !is_last {
             self.commands.note_progress(cx.now);
