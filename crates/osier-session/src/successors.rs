@@ -25,6 +25,10 @@ pub(crate) struct Links(BTreeSet<(EntryHash, NodeId)>);
 impl Links {
     /// Reads the provider's answer.
     pub(crate) fn of(headers: Entries, topic: TopicId) -> Result<Self, Fault> {
+        // A revocation may have removed the successors since the marker.
+        if headers.entries.is_empty() {
+            return Ok(Self::default());
+        }
         let headers = Intake::new(topic, None).parse(headers.entries)?;
         let authentic = authenticate(headers, &mut KeyCache::new(), &|_, _| false).verified;
         let links = authentic

@@ -170,7 +170,10 @@ fn a_badly_signed_entry_needs_an_authentic_successor() {
         let outcome = case.tampered(REPLY, |reply| *batch(reply) = vec![header]);
         assert_eq!(outcome.failure(), cut(CutReason::Unauthentic));
     }
-    for (invalid, expected) in invalid_batches() {
+    let [(empty, _), others @ ..] = invalid_batches();
+    let outcome = case.tampered(REPLY, |reply| *batch(reply) = empty);
+    assert_eq!(outcome.failure(), cut(CutReason::Unauthentic));
+    for (invalid, expected) in others {
         let outcome = case.tampered(REPLY, |reply| *batch(reply) = invalid);
         assert_eq!(outcome.failure(), fault(expected));
     }
