@@ -5,7 +5,7 @@ use std::num::NonZeroU32;
 use osier_core::{LinkKey, Role};
 use osier_roster::{Change, Handover, Readers, Writers};
 use osier_session::{Lsn, is_message};
-use osier_sync::{Input, RosterCommand};
+use osier_sync::{Input, RosterCommand, change_to_add_archive};
 
 use crate::{
     clock::{MS, SEC, Time},
@@ -254,22 +254,22 @@ impl World {
     /// Has the owner move the space from this device, and does not wait for the result.
     pub fn move_space(&mut self, device: NodeIndex, to: NodeIndex) {
         let server = self.server(to);
-        let is_archive = self
-            .roster(device)
-            .is_some_and(|log| log.roster().archives().contains_key(&server.node));
+        let Some(log) = self.roster(device) else {
+            return;
+        };
+        let change = change_to_add_archive(log, server.clone());
         let term = RosterCommand::name_sequencer(
             self.space().owner_key.clone(),
-            server.clone(),
+            server,
             Handover::Drained,
         );
-        if is_archive {
+        if !self.ask_to_host(device, to) {
+            return;
+        }
+        if let Some(change) = change {
+            self.call_then(device, request(change), Task::Call(term));
+        } else {
             self.call(device, term);
-        } else if self.ask_to_host(device, to) {
-            self.call_then(
-                device,
-                request(Change::SetArchive(server)),
-                Task::Call(term),
-            );
         }
     }
 

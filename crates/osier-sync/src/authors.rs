@@ -24,6 +24,17 @@ impl Authors {
         Some(log.roster().member_of(device).unwrap_or(first))
     }
 
+    /// The other devices that the member of `device` has, or has had.
+    pub fn other_devices(&self, device: NodeId) -> Vec<NodeId> {
+        if let Self::Members(log) = self
+            && let Some(member) = log.roster().member_of(device)
+        {
+            let all = log.roster().devices_of(member);
+            return all.filter(|other| *other != device).collect();
+        }
+        Vec::new()
+    }
+
     /// Whether a retraction by `signer` counts for what `author` has written.
     pub fn may_retract(&self, signer: NodeId, author: NodeId) -> bool {
         match self {

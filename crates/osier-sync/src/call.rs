@@ -3,14 +3,16 @@
 
 mod overwrite;
 mod replacement;
+mod restoration;
 mod revocation;
 
 use osier_core::{NodeId, RecordHash};
-use osier_roster::Log;
+use osier_roster::{Change, Log, Server};
 
 pub use self::{
     overwrite::Overwrite,
     replacement::{Replacement, ReplacementStep},
+    restoration::Restoration,
     revocation::{Revocation, RevocationError},
 };
 
@@ -18,4 +20,10 @@ pub use self::{
 /// back after a removal that the node has not heard of.
 pub fn has_joined(log: &Log, me: NodeId, record: RecordHash) -> bool {
     log.contains(record) && log.halt().is_none() && log.roster().live_member_of(me).is_some()
+}
+
+/// The change that makes a server an archive at its present addresses, unless it is one. A move begins with it.
+pub fn change_to_add_archive(log: &Log, server: Server) -> Option<Change> {
+    let is_listed = log.roster().archives().get(&server.node) == Some(&server.addresses);
+    (!is_listed).then_some(Change::SetArchive(server))
 }

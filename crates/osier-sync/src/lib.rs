@@ -63,7 +63,10 @@ mod unauthentic;
 
 pub use audience::{Audience, GossipFilter};
 pub use authors::Authors;
-pub use call::{Overwrite, Replacement, ReplacementStep, Revocation, RevocationError, has_joined};
+pub use call::{
+    Overwrite, Replacement, ReplacementStep, Restoration, Revocation, RevocationError,
+    change_to_add_archive, has_joined,
+};
 pub use chains::ChainEnds;
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{

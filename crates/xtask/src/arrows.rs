@@ -33,7 +33,7 @@ const LAYERS: &[(&str, u8, &str)] = &[
     (
         "bucket",
         8,
-        "core fs task policy session status store runtime",
+        "core fs task policy session status sync store runtime",
     ),
     (
         "osier",

@@ -8,8 +8,9 @@ use std::{
 
 use osier_core::{NodeId, NodeSecret, Role, Timestamp, TopicId};
 use osier_runtime::{NodeError, removed_topics, topic_ticket};
-use osier_status::{BucketOutcome, CommandError, TopicPhase};
+use osier_status::CommandError;
 use osier_store::{TopicRecord, TrustRow};
+use osier_sync::Restoration;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
@@ -218,29 +219,14 @@ impl TopicBuckets {
     async fn until_restored(&self, url: &BucketUrl) -> Result<RestoredTopic> {
         let node = self.node().await?;
         let name = self.ticket.name().to_owned();
-        let (entries, verified) = loop {
+        let (entries, restoration) = loop {
             let state = node.state(self.id()).await.ok_or(ServiceError::Stopped)?;
-            let own = state
-                .buckets
-                .into_iter()
-                .find(|bucket| bucket.writer == node.id());
-            let by_peer = state.phase == TopicPhase::Diverged
-                || state.synced.is_some_and(|synced| {
-                    synced.as_of.is_none() && synced.coverage.reaches(&state.coverage)
-                });
-            // A slow read is reported as failed while it goes on.
-            let is_trying = own
-                .as_ref()
-                .is_some_and(|bucket| bucket.retry_ms == Some(0));
-            match own.as_ref().map(|bucket| bucket.outcome) {
-                _ if state.has_everything || by_peer => break (state.entries, None),
-                Some(BucketOutcome::Verified) => break (state.entries, own),
-                Some(BucketOutcome::Unread | BucketOutcome::Reading) => sleep(POLL_INTERVAL).await,
-                Some(BucketOutcome::Failed) if is_trying => sleep(POLL_INTERVAL).await,
-                Some(BucketOutcome::Failed) | None => {
-                    let problem = own.and_then(|bucket| bucket.problem);
-                    let mut why =
-                        problem.unwrap_or_else(|| "the owner has withdrawn its bucket".to_owned());
+            match Restoration::of(&state, node.id()) {
+                done @ (Restoration::WithoutBucket | Restoration::FromBucket(_)) => {
+                    break (state.entries, done);
+                }
+                Restoration::Reading => sleep(POLL_INTERVAL).await,
+                Restoration::Failed(mut why) => {
                     if state.entries > 0 {
                         why = format!(
                             "{why}; the {} entries that could be read are kept",
@@ -258,11 +244,8 @@ impl TopicBuckets {
             );
             return Err(ServiceError::NotRestored { name, why });
         }
-        // A bucket speaks of the past. If no other archive can speak of the present, restoring is
-        // the operator's decision that the bucket and the members have all there is. In a closed
-        // space that is the owner's decision: a sequencer may have signed records since (`BKT-211`).
         let mut declared = false;
-        if verified.is_some() && self.ticket.closed_space().is_none() {
+        if restoration.declares(&self.ticket) {
             match node.declare_restored(self.id()).await {
                 Ok(()) => declared = true,
                 Err(NodeError::Command(CommandError::Invalid(_))) => {}
@@ -274,7 +257,10 @@ impl TopicBuckets {
             id: self.id(),
             name,
             entries,
-            as_of: verified.and_then(|bucket| bucket.as_of),
+            as_of: match restoration {
+                Restoration::FromBucket(as_of) => as_of,
+                _ => None,
+            },
             declared,
             recovering: completion.is_recovering,
         })

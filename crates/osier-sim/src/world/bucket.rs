@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use osier_core::{Completeness, Note, Role, RosterStep};
 use osier_session::{BucketMarker, Lsn, ReadEvent, View};
-use osier_status::BucketOutcome;
 use osier_store::Batch;
-use osier_sync::{BucketStatement, Input, ReadBucket, SessionEvent, SessionKey, further_devices};
+use osier_sync::{
+    BucketStatement, Input, ReadBucket, Restoration, SessionEvent, SessionKey, further_devices,
+};
 
 use super::{NodeEvent, World};
 use crate::{
@@ -164,34 +165,27 @@ impl World {
         node.storage.put(&batch);
         node.storage.record_loss();
         self.start(index);
-        // In a closed space, the declaration is the owner's (`BKT-211`).
-        if self.space.is_none() {
-            self.finish_restoring(index);
-        }
+        self.finish_restoring(index);
     }
 
     /// Once the bucket is read, the command declares that it and the members have all that is left.
     pub(super) fn finish_restoring(&mut self, index: NodeIndex) {
-        let id = self.node_id(index);
-        let state = self.state(index, 0).expect("it runs");
-        let own = state.buckets.iter().find(|bucket| bucket.writer == id);
-        match own.map(|bucket| bucket.outcome) {
-            _ if state.has_everything => {}
-            Some(BucketOutcome::Verified) => {
-                if self.archives_in(&state, &[]).is_empty()
-                    && self.checks.excuses(Exemption::RestoredAlone)
-                {
-                    self.checks.departures.restored_alone(index);
-                }
-                self.command(index, 0, |command, topic| Input::DeclareRestored {
-                    command,
-                    topic,
-                });
+        let Some(state) = self.state(index, 0) else {
+            return;
+        };
+        let restoration = Restoration::of(&state, self.node_id(index));
+        if restoration.declares(&self.topics[0]) {
+            if self.archives_in(&state, &[]).is_empty()
+                && self.checks.excuses(Exemption::RestoredAlone)
+            {
+                self.checks.departures.restored_alone(index);
             }
-            Some(BucketOutcome::Unread | BucketOutcome::Reading) => {
-                self.schedule(self.now + REQUEST, index, NodeEvent::Restoring);
-            }
-            Some(BucketOutcome::Failed) | None => {}
+            self.command(index, 0, |command, topic| Input::DeclareRestored {
+                command,
+                topic,
+            });
+        } else if restoration == Restoration::Reading {
+            self.schedule(self.now + REQUEST, index, NodeEvent::Restoring);
         }
     }
 

@@ -28,15 +28,7 @@ enum Write {
 impl Overwrite {
     /// For a device that has unset a key. `None` if its member has had no other device.
     pub fn new(authors: &Authors, me: NodeId, key: &str) -> Option<Self> {
-        let Authors::Members(log) = authors else {
-            return None;
-        };
-        let member = log.roster().member_of(me)?;
-        let others = log
-            .roster()
-            .devices_of(member)
-            .filter(|device| *device != me);
-        let devices: Vec<NodeId> = others.collect();
+        let devices = authors.other_devices(me);
         (!devices.is_empty()).then(|| Self {
             key: key.to_owned(),
             write: Write::Unset,

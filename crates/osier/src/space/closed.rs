@@ -184,15 +184,11 @@ impl Topic {
 
     /// These nodes and, in a closed space, all devices that their members have had.
     pub(crate) fn devices_of_members(&self, nodes: &[NodeId]) -> Result<Vec<NodeId>> {
+        let authors = self.authors()?;
         let mut devices = nodes.to_vec();
-        if let Some(log) = self.roster_log()? {
-            let members = nodes
-                .iter()
-                .filter_map(|node| log.roster().member_of(*node));
-            devices.extend(members.flat_map(|member| log.roster().devices_of(member)));
-            devices.sort_unstable();
-            devices.dedup();
-        }
+        devices.extend(nodes.iter().flat_map(|node| authors.other_devices(*node)));
+        devices.sort_unstable();
+        devices.dedup();
         Ok(devices)
     }
 

@@ -4,7 +4,7 @@ use osier_core::{MemberId, NodeId, RecordHash, ServerToken, SpaceLink};
 use osier_roster::{Change, Handover, Server, limit::LISTED_MAX};
 use osier_session::HostRequest;
 use osier_status::RosterError;
-use osier_sync::{Replacement, ReplacementStep, RosterCommand, TermPlan};
+use osier_sync::{Replacement, ReplacementStep, RosterCommand, TermPlan, change_to_add_archive};
 use osier_task::{Instant, sleep};
 
 use super::refused;
@@ -29,9 +29,8 @@ impl Space {
             )));
         }
         self.ask_to_host(token).await?;
-        let server = server_of(token);
-        if log.roster().archives().get(&server.node) != Some(&server.addresses) {
-            self.change(Change::SetArchive(server)).await?;
+        if let Some(change) = change_to_add_archive(&log, server_of(token)) {
+            self.change(change).await?;
         }
         Ok(())
     }
