@@ -155,7 +155,6 @@ fn is_outdone<P: Proof>(
         return false;
     }
     let state = voucher.proof().map(Proof::state);
-
     let agreeing = candidates.iter().filter(|candidate| {
         rule.counts(candidate.standing.role) && candidate.proof().map(Proof::state) == state
     });

@@ -12,8 +12,10 @@ pub(crate) struct Drained {
     pub(crate) began: Instant,
     pub(crate) ended: Instant,
     pub(crate) completeness: Completeness,
-    /// The marker's, or a later one that a light node has followed the provider to.
+    /// The marker's, a later one that a light node has followed the provider to, or that of [`align_pruned`].
     pub(crate) state: StateHash,
+    /// The local state, if it did not change during the session, and a comparison of ranges found no difference.
+    level_with: Option<StateHash>,
 }
 
 impl Drained {
@@ -26,11 +28,27 @@ impl Drained {
         };
         Self {
             state: evidence.state(),
+            level_with: None,
             evidence,
             began,
             ended,
             completeness,
         }
+    }
+
+    /// `before` is the local state when the session began.
+    pub(crate) fn note_comparison(&mut self, before: StateHash) {
+        let evidence = &self.evidence;
+        let is_level = evidence.mode() == Mode::Ranges
+            && evidence.surplus() == 0
+            && evidence.received() == 0
+            && evidence.own_state() == before;
+        self.level_with = is_level.then_some(before);
+    }
+
+    /// The state that the provider's snapshot equals, as far as both sides keep the history.
+    fn compared_state(&self) -> StateHash {
+        self.level_with.unwrap_or(self.state)
     }
 
     /// A provider that has yet to sync with this very store lacks nothing that this node does. But
@@ -66,6 +84,23 @@ impl Drained {
                 .map(|away| away.node)
                 .eq(old.iter().map(|away| away.node)),
             (new, old) => new == old,
+        }
+    }
+}
+
+/// Gives a provider that has pruned the state of the whole ones whose snapshots were found equal to the same local one
+/// (`POL-211`). It keeps no tips at old gaps and forks (`STO-222`), so its own state could differ from theirs for good.
+pub(crate) fn align_pruned<'a>(trusted: impl Iterator<Item = &'a mut Drained>) {
+    let (pruned, whole): (Vec<_>, Vec<_>) = trusted.partition(|proof| proof.has_pruned());
+    for proof in pruned {
+        let alike = whole
+            .iter()
+            .filter(|other| other.compared_state() == proof.compared_state());
+        let mut states = alike.map(|other| other.state);
+        if let Some(state) = states.next()
+            && states.all(|other| other == state)
+        {
+            proof.state = state;
         }
     }
 }

@@ -36,6 +36,21 @@ fn archive_club(server: &Node, url: &str) {
     }
 }
 
+fn offload_general(server: &Node, bucket: &Path) {
+    archive_club(server, &arg(bucket));
+    let ticket = server.ticket("general");
+    server.ok(&[
+        "topic",
+        "join",
+        &ticket,
+        "--role",
+        "replay",
+        "--delete-history",
+    ]);
+    server.until_offloaded();
+    server.until_state("general", is_complete);
+}
+
 /// A new data folder with what the bucket has for the key in `lost`.
 fn restored(lost: &Folder, url: &str) -> (Folder, Value) {
     let folder = Folder::new();
@@ -165,18 +180,7 @@ fn a_server_that_offloads_makes_cuts_and_serves_a_newcomer() {
     publish(&owner, "last");
     server.until_state("general", |state| state["entries"] == 11);
     let bucket = tempfile::tempdir().unwrap();
-    archive_club(&server, &arg(bucket.path()));
-    let ticket = server.ticket("general");
-    server.ok(&[
-        "topic",
-        "join",
-        &ticket,
-        "--role",
-        "replay",
-        "--delete-history",
-    ]);
-    server.until_offloaded();
-    server.until_state("general", is_complete);
+    offload_general(&server, bucket.path());
 
     remove(&owner, &member);
     let invite = invite_of(&owner);
@@ -189,4 +193,23 @@ fn a_server_that_offloads_makes_cuts_and_serves_a_newcomer() {
     assert_eq!(state["synced"]["provider"], server.id(), "{state}");
     assert!(state["synced"]["as_of"].is_null(), "{state}");
     assert!(has(&newcomer, "old 0") && has(&newcomer, "farewell"));
+}
+
+/// CMP-219. The members do not know the bucket.
+#[test]
+fn a_server_that_offloads_takes_and_confirms_what_members_write() {
+    let keep_two = [("OSIER_LIMITS_REPLAY_ENTRIES", "2")];
+    let Club { server, owner } = Club::on(Node::start_with(Folder::new(), &keep_two));
+    owner.publish_lines("general", &lines("old", 5));
+    deliver(&owner, &server, "last");
+    let bucket = tempfile::tempdir().unwrap();
+    offload_general(&server, bucket.path());
+
+    for role in ["light", "peer"] {
+        let member = Node::start();
+        member.ok(&["space", "join", &invite_of(&owner), "--role", role]);
+        wait_until("the member has the topic", || has(&member, "last"));
+        deliver(&member, &server, role);
+        member.until_status("general", |status| status["status"]["pending"] == 0);
+    }
 }

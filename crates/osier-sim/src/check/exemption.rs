@@ -69,8 +69,6 @@ pub enum Exemption {
     DevicesCounted,
     /// An offloaded message has no author, so its own author counts it as unread.
     OffloadedAuthor,
-    /// Members do not know the bucket of a closed space's server, so one that offloads confirms none of their entries.
-    OffloadingServer,
 }
 
 #[derive(Debug, Default)]

@@ -107,11 +107,6 @@ impl World {
             if pending == 0 || !archives.into_iter().any(is_whole) {
                 continue;
             }
-            let has_offloading_server =
-                self.space.is_some() && core.topic == 0 && self.offloads(core.nodes[0]);
-            if has_offloading_server && self.checks.excuses(Exemption::OffloadingServer) {
-                continue;
-            }
             let is_removed = self
                 .roster(index)
                 .is_some_and(|log| !writes(log.roster(), topic, self.node_id(index)));

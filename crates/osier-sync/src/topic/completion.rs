@@ -23,11 +23,13 @@ pub(crate) mod runs;
 pub(crate) mod status;
 pub(crate) mod text;
 
+use std::collections::BTreeMap;
+
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    Account, AgreementGroup, Contiguous, CutReason, Facts, Failure, Fallback, LocalFacts, Proof,
-    ProviderFacts, ProviderWait, Reason, Verdict, Voucher, next_to_ask, no_provider_at, verdict,
-    wake_at,
+    Account, AgreementGroup, Contiguous, CutReason, Facts, Failure, Fallback, LocalFacts, Outcome,
+    Proof, ProviderFacts, ProviderWait, Reason, Verdict, Voucher, next_to_ask, no_provider_at,
+    verdict, wake_at,
 };
 use osier_status::{
     BehindCause, BehindState, Convergence, DegradedReason, SyncEvent, Synced, TopicPhase,
@@ -37,7 +39,7 @@ use super::{Topic, bucket::RemoteBucket, contiguous};
 use crate::{
     context::Context,
     limit,
-    proof::Drained,
+    proof::{Drained, align_pruned},
     reason,
     schedule::TopicTimer,
     topic::peers::{
@@ -186,8 +188,17 @@ impl Topic {
             };
             (*node, facts)
         });
+        let mut providers: BTreeMap<_, _> = providers.collect();
+        align_pruned(
+            providers
+                .values_mut()
+                .filter_map(|provider| match &mut provider.outcome {
+                    Outcome::Drained(proof) if provider.trust.is_some() => Some(proof),
+                    _ => None,
+                }),
+        );
         Facts {
-            providers: providers.collect(),
+            providers,
             me: LocalFacts {
                 has_everything: self.is_own_evidence(me),
                 account: self.account(me),

@@ -76,7 +76,12 @@ impl Topic {
             let last = self.role_gossiped;
             if last.is_none_or(|at| cx.now.since(at) >= ROLE_REPEATED_AFTER) {
                 self.role_gossiped = Some(cx.now);
-                self.broadcast(Gossip::Provider { role: self.role }, cx);
+                self.broadcast(
+                    Gossip::Provider {
+                        role: self.stated_role(cx.me),
+                    },
+                    cx,
+                );
             }
         }
         self.schedule_watermark(cx);

@@ -184,6 +184,69 @@ fn a_spare_replaces_a_server_that_is_lost_for_good() {
     assert_eq!(proven(&mut world, window), Some(6));
 }
 
+/// CLO-5: the proof of a fork has both records, so it does not show which of them its sender has kept.
+#[test]
+fn a_member_on_the_other_branch_follows_the_term_that_ends_a_fork() {
+    let witness = 1;
+    let mut world = running(&[NodeSpec::light(10)], |_| {});
+    world.act(&Action::BackUp { node: SERVER });
+    world.invite(SERVER, None);
+    world.run_for(SEC);
+    world.stop(witness);
+    world.stop(SERVER);
+    world.roll_back(SERVER);
+    world.start(SERVER);
+    world.invite(SERVER, None);
+    world.start(witness);
+    world.run_for(10 * SEC);
+    assert_eq!(world.roster(witness).unwrap().halt(), Some(Halt::Forked));
+
+    assert!(world.replace_server(SERVER, SERVER));
+    world.run_for(5 * SEC);
+    no_violation(&world);
+    assert_eq!(world.roster(witness).unwrap().halt(), None);
+}
+
+/// CMP-219: the members do not know the bucket.
+#[test]
+fn a_server_that_offloads_confirms_entries() {
+    let members = [1, 2];
+    let mut world = running(&[NodeSpec::light(10), NodeSpec::peer()], |knobs| {
+        knobs.buckets = 1;
+        knobs.offloads = 2;
+    });
+    for member in members {
+        write(&mut world, member, 1);
+    }
+    world.run_for(10 * SEC);
+    no_violation(&world);
+    assert_eq!(members.map(|member| world.pending(member, 0)), [Some(0); 2]);
+}
+
+/// VAL-9, CLO-10: a value stays pending while only another archive has it.
+#[test]
+fn a_pending_value_that_an_archive_has_counts_once() {
+    let (archive, light) = (1, 2);
+    let mut world = running(&[NodeSpec::archive(), NodeSpec::light(10)], |knobs| {
+        knobs.archives = 2
+    });
+    world.stop(light);
+    write(&mut world, SERVER, 100);
+    world.start(light);
+    world.run_for(30 * SEC);
+    world.stop(SERVER);
+
+    world.run_for(20 * SEC);
+    world.set_value((light, 0), None, "day", Some("Friday"));
+    world.run_for(5 * SEC);
+    assert_eq!(world.pending(light, 0), Some(1));
+    assert_eq!(entries(&world, archive), 101);
+    let view = world.open_values(light, 0, 0);
+    world.run_for(10 * SEC);
+    let shown = world.screen(view);
+    assert_eq!((shown.unproven, shown.values.count), (None, 1));
+}
+
 /// A space at rest, whose server is the owner's device. The other nodes are numbered from 1.
 fn running(others: &[NodeSpec], tune: impl FnOnce(&mut Knobs)) -> World {
     let mut world = tuned([&[NodeSpec::archive()], others].concat(), |knobs| {

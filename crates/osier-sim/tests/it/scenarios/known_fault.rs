@@ -123,19 +123,3 @@ fn own_messages_become_unread_when_they_are_offloaded() {
     world.upload(SERVER);
     assert!(proven_count(&mut world, MEMBER) > 40);
 }
-
-/// `OffloadingServer`. The server should get both messages, and neither should stay pending.
-#[test]
-fn a_server_that_offloads_confirms_nothing() {
-    let mut world = running(&[NodeSpec::light(10), NodeSpec::peer()], |knobs| {
-        offloading(knobs);
-        knobs.closed = 1;
-    });
-    write(&mut world, MEMBER, 1);
-    write(&mut world, OTHER, 1);
-    world.run_for(60 * SEC);
-    assert_eq!(
-        [MEMBER, OTHER].map(|node| world.pending(node, 0)),
-        [Some(1); 2]
-    );
-}

@@ -1,7 +1,7 @@
 //! Liars in a minority, of every kind, under the rules that must see through them.
 
 use osier_core::Role;
-use osier_sim::{Knobs, Lie, NodeSpec, SEC, TraceMode, World};
+use osier_sim::{Action, Knobs, Lie, NodeSpec, SEC, TraceMode, World};
 use osier_status::{Convergence, TopicPhase};
 use osier_sync::Rule;
 use strum::IntoEnumIterator;
@@ -177,5 +177,49 @@ fn equivocating_between_clients() {
             "{:?}",
             state.camps
         );
+    }
+}
+
+/// POL-211: one author's fork must not divide honest providers for good.
+#[test]
+fn a_replay_node_that_has_pruned_a_fork_votes_with_the_archive() {
+    let (archive, replay, author, joiner) = (0, 1, 2, 3);
+    for spec in [NodeSpec::peer(), NodeSpec::replay(5)] {
+        let voter = NodeSpec {
+            rule: Rule::StrictMajority,
+            ..spec.trusting(replay, 200, Role::Replay)
+        };
+        let mut world = world(vec![
+            NodeSpec::archive(),
+            NodeSpec::replay(5),
+            NodeSpec::peer(),
+            voter,
+        ]);
+        let write = |world: &mut World, node, messages| {
+            for _ in 0..messages {
+                world.publish(node, 0, 1);
+                world.run_for(SEC);
+            }
+        };
+        for node in [archive, author] {
+            world.start(node);
+        }
+        world.run_for(5 * SEC);
+        world.act(&Action::BackUp { node: author });
+        world.start(replay);
+        write(&mut world, author, 3);
+        write(&mut world, archive, 20);
+        world.stop(author);
+        world.roll_back(author);
+        world.start(author);
+        write(&mut world, author, 1);
+        write(&mut world, archive, 20);
+        let state = |node| world.state(node, 0).unwrap().state_hash;
+        assert_ne!(state(archive), state(replay));
+
+        world.start(joiner);
+        world.run_for(60 * SEC);
+        no_violation(&world);
+        assert_eq!(phase(&world, joiner), Some(TopicPhase::Synced));
     }
 }

@@ -61,6 +61,15 @@ impl Topic {
         }
     }
 
+    /// The role that peers are told. The members of a closed space do not know an archive's bucket, so they would take
+    /// one that offloads for a node that prunes (`CMP-219`).
+    pub(crate) fn stated_role(&self, me: NodeId) -> Role {
+        if self.closed.is_some() && self.is_whole() && self.acts_as_archive(me) {
+            return Role::Archive;
+        }
+        self.role
+    }
+
     /// Whether this node is an archive, or is taken for one whatever its role.
     pub(crate) fn answers_as_archive(&self, me: NodeId) -> bool {
         self.role == Role::Archive || self.is_archive(me)

@@ -31,8 +31,8 @@ pub(crate) struct InboundSession {
     entries: u64,
     /// The client's checkpoint once it has come, or the stand-in for an older release.
     checkpoint: Option<Arc<Heard>>,
-    /// Whether the client has nothing more to send.
-    is_covered: bool,
+    /// Whether the client has finished its upload.
+    has_sent_all: bool,
     /// Whether a closed topic has refused some of its entries for now, although they may count (`CLO-7`).
     pub(crate) has_turned_away: bool,
 }
@@ -130,7 +130,7 @@ impl Topic {
             opened: cx.now,
             entries: hello.summary.set.count(),
             checkpoint: is_older_release.then(|| Arc::new(stand_in)),
-            is_covered: false,
+            has_sent_all: false,
             has_turned_away: false,
             client,
             keeps_all: keeps_all(hello.role, &hello.summary),
@@ -168,7 +168,7 @@ impl Topic {
             topic: self.id(),
             keys: self.keys.clone(),
             session: name,
-            role: self.role,
+            role: self.stated_role(cx.me),
             store: self.ledger.store(),
             completeness,
             checkpoints: Some(checkpoints),
@@ -194,7 +194,7 @@ impl Topic {
         let heard = self.on_checkpoints(session.client, session.opened, checkpoints, cx);
         if let Some(session) = self.inbound.get_mut(&key) {
             session.checkpoint = heard;
-            if session.is_covered {
+            if session.has_sent_all {
                 self.cover_client(key, cx);
             }
         }
@@ -205,7 +205,7 @@ impl Topic {
         let Some(session) = self.inbound.get_mut(&key) else {
             return;
         };
-        session.is_covered = true;
+        session.has_sent_all = true;
         let client = session.client;
         let opened = session.opened;
         let entries = session.entries;

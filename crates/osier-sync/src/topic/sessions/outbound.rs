@@ -4,7 +4,9 @@
 
 use std::sync::Arc;
 
-use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
+use osier_core::{
+    EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, StateHash, Timestamp,
+};
 use osier_policy::{Heard, Outcome, Phase, silent_at};
 use osier_session::{Checkpoints, ClientEnd, FailureReason, Lsn, Mode, ReplayStep, Summary};
 use osier_status::{DegradedReason, SyncEvent};
@@ -54,6 +56,8 @@ pub(crate) struct OutboundSession {
     pub(crate) volume: Volume,
     /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
+    /// The local state then.
+    pub(crate) state: StateHash,
     /// The step, if this node fetches only what it keeps (`SES-30`).
     pub(crate) replay: Option<ReplayStep>,
     /// Whether the provider has just answered an earlier step.
@@ -109,6 +113,7 @@ impl Topic {
         let request = RequestId::from_bytes(cx.random_bytes());
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
+        let state = self.held.summary.state;
         let text = self.text_request(provider);
         let refresh = self.refresh_order(provider, cx);
         let peers = self.peers_to_share(provider, cx);
@@ -148,6 +153,7 @@ impl Topic {
             storing: 0,
             volume: Volume::default(),
             own,
+            state,
             replay,
             continues: false,
         });
@@ -161,7 +167,7 @@ impl Topic {
             provider,
             addresses,
             request,
-            role: self.role,
+            role: self.stated_role(cx.me),
             token,
             peers,
             slice: None,

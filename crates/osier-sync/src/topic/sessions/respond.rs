@@ -101,7 +101,7 @@ impl Topic {
             topic: self.id(),
             keys: self.keys.clone(),
             session,
-            role: self.role,
+            role: self.stated_role(cx.me),
             store: self.ledger.store(),
             completeness,
             checkpoints,

@@ -265,6 +265,7 @@ impl Topic {
             session.opened,
             cx.now,
         );
+        proof.note_comparison(session.state);
         let heard = self.cover_provider(node, session, &proof, cx);
         proof.discount((cx.me, self.ledger.store()), &heard.checkpoint);
         // The provider's checkpoint may have shown that the earlier entries are worth asking for.
