@@ -80,7 +80,11 @@ fn eventually(
         && let Some(what) = cores.iter().find_map(|core| wrong(world, core))
     {
         if world.now() > until {
-            return world.fail(what);
+            return fail(world, cores, what);
+        }
+        // An archive that is synced from a replay node's floor on may still wait for a person.
+        for core in cores {
+            operate(world, core);
         }
         world.run_for(step);
     }
@@ -99,20 +103,28 @@ pub(crate) fn converge(world: &mut World, cores: &[Core]) {
             return;
         };
         if world.now() - start > CONVERGED_WITHIN {
-            for core in cores {
-                world.trace_statuses(core);
-            }
-            return world.fail(format!("not converged in time: {what}"));
+            return fail(world, cores, format!("not converged in time: {what}"));
         }
         for core in cores {
             if let Some(what) = waits.observe(world, core) {
                 return world.fail(what);
             }
-            world.distrust_named_liars(core);
-            if world.disagreement(&core.nodes, core.topic).is_none() && world.needs_a_person(core) {
-                world.follow_next_step(&core.nodes, core.topic);
-            }
+            operate(world, core);
         }
         world.run_for(500 * MS);
     }
+}
+
+fn operate(world: &mut World, core: &Core) {
+    world.distrust_named_liars(core);
+    if world.disagreement(&core.nodes, core.topic).is_none() && world.needs_a_person(core) {
+        world.follow_next_step(&core.nodes, core.topic);
+    }
+}
+
+fn fail(world: &mut World, cores: &[Core], what: String) {
+    for core in cores {
+        world.trace_statuses(core);
+    }
+    world.fail(what);
 }

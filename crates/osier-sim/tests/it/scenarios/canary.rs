@@ -140,6 +140,7 @@ fn play(knobs: &Knobs, mut member: NodeSpec, story: fn(&mut World)) -> World {
     let archives = 1 + u64::from(member.role == Role::Archive);
     let newcomer = NodeSpec::peer().trusting(MEMBER, 100, member.role);
     let mut specs = vec![NodeSpec::archive(), member, newcomer];
+    // Some other lies make the member ask again, which mends its screen and so leaves nothing to notice.
     specs.extend((knobs.liars > 0).then(|| NodeSpec::archive().lying(Lie::WrongState)));
     let mut world = tuned(specs, |calm| {
         *calm = Knobs {
