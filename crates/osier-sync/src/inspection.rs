@@ -11,6 +11,7 @@ use crate::{
     chains::read_ends,
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
+    timeline::read_log,
 };
 
 /// A request to the driver, which answers it with the result of [`Inspection::run`].
@@ -138,6 +139,16 @@ fn holds_chains(
     if !has_gap {
         return Ok(true);
     }
+    // The tips leave out the beginning of the signer's log. If the signer is this node before a rollback, the local log
+    // begins the same.
+    let Some(left) = budget.checked_sub(checkpoint.after()) else {
+        return Ok(false);
+    };
+    *budget = left;
+    read_log(view, Lsn::START, Lsn::new(checkpoint.after()), |entry| {
+        reached.insert(entry.hash());
+        Ok(())
+    })?;
     let mut surplus: SetSum = reached.into_iter().collect();
     if surplus.count() < checkpoint.set().count() {
         return Ok(false);

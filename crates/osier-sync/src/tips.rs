@@ -11,7 +11,7 @@ use osier_core::{
 };
 use osier_session::Lsn;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct OwnTips {
     /// Entries up to here may be missing from `tips`.
     after: Lsn,
@@ -124,12 +124,16 @@ impl OwnTips {
         if is_linear && self.tips.len() > 1 {
             self.drop_superseded();
         }
-        if self.tips.len() <= CHECKPOINT_TIPS_MAX {
+        self.keep_newest(CHECKPOINT_TIPS_MAX);
+    }
+
+    pub(crate) fn keep_newest(&mut self, max: usize) {
+        if self.tips.len() <= max {
             return;
         }
         let mut positions: Vec<Lsn> = self.tips.values().map(|tip| tip.position).collect();
         positions.sort_unstable();
-        let cut = positions[positions.len() - CHECKPOINT_TIPS_MAX - 1];
+        let cut = positions[positions.len() - max - 1];
         self.tips.retain(|_, tip| tip.position > cut);
         self.after = self.after.max(cut);
     }

@@ -29,6 +29,11 @@ impl TipsToCheck {
         &self.0.checkpoint.tips.hashes
     }
 
+    /// The position in the signer's log after which the tips account for every entry.
+    pub fn after(&self) -> u64 {
+        self.0.checkpoint.tips.after
+    }
+
     /// All entries of the checkpoint.
     pub fn set(&self) -> SetSum {
         self.0.checkpoint.set

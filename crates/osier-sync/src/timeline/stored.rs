@@ -121,7 +121,7 @@ impl Stored {
 }
 
 /// Calls `each` for the entries after one position, up to another.
-pub(super) fn read_log(
+pub(crate) fn read_log(
     view: &dyn View,
     mut after: Lsn,
     upto: Lsn,

@@ -73,6 +73,52 @@ fn a_join_costs_the_same_with_any_history_authors_and_grants() {
     assert_eq!((stored, stored_of_large), (50, 50));
 }
 
+/// CMP-222, with more authors than a light node's checkpoint has tips.
+#[test]
+fn a_rolled_back_archive_sees_that_a_light_node_has_returned_everything() {
+    for has_gap in [false, true] {
+        let mut world = with_history(300, 60);
+        let mut chain = Chain::in_topic(9_000, world.topic(0));
+        let now = world.wall(ARCHIVE).as_millis();
+        let others = (0..10).map(|n| {
+            Chain::in_topic(9_001 + n, world.topic(0))
+                .at(now)
+                .next(b"text")
+        });
+        world.deliver(ARCHIVE, others.collect::<Vec<_>>());
+        let [first, second, third] = [0, 1, 2].map(|n| chain.at(now + n).next(b"text"));
+        world.deliver(
+            ARCHIVE,
+            if has_gap {
+                vec![second]
+            } else {
+                vec![first, second]
+            },
+        );
+        join(&mut world, LIGHT);
+        world.act(&Action::BackUp { node: ARCHIVE });
+        world.deliver(ARCHIVE, vec![third]);
+        world.run_for(10 * SEC);
+        let announced = entries(&world, ARCHIVE);
+        world.stop(LIGHT);
+        world.stop(ARCHIVE);
+
+        world.roll_back(ARCHIVE);
+        world.start(ARCHIVE);
+        world.publish(ARCHIVE, 0, 1);
+        world.run_for(10 * SEC);
+        world.start(LIGHT);
+        world.run_for(30 * SEC);
+        no_violation(&world);
+        assert_eq!(entries(&world, ARCHIVE), announced + 1);
+        assert_eq!(
+            phase(&world, ARCHIVE),
+            Some(TopicPhase::Synced),
+            "gap: {has_gap}"
+        );
+    }
+}
+
 #[test]
 fn idling_and_returning_fetch_nothing() {
     let mut world = with_history(300, 60);

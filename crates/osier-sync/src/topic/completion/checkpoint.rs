@@ -101,10 +101,9 @@ impl Topic {
         cx: &Context<'_>,
     ) -> Signed<Checkpoint> {
         let mut checkpoint = self.checkpoint(completeness, cx.me, cx.wall);
-        if checkpoint.tips.hashes.len() > limit::SHORT_CHECKPOINT_TIPS_MAX {
-            checkpoint.tips.hashes.clear();
-            checkpoint.tips.after = checkpoint.version.position;
-        }
+        let mut tips = self.tips.clone();
+        tips.keep_newest(limit::SHORT_CHECKPOINT_TIPS_MAX);
+        checkpoint.tips = tips.list(self.held.last);
         Signed::sign(cx.secret, &checkpoint)
     }
 
