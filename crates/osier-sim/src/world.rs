@@ -347,6 +347,9 @@ impl World {
             self.dispatch(event);
             self.settle();
             self.probe();
+            if self.violation().is_some() {
+                self.trace_states();
+            }
         }
         self.now = self.now.max(until);
         self.probe();

@@ -115,7 +115,7 @@ fn has_forked(world: &World, nodes: [NodeIndex; 2], topic: usize, author: &NodeI
         })
 }
 
-/// Whether an entry of `author` vanished with a lost disk or a liar: a full node links to it, and
+/// Whether an entry of `author` vanished with a lost or stolen disk, or a liar: a full node links to it, and
 /// no member holds it.
 fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author: &NodeId) -> bool {
     let is_held = |hash: &EntryHash| {
@@ -127,14 +127,15 @@ fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author: &NodeId) 
         .iter()
         .filter(|node| world.checks.floor(**node, id).is_none());
     let mut all = 0..world.node_count();
-    all.any(|node| world.checks.has_lost_disk(node) || world.checks.is_liar(node))
-        && whole.any(|node| {
-            let view = world.view(*node, topic);
-            let holes = view.holes(None, usize::MAX).expect("memory is read");
-            let mut own = holes.into_iter().filter(|hole| {
-                let links = view.links(author, hole);
-                links.expect("memory is read")
-            });
-            own.any(|hole| !is_held(&hole))
-        })
+    all.any(|node| {
+        world.checks.has_lost_disk(node) || world.is_stolen(node) || world.checks.is_liar(node)
+    }) && whole.any(|node| {
+        let view = world.view(*node, topic);
+        let holes = view.holes(None, usize::MAX).expect("memory is read");
+        let mut own = holes.into_iter().filter(|hole| {
+            let links = view.links(author, hole);
+            links.expect("memory is read")
+        });
+        own.any(|hole| !is_held(&hole))
+    })
 }

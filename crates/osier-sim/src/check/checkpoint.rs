@@ -40,6 +40,13 @@ impl Checks {
         self.checkpoints.uploads.insert((id, time), upload);
     }
 
+    /// A node must forget the times that lie in its future (`POL-42`).
+    pub(crate) fn clock_set(&mut self, node: NodeIndex, wall: Timestamp) {
+        self.checkpoints
+            .reported
+            .retain(|(of, ..), time| *of != node || !time.is_far_ahead_of(wall));
+    }
+
     /// Returns what is wrong with `node` relying on this checkpoint.
     pub(super) fn refutes_checkpoint(
         &mut self,

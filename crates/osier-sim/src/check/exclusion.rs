@@ -150,9 +150,11 @@ impl World {
         topic: TopicId,
         entries: &[EntryHash],
     ) {
-        if self
-            .roster(node)
-            .is_some_and(|log| writes(log.roster(), topic, self.node_id(node)))
+        // A thief's program discards the roster's records, and so may ask a former server.
+        if !self.is_stolen(node)
+            && self
+                .roster(node)
+                .is_some_and(|log| writes(log.roster(), topic, self.node_id(node)))
         {
             let confirmed = entries.iter().map(|hash| (*hash, (topic, node)));
             self.checks.exclusion.confirmed.extend(confirmed);

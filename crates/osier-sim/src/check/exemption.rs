@@ -33,7 +33,7 @@ pub enum Exemption {
     // What a node that prunes cannot know.
     /// A replay node that has pruned one branch of a chain cannot detect the fork (`STO-12`).
     PrunedFork,
-    /// A replay node keeps the tip before an entry that has vanished with a lost disk or a liar.
+    /// A replay node keeps the tip before an entry that has vanished with a lost or stolen disk, or a liar.
     VanishedEntry,
     /// Nothing may be left to prove that an archive has the own entries that a node has pruned.
     PrunedPending,

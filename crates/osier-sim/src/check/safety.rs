@@ -34,6 +34,16 @@ impl Checks {
             self.withdraw(node, report.topic, &report.removed);
         }
         for report in reports {
+            // An entry can leave the quarantine without the text that a retraction, since withdrawn, has erased.
+            for (lsn, hash) in &report.appended {
+                if self.is_withdrawn(hash)
+                    && report
+                        .missing_text
+                        .is_some_and(|missing| *lsn <= missing.last)
+                {
+                    self.textless.insert((node, *hash));
+                }
+            }
             appended
                 .entry(report.topic)
                 .or_default()

@@ -113,6 +113,7 @@ impl World {
         self.nodes[index].clock.jump_wall(by_ms);
         self.reach.met(Fault::WrongClock);
         self.notice_sleep(index, before);
+        self.checks.clock_set(index, self.wall(index));
     }
 
     /// Publishes `entries` entries in one command.

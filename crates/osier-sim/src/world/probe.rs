@@ -21,6 +21,15 @@ impl World {
         }
     }
 
+    pub(super) fn trace_states(&mut self) {
+        for index in self.running_nodes() {
+            for topic in self.topics_of(index) {
+                let state = self.topic_state(index, topic);
+                trace!(self, index, "** state of {topic:?}: {state:?}");
+            }
+        }
+    }
+
     fn probe_complete_until(&mut self) {
         if self.nodes.is_empty() {
             return;

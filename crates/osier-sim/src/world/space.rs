@@ -171,10 +171,19 @@ impl World {
 
     /// An invite with many uses.
     pub fn invite(&mut self, admin: NodeIndex, lifetime_ms: Option<u64>) -> Link {
+        self.invite_with_uses(admin, NonZeroU32::new(64).expect("not zero"), lifetime_ms)
+    }
+
+    pub fn invite_with_uses(
+        &mut self,
+        admin: NodeIndex,
+        uses: NonZeroU32,
+        lifetime_ms: Option<u64>,
+    ) -> Link {
         let secret = self.new_secret();
         let invite = Change::Invite {
             key: LinkKey::of(&secret),
-            uses: NonZeroU32::new(64).expect("not zero"),
+            uses,
             lifetime_ms,
         };
         let record = self.must(admin, &request(invite));
