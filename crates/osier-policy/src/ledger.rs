@@ -127,13 +127,14 @@ impl Ledger {
 
     /// Records that a node went out of reach while this one was running.
     pub fn leave(&mut self, node: NodeId) {
-        let has_changed = self.stores.leave(node);
+        let has_changed = self.stores.leave(node) || self.leave_dormant(node);
         self.note_if(has_changed, Change::Standing);
     }
 
     /// Records that this node was not running, and so saw nothing.
     pub fn sleep(&mut self) {
         self.stores.lose_contact();
+        self.lose_contact_with_dormant();
     }
 
     /// Records that this node holds everything in a checkpoint (`CMP-207`).

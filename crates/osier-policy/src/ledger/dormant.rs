@@ -12,8 +12,11 @@ use crate::limit::DORMANT_CHECKPOINTS_MAX;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Dormant {
     heard: Heard,
-    /// Whether its store had left, or was in reach until it stopped counting.
+    /// Whether its store was seen to go away, before or after it stopped counting.
     has_left: bool,
+    /// A start has seen nothing, so this is not stored.
+    #[serde(skip)]
+    is_in_reach: bool,
 }
 
 impl Ledger {
@@ -31,6 +34,16 @@ impl Ledger {
         }
     }
 
+    /// Records that a node which is not trusted as an archive has presented a checkpoint. It may have been one.
+    pub fn meet_untrusted(&mut self, heard: &Heard) {
+        let mut all = self.dormant.iter_mut();
+        if let Some(dormant) = all.find(|dormant| dormant.heard.key() == heard.key()) {
+            dormant.is_in_reach = true;
+            let had_left = std::mem::take(&mut dormant.has_left);
+            self.note_if(had_left, Change::Standing);
+        }
+    }
+
     /// Whether a node was trusted as an archive, and is not any more.
     pub fn has_lost_trust(&self, node: NodeId) -> bool {
         self.dormant
@@ -38,11 +51,32 @@ impl Ledger {
             .any(|dormant| dormant.heard.node == node)
     }
 
+    /// Returns whether a store of the node had been in reach.
+    pub(super) fn leave_dormant(&mut self, node: NodeId) -> bool {
+        let mut all = self.dormant.iter_mut();
+        let Some(dormant) = all.find(|dormant| dormant.heard.node == node && dormant.is_in_reach)
+        else {
+            return false;
+        };
+        dormant.is_in_reach = false;
+        dormant.has_left = true;
+        true
+    }
+
+    pub(super) fn lose_contact_with_dormant(&mut self) {
+        for dormant in &mut self.dormant {
+            dormant.is_in_reach = false;
+        }
+    }
+
     fn wake(&mut self, counts: impl Fn(NodeId) -> bool) {
         let woken = self
             .dormant
             .extract_if(.., |dormant| counts(dormant.heard.node));
-        for Dormant { heard, has_left } in woken.collect::<Vec<_>>() {
+        for Dormant {
+            heard, has_left, ..
+        } in woken.collect::<Vec<_>>()
+        {
             self.learn(&heard);
             if has_left {
                 self.stores
@@ -55,7 +89,8 @@ impl Ledger {
         for store in self.stores.all().filter(|store| !counts(store.newest.node)) {
             self.dormant.push(Dormant {
                 heard: store.newest.heard.clone(),
-                has_left: store.presence != Presence::Unknown,
+                has_left: store.has_ended(),
+                is_in_reach: store.is_in_reach(),
             });
         }
         for statement in self.announcements.statements() {
@@ -63,6 +98,7 @@ impl Ledger {
                 self.dormant.push(Dormant {
                     heard: statement.heard.clone(),
                     has_left: false,
+                    is_in_reach: false,
                 });
             }
         }

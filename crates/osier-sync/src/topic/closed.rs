@@ -306,6 +306,13 @@ impl Topic {
         })
     }
 
+    /// Whether entries that the roster counts may still be in the quarantine.
+    pub(super) fn is_store_behind_roster(&self) -> bool {
+        self.closed
+            .as_ref()
+            .is_some_and(|closed| closed.intake.is_behind() || self.is_applying_roster())
+    }
+
     pub(super) fn is_barred(&self) -> bool {
         let closed = self.closed.as_ref();
         closed.is_some_and(|closed| closed.audience.is_empty())

@@ -115,6 +115,10 @@ impl Topic {
         is_written_here: bool,
         cx: &Context<'_>,
     ) {
+        // Entries have left the quarantine, and some may be this node's.
+        if appended.len() > links.len() {
+            self.on_own_chain_changed(cx.now);
+        }
         let mut own = links.iter().filter(|link| link.author == cx.me).peekable();
         if own.peek().is_none() {
             return;
@@ -157,7 +161,7 @@ impl Topic {
 impl Topic {
     /// Handles a trusted archive's checkpoint. A tip proves only itself, because the archive may
     /// lack its predecessors.
-    pub(super) fn confirm_by_tips(&mut self, heard: &Heard) {
+    pub(super) fn confirm_by_tips(&mut self, heard: &Heard, me: NodeId) {
         // A node that prunes is partial.
         if heard.checkpoint.currency == Currency::Partial || !self.confirms_entries(heard.node) {
             return;
@@ -166,19 +170,24 @@ impl Topic {
         let recent = self.pending.recent.iter();
         let mut listed = recent.filter(|(_, hash)| tips.contains(hash));
         if let Some((seq, _)) = listed.next_back().copied() {
-            self.confirm(seq..=seq);
+            self.confirm(seq..=seq, me);
         }
     }
 
     /// Handles the entries that a provider has appended to its log.
-    pub(super) fn confirm_by_subscription(&mut self, node: NodeId, appended: &Appended) {
+    pub(super) fn confirm_by_subscription(
+        &mut self,
+        node: NodeId,
+        appended: &Appended,
+        me: NodeId,
+    ) {
         if !self.confirms_entries(node) {
             return;
         }
         for entry in &appended.entries {
             let seq = entry.header().seq();
             if self.pending.recent.contains(&(seq, entry.hash())) {
-                self.confirm(seq..=seq);
+                self.confirm(seq..=seq, me);
             }
         }
     }
@@ -187,7 +196,11 @@ impl Topic {
     pub(super) fn confirm_by_summary(&mut self, node: NodeId, theirs: &Summary, me: NodeId) {
         // A replay node's state hash can be equal although the archive lacks the start of a chain.
         let are_whole = self.is_whole() && theirs.coverage.is_complete();
-        if are_whole && self.confirms_entries(node) && agree(&self.held.summary, theirs) {
+        if are_whole
+            && !self.is_store_behind_roster()
+            && self.confirms_entries(node)
+            && agree(&self.held.summary, theirs)
+        {
             self.confirm_upto(self.last_allowed_own(me), me);
         }
     }
@@ -206,11 +219,11 @@ impl Topic {
         if let Some(wait) = &mut self.pending.wait {
             wait.since = cx.now;
         }
-        if Some(session.opened) <= self.pending.changed {
+        if Some(session.opened) <= self.pending.changed || self.is_store_behind_roster() {
             return;
         }
         for range in evidence.own_entries_held() {
-            self.confirm(range.clone());
+            self.confirm(range.clone(), cx.me);
         }
         if evidence.surplus() > 0 || !has_whole_snapshot(session) {
             return;
@@ -232,11 +245,18 @@ impl Topic {
         if let Some(last) = last
             && !self.archives_own_entries(me)
         {
-            self.confirm(Seq::FIRST..=last);
+            self.confirm(Seq::FIRST..=last, me);
         }
     }
 
-    pub(super) fn confirm(&mut self, range: RangeInclusive<Seq>) {
+    pub(super) fn confirm(&mut self, mut range: RangeInclusive<Seq>, me: NodeId) {
+        // An archive that has yet to hear of a revocation takes entries that it will then remove.
+        if self.grant_of(me) == Some(false) {
+            let Some(last) = self.revoked_after(me).filter(|last| last >= range.start()) else {
+                return;
+            };
+            range = *range.start()..=last.min(*range.end());
+        }
         if self.ledger.mark_archived(range) && self.timelines.is_any_open() {
             // A browser's reload is a crash, and must not make its messages pending again.
             self.ledger_file.hurry();

@@ -201,6 +201,35 @@ fn trusting_an_archive_again_brings_back_its_departure_and_its_announcement() {
     assert_eq!(account(&ledger, B), Account::Ahead);
 }
 
+/// `CMP-224`, `POL-205`.
+#[test]
+fn a_former_archive_has_left_only_if_that_was_seen() {
+    let account_after = |meanwhile: fn(&mut Ledger)| {
+        let mut ledger = in_sync();
+        ledger.retain(|_| false);
+        meanwhile(&mut ledger);
+        let mut ledger = reloaded(&ledger);
+        ledger.retain(|_| true);
+        ledger.learn(&signed(A, 5, 100));
+        account(&ledger, A)
+    };
+    assert_eq!(
+        account_after(|ledger| ledger.leave(id(A))),
+        Account::Settled
+    );
+    assert_eq!(account_after(|_| {}), Account::Open);
+    let unseen = |ledger: &mut Ledger| {
+        ledger.sleep();
+        ledger.leave(id(A));
+    };
+    assert_eq!(account_after(unseen), Account::Open);
+    let returned = |ledger: &mut Ledger| {
+        ledger.leave(id(A));
+        ledger.meet_untrusted(&signed(A, 5, 200));
+    };
+    assert_eq!(account_after(returned), Account::Open);
+}
+
 /// `POL-206`: the session still counts as evidence, but the store that has served it is gone.
 #[test]
 fn an_announcement_is_not_on_its_way_from_a_store_that_has_a_successor() {

@@ -207,6 +207,29 @@ fn a_member_on_the_other_branch_follows_the_term_that_ends_a_fork() {
     assert_eq!(world.roster(witness).unwrap().halt(), None);
 }
 
+/// CMP-224: the former server was in reach when it stopped counting, and nobody has seen it go since.
+#[test]
+fn an_archive_waits_for_a_former_server_that_was_named_again_in_its_absence() {
+    let (successor, archive, peer) = (1, 2, 3);
+    let specs = [NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()];
+    let mut world = running(&specs, |knobs| knobs.archives = 3);
+    world.move_space(SERVER, successor);
+    world.run_for(10 * SEC);
+    assert_eq!(world.sequencer(), Some(successor));
+    world.stop(archive);
+    world.stop(successor);
+    assert!(world.replace_server(SERVER, SERVER));
+    world.run_for(5 * SEC);
+    world.stop(SERVER);
+
+    world.start(archive);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    let head = |node| world.roster(node).unwrap().roster().head();
+    assert_eq!(head(archive), head(peer));
+    assert_eq!(world.state(archive, 0).unwrap().synced, None);
+}
+
 /// CMP-219: the members do not know the bucket.
 #[test]
 fn a_server_that_offloads_confirms_entries() {

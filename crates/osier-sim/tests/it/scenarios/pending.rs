@@ -1,11 +1,13 @@
 //! Whether an archive has a node's own writes (`CMP-219`, `CMP-220`).
 
-use osier_core::{Role, testing::Chain};
+use std::num::NonZeroU32;
+
+use osier_core::{Control, Role, testing::Chain};
 use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_status::SyncEvent;
 
 use super::support::{
-    entries, joined_through, no_violation, reaches, sessions_begun, start_all, world,
+    entries, joined_through, no_violation, reaches, sessions_begun, start_all, tuned, world,
 };
 
 /// Each kind of member. The replay node prunes in these scenarios.
@@ -178,4 +180,62 @@ fn a_replay_node_is_confirmed_by_an_archive_with_a_hole() {
     world.open_timeline(1, 0, None, 5);
     world.publish(1, 0, 3);
     clears(&mut world, 1, 2 * SEC);
+}
+
+#[test]
+fn an_archive_that_has_missed_a_revocation_confirms_nothing_beyond_it() {
+    let (owner, archive, light) = (0, 1, 2);
+    let specs = vec![
+        NodeSpec::archive(),
+        NodeSpec::archive(),
+        NodeSpec::light(10),
+    ];
+    let mut world = tuned(specs, |knobs| knobs.granted = 1);
+    start_all(&mut world);
+    for (node, rank, role) in [
+        (archive, 100, Role::Archive),
+        (light, Control::WRITER_RANK, Role::Peer),
+    ] {
+        let node = world.node_id(node);
+        world.publish_control(owner, 0, &Control::Grant { node, rank, role });
+    }
+    world.run_for(10 * SEC);
+
+    // The revocation overtakes the receipt.
+    world.partition(&[archive], &[owner]);
+    world.clog(owner, light, 2 * SEC);
+    world.clog(archive, light, 3 * SEC);
+    world.revoke(0, world.node_id(light), 0);
+    world.publish(light, 0, 1);
+    world.run_for(SEC);
+    assert_eq!(entries(&world, archive), 3);
+    world.run_for(2_100 * MS);
+    no_violation(&world);
+    assert_eq!(world.pending(light, 0), Some(1));
+}
+
+/// The session that follows the join can begin before the disk has returned the entries from the quarantine.
+#[test]
+fn entries_that_a_second_join_brings_back_are_pending_until_the_server_has_them() {
+    let (server, member) = (0, 1);
+    for disk_ms in [5, 20, 50, 100] {
+        let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], |knobs| {
+            knobs.closed = 1;
+            knobs.disk_ms = disk_ms;
+        });
+        start_all(&mut world);
+        world.run_for(5 * SEC);
+        world.partition(&[member], &[server]);
+        world.run_for(30 * SEC);
+        world.publish(member, 0, 3);
+        world.remove_member(member);
+        world.reconnect(&[member], &[server]);
+        world.run_for(70 * SEC);
+        assert_eq!(entries(&world, member), 0);
+
+        let invite = world.invite_with_uses(server, NonZeroU32::MIN, None);
+        world.join(member, &invite);
+        reaches(&mut world, server, 3, 120 * SEC);
+        clears(&mut world, member, 120 * SEC);
+    }
 }

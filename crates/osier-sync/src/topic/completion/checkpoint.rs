@@ -281,7 +281,7 @@ impl Topic {
             self.on_own_checkpoint(&heard, cx);
         } else {
             self.ledger.learn(&heard);
-            self.confirm_by_tips(&heard);
+            self.confirm_by_tips(&heard, cx.me);
             self.notice_new_currency(&heard);
             self.ask_for_text_again(signer, cx);
         }
@@ -306,9 +306,12 @@ impl Topic {
             is_in_reach: is_fresh && is_reached,
         });
         if !self.is_archive(heard.node) {
+            if is_fresh && is_reached {
+                self.ledger.meet_untrusted(heard);
+            }
             return;
         }
-        self.confirm_by_tips(heard);
+        self.confirm_by_tips(heard, cx.me);
         if is_void {
             // It came back with another store before its link could time out.
             self.fall_behind(BehindCause::NewProvider, cx);

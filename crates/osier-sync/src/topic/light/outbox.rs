@@ -153,10 +153,10 @@ impl Topic {
     }
 
     /// Handles a receipt, of a delivery or a refresh.
-    pub(crate) fn on_archived(&mut self, node: NodeId, positions: &[Seq]) {
+    pub(crate) fn on_archived(&mut self, node: NodeId, positions: &[Seq], me: NodeId) {
         if self.confirms_entries(node) {
             for seq in positions {
-                self.confirm(*seq..=*seq);
+                self.confirm(*seq..=*seq, me);
             }
         }
     }
@@ -176,13 +176,14 @@ impl Topic {
         &mut self,
         node: NodeId,
         ranges: &[std::ops::RangeInclusive<Seq>],
+        me: NodeId,
     ) {
         let session = self.peers.get(&node).and_then(|peer| peer.session.as_ref());
         let has_written = session.is_none_or(|session| session.own != self.own.last())
             || self.own_batch().is_some();
         if self.confirms_entries(node) && !has_written {
             for range in ranges {
-                self.confirm(range.clone());
+                self.confirm(range.clone(), me);
             }
         }
     }

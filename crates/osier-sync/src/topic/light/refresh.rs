@@ -72,7 +72,7 @@ impl Topic {
         if self.is_editing_cache() {
             return self.cancel_session(node, SessionResult::Superseded(0), cx);
         }
-        self.confirm_evicted(node, &refreshed.own_evicted);
+        self.confirm_evicted(node, &refreshed.own_evicted, cx.me);
         self.on_own_rejected(node, &refreshed.own_rejected);
         let withdrawn = self.withdrawn(node, &refreshed.rejected);
         let has_leftovers = refreshed.has_leftovers

@@ -226,7 +226,7 @@ impl Topic {
             return;
         };
         match event {
-            SessionEvent::Archived(positions) => self.on_archived(peer, &positions),
+            SessionEvent::Archived(positions) => self.on_archived(peer, &positions, cx.me),
             _ if side == Side::Delivery => self.on_delivery_event(peer, &event, cx),
             _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
             _ if side == Side::ExcerptClient => self.on_excerpt_event((peer, key), event, cx),

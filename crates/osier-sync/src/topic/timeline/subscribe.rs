@@ -178,7 +178,7 @@ impl Topic {
             }
         }
         self.note_message_times(&appended.entries, cx);
-        self.confirm_by_subscription(node, &appended);
+        self.confirm_by_subscription(node, &appended, cx.me);
         // A new archive must be asked too, however late the store gets its grant.
         self.apply_unstored_control(&appended.entries, cx);
         if self.timelines.feeds_cache(node) {
