@@ -45,6 +45,7 @@ mod text;
 mod timeline;
 mod trust;
 mod value;
+mod waiting;
 
 use osier_core::{Coverage, Role};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};

@@ -178,9 +178,11 @@ impl Topic {
         // Every trusted node has a record, and none is evicted.
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
         let providers = peers.map(|(node, peer)| {
+            // A member that serves no cache would block a majority whenever it is a neighbour (`POL-216`).
+            let cannot_vote = self.is_light() && peer.serves_nobody() && !self.is_archive(*node);
             let facts = ProviderFacts {
                 trust: self.trust.trusted(*node),
-                connected: peer.is_connected(),
+                connected: peer.is_connected() && !cannot_vote,
                 outcome: peer.outcome.clone(),
                 ask_after: peer.retry_at,
                 account: self.account(*node),

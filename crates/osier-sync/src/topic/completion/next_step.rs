@@ -87,7 +87,9 @@ impl Topic {
         }
         let decides_for_all = |node: &NodeId| {
             let peer = &self.peers[node];
-            let is_granted = *node == self.ticket.owner() || self.access.grant(*node) == Some(true);
+            let is_granted = self.closed.is_some()
+                || *node == self.ticket.owner()
+                || self.access.grant(*node) == Some(true);
             is_granted && peer.proof().is_some() && peer.claimed_role == Role::Archive
         };
         // No other archive waits for what this one has announced, so none will give that up.
@@ -134,8 +136,17 @@ impl Topic {
             .iter()
             .all(|node| self.account(*node) == Account::Settled);
         if self.vouches_for_itself(me) && is_settled {
-            // Only the rule is unsatisfied.
-            return None;
+            // Only the rule is unsatisfied, which takes the word of another archive.
+            let is_incomplete = |node: &NodeId| {
+                self.peers[node]
+                    .proof()
+                    .is_some_and(|proof| !proof.completeness.is_complete())
+            };
+            return archives
+                .iter()
+                .copied()
+                .find(is_incomplete)
+                .map(NextStep::AskArchive);
         }
         if let Some(bucket) = self.buckets.get(&me)
             && self.needs_bucket(me, me)

@@ -5,7 +5,7 @@
 //! also ends it by reading its bucket, meeting its members and accounting for the other archives.
 
 use osier_core::{Instant, NodeId, Role, StoreId, Timestamp};
-use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
+use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive, no_provider_at};
 use osier_session::MissingText;
 use osier_status::{BehindCause, CommandError, TopicPhase};
 
@@ -61,13 +61,17 @@ impl Topic {
         for node in &unmet {
             self.peer_mut(*node, cx.now).reset_outcome();
         }
+        // With nobody new to wait for, a report that is due must not be put off (`POL-17`).
+        if !unmet.is_empty() || no_provider_at(self.completion.waiting_since) <= cx.now {
+            self.completion.waiting_since = cx.now;
+        }
         self.ledger.set_recovery(Recovery {
             unmet: unmet.into_iter().collect(),
             allows_writes: false,
         });
         self.update_buckets(cx);
         self.reset_buckets(cx);
-        self.completion.waiting_since = cx.now;
+
         self.fall_behind(BehindCause::Gap, cx);
         self.facts_changed = true;
     }

@@ -112,6 +112,12 @@ impl Topic {
                 | Outcome::Cut(_)
                 | Outcome::Silent { .. }
                 | Outcome::Lost => {}
+                // It may have refused a verification, of which watchers were not told. They must not wait out that pause.
+                Outcome::Drained(_) if peer.session.is_none() => {
+                    let due = peer.retry_at.filter(|due| *due > cx.now);
+                    peer.retry_at = Some(due.map_or(at, |due| due.min(at)));
+                    peer.outcome = Outcome::Unasked;
+                }
                 // Keep an existing deadline, or a stream of losses would postpone it forever.
                 _ if peer.session.is_none() => {
                     let due = peer.retry_at.filter(|due| *due > cx.now);

@@ -1,0 +1,107 @@
+//! A node that cannot finish says so in time, and says what would help (`POL-17`, `CMP-210`).
+
+use osier_core::Role;
+use osier_sim::{Action, MS, NodeSpec, SEC};
+use osier_status::{NextStep, TopicPhase};
+use osier_sync::Rule;
+
+use super::support::{joined_through, no_violation, phase, start_all, tuned, world};
+
+const ARCHIVE: usize = 0;
+const MEMBER: usize = 1;
+const OTHER: usize = 2;
+
+fn with_majority(spec: NodeSpec) -> NodeSpec {
+    NodeSpec {
+        rule: Rule::StrictMajority,
+        ..spec
+    }
+}
+
+/// The refresh that trims the cache is refused without an event, because the topic stays synced.
+#[test]
+fn a_topic_that_falls_behind_does_not_wait_out_an_unreported_refusal() {
+    let mut world = world(vec![NodeSpec::archive(), NodeSpec::light(10)]);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.publish(ARCHIVE, 0, 60);
+    world.run_for(5 * MS);
+    world.act(&Action::DiskFull {
+        node: ARCHIVE,
+        span: 60 * SEC,
+    });
+    world.publish(MEMBER, 0, 1);
+    world.run_for(7 * SEC);
+    world.act(&Action::WallJump {
+        node: MEMBER,
+        by_ms: 10_000,
+    });
+    world.run_for(3 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, MEMBER), Some(TopicPhase::Failed));
+}
+
+#[test]
+fn an_archive_that_hears_of_its_lost_disk_does_not_begin_its_wait_again() {
+    let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::light(10)], |knobs| {
+        knobs.closed = 1;
+        knobs.topics = 2;
+        knobs.buckets = 1;
+    });
+    start_all(&mut world);
+    world.run_for(15 * SEC);
+    world.upload(ARCHIVE);
+    world.stop(MEMBER);
+    world.stop(ARCHIVE);
+    // The bucket has the roster, but not the second topic.
+    world.restore_from_bucket(ARCHIVE);
+    world.run_for(3 * SEC);
+    world.start(MEMBER);
+    world.run_for(3 * SEC);
+    assert!(world.detail(ARCHIVE, 1).unwrap().is_recovering);
+    assert_eq!(world.state(ARCHIVE, 1).unwrap().phase, TopicPhase::Failed);
+}
+
+/// POL-216: the two become neighbours during an outage.
+#[test]
+fn a_replay_node_does_not_block_the_majority_of_a_light_node() {
+    let light = with_majority(NodeSpec::light(10).trusting(OTHER, 200, Role::Replay));
+    let mut world = joined_through(
+        &[ARCHIVE, OTHER],
+        vec![NodeSpec::archive(), light, NodeSpec::replay(5)],
+    );
+    start_all(&mut world);
+    world.open_timeline(MEMBER, 0, None, 5);
+    world.run_for(10 * SEC);
+    world.stop(ARCHIVE);
+    world.run_for(30 * SEC);
+    world.start(ARCHIVE);
+    world.run_for(20 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, MEMBER), Some(TopicPhase::Synced));
+}
+
+#[test]
+fn a_former_server_points_to_the_present_one() {
+    let successor = 1;
+    let specs = vec![with_majority(NodeSpec::archive()), NodeSpec::archive()];
+    let mut world = tuned(specs, |knobs| {
+        knobs.closed = 1;
+        knobs.archives = 2;
+    });
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world.move_space(ARCHIVE, successor);
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: successor });
+    world.act(&Action::Restore {
+        node: successor,
+        span: SEC,
+    });
+    world.run_for(30 * SEC);
+    no_violation(&world);
+    assert_eq!(
+        world.detail(ARCHIVE, 0).unwrap().next_step,
+        Some(NextStep::AskArchive(world.node_id(successor)))
+    );
+}
