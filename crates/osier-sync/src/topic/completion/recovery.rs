@@ -62,7 +62,9 @@ impl Topic {
             self.peer_mut(*node, cx.now).reset_outcome();
         }
         // With nobody new to wait for, a report that is due must not be put off (`POL-17`).
-        if !unmet.is_empty() || no_provider_at(self.completion.waiting_since) <= cx.now {
+        if unmet.iter().any(|node| self.admits(*node))
+            || no_provider_at(self.completion.waiting_since) <= cx.now
+        {
             self.completion.waiting_since = cx.now;
         }
         self.ledger.set_recovery(Recovery {
