@@ -49,7 +49,11 @@ impl World {
             let Some(state) = self.state(*node, core.topic) else {
                 continue;
             };
-            let trusted = state.providers.iter().filter(|provider| provider.trusted);
+            // A replay node serves no cache.
+            let is_cache = self.is_cache(*node, self.topic(core.topic));
+            let trusted = state.providers.iter().filter(|provider| {
+                provider.trusted && !(is_cache && provider.role == Role::Replay)
+            });
             let voters = trusted
                 .filter_map(|provider| self.index_of(provider.node))
                 .filter(|voter| self.is_up(*voter));

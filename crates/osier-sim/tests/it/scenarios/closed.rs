@@ -251,7 +251,7 @@ fn a_server_that_offloads_confirms_entries() {
 fn a_pending_value_that_an_archive_has_counts_once() {
     let (archive, light) = (1, 2);
     let mut world = running(&[NodeSpec::archive(), NodeSpec::light(10)], |knobs| {
-        knobs.archives = 2
+        knobs.archives = 2;
     });
     world.stop(light);
     write(&mut world, SERVER, 100);

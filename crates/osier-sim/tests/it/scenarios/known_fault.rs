@@ -2,7 +2,8 @@
 //! changes the assertion, and deletes the exemption.
 
 use osier_core::Role;
-use osier_session::ReadMark;
+use osier_roster::Change;
+use osier_session::{Lsn, ReadMark};
 use osier_sim::{Action, Knobs, MS, NodeSpec, Person, SEC, World};
 
 use super::support::{entries, no_violation, start_all, tuned};
@@ -62,6 +63,31 @@ fn a_removal_after_a_rollback_deletes_delivered_messages() {
     world.run_for(10 * SEC);
     no_violation(&world);
     assert_eq!(entries(&world, OTHER), 0);
+}
+
+/// `LostServer`. The text should be erased again.
+#[test]
+fn a_rollback_brings_back_a_message_that_an_admin_has_retracted() {
+    let mut world = running(&[NodeSpec::peer()], |knobs| knobs.closed = 1);
+    write(&mut world, MEMBER, 1);
+    world.act(&Action::BackUp { node: SERVER });
+    let (_, message) = world.read_log(SERVER, 0, Lsn::START)[0];
+    let topic = world.topic(0);
+    world.change_roster(SERVER, Change::Retract { topic, message });
+    world.run_for(SEC);
+    world.stop(MEMBER);
+    world.stop(SERVER);
+    world.roll_back(SERVER);
+    world.start(SERVER);
+    assert!(world.replace_server(SERVER, SERVER));
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    let is_erased = [SERVER, MEMBER].map(|node| {
+        let window = world.open_timeline(node, 0, None, 1);
+        world.run_for(SEC);
+        world.screen(window).messages[0].removed.is_some()
+    });
+    assert_eq!(is_erased, [false, true]);
 }
 
 /// `CutFork`. All three should stay.
