@@ -178,7 +178,13 @@ impl Topic {
             && self.is_subscribed(timeline);
         // What a provider had when it went away may have been revoked or retracted since.
         let inquiries = timeline.inquiries.values();
-        let shown = inquiries.filter(|inquiry| !is_subscribed || inquiry.evidence.is_some());
+        let shown = inquiries.filter(|inquiry| {
+            !is_subscribed
+                || inquiry
+                    .evidence
+                    .as_ref()
+                    .is_some_and(|evidence| evidence.is_shown_in(&timeline.wanted.scope))
+        });
         TimelineState {
             verdict,
             is_subscribed,
@@ -199,6 +205,7 @@ impl Topic {
         !older_releases.any(|node| self.trusts(*node))
             && timeline
                 .evidence()
+                .filter(|evidence| evidence.is_shown_in(&timeline.wanted.scope))
                 .all(|evidence| evidence.upkeep != Upkeep::Polled)
     }
 

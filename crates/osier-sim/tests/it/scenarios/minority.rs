@@ -223,3 +223,50 @@ fn a_replay_node_that_has_pruned_a_fork_votes_with_the_archive() {
         assert_eq!(phase(&world, joiner), Some(TopicPhase::Synced));
     }
 }
+
+/// VAL-9: a wrong clock has dated the old value after the new one, so a replay node keeps only the old one.
+#[test]
+fn a_voter_that_has_pruned_brings_back_no_overwritten_value() {
+    const HOUR_MS: i64 = 3_600_000;
+    let (archive, peer, replay, reader) = (0, 1, 2, 3);
+    let trusting = NodeSpec::replay(5)
+        .trusting(peer, 200, Role::Peer)
+        .trusting(replay, 200, Role::Replay);
+    let voting = NodeSpec {
+        rule: Rule::StrictMajority,
+        ..trusting
+    };
+    let mut world = world(vec![
+        NodeSpec::archive(),
+        NodeSpec::peer(),
+        NodeSpec::replay(5),
+        voting,
+    ]);
+    for node in [archive, peer, replay] {
+        world.start(node);
+    }
+    for (by_ms, text) in [(HOUR_MS, "Monday"), (-HOUR_MS, "Friday")] {
+        world.act(&Action::WallJump {
+            node: archive,
+            by_ms,
+        });
+        world.run_for(5 * SEC);
+        world.set_value((archive, 0), None, "day", Some(text));
+    }
+    world.run_for(700 * SEC);
+    world.set_value((archive, 0), None, "place", Some("here"));
+    for _ in 0..30 {
+        world.publish(archive, 0, 1);
+        world.run_for(SEC);
+    }
+
+    world.start(reader);
+    world.run_for(10 * SEC);
+    let view = world.open_values(reader, 0, 1);
+    world.run_for(3 * SEC);
+    let shown = world.screen(view);
+    assert_eq!(
+        (shown.unproven, shown.values.list[0].key.as_str()),
+        (None, "place")
+    );
+}

@@ -171,6 +171,12 @@ impl Evidence {
         }
     }
 
+    /// Whether a proven window takes from it. A provider that has pruned only votes on a subject's values, because it
+    /// may have pruned the entry that replaces one.
+    pub(super) fn is_shown_in(&self, scope: &Scope) -> bool {
+        self.summary.coverage.is_complete() || !matches!(scope, Scope::Values(_))
+    }
+
     /// The part of the provider's log that it reflects. The snapshot may be a few entries past its checkpoint.
     pub(super) fn log_prefix(&self) -> LogPrefix {
         let mut prefix = LogPrefix::from(&self.checkpoint.checkpoint);
