@@ -120,6 +120,27 @@ fn a_rolled_back_archive_sees_that_a_light_node_has_returned_everything() {
 }
 
 #[test]
+fn a_cache_that_only_a_trusted_peer_feeds_keeps_its_size() {
+    let light = NodeSpec::light(10).trusting(OTHER, 200, Role::Peer);
+    let mut world = joined_through(
+        &[ARCHIVE, OTHER],
+        vec![NodeSpec::archive(), light, NodeSpec::peer()],
+    );
+    start_all(&mut world);
+    world.run_for(10 * SEC);
+    world.stop(ARCHIVE);
+    world.run_for(20 * SEC);
+    for _ in 0..60 {
+        world.publish(OTHER, 0, 1);
+        world.run_for(100 * MS);
+    }
+    world.run_for(20 * SEC);
+    no_violation(&world);
+    let cached = entries(&world, LIGHT);
+    assert!((10..20).contains(&cached), "{cached}");
+}
+
+#[test]
 fn idling_and_returning_fetch_nothing() {
     let mut world = with_history(300, 60);
     join(&mut world, LIGHT);

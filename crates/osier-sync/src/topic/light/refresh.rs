@@ -44,12 +44,13 @@ impl Topic {
     }
 
     pub(super) fn trim_cache(&mut self, cx: &mut Context<'_>) {
-        if let Some(home) = self.home(cx.me)
+        // A trusted peer goes on feeding the cache while no archive is in reach.
+        if let Some(provider) = self.home(cx.me).or_else(|| self.followed().pop())
             && let Some(light) = &mut self.light
             && light.cache.is_trim_due(cx)
-            && self.has_room_to_ask(home, cx.now)
+            && self.has_room_to_ask(provider, cx.now)
         {
-            self.open_quiet_session(home, cx);
+            self.open_quiet_session(provider, cx);
         }
     }
 
