@@ -6,7 +6,7 @@
 use osier_core::Role;
 use osier_status::BucketOutcome;
 
-use super::liveness::Core;
+use super::{liveness::Core, roster::reads};
 use crate::{event::NodeIndex, world::World};
 
 impl World {
@@ -14,6 +14,7 @@ impl World {
         self.has_lost_announced_entries(core)
             || self.has_lost_an_archives_disk(core)
             || self.has_failed_bucket(core)
+            || self.misses_a_member_after_a_loss(core)
             || self
                 .checks
                 .rosters
@@ -47,6 +48,22 @@ impl World {
             let mut witnesses = disk.witnesses.iter();
             is_archive && !witnesses.any(can_testify)
         })
+    }
+
+    /// A member that keeps everything may have heard more, and this one is gone for good (`STO-215`).
+    fn misses_a_member_after_a_loss(&self, core: &Core) -> bool {
+        let Some(log) = self.roster(core.nodes[0]) else {
+            return false;
+        };
+        let is_missed = |node: NodeIndex| {
+            !self.is_up(node)
+                && self.nodes[node].spec.role != Role::Replay
+                && reads(log.roster(), self.topic(core.topic), self.node_id(node))
+        };
+        let has_lost = |node: &NodeIndex| {
+            self.nodes[*node].spec.role == Role::Archive && self.checks.has_lost_disk(*node)
+        };
+        core.nodes.iter().any(has_lost) && (0..self.nodes_honest()).any(is_missed)
     }
 
     /// An archive's own bucket is out of reach too if it cannot be read.

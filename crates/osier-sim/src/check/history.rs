@@ -135,7 +135,7 @@ impl Checks {
         // A node's own write is on its disk a moment before the node is told so.
         let upto = (archive != node).then_some(upto);
         self.lacks_of(&prefix, node, OrderKey::MIN, upto, |hash| {
-            self.was_hidden_by_a_liar(hash)
+            self.was_hidden_by_a_liar(hash) || self.is_declared_lost(hash)
         })
     }
 }

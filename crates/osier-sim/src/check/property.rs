@@ -294,8 +294,10 @@ impl Checks {
             Some(lacking) => lacking.contains(hash),
             None => position.is_none_or(|position| *position > claim.upto),
         };
-        is_lacking
-            && !self.is_withdrawn_for(claim.node, hash)
-            && !(self.truth.declared_lost.contains(hash) && self.excuses(Exemption::DeclaredLost))
+        is_lacking && !self.is_withdrawn_for(claim.node, hash) && !self.is_declared_lost(hash)
+    }
+
+    pub(super) fn is_declared_lost(&self, hash: &EntryHash) -> bool {
+        self.truth.declared_lost.contains(hash) && self.excuses(Exemption::DeclaredLost)
     }
 }
