@@ -244,6 +244,7 @@ impl Topic {
         }
         if is_served {
             self.ask_again_if_silent(session.client, cx);
+            self.ask_again_if_admitted(session.client, cx);
             let peer = self.peer_mut(session.client, cx.now);
             // Our own request yielded to this session, and need not wait any longer.
             if peer.unanswered.is_some() && peer.session.is_none() {
