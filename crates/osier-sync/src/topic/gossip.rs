@@ -1,7 +1,7 @@
 //! Sends and receives gossip (`GOS-201`). It is best effort; sessions repair any loss.
 
 use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
-use osier_session::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
+use osier_session::{Gossip, GossipMessage, Summary, Watermark, decode_gossip, encode_gossip};
 
 use super::{Topic, ingest::Origin};
 use crate::{
@@ -184,6 +184,20 @@ impl Topic {
         }
     }
 
+    /// A gap does not show in the state of a node that has pruned (`STO-222`). So an archive whose state differed in the
+    /// last session, and is equal now, may have filled one that this node still has.
+    fn may_have_filled_gap(&self, node: NodeId, theirs: &Summary) -> bool {
+        let Some(proof) = self.peers.get(&node).and_then(|peer| peer.proof()) else {
+            return false;
+        };
+        let evidence = &proof.evidence;
+        !self.is_whole()
+            && self.held.holes > 0
+            && self.is_archive(node)
+            && evidence.state() != evidence.own_state()
+            && evidence.set() != theirs.set
+    }
+
     fn on_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
         let mine = self.held.summary;
         let theirs = heard.summary;
@@ -196,6 +210,10 @@ impl Topic {
                 WatermarkWeight::Enough => self.trickle.hear_enough(),
                 WatermarkWeight::Half => self.trickle.hear_consistent(),
                 WatermarkWeight::Nothing => {}
+            }
+            if self.may_have_filled_gap(signer, &theirs) {
+                self.peer_mut(signer, cx.now).comparison.may_have_changed = true;
+                self.facts_changed = true;
             }
             return self.on_matching_watermark(signer, cx);
         }

@@ -1,6 +1,7 @@
 //! What a replay node keeps (`STO-12`).
 
-use osier_core::Role;
+use osier_core::{Role, testing::Chain};
+use osier_session::Lsn;
 use osier_sim::{MS, NodeSpec, SEC, World};
 
 use super::support::{entries, joined_through, no_violation, reaches, world};
@@ -127,4 +128,35 @@ fn an_owner_that_will_prune_does_not_stand_in_for_an_absent_archive() {
     no_violation(&world);
     assert_eq!(world.pending(1, 0), Some(120));
     assert_eq!(entries(&world, 1), 120);
+}
+
+/// GOS-8: once the archive has filled the gap, its state hash equals that of a replay node which has not.
+#[test]
+fn a_replay_node_fills_a_gap_that_it_has_shared_with_the_archive() {
+    let (archive, replay) = (0, 1);
+    for first in [archive, replay] {
+        let mut world = world(vec![NodeSpec::archive(), NodeSpec::replay(10)]);
+        world.start(archive);
+        world.start(replay);
+        let mut chain = Chain::in_topic(9_000, world.topic(0));
+        for _ in 0..30 {
+            world.deliver(
+                archive,
+                [chain.at(world.wall(archive).as_millis()).next(b"old")],
+            );
+            world.run_for(SEC);
+        }
+        let now = world.wall(archive).as_millis();
+        let [late, early] = [0, 1].map(|n| chain.at(now + n).next(b"new"));
+        world.deliver(first, [early]);
+        world.run_for(10 * SEC);
+        world.deliver(archive, [late.clone()]);
+        world.run_for(10 * SEC);
+        no_violation(&world);
+        let log = world.read_log(replay, 0, Lsn::START);
+        assert!(
+            log.iter().any(|(_, hash)| *hash == late.hash()),
+            "n{first} had the gap first"
+        );
+    }
 }
