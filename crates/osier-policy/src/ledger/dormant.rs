@@ -6,17 +6,51 @@
 use osier_core::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{Change, Heard, Ledger, answers::Answers, stores::Presence};
+use super::{
+    Change, Heard, Ledger,
+    answers::Answers,
+    stores::{Presence, Store},
+};
 use crate::limit::DORMANT_CHECKPOINTS_MAX;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Dormant {
     heard: Heard,
-    /// Whether its store was seen to go away, before or after it stopped counting.
-    has_left: bool,
-    /// A start has seen nothing, so this is not stored.
-    #[serde(skip)]
-    is_in_reach: bool,
+    contact: Contact,
+}
+
+/// What was last seen of a store, before or after it stopped counting. A start has seen nothing, so the disk has only
+/// whether it has left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "bool", into = "bool")]
+enum Contact {
+    Unknown,
+    InReach,
+    Left,
+}
+
+impl Contact {
+    fn of(store: &Store) -> Self {
+        if store.has_ended() {
+            Self::Left
+        } else if store.is_in_reach() {
+            Self::InReach
+        } else {
+            Self::Unknown
+        }
+    }
+}
+
+impl From<bool> for Contact {
+    fn from(has_left: bool) -> Self {
+        if has_left { Self::Left } else { Self::Unknown }
+    }
+}
+
+impl From<Contact> for bool {
+    fn from(contact: Contact) -> Self {
+        contact == Contact::Left
+    }
 }
 
 impl Ledger {
@@ -38,9 +72,8 @@ impl Ledger {
     pub fn meet_untrusted(&mut self, heard: &Heard) {
         let mut all = self.dormant.iter_mut();
         if let Some(dormant) = all.find(|dormant| dormant.heard.key() == heard.key()) {
-            dormant.is_in_reach = true;
-            let had_left = std::mem::take(&mut dormant.has_left);
-            self.note_if(had_left, Change::Standing);
+            let before = std::mem::replace(&mut dormant.contact, Contact::InReach);
+            self.note_if(before == Contact::Left, Change::Standing);
         }
     }
 
@@ -54,18 +87,20 @@ impl Ledger {
     /// Returns whether a store of the node had been in reach.
     pub(super) fn leave_dormant(&mut self, node: NodeId) -> bool {
         let mut all = self.dormant.iter_mut();
-        let Some(dormant) = all.find(|dormant| dormant.heard.node == node && dormant.is_in_reach)
+        let Some(dormant) =
+            all.find(|dormant| dormant.heard.node == node && dormant.contact == Contact::InReach)
         else {
             return false;
         };
-        dormant.is_in_reach = false;
-        dormant.has_left = true;
+        dormant.contact = Contact::Left;
         true
     }
 
     pub(super) fn lose_contact_with_dormant(&mut self) {
         for dormant in &mut self.dormant {
-            dormant.is_in_reach = false;
+            if dormant.contact == Contact::InReach {
+                dormant.contact = Contact::Unknown;
+            }
         }
     }
 
@@ -73,12 +108,9 @@ impl Ledger {
         let woken = self
             .dormant
             .extract_if(.., |dormant| counts(dormant.heard.node));
-        for Dormant {
-            heard, has_left, ..
-        } in woken.collect::<Vec<_>>()
-        {
+        for Dormant { heard, contact } in woken.collect::<Vec<_>>() {
             self.learn(&heard);
-            if has_left {
+            if contact == Contact::Left {
                 self.stores
                     .end(&Presence::Left, |store| store.newest.key() == heard.key());
             }
@@ -89,16 +121,14 @@ impl Ledger {
         for store in self.stores.all().filter(|store| !counts(store.newest.node)) {
             self.dormant.push(Dormant {
                 heard: store.newest.heard.clone(),
-                has_left: store.has_ended(),
-                is_in_reach: store.is_in_reach(),
+                contact: Contact::of(store),
             });
         }
         for statement in self.announcements.statements() {
             if !counts(statement.node) && !statement.is_settled(&self.vector) {
                 self.dormant.push(Dormant {
                     heard: statement.heard.clone(),
-                    has_left: false,
-                    is_in_reach: false,
+                    contact: Contact::Unknown,
                 });
             }
         }
