@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::TopicId;
+use osier_core::{Head, TopicId};
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
 use osier_sync::{Commit, DiskError, PruneReport, TopicReport};
 
 use crate::{
+    load::read_heads,
     merge::{Merge, new_entries},
     trust::trust_row,
 };
@@ -101,6 +102,11 @@ impl Committer {
             removed = std::mem::take(&mut topic.removed);
             missed = topic.missed;
         }
+        let mut heads = Vec::new();
+        if !removed.is_empty() {
+            // Without them, checkpoints only list fewer tips.
+            heads = self.heads(commit.topic).unwrap_or_default();
+        }
         vec![TopicReport {
             topic: commit.topic,
             appended: part.appended,
@@ -111,10 +117,16 @@ impl Committer {
             holes: topic.hole_count,
             withheld: part.withheld,
             removed,
+            heads,
             missed,
             is_chain_partial: topic.is_chain_partial.clone(),
             missing_text: topic.missing_text,
         }]
+    }
+
+    fn heads(&self, topic: TopicId) -> Option<Vec<Head>> {
+        let view = self.store.snapshot(topic).ok()?;
+        read_heads(&view).ok()
     }
 
     /// Prunes without a pause, because the next session must start from the new floor (`SES-30`).

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{NodeId, Role, Ticket, TopicId, limit::CHECKPOINT_TIPS_MAX};
+use osier_core::{Head, NodeId, Role, Ticket, TopicId, limit::CHECKPOINT_TIPS_MAX};
 use osier_roster::Log;
 use osier_session::{Keep, Source, View, ViewError};
 use osier_store::{ControlRow, Retention, Store, StoreError, TopicRecord};
@@ -47,12 +47,7 @@ pub fn load(
     let cut_off = store
         .cut_off_tip(topic, me)
         .map_err(failed("reading revoked entries"))?;
-    let mut heads = Vec::new();
-    if view.summary().authors <= CHECKPOINT_TIPS_MAX as u64 {
-        heads = view
-            .heads(None, CHECKPOINT_TIPS_MAX)
-            .map_err(LoadError::Unusable)?;
-    }
+    let heads = read_heads(&view).map_err(LoadError::Unusable)?;
     let mut roster = None;
     if ticket.closed_space() == Some(topic) {
         roster = stored_roster(store, topic)?;
@@ -80,6 +75,14 @@ pub fn load(
         forks: store.forks(topic).map_err(failed("reading forks"))?,
         ticket,
     })
+}
+
+/// All heads, or none if a checkpoint has no room for so many authors.
+pub(crate) fn read_heads(view: &dyn View) -> Result<Vec<Head>, ViewError> {
+    if view.summary().authors > CHECKPOINT_TIPS_MAX as u64 {
+        return Ok(Vec::new());
+    }
+    view.heads(None, CHECKPOINT_TIPS_MAX)
 }
 
 /// `None` if the store has no record of this closed space.

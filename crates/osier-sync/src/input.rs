@@ -310,6 +310,8 @@ pub struct TopicReport {
     pub withheld: Vec<EntryHash>,
     /// Entries removed by a revocation.
     pub removed: Vec<EntryHash>,
+    /// After a removal, the new heads, as in [`TopicSetup::heads`].
+    pub heads: Vec<Head>,
     /// An author's access changed, and entries that may now be valid were dropped earlier.
     pub missed: bool,
     /// Whether the store holds only part of the chain that an author's cut names. It lists at least the authors for

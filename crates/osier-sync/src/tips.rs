@@ -54,8 +54,7 @@ impl OwnTips {
         tips
     }
 
-    /// Starts afresh, as after a revocation, which turns unknown entries into tips.
-    pub(crate) fn unknown_before(last: Lsn) -> Self {
+    fn unknown_before(last: Lsn) -> Self {
         Self {
             after: last,
             upto: last,

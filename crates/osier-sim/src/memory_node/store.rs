@@ -38,6 +38,7 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
         // In-memory nodes use only open topics.
         withheld: Vec::new(),
         removed: Vec::new(),
+        heads: Vec::new(),
         missed: false,
         is_chain_partial: BTreeMap::new(),
         missing_text: None,

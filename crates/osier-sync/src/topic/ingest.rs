@@ -392,7 +392,8 @@ impl Topic {
         let has_removed = !report.removed.is_empty();
         if has_removed {
             self.own.forget_deps();
-            self.tips = OwnTips::unknown_before(report.last);
+            // The entries before the removed ones are tips now, and only the store knows them.
+            self.tips = OwnTips::new(&report.heads, report.last);
         } else {
             self.has_forks |= !report.forked.is_empty();
             let is_linear = report.holes == 0 && !self.has_forks;

@@ -345,6 +345,7 @@ impl Harness {
                     holes: self.holes,
                     withheld: Vec::new(),
                     removed: Vec::new(),
+                    heads: Vec::new(),
                     missed: false,
                     is_chain_partial: BTreeMap::new(),
                     missing_text: None,

@@ -38,6 +38,7 @@ fn a_write_below_the_floor_is_refused() {
         holes: 0,
         withheld: Vec::new(),
         removed: Vec::new(),
+        heads: Vec::new(),
         missed: false,
         is_chain_partial: BTreeMap::new(),
         missing_text: None,
