@@ -11,6 +11,8 @@ use osier_status::RosterError;
 
 use crate::proof::Drained;
 
+pub(crate) const NO_CACHE: &str = "it keeps only recent history, so it cannot serve a light node";
+
 pub(crate) fn cut(reason: CutReason) -> String {
     match reason {
         CutReason::Truncated { floor: Some(floor) } => {

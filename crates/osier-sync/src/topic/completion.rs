@@ -178,11 +178,9 @@ impl Topic {
         // Every trusted node has a record, and none is evicted.
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
         let providers = peers.map(|(node, peer)| {
-            // A member that serves no cache would block a majority whenever it is a neighbour (`POL-216`).
-            let cannot_vote = self.is_light() && peer.serves_nobody() && !self.is_archive(*node);
             let facts = ProviderFacts {
                 trust: self.trust.trusted(*node),
-                connected: peer.is_connected() && !cannot_vote,
+                connected: peer.is_connected() && !self.refuses_cache(*node),
                 outcome: peer.outcome.clone(),
                 ask_after: peer.retry_at,
                 account: self.account(*node),
@@ -593,9 +591,11 @@ impl Topic {
             reason: reason.to_owned(),
         };
         match reason {
+            _ if self.refuses_cache(node) => DegradedReason::Refused {
+                reason: reason::NO_CACHE.to_owned(),
+            },
             Reason::NotConnected | Reason::Lost
-                if self.account(node) == Account::Ahead
-                    && (self.completion.has_provider || !self.is_light()) =>
+                if self.account(node) == Account::Ahead && self.reports_lack() =>
             {
                 let ahead = reason::ahead(self.ledger.lack(node));
                 lost(&format!("it is not connected; {ahead}"))

@@ -194,6 +194,26 @@ impl Topic {
         }
     }
 
+    /// Whether a member has refused this node a cache, as one that prunes does. It has no vote (`POL-216`).
+    pub(crate) fn refuses_cache(&self, node: NodeId) -> bool {
+        self.is_light()
+            && !self.is_archive(node)
+            && self
+                .peers
+                .get(&node)
+                .is_some_and(|peer| peer.serves_nobody())
+    }
+
+    /// Whether a failure should name what an absent archive has announced. A cache is meant to lack entries, which
+    /// matters only if a provider in reach lacks them too.
+    pub(crate) fn reports_lack(&self) -> bool {
+        let mut peers = self.peers.iter();
+        !self.is_light()
+            || peers.any(|(node, peer)| {
+                peer.is_connected() && self.trusts(*node) && !self.refuses_cache(*node)
+            })
+    }
+
     /// The providers whose logs keep the cache current.
     fn followed(&self) -> Vec<NodeId> {
         self.peers_where(|node, peer| peer.is_reached() && self.timelines.feeds_cache(node))

@@ -1,11 +1,13 @@
 //! A node that cannot finish says so in time, and says what would help (`POL-17`, `CMP-210`).
 
-use osier_core::Role;
+use osier_core::{Control, Role};
 use osier_sim::{Action, MS, NodeSpec, SEC};
-use osier_status::{NextStep, TopicPhase};
-use osier_sync::Rule;
+use osier_status::{DegradedReason, NextStep, TopicPhase};
+use osier_sync::{Rule, Unproven};
 
-use super::support::{joined_through, no_violation, phase, start_all, tuned, world};
+use super::support::{
+    entries, joined_through, no_violation, phase, reaches, start_all, tuned, world,
+};
 
 const ARCHIVE: usize = 0;
 const MEMBER: usize = 1;
@@ -104,4 +106,71 @@ fn a_former_server_points_to_the_present_one() {
         world.detail(ARCHIVE, 0).unwrap().next_step,
         Some(NextStep::AskArchive(world.node_id(successor)))
     );
+}
+
+/// POL-216.
+#[test]
+fn a_light_node_blames_an_outage_on_the_archive_alone() {
+    let light = with_majority(NodeSpec::light(10).trusting(OTHER, 200, Role::Replay));
+    let mut world = joined_through(
+        &[ARCHIVE, OTHER],
+        vec![NodeSpec::archive(), light, NodeSpec::replay(5)],
+    );
+    start_all(&mut world);
+    world.publish(ARCHIVE, 0, 300);
+    let window = world.open_timeline(MEMBER, 0, None, 5);
+    world.run_for(30 * SEC);
+    world.stop(ARCHIVE);
+    world.run_for(30 * SEC);
+    no_violation(&world);
+
+    let Some(Unproven::Failed(reasons)) = world.screen(window).unproven else {
+        panic!("the window has not failed");
+    };
+    let cause = "it is not connected".to_owned();
+    let outage = (
+        world.node_id(ARCHIVE),
+        DegradedReason::ProviderLost { cause },
+    );
+    assert!(reasons.contains(&outage), "{reasons:?}");
+    let mut providers = world.state(MEMBER, 0).unwrap().providers.into_iter();
+    let replay = providers
+        .find(|provider| provider.role == Role::Replay)
+        .unwrap();
+    assert_eq!(
+        replay.detail,
+        "it keeps only recent history, so it cannot serve a light node"
+    );
+}
+
+/// CMP-222: only the tips of the archive's last checkpoint can show that nothing is lost.
+#[test]
+fn a_rollback_after_a_revocation_needs_no_declaration() {
+    let mut world = tuned(
+        vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()],
+        |knobs| knobs.granted = 1,
+    );
+    start_all(&mut world);
+    for writer in [MEMBER, OTHER] {
+        let grant = Control::Grant {
+            node: world.node_id(writer),
+            rank: Control::WRITER_RANK,
+            role: Role::Peer,
+        };
+        world.publish_control(ARCHIVE, 0, &grant);
+    }
+    world.run_for(5 * SEC);
+    world.act(&Action::BackUp { node: ARCHIVE });
+    world.publish(OTHER, 0, 2);
+    world.run_for(5 * SEC);
+    world.revoke(0, world.node_id(OTHER), 1);
+    world.run_for(5 * SEC);
+    assert_eq!(entries(&world, ARCHIVE), 4);
+
+    world.stop(ARCHIVE);
+    world.roll_back(ARCHIVE);
+    world.publish(MEMBER, 0, 1);
+    world.run_for(5 * SEC);
+    world.start(ARCHIVE);
+    reaches(&mut world, ARCHIVE, 5, 60 * SEC);
 }

@@ -125,6 +125,8 @@ impl Topic {
                 absent.extend(unseen.iter().copied().filter(is_absent));
             }
         }
+        // An archive that has just started lists members too, and a light node keeps no link to those.
+        absent.retain(|node| !self.is_light() || self.is_archive(*node));
         absent.sort_unstable();
         absent.dedup();
         absent

@@ -73,7 +73,6 @@ impl Topic {
         });
         self.update_buckets(cx);
         self.reset_buckets(cx);
-
         self.fall_behind(BehindCause::Gap, cx);
         self.facts_changed = true;
     }

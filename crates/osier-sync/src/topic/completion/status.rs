@@ -132,7 +132,7 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
             _ => None,
         },
         outcome: outcome_kind(peer).into(),
-        detail: detail(peer),
+        detail: detail(topic, node, peer),
         caveat: topic.caveat(node),
         session: peer.progress.session,
         received: peer.progress.received,
@@ -176,12 +176,13 @@ pub(crate) fn outcome_kind(peer: &Peer) -> ProviderOutcome {
     }
 }
 
-fn detail(peer: &Peer) -> String {
+fn detail(topic: &Topic, node: NodeId, peer: &Peer) -> String {
     match peer.reported_outcome() {
         Outcome::Unasked | Outcome::Lost => String::new(),
         Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => phase.as_str().to_owned(),
         Outcome::Drained(proof) => reason::entries(proof.evidence.entries()),
         Outcome::Cut(reason) => reason::cut(*reason),
+        Outcome::Refused { .. } if topic.refuses_cache(node) => reason::NO_CACHE.to_owned(),
         Outcome::Refused { reason, .. } => reason::refused(*reason).to_owned(),
     }
 }

@@ -363,8 +363,7 @@ impl Topic {
         let is_ahead = ledger.account(node, answer.is_some()) == Account::Ahead;
         let ahead = reason::ahead(ledger.lack(node));
         let Some(answer) = answer else {
-            // A cache is meant to lack entries. That matters only if another archive lacks them too.
-            let cause = if is_ahead && (self.completion.has_provider || !self.is_light()) {
+            let cause = if is_ahead && self.reports_lack() {
                 format!("it is not connected; {ahead}")
             } else {
                 "it is not connected".to_owned()
