@@ -3,7 +3,10 @@
 //! Most of the evidence comes anyway: an archive gossips a checkpoint and a watermark within about
 //! a second of a change. A session is opened only for what those leave pending.
 
-use std::{collections::VecDeque, ops::RangeInclusive};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    ops::RangeInclusive,
+};
 
 use osier_core::{Currency, Duration, EntryHash, Instant, NodeId, Role, Seq};
 use osier_policy::{Archived, Heard, Outcome};
@@ -115,8 +118,9 @@ impl Topic {
         is_written_here: bool,
         cx: &Context<'_>,
     ) {
-        // Entries have left the quarantine, and some may be this node's.
-        if appended.len() > links.len() {
+        let submitted: BTreeSet<EntryHash> = links.iter().map(|link| link.hash).collect();
+        if appended.iter().any(|(_, hash)| !submitted.contains(hash)) {
+            // Entries have left the quarantine, and some may be this node's.
             self.on_own_chain_changed(cx.now);
         }
         let mut own = links.iter().filter(|link| link.author == cx.me).peekable();
