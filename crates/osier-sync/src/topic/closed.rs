@@ -16,7 +16,7 @@ mod intake;
 use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::{CompletenessRecord, Instant, NodeId, Role, TopicId, WriteAccess};
-use osier_policy::{Outcome, Rank, Standing};
+use osier_policy::{Rank, Standing};
 use osier_roster::{Halt, Log};
 use osier_status::{BehindCause, RosterError};
 
@@ -282,16 +282,8 @@ impl Topic {
 
     /// A refusal because of the roster, by either side, says nothing once that has changed.
     fn ask_admitted_again(&mut self, cx: &Context<'_>) {
-        let refused = self.peers_where(|node, peer| {
-            let is_refused = matches!(
-                peer.outcome,
-                Outcome::Refused {
-                    reason: osier_core::RefuseReason::Roster,
-                    ..
-                }
-            );
-            is_refused && self.admits(node)
-        });
+        let refused =
+            self.peers_where(|node, peer| peer.is_refused_by_roster() && self.admits(node));
         for node in refused {
             self.peer_mut(node, cx.now).reset_outcome();
             self.facts_changed = true;

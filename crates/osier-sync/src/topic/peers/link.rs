@@ -1,6 +1,6 @@
 //! Reachability and redialling. A peer is reachable through gossip or a session connection.
 
-use osier_core::{Instant, NodeId, RefuseReason};
+use osier_core::{Instant, NodeId};
 use osier_policy::{Outcome, Phase, no_provider_at};
 use osier_status::{BehindCause, SyncEvent};
 
@@ -219,16 +219,12 @@ impl Topic {
     /// An archive that has finished a session of its own has a roster that admits this node. Its refusal may have come
     /// after an outage, and so with a long backoff.
     pub(crate) fn ask_again_if_admitted(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let is_refused = |peer: &Peer| {
-            matches!(
-                peer.outcome,
-                Outcome::Refused {
-                    reason: RefuseReason::Roster,
-                    ..
-                }
-            )
-        };
-        if self.is_archive(node) && self.peers.get(&node).is_some_and(|peer| is_refused(peer)) {
+        if self.is_archive(node)
+            && self
+                .peers
+                .get(&node)
+                .is_some_and(|peer| peer.is_refused_by_roster())
+        {
             self.peer_mut(node, cx.now).reset_outcome();
             self.facts_changed = true;
         }

@@ -262,6 +262,17 @@ impl Peer {
         )
     }
 
+    /// Whether either side has refused the last session because of its roster.
+    pub(crate) const fn is_refused_by_roster(&self) -> bool {
+        matches!(
+            self.outcome,
+            Outcome::Refused {
+                reason: RefuseReason::Roster,
+                ..
+            }
+        )
+    }
+
     pub(crate) fn may_ask(&self, now: Instant) -> bool {
         self.session.is_none() && self.retry_at.is_none_or(|at| at <= now)
     }
