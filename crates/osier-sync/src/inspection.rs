@@ -11,7 +11,7 @@ use crate::{
     chains::read_ends,
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
-    timeline::read_log,
+    log::read_log,
 };
 
 /// A request to the driver, which answers it with the result of [`Inspection::run`].
@@ -136,8 +136,11 @@ fn holds_chains(
         }
         stretches.push(stretch);
     }
-    if !has_gap {
+    if !has_gap || adds_up(&reached, &stretches, checkpoint.set(), budget) {
         return Ok(true);
+    }
+    if checkpoint.after() == 0 {
+        return Ok(false);
     }
     // The tips leave out the beginning of the signer's log. If the signer is this node before a rollback, the local log
     // begins the same.
@@ -149,14 +152,24 @@ fn holds_chains(
         reached.insert(entry.hash());
         Ok(())
     })?;
-    let mut surplus: SetSum = reached.into_iter().collect();
-    if surplus.count() < checkpoint.set().count() {
-        return Ok(false);
+    Ok(adds_up(&reached, &stretches, checkpoint.set(), budget))
+}
+
+/// Whether `reached` has the sum `wanted`, apart from entries that have filled gaps.
+fn adds_up(
+    reached: &BTreeSet<EntryHash>,
+    stretches: &[Stretch],
+    wanted: SetSum,
+    budget: &mut u64,
+) -> bool {
+    let mut surplus: SetSum = reached.iter().copied().collect();
+    if surplus.count() < wanted.count() {
+        return false;
     }
-    surplus.subtract(&checkpoint.set());
+    surplus.subtract(&wanted);
     // Few gaps are the likeliest and the cheapest to try.
     let mut gaps = 0..=stretches.len();
-    Ok(gaps.any(|gaps| fills_gaps(surplus, &stretches, gaps, budget)))
+    gaps.any(|gaps| fills_gaps(surplus, stretches, gaps, budget))
 }
 
 /// The entries between a tip and the next tip or gap below it, newest first.

@@ -44,6 +44,7 @@ mod engine;
 mod input;
 mod inspection;
 pub mod limit;
+mod log;
 mod output;
 mod own_chain;
 mod pace;

@@ -20,7 +20,6 @@ use osier_policy::Archived;
 use osier_session::{Anchor, Lsn, Mark, MarkRange, Subjects, UnreadCount, UnreadQuery, ValueQuery};
 use osier_status::DegradedReason;
 
-pub(crate) use self::stored::read_log;
 pub use self::{
     compose::{Composer, Composition, News},
     message::{Message, Removal, Unproven},

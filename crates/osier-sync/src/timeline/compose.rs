@@ -16,11 +16,11 @@ use osier_session::{
 use super::{
     Messages, Scope, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon,
     message::{Message, Removal, Unproven},
-    stored::{NEW_ENTRIES_MAX, Stored, read_log, stored_message},
+    stored::{NEW_ENTRIES_MAX, Stored, stored_message},
     value::Values,
     values::{OwnEntries, Sources, StoredValues},
 };
-use crate::{authors::Authors, limit::TIMELINE_MESSAGES_MAX};
+use crate::{authors::Authors, limit::TIMELINE_MESSAGES_MAX, log::read_log};
 
 /// What has happened since the last composition.
 #[derive(Debug, Default)]
@@ -306,7 +306,7 @@ impl Composer {
         Ok(())
     }
 
-    /// A count by position beats one by date, and of two archives the one that has more.
+    /// The greatest count wins, even one by date: the provider that can count by position may lag (`VAL-12`).
     fn count(
         &self,
         view: &dyn View,
@@ -314,7 +314,7 @@ impl Composer {
         query: &UnreadQuery,
     ) -> Result<UnreadCount, ViewError> {
         let counts = state.iter().flat_map(|state| &state.unread);
-        match counts.max_by_key(|found| (!found.is_by_date, found.count, found.has_more)) {
+        match counts.max_by_key(|found| (found.count, !found.is_by_date, found.has_more)) {
             Some(found) => Ok(*found),
             None => query.count(view, state.and_then(|state| state.own_log), self.me),
         }

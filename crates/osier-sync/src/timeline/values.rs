@@ -11,10 +11,10 @@ use osier_policy::Archived;
 use osier_session::{Labelled, Lookup, Lsn, Mark, Subjects, ValueSet, View, ViewError};
 
 use super::{
-    stored::{NEW_ENTRIES_MAX, read_log},
+    stored::NEW_ENTRIES_MAX,
     value::{Value, Values},
 };
-use crate::authors::Authors;
+use crate::{authors::Authors, log::read_log};
 
 /// Where the values of one composition come from.
 pub(super) struct Sources<'a> {

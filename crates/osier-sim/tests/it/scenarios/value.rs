@@ -3,7 +3,7 @@
 use osier_core::{Control, Entry, Role, Verified, testing::Chain};
 use osier_session::{Mark, ReadMark};
 use osier_sim::{Flaw, MS, NodeSpec, SEC, World};
-use osier_sync::{Message, TimelineId, Values};
+use osier_sync::{Message, Rule, TimelineId, Values};
 
 use super::support::{no_violation, start_all, tuned};
 
@@ -444,4 +444,70 @@ fn a_proven_screen_with_an_overwritten_or_retracted_value_is_found() {
         let what = &world.violation().expect("the check fails").what;
         assert!(what.contains(expected), "{what}");
     }
+}
+
+/// `VAL-12`: the mark names only the log of the archive that lags.
+#[test]
+fn a_count_by_position_does_not_hide_the_messages_of_another_archive() {
+    let light = NodeSpec::light(100).trusting(OTHER, 100, Role::Archive);
+    let mut world = with_values(vec![NodeSpec::archive(), light, NodeSpec::archive()], None);
+    start_all(&mut world);
+    world.publish(ARCHIVE, 0, 1);
+    world.run_for(10 * SEC);
+    world.stop(ARCHIVE);
+    let window = world.open_timeline(LIGHT, 0, None, 10);
+    newest(&mut world, window, 10 * SEC);
+    let mark = world.screen(window).read_mark;
+    world.start(ARCHIVE);
+    world.run_for(30 * SEC);
+
+    world.partition(&[ARCHIVE], &[OTHER]);
+    world.publish(ARCHIVE, 0, 3);
+    world.run_for(SEC);
+    let count = world.open_unread(LIGHT, 0, mark);
+    world.run_for(SEC);
+    let shown = world.screen(count);
+    assert_eq!(
+        (shown.unproven, shown.unread.count, shown.unread.is_by_date),
+        (None, 3, true)
+    );
+}
+
+/// `VAL-9`: the entry that clears the reaction is too old for the voter's store, and for the archive's page.
+#[test]
+fn a_voter_that_has_pruned_brings_back_no_cleared_reaction() {
+    let (peer, replay, reader) = (1, 2, 3);
+    let mut voting = NodeSpec::replay(5)
+        .trusting(peer, 200, Role::Peer)
+        .trusting(replay, 200, Role::Replay);
+    voting.rule = Rule::StrictMajority;
+    let mut world = with_values(
+        vec![
+            NodeSpec::archive(),
+            NodeSpec::peer(),
+            NodeSpec::replay(5),
+            voting,
+        ],
+        None,
+    );
+    let now = world.wall(ARCHIVE).as_millis();
+    let message = author(&world, 0).at(now).next(b"Monday");
+    let mut fickle = author(&world, 1);
+    let mut entries = reactions(&world, &message, 60);
+    entries.push(fickle.at(now).set_on(&message, "reaction", Some("no")));
+    entries.push(
+        fickle
+            .at(now - 7_200_000)
+            .set_on(&message, "reaction", None),
+    );
+    entries.extend((0..100).map(|_| fickle.next(b"text")));
+    entries.push(message);
+    world.preload(ARCHIVE, entries);
+    start_all(&mut world);
+    world.run_for(30 * SEC);
+    let window = world.open_timeline(reader, 0, None, 1);
+    assert_eq!(
+        texts(&newest(&mut world, window, 3 * SEC).values),
+        ["yes"; 50]
+    );
 }

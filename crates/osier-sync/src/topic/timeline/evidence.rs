@@ -171,10 +171,10 @@ impl Evidence {
         }
     }
 
-    /// Whether a proven window takes from it. A provider that has pruned only votes on a subject's values, because it
+    /// Whether a proven window takes from it. A provider that has pruned only votes on a window with values, because it
     /// may have pruned the entry that replaces one.
     pub(super) fn is_shown_in(&self, scope: &Scope) -> bool {
-        self.summary.coverage.is_complete() || !matches!(scope, Scope::Values(_))
+        self.summary.coverage.is_complete() || !scope.has_values()
     }
 
     /// The part of the provider's log that it reflects. The snapshot may be a few entries past its checkpoint.
