@@ -43,11 +43,11 @@ pub(crate) struct Args {
     /// Put all features and most faults into every run, instead of a few.
     #[arg(long, conflicts_with_all = ["storage", "groups"])]
     crowded: bool,
-    /// Print which features have met which faults, and which exemptions were needed.
+    /// Print which features have met which faults, and which exemptions applied.
     #[arg(long, conflicts_with_all = ["storage", "groups"])]
     pub(crate) reach: bool,
     /// Check without one of the exemptions that `--reach` lists.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["storage", "groups"])]
+    #[arg(long, value_name = "NAME", hide_possible_values = true, conflicts_with_all = ["storage", "groups"])]
     without: Option<Exemption>,
     /// Run one node against a faulty bucket, instead of a network of nodes.
     #[arg(long, conflicts_with_all = ["set", "scenario", "shrink", "twice"])]

@@ -192,7 +192,7 @@ impl fmt::Display for ReachTable {
             }
             writeln!(f, "\n")?;
         }
-        writeln!(f, "Runs that needed an exemption:")?;
+        writeln!(f, "Runs in which an exemption applied:")?;
         for exemption in Exemption::iter() {
             writeln!(
                 f,

@@ -62,7 +62,9 @@ pub(crate) fn run(mut world: World, story: impl FnOnce(&mut World)) -> Outcome {
         Setting::Topics
     };
     Outcome {
-        reach: world.reach.table(setting, world.checks.needed_exemptions()),
+        reach: world
+            .reach
+            .table(setting, world.checks.applied_exemptions()),
         violation: world.violation().cloned(),
         virtual_time: world.now(),
         event_count: world.event_count,

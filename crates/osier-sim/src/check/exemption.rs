@@ -1,16 +1,15 @@
 //! The one list of cases in which a check lets pass what it would otherwise report.
 //!
-//! A check asks [`Checks::excuses`] last, once it knows that the case applies. `sim --reach` therefore shows how many
-//! runs need each exemption, and `--without NAME` shows what it hides.
+//! A check asks [`Checks::excuses`] last, once it knows that the case applies. `sim --reach` therefore shows in how many
+//! runs each exemption applied, and `--without NAME` shows what it hides.
 
 use std::{cell::RefCell, collections::BTreeSet};
 
 use super::Checks;
 
 /// The values of the knob `without`.
-#[derive(
-    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter, strum::EnumString,
-)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter, clap::ValueEnum)]
+#[value(rename_all = "verbatim")]
 pub enum Exemption {
     // What "complete" and "proven" do not promise.
     /// An entry that a revocation or a cut has removed is no part of the history.
@@ -75,7 +74,7 @@ pub enum Exemption {
 pub(super) struct Exemptions {
     without: u64,
     /// Checks only read the world.
-    needed: RefCell<BTreeSet<Exemption>>,
+    applied: RefCell<BTreeSet<Exemption>>,
 }
 
 impl Exemptions {
@@ -87,7 +86,7 @@ impl Exemptions {
     }
 
     pub(super) fn grant(&self, exemption: Exemption) -> bool {
-        self.needed.borrow_mut().insert(exemption);
+        self.applied.borrow_mut().insert(exemption);
         self.without != exemption as u64
     }
 }
@@ -97,7 +96,7 @@ impl Checks {
         self.exemptions.grant(exemption)
     }
 
-    pub(crate) fn needed_exemptions(&self) -> BTreeSet<Exemption> {
-        self.exemptions.needed.borrow().clone()
+    pub(crate) fn applied_exemptions(&self) -> BTreeSet<Exemption> {
+        self.exemptions.applied.borrow().clone()
     }
 }

@@ -33,11 +33,16 @@ impl World {
     }
 
     /// A disk that was wiped or restored is an absent archive. It was seen to leave if a complete
-    /// archive saw that, and is still an archive with the same disk.
+    /// archive saw that, and is still a trusted archive with the same disk.
     fn has_lost_an_archives_disk(&self, core: &Core) -> bool {
         let can_testify = |witness: &NodeIndex| {
             let roster = self.roster(core.nodes[0]).map(|log| log.roster());
+            let mut others = core.nodes.iter().filter(|node| *node != witness);
             core.nodes.contains(witness)
+                && others.any(|node| {
+                    self.archives_trusted_by(*node, core.topic)
+                        .contains(witness)
+                })
                 && !self.checks.has_lost_disk(*witness)
                 && roster
                     .is_none_or(|roster| roster.archives().contains_key(&self.node_id(*witness)))

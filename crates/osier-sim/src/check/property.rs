@@ -33,7 +33,7 @@ pub(crate) struct Truth {
     holders: BTreeSet<(EntryHash, NodeIndex)>,
     /// When each entry first became durable anywhere.
     written: BTreeMap<EntryHash, Time>,
-    /// When an entry that had arrived without its text gained it.
+    /// When an entry that had arrived without its text gained it, or one that was removed came back.
     filled: BTreeMap<(NodeIndex, EntryHash), Time>,
     /// By receiver: the archive, an entry that it announced, and when that first arrived.
     announced: BTreeMap<(NodeIndex, TopicId), BTreeMap<(NodeIndex, EntryHash), Time>>,
@@ -84,6 +84,9 @@ impl Truth {
     ) {
         let wall = wall.max(self.clocks.get(&node).copied().unwrap_or_default());
         let taken = self.taken.entry((node, topic)).or_default();
+        if taken.contains_key(&hash) {
+            self.filled.insert((node, hash), time);
+        }
         taken.entry(hash).or_insert(Moment { time, wall });
         self.holders.insert((hash, node));
         self.written.entry(hash).or_insert(time);

@@ -113,8 +113,9 @@ impl World {
         let topic = claim.topic;
         for (_, hash) in &self.dropped_text {
             let is_own_choice = self.dropped_text.contains(&(node, *hash));
-            let was_held = self.checks.truth.had((node, topic), hash, self.now + 1);
-            if is_own_choice || !was_held || self.has_text(node, topic, hash) {
+            // Whether it should hold the entry at all is checked elsewhere.
+            let is_held = self.checks.has(node, topic, hash);
+            if is_own_choice || !is_held || self.has_text(node, topic, hash) {
                 continue;
             }
             // This node may have a retraction that the archive has yet to get.

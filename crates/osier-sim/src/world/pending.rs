@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, NodeId, TopicId, Writing};
-use osier_sync::Archived;
+use osier_store::ControlRow;
+use osier_sync::{AccessList, Archived};
 
 use super::World;
 use crate::{
@@ -116,15 +117,11 @@ impl World {
             {
                 continue;
             }
-            let rows = self.nodes[0]
-                .storage
-                .store
-                .control(topic)
-                .expect("memory can be read");
-            let access =
-                osier_sync::AccessList::read(rows.iter().map(osier_store::ControlRow::parts));
-            if self.is_cache(index, topic) && access.grant(self.node_id(index)) == Some(false) {
-                let allowed = access.revoked_after(self.node_id(index));
+            let access = self.access_at(&[0], topic);
+            // The owner may have lost a revocation with its disk.
+            let known = self.access_at(&[0, index], topic);
+            if self.is_cache(index, topic) && known.grant(self.node_id(index)) == Some(false) {
+                let allowed = known.revoked_after(self.node_id(index));
                 if self.archived(index, topic)?.pending(allowed) == 0
                     && self.checks.excuses(Exemption::RevokedWriter)
                 {
@@ -153,5 +150,15 @@ impl World {
             }
         }
         None
+    }
+
+    /// What the records on these disks say together.
+    fn access_at(&self, nodes: &[NodeIndex], topic: TopicId) -> AccessList {
+        let mut rows = Vec::new();
+        for node in nodes {
+            let store = &self.nodes[*node].storage.store;
+            rows.extend(store.control(topic).expect("memory can be read"));
+        }
+        AccessList::read(rows.iter().map(ControlRow::parts))
     }
 }
