@@ -91,7 +91,7 @@ impl Topic {
     }
 
     /// The last own entry that no revocation has removed.
-    fn last_allowed_own(&self, me: NodeId) -> Option<Seq> {
+    pub(super) fn last_allowed_own(&self, me: NodeId) -> Option<Seq> {
         match self.write_denial(me) {
             None => self.own.last(),
             Some(_) => self.own.last().min(self.revoked_after(me)),

@@ -239,3 +239,40 @@ fn entries_that_a_second_join_brings_back_are_pending_until_the_server_has_them(
         clears(&mut world, member, 120 * SEC);
     }
 }
+
+/// LGT-9: the second archive has yet to hear of the grant, and rejects the entries.
+#[test]
+fn what_a_revocation_has_kept_does_not_stay_pending() {
+    let (owner, archive, light) = (0, 1, 2);
+    let mut world = tuned(
+        vec![
+            NodeSpec::archive(),
+            NodeSpec::archive(),
+            NodeSpec::light(10),
+        ],
+        |knobs| knobs.granted = 1,
+    );
+    let grant = |world: &mut World, node, rank, role| {
+        let node = world.node_id(node);
+        world.publish_control(owner, 0, &Control::Grant { node, rank, role });
+        world.run_for(10 * SEC);
+    };
+    start_all(&mut world);
+    grant(&mut world, archive, 100, Role::Archive);
+    world.stop(archive);
+    grant(&mut world, light, Control::WRITER_RANK, Role::Peer);
+    world.publish(owner, 0, 100);
+    world.run_for(30 * SEC);
+    world.publish(light, 0, 2);
+    world.run_for(SEC);
+    world.revoke(0, world.node_id(light), 0);
+    world.run_for(SEC);
+    world.stop(owner);
+
+    world.start(archive);
+    world.run_for(60 * SEC);
+    assert_eq!(world.pending(light, 0), Some(2));
+    world.stop(archive);
+    world.start(owner);
+    clears(&mut world, light, 120 * SEC);
+}

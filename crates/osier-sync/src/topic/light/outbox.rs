@@ -64,13 +64,14 @@ impl Topic {
             return;
         };
         let outbox = &light.outbox;
-        if outbox.delivery.is_some() || self.last_own(cx.me) < Some(order.outbox) {
+        // What a revocation has kept is still owed to the archives.
+        let upto = self.last_allowed_own(cx.me);
+        if outbox.delivery.is_some() || upto < Some(order.outbox) {
             return;
         }
         let Some(archive) = self.recipient(outbox.failed_at, cx.me) else {
             return;
         };
-        let upto = self.last_own(cx.me);
         if !self.confirms_entries(archive) && upto <= outbox.passed_on {
             return;
         }
@@ -124,7 +125,9 @@ impl Topic {
                 *reason == RefuseReason::StoreError
             }
             // The archive has lost a grant that this node knows. A revocation has a status of its own.
-            SessionEvent::ClientEnded(ClientEnd::Delivered) => self.write_denial(cx.me).is_none(),
+            SessionEvent::ClientEnded(ClientEnd::Delivered) => {
+                Some(first_pending) <= self.last_allowed_own(cx.me)
+            }
             _ => false,
         };
         if let Some(light) = &mut self.light
