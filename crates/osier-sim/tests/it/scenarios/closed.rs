@@ -301,3 +301,31 @@ fn proven(world: &mut World, window: TimelineId) -> Option<usize> {
     no_violation(world);
     shown.unproven.is_none().then_some(shown.messages.len())
 }
+
+/// CMP-222.
+#[test]
+fn a_server_that_is_rolled_back_into_its_first_sync_needs_no_declaration() {
+    let successor = 1;
+    let mut world = tuned(
+        vec![NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()],
+        |knobs| {
+            knobs.closed = 1;
+            knobs.archives = 2;
+        },
+    );
+    world.start(successor);
+    world.run_for(SEC);
+    assert!(!world.state(successor, 0).unwrap().has_everything);
+    world.act(&Action::BackUp { node: successor });
+    world.start(SERVER);
+    world.start(2);
+    write(&mut world, SERVER, 3);
+    world.run_for(20 * SEC);
+    world.move_space(SERVER, successor);
+    world.run_for(20 * SEC);
+
+    world.stop(successor);
+    world.roll_back(successor);
+    world.start(successor);
+    reaches(&mut world, successor, 3, 60 * SEC);
+}

@@ -4,7 +4,7 @@
 //! chain. Recovery ends when another archive confirms the history, or a person decides. An archive
 //! also ends it by reading its bucket, meeting its members and accounting for the other archives.
 
-use osier_core::{Instant, NodeId, Role, StoreId, Timestamp};
+use osier_core::{Currency, Instant, NodeId, Role, StoreId, Timestamp};
 use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive, no_provider_at};
 use osier_session::MissingText;
 use osier_status::{BehindCause, CommandError, TopicPhase};
@@ -102,6 +102,11 @@ impl Topic {
             self.duplicate_seen = Some(cx.now);
         }
         if is_this_store {
+            // The copy dates from before the store was first complete. The ledger accounts for the difference, as after any
+            // rollback, and no other archive may be left to confirm it again (`CMP-222`).
+            if checkpoint.currency != Currency::Partial && self.is_only_archive(cx.me) {
+                self.completeness.has_everything = true;
+            }
             if self.ledger.holds(heard) {
                 // Nothing was lost. Later checkpoints must still supersede this one.
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
