@@ -13,6 +13,7 @@ use osier_view::{
 use redb::ReadTransaction;
 
 use crate::{
+    acl::revoke,
     error::{Cause, Result, view},
     index::order::view::OrderView,
     log, offload,
@@ -376,6 +377,12 @@ impl View for Snapshot {
                 outlines.push(log::outline(key::fields(key.value())?, row.value())?);
             }
             Ok(outlines)
+        })
+    }
+
+    fn is_revoked_tip(&self, hash: &EntryHash) -> Result<bool, ViewError> {
+        view("reading revoked entries", || {
+            revoke::is_revoked_tip(&self.tables, self.no, hash)
         })
     }
 

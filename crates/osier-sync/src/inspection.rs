@@ -35,6 +35,8 @@ pub(crate) struct TipsQuestion {
     pub(crate) checkpoints: Vec<TipsToCheck>,
     /// Whether to follow the chains entry by entry if some chain has a gap.
     pub(crate) may_walk: bool,
+    /// Whether to look among the revoked entries too.
+    pub(crate) with_revoked: bool,
 }
 
 /// The checkpoints that the log holds up to a position.
@@ -98,7 +100,8 @@ impl TipsQuestion {
         for checkpoint in self.checkpoints {
             let mut holds_all = true;
             for tip in checkpoint.tips() {
-                holds_all = holds_all && view.holds(tip)?;
+                holds_all = holds_all
+                    && (view.holds(tip)? || self.with_revoked && view.is_revoked_tip(tip)?);
             }
             if holds_all && (!has_gap || holds_chains(view, &checkpoint, &mut budget)?) {
                 found.covered.push(checkpoint);

@@ -210,6 +210,11 @@ pub trait View: Send {
         Ok(Vec::new())
     }
 
+    /// Whether the owner's revocation excludes an entry, and nothing before it in its chain is left to fetch (`CMP-207`).
+    fn is_revoked_tip(&self, _hash: &EntryHash) -> Result<bool, ViewError> {
+        Ok(false)
+    }
+
     /// Whether a retraction in the log removes the items of this entry, which need not be stored.
     fn is_retracted(&self, _entry: &Entry) -> Result<bool, ViewError> {
         Ok(false)

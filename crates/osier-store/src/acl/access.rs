@@ -78,7 +78,11 @@ pub(super) fn write(
 }
 
 /// Whether a revocation has left the node none of its entries. They are then not quarantined (`ENT-212`).
-pub(super) fn keeps_nothing(tables: &Tables<'_>, no: TopicNo, node: &NodeId) -> Result<bool> {
+pub(super) fn keeps_nothing(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    node: &NodeId,
+) -> Result<bool> {
     let revoked = read(tables, no, node)?.filter(|row| row.revoked.is_some());
     let Some((seq, hash)) = revoked.map(|row| row.record) else {
         return Ok(false);
@@ -152,6 +156,12 @@ pub(crate) fn apply_batch(
         changed.push(*node);
     }
     Ok(changed)
+}
+
+pub(super) fn all(tables: &ReadTables, no: TopicNo) -> Result<Vec<(NodeId, AccessRow)>> {
+    tables.writer.rows(no, |node, row: &[u8; 121]| {
+        Ok((node, AccessRow::decode(row)?))
+    })
 }
 
 /// All rows of a topic of a closed space.

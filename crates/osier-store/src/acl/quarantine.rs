@@ -4,7 +4,7 @@
 //! Anyone with the topic's secret can send them, so space is limited. Entries over a limit are
 //! dropped and the topic is flagged, so that a later grant triggers a sync.
 
-use osier_core::{Entry, NodeId, Verified, decode_canonical, limit};
+use osier_core::{Entry, EntryHash, NodeId, Verified, decode_canonical, limit};
 
 use crate::{
     error::{Cause, Result},
@@ -105,7 +105,7 @@ pub(super) fn record_missed(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> 
 
 /// An author's quarantined entries in seq order.
 pub(super) fn entries(
-    tables: &Tables<'_>,
+    tables: &TableSet<impl Transaction>,
     no: TopicNo,
     author: NodeId,
 ) -> Result<Vec<Verified<Entry>>> {
@@ -115,6 +115,35 @@ pub(super) fn entries(
         entries.push(log::trusted(wire.map_err(Cause::invalid)?)?);
     }
     Ok(entries)
+}
+
+/// Whether an entry is here, and so are its predecessors back to the log or the start of its chain.
+pub(super) fn holds_chain(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    author: NodeId,
+    tip: &EntryHash,
+) -> Result<bool> {
+    let keys = tables
+        .waiting
+        .keys::<(NodeId, u64, EntryHash)>(key::prefix((no, author)))?;
+    if keys
+        .collect::<Result<Vec<_>>>()?
+        .iter()
+        .all(|(_, _, hash)| hash != tip)
+    {
+        return Ok(false);
+    }
+    let mut next = Some(*tip);
+    for entry in entries(tables, no, author)?.iter().rev() {
+        if next == Some(entry.hash()) {
+            next = entry.header().prev();
+        }
+    }
+    match next {
+        Some(hash) => Ok(tables.find(no, &hash)?.is_some()),
+        None => Ok(true),
+    }
 }
 
 pub(crate) fn remove(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result<()> {

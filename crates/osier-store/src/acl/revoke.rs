@@ -8,14 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{EntryHash, NodeId};
 use osier_view::Lsn;
 
-use super::{quarantine, quarantine::QUARANTINE_PER_AUTHOR_MAX};
+use super::{access, quarantine, quarantine::QUARANTINE_PER_AUTHOR_MAX};
 use crate::{
     commit::topic_txn::TopicTxn,
     error::Result,
     index::{fork, frontier_tree, hole, hole::Missing},
     log,
     schema::{
-        key,
+        ReadTables, key,
+        key::TopicNo,
         row::{Fork, HeadRow, Tip},
         table::{Scan, remove_range},
     },
@@ -165,4 +166,19 @@ fn open_holes(topic: &mut TopicTxn<'_, '_>, removed: &BTreeSet<EntryHash>) -> Re
         }
     }
     missing.open_holes(topic).map(drop)
+}
+
+/// See [`osier_view::View::is_revoked_tip`].
+pub(crate) fn is_revoked_tip(tables: &ReadTables, no: TopicNo, hash: &EntryHash) -> Result<bool> {
+    for (author, row) in access::all(tables, no)? {
+        if row.revoked.is_none() || row.is_chain_partial() {
+            continue;
+        }
+        let is_dropped =
+            row.last_withheld.1 == *hash && access::keeps_nothing(tables, no, &author)?;
+        if is_dropped || quarantine::holds_chain(tables, no, author, hash)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

@@ -174,3 +174,38 @@ fn a_rollback_after_a_revocation_needs_no_declaration() {
     world.start(ARCHIVE);
     reaches(&mut world, ARCHIVE, 5, 60 * SEC);
 }
+
+/// CMP-207: a member brings the absent archive's last checkpoint only after the revocation.
+#[test]
+fn revoked_entries_of_an_absent_archive_are_not_missed() {
+    for revoked in [3, 5] {
+        let mut world = tuned(
+            vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::archive()],
+            |knobs| knobs.granted = 1,
+        );
+        start_all(&mut world);
+        for (node, rank, role) in [
+            (MEMBER, Control::WRITER_RANK, Role::Peer),
+            (OTHER, 100, Role::Archive),
+        ] {
+            let node = world.node_id(node);
+            world.publish_control(ARCHIVE, 0, &Control::Grant { node, rank, role });
+        }
+        world.run_for(10 * SEC);
+        world.publish(MEMBER, 0, 5);
+        world.run_for(50 * MS);
+        world.drop_gossip(ARCHIVE, true);
+        world.stop(OTHER);
+        world.run_for(50 * MS);
+        world.stop(MEMBER);
+        world.revoke(0, world.node_id(MEMBER), revoked);
+        world.run_for(SEC);
+
+        world.drop_gossip(ARCHIVE, false);
+        world.start(MEMBER);
+        world.run_for(30 * SEC);
+        no_violation(&world);
+        assert_eq!(entries(&world, ARCHIVE), 8 - revoked as u64);
+        assert_eq!(phase(&world, ARCHIVE), Some(TopicPhase::Synced));
+    }
+}

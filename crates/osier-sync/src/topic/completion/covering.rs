@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Instant, NodeId, StateHash};
+use osier_core::{Instant, NodeId, StateHash, Writing};
 use osier_policy::{Account, Change, Heard};
 use osier_session::{Lsn, Summary};
 
@@ -200,7 +200,16 @@ impl Topic {
         if is_repeat || self.inspections.requested.is_some() || !self.is_whole() || self.stopping {
             return;
         }
-        let checkpoints = self.ledger.tips_to_check(self.held.summary.set.count());
+        // A checkpoint from before a revocation has entries that have left the log. In a closed space it may as well come
+        // from a later roster, under which they count again.
+        let with_revoked =
+            self.is_stuck() && self.closed.is_none() && self.ticket.writing() == Writing::Granted;
+        let entries = if with_revoked {
+            u64::MAX
+        } else {
+            self.held.summary.set.count()
+        };
+        let checkpoints = self.ledger.tips_to_check(entries);
         if checkpoints.is_empty() {
             return;
         }
@@ -221,6 +230,7 @@ impl Topic {
             topic,
             checkpoints,
             may_walk,
+            with_revoked,
         }))));
     }
 
