@@ -60,8 +60,12 @@ impl World {
         }
         let is_away = |node| away.iter().any(|archive| archive.node == node);
         let providers = state.providers.iter();
-        let present = providers
-            .filter(|provider| provider.trusted && provider.connected && !is_away(provider.node));
+        // An archive can answer a timeline while its sessions fail.
+        let present = providers.filter(|provider| {
+            provider.trusted
+                && (provider.connected || provider.role == Role::Archive)
+                && !is_away(provider.node)
+        });
         present.count() + usize::from(spec.role == Role::Archive)
     }
 

@@ -128,9 +128,13 @@ impl World {
                     continue;
                 }
             }
+            let me = self.node_id(index);
+            let has_lost_regrant = access.grant(me) == Some(false)
+                && (known.grant(me) == Some(true)
+                    || known.revoked_after(me) > access.revoked_after(me));
             let is_ungranted = self.space.is_none()
                 && self.topics[core.topic].writing() == Writing::Granted
-                && access.grant(self.node_id(index)).is_none();
+                && (access.grant(me).is_none() || has_lost_regrant);
             let detail = self.detail(index, core.topic);
             if is_ungranted
                 && detail.is_some_and(|detail| detail.refused_by.is_some())
@@ -139,7 +143,6 @@ impl World {
                 continue;
             }
             let archived = self.archived(index, topic)?;
-            let me = self.node_id(index);
             let held = self.checks.held(index, topic).into_iter();
             let mut own = held.filter_map(|(_, hash)| self.checks.seq_in_chain(&hash, me));
             if is_whole(index)
