@@ -200,10 +200,7 @@ impl Topic {
         if is_repeat || self.inspections.requested.is_some() || !self.is_whole() || self.stopping {
             return;
         }
-        // A checkpoint from before a revocation has entries that have left the log. In a closed space it may as well come
-        // from a later roster, under which they count again.
-        let with_revoked =
-            self.is_stuck() && self.closed.is_none() && self.ticket.writing() == Writing::Granted;
+        let with_revoked = self.may_lack_only_revoked(cx.me);
         let entries = if with_revoked {
             u64::MAX
         } else {
@@ -232,6 +229,18 @@ impl Topic {
             may_walk,
             with_revoked,
         }))));
+    }
+
+    /// Whether to allow for checkpoints from before a revocation, some of whose entries have left the log. An archive in
+    /// reach signs another once it knows. In a closed space, the entries may count again under a later roster.
+    fn may_lack_only_revoked(&self, me: NodeId) -> bool {
+        let may_answer = |node: &NodeId| {
+            self.peers.get(node).is_some_and(|peer| peer.is_reached()) && !self.is_drained(*node)
+        };
+        self.is_stuck()
+            && self.closed.is_none()
+            && self.ticket.writing() == Writing::Granted
+            && !self.archives_ahead(me).iter().any(may_answer)
     }
 
     /// Stores the ledger at once if a store came or went, and soon after other changes.
