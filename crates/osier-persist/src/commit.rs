@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Head, TopicId};
+use osier_core::{EntryHash, Head, TopicId, limit::CHECKPOINT_TIPS_MAX};
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
@@ -77,7 +77,9 @@ impl Committer {
         let reports = commits
             .iter()
             .map(|commit| self.report(commit, &mut merge, now_ms));
-        Ok(reports.collect())
+        let mut reports: Vec<_> = reports.collect();
+        list_unreported(&mut reports);
+        Ok(reports)
     }
 
     fn report(&mut self, commit: &Commit, merge: &mut Merge, now_ms: u64) -> Vec<TopicReport> {
@@ -110,6 +112,7 @@ impl Committer {
         vec![TopicReport {
             topic: commit.topic,
             appended: part.appended,
+            unreported: Vec::new(),
             holes_opened: part.holes_opened,
             forked: part.forked,
             summary: topic.summary,
@@ -205,6 +208,16 @@ impl Committer {
                 None
             }
         }
+    }
+}
+
+fn list_unreported(reports: &mut [Vec<TopicReport>]) {
+    let mut by_topic: BTreeMap<TopicId, Vec<EntryHash>> = BTreeMap::new();
+    for report in reports.iter_mut().flatten().rev() {
+        let later = by_topic.entry(report.topic).or_default();
+        report.unreported.clone_from(later);
+        let room = CHECKPOINT_TIPS_MAX + 1 - later.len();
+        later.extend(report.appended.iter().take(room).map(|(_, hash)| *hash));
     }
 }
 

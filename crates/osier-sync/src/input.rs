@@ -300,6 +300,9 @@ pub struct TopicReport {
     pub topic: TopicId,
     /// New entries, in log order.
     pub appended: Vec<(Lsn, EntryHash)>,
+    /// The new entries of later commits in the same transaction, which `summary` and `last` already count. The list ends
+    /// once it has more than a checkpoint has tips.
+    pub unreported: Vec<EntryHash>,
     /// New entries with a missing `prev` or `dep` (`STO-2`).
     pub holes_opened: u64,
     pub forked: Vec<ForkProof>,

@@ -3,7 +3,7 @@
 //! They are tracked as entries become durable, so signing a checkpoint never reads the store. A tip
 //! too many only makes a checkpoint longer, but one too few would let others cover it wrongly.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{
     EntryHash, Head, NodeId, Seq, Tips,
@@ -18,6 +18,8 @@ pub(crate) struct OwnTips {
     /// The last position that is accounted for.
     upto: Lsn,
     tips: BTreeMap<EntryHash, Tip>,
+    /// The disk merges commits, so the log can have entries whose own report is yet to come. Any of them may be a tip.
+    unreported: Vec<EntryHash>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -59,6 +61,7 @@ impl OwnTips {
             after: last,
             upto: last,
             tips: BTreeMap::new(),
+            unreported: Vec::new(),
         }
     }
 
@@ -93,18 +96,25 @@ impl OwnTips {
         self.shorten(is_linear);
     }
 
-    /// The tips of the log that ends at `last`.
-    pub(crate) fn list(&self, last: Lsn) -> Tips {
-        // The disk merges commits, so a report can count entries whose own report is yet to come.
-        if self.upto < last {
+    pub(crate) fn set_unreported(&mut self, hashes: Vec<EntryHash>) {
+        self.unreported = hashes;
+    }
+
+    /// The `max` newest tips of the log that ends at `last`.
+    pub(crate) fn list(&self, last: Lsn, max: usize) -> Tips {
+        let is_known = self.upto >= last || !self.unreported.is_empty();
+        let Some(room) = max.checked_sub(self.unreported.len()).filter(|_| is_known) else {
             return Tips {
                 after: last.get(),
                 hashes: Vec::new(),
             };
-        }
+        };
+        let mut newest = self.clone();
+        newest.keep_newest(room);
+        let hashes: BTreeSet<_> = newest.tips.into_keys().chain(newest.unreported).collect();
         Tips {
-            after: self.after.get(),
-            hashes: self.tips.keys().copied().collect(),
+            after: newest.after.get(),
+            hashes: hashes.into_iter().collect(),
         }
     }
 
@@ -126,7 +136,7 @@ impl OwnTips {
         self.keep_newest(CHECKPOINT_TIPS_MAX);
     }
 
-    pub(crate) fn keep_newest(&mut self, max: usize) {
+    fn keep_newest(&mut self, max: usize) {
         if self.tips.len() <= max {
             return;
         }
@@ -184,9 +194,9 @@ mod tests {
         let mut tips = OwnTips::new(&[], Lsn::START);
         append(&mut tips, first, 1, true);
         append(&mut tips, third, 2, false);
-        assert_eq!(tips.list(Lsn::new(2)).hashes.len(), 2);
+        assert_eq!(tips.list(Lsn::new(2), CHECKPOINT_TIPS_MAX).hashes.len(), 2);
         append(&mut tips, second, 3, true);
-        let listed = tips.list(Lsn::new(3));
+        let listed = tips.list(Lsn::new(3), CHECKPOINT_TIPS_MAX);
         assert_eq!((listed.after, listed.hashes), (0, vec![third.hash]));
     }
 
@@ -202,17 +212,36 @@ mod tests {
                 true,
             );
         }
-        let listed = tips.list(Lsn::new(authors));
+        let listed = tips.list(Lsn::new(authors), CHECKPOINT_TIPS_MAX);
         assert_eq!(
             (listed.after, listed.hashes.len()),
             (2, CHECKPOINT_TIPS_MAX)
         );
     }
 
+    /// The log is in causal order, so the first report of a transaction may or may not have its last position.
+    #[test]
+    fn entries_whose_report_is_yet_to_come_are_listed() {
+        let [reported, unreported] = [1, 2].map(|author| link(&Chain::new(author).next(b"x")));
+        let both = Vec::from_iter(BTreeSet::from([reported.hash, unreported.hash]));
+        for position in [1, 2] {
+            let mut tips = OwnTips::new(&[], Lsn::START);
+            append(&mut tips, reported, position, true);
+            tips.set_unreported(vec![unreported.hash]);
+            let list = |max| {
+                let listed = tips.list(Lsn::new(2), max);
+                (listed.after, listed.hashes)
+            };
+            assert_eq!(list(2), (0, both.clone()));
+            assert_eq!(list(1), (position, vec![unreported.hash]));
+            assert_eq!(list(0), (2, Vec::new()));
+        }
+    }
+
     #[test]
     fn tips_that_lag_behind_the_log_cover_nothing() {
         let mut tips = OwnTips::new(&[], Lsn::START);
         append(&mut tips, link(&Chain::new(1).next(b"x")), 1, true);
-        assert_eq!(tips.list(Lsn::new(2)).after, 2);
+        assert_eq!(tips.list(Lsn::new(2), CHECKPOINT_TIPS_MAX).after, 2);
     }
 }

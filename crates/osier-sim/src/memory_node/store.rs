@@ -30,6 +30,7 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
     TopicReport {
         topic: commit.topic,
         appended,
+        unreported: Vec::new(),
         holes_opened: open.count() as u64,
         forked: Vec::new(),
         summary: view.summary(),

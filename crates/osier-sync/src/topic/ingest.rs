@@ -399,6 +399,7 @@ impl Topic {
             let is_linear = report.holes == 0 && !self.has_forks;
             self.tips
                 .append(&pending.links, &report.appended, is_linear);
+            self.tips.set_unreported(report.unreported);
         }
         for ChainLink {
             author, hash, seq, ..

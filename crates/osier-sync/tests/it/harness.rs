@@ -338,6 +338,7 @@ impl Harness {
                 let report = TopicReport {
                     topic: commit.topic,
                     appended,
+                    unreported: Vec::new(),
                     holes_opened: self.holes,
                     forked: Vec::new(),
                     summary,

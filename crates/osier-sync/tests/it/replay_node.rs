@@ -31,6 +31,7 @@ fn a_write_below_the_floor_is_refused() {
     let report = TopicReport {
         topic: harness.topic,
         appended: Vec::new(),
+        unreported: Vec::new(),
         holes_opened: 0,
         forked: Vec::new(),
         summary: Summary::empty(),

@@ -4,6 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use osier_core::{
     Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Sequel, Signed, Timestamp,
+    limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_policy::Heard;
 use osier_session::{Checkpoints, Gossip, limit::CHECKPOINTS_PASSED_ON_MAX};
@@ -101,9 +102,9 @@ impl Topic {
         cx: &Context<'_>,
     ) -> Signed<Checkpoint> {
         let mut checkpoint = self.checkpoint(completeness, cx.me, cx.wall);
-        let mut tips = self.tips.clone();
-        tips.keep_newest(limit::SHORT_CHECKPOINT_TIPS_MAX);
-        checkpoint.tips = tips.list(self.held.last);
+        checkpoint.tips = self
+            .tips
+            .list(self.held.last, limit::SHORT_CHECKPOINT_TIPS_MAX);
         Signed::sign(cx.secret, &checkpoint)
     }
 
@@ -131,7 +132,7 @@ impl Topic {
             time,
             set: self.held.summary.set,
             state: self.held.summary.state,
-            tips: self.tips.list(self.held.last),
+            tips: self.tips.list(self.held.last, CHECKPOINT_TIPS_MAX),
             currency: currency(completeness),
             complete_until,
             covers: self.ledger.covers(self.answers_as_archive(me)),
