@@ -468,7 +468,7 @@ pub const SUBSCRIBER_CHECKPOINT_AFTER: Duration = Duration::from_secs(5);
 
 /// Tips in a checkpoint for light nodes, so that it does not grow with the authors. The newest ones let an archive
 /// that was rolled back a little see that it has everything again.
-pub const SHORT_CHECKPOINT_TIPS_MAX: usize = 8;
+pub const SHORT_CHECKPOINT_TIPS: usize = 8;
 
 /// Light nodes, and other members, that an archive names to a light node.
 pub const MEMBERS_INTRODUCED_MAX: usize = 4;

@@ -100,6 +100,12 @@ impl OwnTips {
         self.unreported = hashes;
     }
 
+    /// How many tips it takes to account for the entries after a position.
+    pub(crate) fn count_after(&self, position: Lsn) -> usize {
+        let newer = self.tips.values().filter(|tip| tip.position > position);
+        newer.count() + self.unreported.len()
+    }
+
     /// The `max` newest tips of the log that ends at `last`.
     pub(crate) fn list(&self, last: Lsn, max: usize) -> Tips {
         let is_known = self.upto >= last || !self.unreported.is_empty();

@@ -1,6 +1,6 @@
 //! A node that cannot finish says so in time, and says what would help (`POL-17`, `CMP-210`).
 
-use osier_core::{Control, Role};
+use osier_core::{Control, Role, testing::Chain};
 use osier_sim::{Action, MS, NodeSpec, SEC};
 use osier_status::{DegradedReason, NextStep, TopicPhase};
 use osier_sync::{Rule, Unproven};
@@ -208,4 +208,45 @@ fn revoked_entries_of_an_absent_archive_are_not_missed() {
         assert_eq!(entries(&world, ARCHIVE), 8 - revoked as u64);
         assert_eq!(phase(&world, ARCHIVE), Some(TopicPhase::Synced));
     }
+}
+
+/// CMP-222: the archive dies after a burst, when only its light member has a checkpoint of that.
+#[test]
+fn a_checkpoint_that_only_a_light_node_has_can_be_covered() {
+    let mut world = world(vec![
+        NodeSpec::archive(),
+        NodeSpec::light(100),
+        NodeSpec::archive(),
+    ]);
+    start_all(&mut world);
+    let node = world.node_id(OTHER);
+    world.publish_control(
+        ARCHIVE,
+        0,
+        &Control::Grant {
+            node,
+            rank: 100,
+            role: Role::Archive,
+        },
+    );
+    world.run_for(30 * SEC);
+    let now = world.wall(ARCHIVE).as_millis();
+    let burst: Vec<_> = (9_000..9_020)
+        .map(|key| Chain::in_topic(key, world.topic(0)).at(now).next(b"text"))
+        .collect();
+    world.publish(ARCHIVE, 0, 1);
+    world.run_for(4_950 * MS);
+    world.deliver(OTHER, burst.clone());
+    world.deliver(ARCHIVE, burst);
+    world.run_for(100 * MS);
+    world.crash(OTHER);
+    world.stop(MEMBER);
+    world.publish(ARCHIVE, 0, 1);
+    world.run_for(SEC);
+    world.start(MEMBER);
+    // It passes on checkpoints when it has something to deliver.
+    world.publish(MEMBER, 0, 1);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(phase(&world, ARCHIVE), Some(TopicPhase::Synced));
 }

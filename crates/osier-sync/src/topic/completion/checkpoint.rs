@@ -7,7 +7,7 @@ use osier_core::{
     limit::CHECKPOINT_TIPS_MAX,
 };
 use osier_policy::Heard;
-use osier_session::{Checkpoints, Gossip, limit::CHECKPOINTS_PASSED_ON_MAX};
+use osier_session::{Checkpoints, Gossip, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
 use osier_status::BehindCause;
 
 use crate::{
@@ -102,9 +102,15 @@ impl Topic {
         cx: &Context<'_>,
     ) -> Signed<Checkpoint> {
         let mut checkpoint = self.checkpoint(completeness, cx.me, cx.wall);
-        checkpoint.tips = self
-            .tips
-            .list(self.held.last, limit::SHORT_CHECKPOINT_TIPS_MAX);
+        // It may be this store's last, and the other archives can cover it only from where they have heard of the log.
+        let unannounced = match &self.run.gossiped {
+            Some((_, (position, ..))) if self.neighbors() > 0 => {
+                self.tips.count_after(Lsn::new(*position))
+            }
+            _ => 0,
+        };
+        let max = unannounced.clamp(limit::SHORT_CHECKPOINT_TIPS, CHECKPOINT_TIPS_MAX);
+        checkpoint.tips = self.tips.list(self.held.last, max);
         Signed::sign(cx.secret, &checkpoint)
     }
 
