@@ -132,7 +132,7 @@ fn a_light_node_blames_an_outage_on_the_archive_alone() {
         world.node_id(ARCHIVE),
         DegradedReason::ProviderLost { cause },
     );
-    assert!(reasons.contains(&outage), "{reasons:?}");
+    assert_eq!(reasons[0], outage);
     let mut providers = world.state(MEMBER, 0).unwrap().providers.into_iter();
     let replay = providers
         .find(|provider| provider.role == Role::Replay)

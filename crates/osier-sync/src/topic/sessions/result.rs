@@ -381,11 +381,16 @@ impl Topic {
         &mut self,
         provider: NodeId,
         session: Option<SessionId>,
-        reason: DegradedReason,
+        mut reason: DegradedReason,
         cx: &mut Context<'_>,
     ) {
         if self.stopping || !self.trusts(provider) {
             return;
+        }
+        if self.refuses_cache(provider) {
+            reason = DegradedReason::Refused {
+                reason: reason::NO_CACHE.to_owned(),
+            };
         }
         let still_pending = osier_policy::still_pending(&self.facts(cx.me, cx.now));
         let degraded = SyncEvent::HistorySyncDegraded {

@@ -149,7 +149,9 @@ impl Topic {
                 self.excerpt_failure(node, timeline, answer, ledger, &reason),
             )
         };
-        let reasons = reasons.into_iter().map(explain).collect();
+        let mut reasons: Vec<_> = reasons.into_iter().map(explain).collect();
+        // A short status names only the first, and only an archive can vouch for a range.
+        reasons.sort_by_key(|(node, _)| !self.is_archive(*node));
         TimelineVerdict::Failed { reasons }
     }
 
