@@ -599,3 +599,34 @@ fn a_timeline_is_proven_however_many_stores_its_archives_have_had() {
         }
     }
 }
+
+/// LGT-7: the second archive is just as the cache has last seen it.
+#[test]
+fn a_running_light_node_gives_an_archive_what_that_has_missed() {
+    let mut world = world(vec![
+        NodeSpec::archive(),
+        NodeSpec::light(KEPT),
+        NodeSpec::archive(),
+    ]);
+    start_all(&mut world);
+    let node = world.node_id(OTHER);
+    world.publish_control(
+        ARCHIVE,
+        0,
+        &Control::Grant {
+            node,
+            rank: 100,
+            role: Role::Archive,
+        },
+    );
+    world.run_for(30 * SEC);
+    world.stop(OTHER);
+    world.publish(ARCHIVE, 0, 4);
+    world.run_for(10 * SEC);
+    world.stop(ARCHIVE);
+
+    world.start(OTHER);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert_eq!(entries(&world, OTHER), 5);
+}

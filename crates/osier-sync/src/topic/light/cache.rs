@@ -86,7 +86,7 @@ impl Cache {
             newest: size,
             may_deepen: !is_vouched_for && demand != Demand::New,
             horizon: near_future(cx.wall),
-            matched: self.matched.get(&provider).map(Digest::of),
+            matched: self.match_with(provider).map(Digest::of),
             records: Digest::of_hashes(&self.records.records_for(cx.me)),
         };
         if demand == Demand::Screens {
@@ -98,6 +98,15 @@ impl Cache {
             goal.matched = None;
         }
         goal
+    }
+
+    /// While providers differ, the cache may have entries of another that this one lacks and should be given (`LGT-7`).
+    fn match_with(&self, provider: NodeId) -> Option<&SetSum> {
+        let set = self.matched.get(&provider)?;
+        self.matched
+            .values()
+            .all(|other| other == set)
+            .then_some(set)
     }
 
     pub(super) fn grow(&mut self, entries: &[Verified<Entry>]) {

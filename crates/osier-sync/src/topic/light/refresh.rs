@@ -107,6 +107,10 @@ impl Topic {
             uncached,
             ..
         } = refreshed;
+        if !entries.is_empty() {
+            // The other providers may lack them.
+            light.cache.matched.clear();
+        }
         let keeps_shape =
             light.cache.is_stored && cache_coverage(floor) == self.held.summary.coverage;
         let keeps_entries = entries.is_empty() && evicted.is_empty() && withdrawn.is_empty();
@@ -240,7 +244,7 @@ impl Topic {
     pub(crate) fn on_appended_stored(&mut self, node: NodeId, end: &LogEnd) {
         let proof = self.peers.get(&node).and_then(|peer| peer.proof());
         let Some(proof) = proof.filter(|_| self.timelines.feeds_cache(node)) else {
-            return;
+            return self.forget_matches();
         };
         if self.is_whole() && proof.coverage().is_complete() && self.is_archive(node) {
             self.ledger.cover_point(end.point);
