@@ -1,7 +1,7 @@
-//! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds. A fix
-//! changes the assertion, and deletes the exemption.
+//! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds, if a
+//! check would see it. A fix changes the assertion, and deletes the exemption.
 
-use osier_core::Role;
+use osier_core::{Control, Role};
 use osier_roster::Change;
 use osier_session::{Lsn, ReadMark};
 use osier_sim::{Action, Knobs, MS, NodeSpec, Person, SEC, World};
@@ -11,6 +11,7 @@ use super::support::{entries, no_violation, start_all, tuned};
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
 const OTHER: usize = 2;
+const WRITER: usize = 3;
 
 fn running(members: &[NodeSpec], tune: impl FnOnce(&mut Knobs)) -> World {
     let mut world = tuned([&[NodeSpec::archive()], members].concat(), tune);
@@ -148,4 +149,58 @@ fn own_messages_become_unread_when_they_are_offloaded() {
     assert_eq!(proven_count(&mut world, MEMBER), 40);
     world.upload(SERVER);
     assert!(proven_count(&mut world, MEMBER) > 40);
+}
+
+/// A granted topic that has outgrown the light member's cache, and whose second archive has just stopped.
+fn with_absent_archive() -> World {
+    let members = [NodeSpec::light(10), NodeSpec::archive(), NodeSpec::peer()];
+    let mut world = running(&members, |knobs| knobs.granted = 1);
+    grant(&mut world, OTHER, 100, Role::Archive);
+    write(&mut world, SERVER, 40);
+    world.run_for(30 * SEC);
+    world.stop(OTHER);
+    world
+}
+
+fn grant(world: &mut World, node: usize, rank: u16, role: Role) {
+    let node = world.node_id(node);
+    world.publish_control(SERVER, 0, &Control::Grant { node, rank, role });
+    world.run_for(SEC);
+}
+
+/// Lets the second archive take over with `unseen` messages of its own. Returns whether it or the light member still has
+/// the first archive's last message.
+fn survives_takeover(world: &mut World, unseen: u64) -> bool {
+    let (_, message) = world.read_log(SERVER, 0, Lsn::START).pop().unwrap();
+    let holds = |world: &World, node| world.has_text(node, world.topic(0), &message);
+    assert!(holds(world, MEMBER));
+    world.stop(WRITER);
+    world.stop(SERVER);
+    world.partition(&[OTHER], &[MEMBER]);
+    world.start(OTHER);
+    write(world, OTHER, unseen);
+    world.reconnect(&[OTHER], &[MEMBER]);
+    world.run_for(90 * SEC);
+    no_violation(world);
+    holds(world, MEMBER) || holds(world, OTHER)
+}
+
+/// The message should survive.
+#[test]
+fn a_cache_deletes_a_message_whose_grant_an_archive_has_missed() {
+    let mut world = with_absent_archive();
+    grant(&mut world, WRITER, Control::WRITER_RANK, Role::Peer);
+    write(&mut world, WRITER, 1);
+    assert!(!survives_takeover(&mut world, 0));
+}
+
+/// The message should survive both times.
+#[test]
+fn a_cache_evicts_a_message_that_an_archive_with_newer_ones_lacks() {
+    let survives = [0, 40].map(|unseen| {
+        let mut world = with_absent_archive();
+        write(&mut world, SERVER, 1);
+        survives_takeover(&mut world, unseen)
+    });
+    assert_eq!(survives, [true, false]);
 }
