@@ -102,14 +102,17 @@ impl Topic {
             self.duplicate_seen = Some(cx.now);
         }
         if is_this_store {
-            // The copy dates from before the store was first complete. The ledger accounts for the difference, as after any
-            // rollback, and no other archive may be left to confirm it again (`CMP-222`).
-            if checkpoint.currency != Currency::Partial && self.is_only_archive(cx.me) {
-                self.completeness.has_everything = true;
-            }
             if self.ledger.holds(heard) {
                 // Nothing was lost. Later checkpoints must still supersede this one.
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
+            }
+            // The copy may date from before the store was first complete, and no other archive can confirm it again.
+            // The ledger accounts for the difference, as after any rollback (`CMP-222`).
+            if checkpoint.currency != Currency::Partial
+                && self.is_whole()
+                && self.is_only_archive(cx.me)
+            {
+                self.completeness.has_everything = true;
             }
             self.renew_store(cx);
         } else if !self.completeness.has_everything && !self.is_recovering() {

@@ -182,7 +182,9 @@ fn detail(topic: &Topic, node: NodeId, peer: &Peer) -> String {
         Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => phase.as_str().to_owned(),
         Outcome::Drained(proof) => reason::entries(proof.evidence.entries()),
         Outcome::Cut(reason) => reason::cut(*reason),
-        Outcome::Refused { .. } if topic.refuses_cache(node) => reason::NO_CACHE.to_owned(),
+        Outcome::Refused { .. } if topic.trusts(node) && topic.refuses_cache(node) => {
+            reason::NO_CACHE.to_owned()
+        }
         Outcome::Refused { reason, .. } => reason::refused(*reason).to_owned(),
     }
 }
