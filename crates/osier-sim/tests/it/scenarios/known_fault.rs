@@ -171,7 +171,10 @@ fn grant(world: &mut World, node: usize, rank: u16, role: Role) {
 /// Lets the second archive take over with `unseen` messages of its own. Returns whether it or the light member still has
 /// the first archive's last message.
 fn survives_takeover(world: &mut World, unseen: u64) -> bool {
-    let (_, message) = world.read_log(SERVER, 0, Lsn::START).pop().unwrap();
+    let (_, message) = world
+        .read_log(SERVER, 0, Lsn::START)
+        .pop()
+        .expect("it has a message");
     let holds = |world: &World, node| world.has_text(node, world.topic(0), &message);
     assert!(holds(world, MEMBER));
     world.stop(WRITER);
