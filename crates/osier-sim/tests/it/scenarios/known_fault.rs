@@ -6,7 +6,7 @@ use osier_roster::Change;
 use osier_session::{Lsn, ReadMark};
 use osier_sim::{Action, Knobs, MS, NodeSpec, Person, SEC, World};
 
-use super::support::{entries, no_violation, start_all, tuned};
+use super::support::{entries, no_violation, publish_grant, start_all, tuned};
 
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
@@ -163,8 +163,7 @@ fn with_absent_archive() -> World {
 }
 
 fn grant(world: &mut World, node: usize, rank: u16, role: Role) {
-    let node = world.node_id(node);
-    world.publish_control(SERVER, 0, &Control::Grant { node, rank, role });
+    publish_grant(world, node, rank, role);
     world.run_for(SEC);
 }
 

@@ -9,7 +9,9 @@ use osier_sim::{Action, MS, NodeSpec, SEC, World};
 use osier_status::TopicPhase;
 use osier_sync::TimelineId;
 
-use super::support::{entries, joined_through, no_violation, phase, start_all, tuned, world};
+use super::support::{
+    entries, joined_through, no_violation, phase, publish_grant, start_all, tuned, world,
+};
 
 const ARCHIVE: usize = 0;
 const LIGHT: usize = 1;
@@ -511,8 +513,7 @@ fn granted(specs: Vec<NodeSpec>) -> World {
 }
 
 fn grant(world: &mut World, node: usize, rank: u16, role: Role) {
-    let node = world.node_id(node);
-    world.publish_control(ARCHIVE, 0, &Control::Grant { node, rank, role });
+    publish_grant(world, node, rank, role);
     world.run_for(10 * SEC);
 }
 
@@ -609,16 +610,7 @@ fn a_running_light_node_gives_an_archive_what_that_has_missed() {
         NodeSpec::archive(),
     ]);
     start_all(&mut world);
-    let node = world.node_id(OTHER);
-    world.publish_control(
-        ARCHIVE,
-        0,
-        &Control::Grant {
-            node,
-            rank: 100,
-            role: Role::Archive,
-        },
-    );
+    publish_grant(&mut world, OTHER, 100, Role::Archive);
     world.run_for(30 * SEC);
     world.stop(OTHER);
     world.publish(ARCHIVE, 0, 4);

@@ -7,7 +7,8 @@ use osier_sim::{MS, NodeSpec, SEC, World};
 use osier_status::SyncEvent;
 
 use super::support::{
-    entries, joined_through, no_violation, reaches, sessions_begun, start_all, tuned, world,
+    entries, joined_through, no_violation, publish_grant, reaches, sessions_begun, start_all,
+    tuned, world,
 };
 
 /// Each kind of member. The replay node prunes in these scenarios.
@@ -196,8 +197,7 @@ fn an_archive_that_has_missed_a_revocation_confirms_nothing_beyond_it() {
         (archive, 100, Role::Archive),
         (light, Control::WRITER_RANK, Role::Peer),
     ] {
-        let node = world.node_id(node);
-        world.publish_control(owner, 0, &Control::Grant { node, rank, role });
+        publish_grant(&mut world, node, rank, role);
     }
     world.run_for(10 * SEC);
 
@@ -253,8 +253,7 @@ fn what_a_revocation_has_kept_does_not_stay_pending() {
         |knobs| knobs.granted = 1,
     );
     let grant = |world: &mut World, node, rank, role| {
-        let node = world.node_id(node);
-        world.publish_control(owner, 0, &Control::Grant { node, rank, role });
+        publish_grant(world, node, rank, role);
         world.run_for(10 * SEC);
     };
     start_all(&mut world);

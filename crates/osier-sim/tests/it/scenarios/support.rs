@@ -1,6 +1,6 @@
 //! Builds worlds and inspects their events.
 
-use osier_core::{Coverage, NodeId, Role};
+use osier_core::{Control, Coverage, NodeId, Role};
 use osier_session::Mode;
 use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC, TraceMode, World};
 use osier_status::{SyncEvent, Synced, TopicPhase};
@@ -50,6 +50,12 @@ pub(crate) fn start_all(world: &mut World) {
     for node in 0..world.node_count() {
         world.start(node);
     }
+}
+
+/// Has the owner publish a grant, and does not wait for it.
+pub(crate) fn publish_grant(world: &mut World, node: usize, rank: u16, role: Role) {
+    let node = world.node_id(node);
+    world.publish_control(0, 0, &Control::Grant { node, rank, role });
 }
 
 pub(crate) fn no_violation(world: &World) {

@@ -6,7 +6,7 @@ use osier_status::{DegradedReason, NextStep, TopicPhase};
 use osier_sync::{Rule, Unproven};
 
 use super::support::{
-    entries, joined_through, no_violation, phase, reaches, start_all, tuned, world,
+    entries, joined_through, no_violation, phase, publish_grant, reaches, start_all, tuned, world,
 };
 
 const ARCHIVE: usize = 0;
@@ -152,12 +152,7 @@ fn a_rollback_after_a_revocation_needs_no_declaration() {
     );
     start_all(&mut world);
     for writer in [MEMBER, OTHER] {
-        let grant = Control::Grant {
-            node: world.node_id(writer),
-            rank: Control::WRITER_RANK,
-            role: Role::Peer,
-        };
-        world.publish_control(ARCHIVE, 0, &grant);
+        publish_grant(&mut world, writer, Control::WRITER_RANK, Role::Peer);
     }
     world.run_for(5 * SEC);
     world.act(&Action::BackUp { node: ARCHIVE });
@@ -188,8 +183,7 @@ fn revoked_entries_of_an_absent_archive_are_not_missed() {
             (MEMBER, Control::WRITER_RANK, Role::Peer),
             (OTHER, 100, Role::Archive),
         ] {
-            let node = world.node_id(node);
-            world.publish_control(ARCHIVE, 0, &Control::Grant { node, rank, role });
+            publish_grant(&mut world, node, rank, role);
         }
         world.run_for(10 * SEC);
         world.publish(MEMBER, 0, 5);
@@ -219,16 +213,7 @@ fn a_checkpoint_that_only_a_light_node_has_can_be_covered() {
         NodeSpec::archive(),
     ]);
     start_all(&mut world);
-    let node = world.node_id(OTHER);
-    world.publish_control(
-        ARCHIVE,
-        0,
-        &Control::Grant {
-            node,
-            rank: 100,
-            role: Role::Archive,
-        },
-    );
+    publish_grant(&mut world, OTHER, 100, Role::Archive);
     world.run_for(30 * SEC);
     let now = world.wall(ARCHIVE).as_millis();
     let burst: Vec<_> = (9_000..9_020)
