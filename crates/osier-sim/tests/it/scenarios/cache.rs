@@ -209,3 +209,21 @@ fn a_light_node_whose_grant_was_declared_lost_names_the_archive_that_refuses_it(
     assert_eq!(detail.refused_by, Some(world.node_id(OWNER)));
     no_violation(&world);
 }
+
+/// `LGT-7`: the remaining archive's subscription goes on, so nothing else would lead to a refresh.
+#[test]
+fn a_cache_hands_over_what_it_had_from_an_archive_that_is_gone() {
+    let mut world = world(two_archives());
+    start_all(&mut world);
+    outgrow_the_cache(&mut world);
+    world.run_for(30 * SEC);
+    world.partition(&[OWNER], &[ARCHIVE]);
+    world.publish(ARCHIVE, 0, 1);
+    world.run_for(10 * SEC);
+    let (_, message) = world.read_log(ARCHIVE, 0, Lsn::START).pop().unwrap();
+    assert!(!world.has_text(OWNER, world.topic(0), &message));
+    world.crash(ARCHIVE);
+    world.run_for(60 * SEC);
+    no_violation(&world);
+    assert!(world.has_text(OWNER, world.topic(0), &message));
+}

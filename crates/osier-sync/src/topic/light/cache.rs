@@ -16,6 +16,7 @@ use crate::{
 };
 
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct Cache {
     pub(super) demand: Demand,
     /// Whether the store has been turned into a cache.
@@ -36,6 +37,8 @@ pub(super) struct Cache {
     share: u64,
     /// Whether it has own entries that are only waiting for the next refresh to evict them.
     has_leftovers: bool,
+    /// Whether it may have entries from a lost provider that the others lack.
+    owes_handover: bool,
     trim_at: Option<Instant>,
 }
 
@@ -52,6 +55,7 @@ impl Cache {
             grown: CacheSize::default(),
             share: 0,
             has_leftovers: false,
+            owes_handover: false,
             trim_at: None,
         }
     }
@@ -109,6 +113,14 @@ impl Cache {
             .then_some(set)
     }
 
+    /// Forgets the providers that are lost, and has the next refresh offer their entries to `heir` (`LGT-7`).
+    pub(super) fn forget_lost(&mut self, heir: NodeId, is_lost: impl Fn(&NodeId) -> bool) {
+        let known = self.matched.get(&heir).copied();
+        for (_, set) in self.matched.extract_if(.., |node, _| is_lost(node)) {
+            self.owes_handover |= Some(set) != known;
+        }
+    }
+
     pub(super) fn grow(&mut self, entries: &[Verified<Entry>]) {
         self.grown.entries += entries.len() as u64;
         self.grown.bytes += entries.iter().map(|entry| entry.size() as u64).sum::<u64>();
@@ -128,6 +140,7 @@ impl Cache {
         };
         self.share = budget.share(self.demand);
         self.has_leftovers = has_leftovers;
+        self.owes_handover = false;
     }
 
     /// Whether it can take entries while no archive is there to trim it.
@@ -138,6 +151,7 @@ impl Cache {
     fn needs_trim(&self, budget: &CacheBudget) -> bool {
         let share = budget.share(self.demand);
         self.has_leftovers
+            || self.owes_handover
             || self.grown.entries > self.entries / CACHE_GROWTH_SHARE
             || self.grown.bytes > share / CACHE_GROWTH_SHARE
             || self.share + self.grown.bytes > share + share / CACHE_GROWTH_SHARE

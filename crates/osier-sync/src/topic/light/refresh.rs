@@ -45,11 +45,13 @@ impl Topic {
 
     pub(super) fn trim_cache(&mut self, cx: &mut Context<'_>) {
         // A trusted peer goes on feeding the cache while no archive is in reach.
-        if let Some(provider) = self.home(cx.me).or_else(|| self.followed().pop())
-            && let Some(light) = &mut self.light
-            && light.cache.is_trim_due(cx)
-            && self.has_room_to_ask(provider, cx.now)
-        {
+        let provider = self.home(cx.me).or_else(|| self.followed().pop());
+        let (Some(provider), Some(light)) = (provider, &mut self.light) else {
+            return;
+        };
+        let is_lost = |node: &NodeId| self.peers.get(node).is_none_or(|peer| !peer.is_reached());
+        light.cache.forget_lost(provider, is_lost);
+        if light.cache.is_trim_due(cx) && self.has_room_to_ask(provider, cx.now) {
             self.open_quiet_session(provider, cx);
         }
     }
