@@ -511,3 +511,36 @@ fn a_voter_that_has_pruned_brings_back_no_cleared_reaction() {
         ["yes"; 50]
     );
 }
+
+/// `VAL-9`: a value that arrives without its content is not shown until its subject has been asked for again.
+#[test]
+fn an_update_in_doubt_does_not_account_for_an_archive_that_is_away() {
+    let specs = [
+        NodeSpec::archive(),
+        NodeSpec::replay(10),
+        NodeSpec::archive(),
+    ];
+    let specs = specs.map(|spec| spec.trusting(OTHER, 100, Role::Archive));
+    let mut world = with_values(specs.to_vec(), None);
+    start_all(&mut world);
+    for _ in 0..40 {
+        world.publish(ARCHIVE, 0, 1);
+        world.run_for(10 * MS);
+    }
+    let mut writer = author(&world, 0);
+    let message = writer.next(b"Monday");
+    world.deliver(OTHER, [message.clone()]);
+    world.run_for(10 * SEC);
+    world.partition(&[LIGHT], &[OTHER]);
+    let timeline = world.open_timeline(LIGHT, 0, None, 50);
+    world.run_for(30 * SEC);
+    for _ in 0..20 {
+        let edit = writer.set_on(&message, "edit", Some("Friday"));
+        let entries = [writer.retract(edit.hash()), edit];
+        for archive in [OTHER, ARCHIVE] {
+            world.deliver(archive, entries.clone());
+        }
+        world.run_for(700 * MS);
+    }
+    newest(&mut world, timeline, 5 * SEC);
+}

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use osier_core::{Entry, Instant, Retraction, Timestamp, Verified};
 use osier_policy::Heard;
 use osier_session::{
-    Anchor, Excerpt, Extent, LogEnd, LogPrefix, Mark, MarkRange, Summary, UnreadCount, is_message,
+    Anchor, Appended, Excerpt, Extent, LogEnd, LogPrefix, Mark, MarkRange, Summary, UnreadCount,
+    is_message,
 };
 
 use super::{
@@ -36,6 +37,8 @@ pub(super) struct Evidence {
     pub(super) upkeep: Upkeep,
     /// How far the subscription has brought it.
     pub(super) followed_to: Option<LogEnd>,
+    /// [`Self::certain_to`] before the last update.
+    was_certain_to: Option<LogEnd>,
     /// Since when it is known that it must be fetched again.
     pub(super) stale_since: Option<Instant>,
     bytes: usize,
@@ -73,6 +76,7 @@ impl Evidence {
             checkpoint,
             upkeep,
             followed_to: None,
+            was_certain_to: None,
             // The provider may have changed while the excerpt was on its way.
             stale_since: (upkeep == Upkeep::Interrupted).then_some(request.began),
             summary: marker.summary,
@@ -113,6 +117,20 @@ impl Evidence {
             self.bytes += entry.size();
             Arc::make_mut(&mut self.messages).insert(*mark, entry.clone());
         }
+    }
+
+    pub(super) fn follow(&mut self, update: &Appended, follower: Follower<'_>) {
+        self.was_certain_to = self.certain_to();
+        self.append(&update.entries, follower);
+        self.followed_to = Some(update.end);
+    }
+
+    /// How far the subscription has brought it without leaving a value in doubt.
+    pub(super) fn certain_to(&self) -> Option<LogEnd> {
+        if self.values.as_ref().is_some_and(ValueEvidence::has_doubts) {
+            return self.was_certain_to;
+        }
+        self.followed_to
     }
 
     /// Takes in entries of the subscription. It does no harm if an excerpt had them already.

@@ -140,8 +140,7 @@ impl Inquiry {
         if let Some(evidence) = &mut self.evidence
             && evidence.upkeep == Upkeep::Subscribed
         {
-            evidence.append(&appended.entries, follower);
-            evidence.followed_to = Some(appended.end);
+            evidence.follow(appended, follower);
         }
         let Some(Request { overtaking, .. }) = &mut self.request else {
             return true;

@@ -14,7 +14,7 @@ use osier_policy::{
 use osier_session::{Anchor, LogEnd, Mark, MarkRange, Summary};
 use osier_status::{DegradedReason, TopicPhase};
 
-use super::{Timeline, values::ValueEvidence};
+use super::Timeline;
 use crate::{
     context::Context,
     reason,
@@ -57,8 +57,8 @@ struct Answer<'a> {
     /// Its snapshot, which may be later than its checkpoint.
     summary: Option<Summary>,
     followed_to: Option<LogEnd>,
-    /// Whether it is yet to be asked what some updates have done to the values.
-    has_doubts: bool,
+    /// It is yet to be asked what the updates after this have done to the values.
+    certain_to: Option<LogEnd>,
     range: Option<MarkRange>,
     began: Instant,
 }
@@ -99,12 +99,14 @@ impl Topic {
             }
         }
         // An update that has left values in doubt can keep a proof going, but is no ground for one (`VAL-9`).
-        let certain = self.ledger_after(&answers, |answer| !answer.has_doubts);
-        let has_doubts = answers.values().any(|answer| answer.has_doubts);
-        let current =
-            (has_doubts && timeline.was_proven()).then(|| self.ledger_after(&answers, |_| true));
+        let certain = self.ledger_after(&answers, |answer| answer.certain_to);
+        let has_doubts = answers
+            .values()
+            .any(|answer| answer.certain_to != answer.followed_to);
+        let current = (has_doubts && timeline.was_proven())
+            .then(|| self.ledger_after(&answers, |answer| answer.followed_to));
         let ledger = current.as_ref().unwrap_or(&certain);
-        let facts = self.timeline_facts(outcomes, ledger, cx);
+        let facts = self.timeline_facts(outcomes, (ledger, &certain), cx);
         let reasons = match verdict(self.rule, &facts) {
             Verdict::Synced {
                 by: Voucher::Provider { proof, .. },
@@ -174,7 +176,7 @@ impl Topic {
             checkpoint: &evidence.checkpoint,
             summary: Some(evidence.summary),
             followed_to: evidence.followed_to,
-            has_doubts: inquiry.values().is_some_and(ValueEvidence::has_doubts),
+            certain_to: evidence.certain_to(),
             range: evidence.range,
             began: evidence.began,
         })
@@ -255,24 +257,24 @@ impl Topic {
             checkpoint: &presented.heard,
             summary: None,
             followed_to: None,
-            has_doubts: false,
+            certain_to: None,
             began: drained.began,
             range: Some(MarkRange { from, until: None }),
         })
     }
 
-    /// The ledger as it would be if the archives that have answered had been drained, with the updates of those
-    /// that `is_followed` selects.
+    /// The ledger as it would be if the archives that have answered had been drained, with the updates up to
+    /// `end_of` each.
     fn ledger_after(
         &self,
         answers: &BTreeMap<NodeId, Answer<'_>>,
-        is_followed: impl Fn(&Answer<'_>) -> bool,
+        end_of: impl Fn(&Answer<'_>) -> Option<LogEnd>,
     ) -> Ledger {
         let mut ledger = self.ledger.clone();
         for (node, answer) in answers.iter().filter(|(node, _)| self.is_archive(**node)) {
             ledger.meet(answer.checkpoint);
             ledger.cover(answer.checkpoint);
-            let followed_to = answer.followed_to.filter(|_| is_followed(answer));
+            let followed_to = end_of(answer);
             if let Some(end) = &followed_to {
                 ledger.cover_point(end.point);
             }
@@ -288,7 +290,7 @@ impl Topic {
     fn timeline_facts(
         &self,
         outcomes: BTreeMap<NodeId, Outcome<RangeProof>>,
-        ledger: &Ledger,
+        (ledger, certain): (&Ledger, &Ledger),
         cx: &Context<'_>,
     ) -> Facts<RangeProof> {
         let providers = outcomes.into_iter().map(|(node, outcome)| {
@@ -298,7 +300,11 @@ impl Topic {
                     .peers
                     .get(&node)
                     .is_some_and(|peer| peer.is_connected()),
-                account: ledger.account(node, matches!(outcome, Outcome::Drained(_))),
+                account: match outcome {
+                    Outcome::Drained(_) => ledger.account(node, true),
+                    // All that it has announced must be shown, since no proof with it has begun.
+                    _ => certain.account(node, false),
+                },
                 outcome,
                 ask_after: None,
                 may_be_ahead: false,
