@@ -96,6 +96,11 @@ pub struct TopicContext {
     pub sequencer: Option<NodeId>,
     /// Why a closed space keeps the topic from this node.
     pub no_access: Option<&'static str>,
+    pub lost_before: Option<osier::Timestamp>,
+    /// The entries of removed devices that wait for an admin.
+    pub set_aside: u64,
+
+    pub undelivered: u64,
 }
 
 impl TopicContext {
@@ -133,10 +138,19 @@ impl TopicContext {
             detail,
             relays: topic.relay_use(),
             sequencer: access.map(|access| access.sequencer),
+            lost_before: access.and_then(|access| access.lost_before),
+            set_aside: access.map_or(0, |access| access.set_aside),
+            undelivered: 0,
             no_access: access
                 .filter(|access| access.is_barred)
                 .map(crate::wording::roster::no_access),
         }
+    }
+
+    /// Only a status needs their number, which takes a read of the store.
+    pub(crate) fn with_undelivered(mut self, topic: &osier::Topic) -> Self {
+        self.undelivered = topic.undelivered_count().unwrap_or(0);
+        self
     }
 
     pub(crate) fn completion(&self) -> Completion {

@@ -153,3 +153,10 @@ pub enum Written {
         position: String,
     },
 }
+
+/// This node's messages and values that no archive had when it lost write access.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Undelivered {
+    /// Oldest first.
+    pub entries: Vec<Entry>,
+}

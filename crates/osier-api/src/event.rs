@@ -54,8 +54,16 @@ impl Message {
             osier::Event::Sync(_) => detail.clone(),
             _ => CompletionDetail::default(),
         };
-        let context = TopicContext::new(topic, me, detail);
+        let mut context = TopicContext::new(topic, me, detail);
+        if matches!(event, osier::Event::Sync(SyncEvent::State(_))) {
+            context = context.with_undelivered(topic);
+        }
         let mut message = Self::new(&context, at, event);
+        if let (osier::Event::Sync(SyncEvent::HistorySynced(_)), Some(before)) =
+            (event, context.lost_before)
+        {
+            message.text = format!("{}. {}", message.text, wording::roster::loss(before));
+        }
         if let Event::HistorySyncFailed { .. } = message.event
             && let Some(state) = topic.info().await.ok().and_then(|info| info.state)
             && let Some(advice) = wording::topic::after_failure(&context, &state)

@@ -18,6 +18,7 @@ mod ephemeral;
 mod event;
 mod grant;
 mod import;
+mod leftover;
 mod link;
 mod mirror;
 mod moderation;
@@ -53,6 +54,7 @@ pub use self::{
     event::*,
     grant::*,
     import::*,
+    leftover::*,
     link::*,
     mirror::*,
     moderation::*,

@@ -45,7 +45,8 @@ pub struct StreamQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct LeaveQuery {
-    /// Required if this node archives the topic.
+    /// Required if this node archives the topic. It also deletes the pending and undelivered entries, which are
+    /// otherwise kept.
     #[serde(default)]
     #[param(required = false)]
     pub delete_history: bool,

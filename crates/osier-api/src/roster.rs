@@ -29,6 +29,31 @@ pub struct Roster {
     pub halt: Option<RosterHalt>,
     /// The changes that this node has shown, and that were lost with a server.
     pub lost: Vec<LostChange>,
+    /// The removals that were lost with a server, and are enforced until they are repeated, or lifted by the owner's
+    /// `accept_losses`.
+    #[serde(default)]
+    pub suspended: Vec<LostChange>,
+    /// What waits for `take_set_aside` or `dismiss_set_aside`.
+    #[serde(default)]
+    pub set_aside: Vec<SetAside>,
+    /// False for a space of release 0.3.0 before `upgrade`.
+    #[serde(default)]
+    pub upgraded: bool,
+    /// The nodes that get nothing, because they still run that release.
+    #[serde(default)]
+    pub outdated: Vec<Hex>,
+}
+
+/// Entries of a device that reached the server only after its write access had ended. They are kept, and not shown.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct SetAside {
+    pub topic: Hex,
+    /// Their author.
+    pub device: Hex,
+    pub member: Hex,
+    pub entries: u64,
+    /// Whether an admin has declined them.
+    pub dismissed: bool,
 }
 
 /// What a node is to a closed space.
@@ -95,6 +120,10 @@ pub struct RosterTopic {
     pub readers: Option<Vec<Hex>>,
     /// `granted` if only the admins among its readers write.
     pub writing: Writing,
+    /// In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub lost_before: Option<u64>,
 }
 
 /// Why a node of a closed space writes nothing.
@@ -140,7 +169,7 @@ pub struct RosterChange {
     /// For `close_invite`: its key, or the link itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub invite: Option<String>,
-    /// For `add_reader`, `remove_reader` and `rename_topic`: a name or an id.
+    /// For `add_reader`, `remove_reader`, `rename_topic`, `take_set_aside` and `dismiss_set_aside`: a name or an id.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
     /// For `rename_topic`: the new name.
@@ -149,11 +178,14 @@ pub struct RosterChange {
     /// For `add_archive` and `move`: a server token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server: Option<String>,
-    /// For `remove_archive`.
+    /// For `remove_archive`. For `take_set_aside` and `dismiss_set_aside`: the device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
+    /// For those two: as many as the admin was shown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entries: Option<u64>,
     /// The owner's. `move` and `hand_over` need it unless this node still has it. With it,
-    /// `accept_losses` applies to all nodes.
+    /// `accept_losses` applies to all nodes, and `upgrade` halts those of release 0.3.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_link: Option<String>,
 }
@@ -175,6 +207,10 @@ pub enum RosterAction {
     Move,
     HandOver,
     AcceptLosses,
+    Upgrade,
+    TakeSetAside,
+    DismissSetAside,
+    DismissLoss,
 }
 
 impl RosterChange {
@@ -191,6 +227,7 @@ impl RosterChange {
             name: None,
             server: None,
             node: None,
+            entries: None,
             recovery_link: None,
         }
     }
@@ -229,6 +266,10 @@ impl From<&osier::Roster> for Roster {
                 _ => RosterHalt::Superseded,
             }),
             lost: roster.lost.iter().map(lost).collect(),
+            suspended: roster.suspended.iter().map(lost).collect(),
+            set_aside: roster.set_aside.iter().map(SetAside::new).collect(),
+            upgraded: roster.is_upgraded,
+            outdated: roster.outdated.iter().map(hex).collect(),
         }
     }
 }
@@ -243,6 +284,18 @@ impl RosterMember {
                 _ => RosterRole::Member,
             },
             devices: member.devices.iter().map(hex).collect(),
+        }
+    }
+}
+
+impl SetAside {
+    fn new(set_aside: &osier::SetAside) -> Self {
+        Self {
+            topic: hex(set_aside.topic),
+            device: hex(set_aside.device),
+            member: hex(set_aside.member),
+            entries: set_aside.entries,
+            dismissed: set_aside.is_dismissed,
         }
     }
 }
@@ -267,6 +320,7 @@ impl RosterTopic {
             name: topic.name.clone(),
             readers: readers.map(|members| members.iter().map(hex).collect()),
             writing: topic.writing.into(),
+            lost_before: topic.lost_before.map(osier::Timestamp::as_millis),
         }
     }
 }

@@ -29,6 +29,13 @@ pub struct Status {
     #[serde(default)]
     #[schema(required)]
     pub pending: u64,
+    /// How many of its messages and values no archive had when it lost write access. Only a light node also counts them as pending.
+    #[serde(default)]
+    pub undelivered: u64,
+    /// In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub lost_before: Option<u64>,
 }
 
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]

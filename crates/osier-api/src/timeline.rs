@@ -33,6 +33,10 @@ pub struct TimelineMessage {
     #[serde(default)]
     #[schema(required)]
     pub pending: bool,
+    /// Present if it stays pending, because this node lost write access before an archive had it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub undelivered: Option<bool>,
     /// If values were asked for: the newest 200 of its author, as many of this node, and 50 of all others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -66,6 +70,7 @@ impl TimelineMessage {
             mark: message.mark.to_string(),
             future: message.is_future,
             pending: message.is_pending,
+            undelivered: message.is_undelivered.then_some(true),
             values: None,
             value_totals: None,
         }
@@ -106,6 +111,10 @@ pub struct TimelineStatus {
     /// message.
     #[serde(default)]
     pub withheld_labels: u64,
+    /// In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub lost_before: Option<u64>,
     /// One line to show. Its wording may change.
     pub text: String,
 }
@@ -125,6 +134,7 @@ impl TimelineStatus {
             incomplete_reason: (!status.is_topic_complete).then(|| wording::incomplete(topic)),
             away: status.away.iter().map(Away::new).collect(),
             withheld_labels: status.withheld_labels,
+            lost_before: status.lost_before.map(osier::Timestamp::as_millis),
             text: wording::text(status, relays),
         }
     }

@@ -86,7 +86,7 @@ impl Topic {
         if is_offline {
             detail.pending_entries = topic.pending_entries().await?;
         }
-        let context = TopicContext::new(topic, me, detail);
+        let context = TopicContext::new(topic, me, detail).with_undelivered(topic);
         Ok(Self {
             closed: topic.is_closed().then_some(true),
             ..Self::new(&info, &context)
@@ -396,4 +396,28 @@ pub struct TopicTicket {
 pub struct Left {
     pub left: Hex,
     pub name: String,
+    /// The entries that this node has kept, because they may exist nowhere else. Joining again puts them back.
+    #[serde(default)]
+    pub kept_entries: u64,
+    /// Whether it has kept a recovery link that was not marked as saved. `/v1/leftovers` has it.
+    #[serde(default)]
+    pub kept_recovery_link: bool,
+}
+
+impl Left {
+    /// `topics` are all that were left with it.
+    pub fn new(
+        node: &osier::Osier,
+        (id, name): (osier::TopicId, &str),
+        topics: &[osier::Topic],
+    ) -> osier::Result<Self> {
+        let mut kept = node.leftovers()?;
+        kept.retain(|leftover| topics.iter().any(|topic| topic.id() == leftover.id));
+        Ok(Self {
+            left: hex(id),
+            name: name.to_owned(),
+            kept_entries: kept.iter().map(|leftover| leftover.entries).sum(),
+            kept_recovery_link: kept.iter().any(|leftover| leftover.recovery_link.is_some()),
+        })
+    }
 }

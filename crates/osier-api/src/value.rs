@@ -25,6 +25,10 @@ pub struct Value {
     pub mark: String,
     /// Whether this node wrote it, and no trusted archive is known to have stored it.
     pub pending: bool,
+    /// Present if it stays pending, because this node lost write access before an archive had it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub undelivered: Option<bool>,
 }
 
 impl Value {
@@ -38,6 +42,7 @@ impl Value {
             time_ms: value.mark.time().as_millis(),
             mark: value.mark.to_string(),
             pending: value.is_pending,
+            undelivered: value.is_undelivered.then_some(true),
         }
     }
 }

@@ -57,6 +57,18 @@ pub fn decode_canonical<T: Serialize + DeserializeOwned>(
     bytes: &[u8],
     limit: usize,
 ) -> Result<T, Malformed> {
+    match decode_canonical_prefix(what, bytes, limit)? {
+        (value, []) => Ok(value),
+        _ => Err(Malformed::NotCanonical { what }),
+    }
+}
+
+/// Like [`decode_canonical`], and returns the bytes that follow the value.
+pub fn decode_canonical_prefix<'a, T: Serialize + DeserializeOwned>(
+    what: &'static str,
+    bytes: &'a [u8],
+    limit: usize,
+) -> Result<(T, &'a [u8]), Malformed> {
     if bytes.len() > limit {
         return Err(Malformed::TooLong {
             what,
@@ -65,10 +77,9 @@ pub fn decode_canonical<T: Serialize + DeserializeOwned>(
         });
     }
     let value: T = postcard::from_bytes(bytes).map_err(|_| Malformed::Undecodable { what })?;
-    if encode_canonical(&value) == bytes {
-        Ok(value)
-    } else {
-        Err(Malformed::NotCanonical { what })
+    match bytes.strip_prefix(encode_canonical(&value).as_slice()) {
+        Some(rest) => Ok((value, rest)),
+        None => Err(Malformed::NotCanonical { what }),
     }
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     coverage::Role,
+    cut::Cut,
     entry::{Entry, Kind, Seq},
     id::{EntryHash, NodeId, TopicId},
     limit,
@@ -158,7 +159,7 @@ impl Control {
     pub fn leave(&self) -> Option<(NodeId, WriteAccess)> {
         match self {
             Self::Grant { node, .. } => Some((*node, WriteAccess::All)),
-            Self::Revoke { node, last } => Some((*node, WriteAccess::UpTo(*last))),
+            Self::Revoke { node, last } => Some((*node, WriteAccess::UpTo(Cut::plain(*last)))),
             Self::Space(_) | Self::Bucket { .. } | Self::GrantsShared => None,
         }
     }

@@ -87,6 +87,10 @@ pub enum Domain {
     RequestHash,
     /// The digest of a record's cuts.
     Cuts,
+    /// The part of a roster record that follows its envelope.
+    RecordExtension,
+    /// The swarm of a closed topic after a removal.
+    ClosedSwarm,
     /// Id of a topic of a closed space.
     ClosedTopic,
     /// A link's signing key from its seed.
@@ -142,6 +146,8 @@ impl Domain {
             Self::RecordHash => "osier 2026 roster record v1",
             Self::RequestHash => "osier 2026 roster request v1",
             Self::Cuts => "osier 2026 cuts v1",
+            Self::RecordExtension => "osier 2027 record extension v1",
+            Self::ClosedSwarm => "osier 2027 closed swarm v1",
             Self::ClosedTopic => "osier 2026 closed topic v1",
             Self::LinkSigning => "osier 2026 link signing key v1",
             Self::LinkProof => "osier link proof v1",

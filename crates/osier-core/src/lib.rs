@@ -24,6 +24,7 @@ mod completeness;
 mod control;
 #[deny(missing_docs)]
 mod coverage;
+mod cut;
 mod domain;
 mod entry;
 mod envelope;
@@ -52,10 +53,11 @@ mod writing;
 
 pub use authentic::{Authenticity, authenticate};
 pub use checkpoint::{Checkpoint, Cover, Currency, Sequel, StoreId, Tips, Version};
-pub use codec::{Malformed, decode_canonical, encode_canonical};
+pub use codec::{Malformed, decode_canonical, decode_canonical_prefix, encode_canonical};
 pub use completeness::{Away, Completeness};
 pub use control::{Control, Manifest, SpaceTopic};
 pub use coverage::{Coverage, Role};
+pub use cut::{Cut, CutSpan};
 pub use domain::{Domain, keyed_hash};
 pub use entry::{
     DropReason, Entry, EntryDraft, EntryError, EntryHeader, Item, Kind, Seq, SignedEntry, WireEntry,

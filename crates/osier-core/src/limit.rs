@@ -62,6 +62,9 @@ pub const AWAY_LISTED_MAX: usize = 32;
 /// Tips in a checkpoint, which must fit in a gossip message. The most recently written are listed.
 pub const CHECKPOINT_TIPS_MAX: usize = 48;
 
+/// The spans of a cut. Each gap or fork adds one, and an author can make as many of those as it likes.
+pub const CUT_SPANS_MAX: usize = 1_024;
+
 /// Stores listed in a checkpoint, for the same reason. The most recently heard are listed.
 pub const CHECKPOINT_COVERS_MAX: usize = 24;
 

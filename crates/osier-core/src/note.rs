@@ -32,6 +32,8 @@ pub struct TopicNotes {
     pub access: BTreeMap<NodeId, WriteAccess>,
     /// The authors among them whose cut names a chain that the store holds only in part.
     pub partial_chains: BTreeSet<NodeId>,
+    /// Whether it has entries in quarantine whose author has a cut.
+    pub has_set_aside: bool,
     /// The [`Note::Retracted`] that the log reflects.
     pub retracted: BTreeSet<EntryHash>,
 }
@@ -50,6 +52,8 @@ pub enum Note {
     Access(NodeId, WriteAccess),
     /// The new cuts of this commit also remove the entries that the store cannot link to them (`CLO-8`).
     DropUnlinked,
+    /// Its entries that do not count are set aside, whatever their number (`CLO-15`).
+    SetAside,
     /// An admin has retracted this entry in that roster.
     Retracted(EntryHash),
     /// For the control topic of a closed space.
@@ -72,6 +76,8 @@ pub struct RosterStep {
     pub devices: Vec<(NodeId, MemberId)>,
     /// The topics that this node has created as the sequencer, and so holds completely.
     pub created: Vec<(TopicId, Timestamp)>,
+    /// Whether the journal has records that release 0.3.0 cannot read.
+    pub is_upgraded: bool,
 }
 
 /// What makes a write safe to repeat (`STO-229`).

@@ -157,6 +157,7 @@ impl TopicNotes {
             Note::Written(_)
             | Note::Access(..)
             | Note::DropUnlinked
+            | Note::SetAside
             | Note::Retracted(_)
             | Note::Roster(_) => {}
             Note::Runs(changes) => {

@@ -8,6 +8,7 @@ use std::{fmt, str::FromStr};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    cut::Cut,
     entry::{EntryHeader, Seq},
     id::{EntryHash, NodeId},
 };
@@ -52,17 +53,17 @@ impl FromStr for Writing {
 }
 
 /// Which of a node's entries count, according to the owner's latest record (`ENT-40`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriteAccess {
     /// Granted: all of them.
     All,
-    /// Revoked: only the chain that ends in this entry, if any.
-    UpTo(Option<(Seq, EntryHash)>),
+    /// Revoked: only these.
+    UpTo(Cut),
 }
 
 /// A cursor that walks back along the chain that a revocation preserves (`ENT-210`). It points at
 /// the latest missing entry. Earlier entries count until they can be told apart from forks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevocationPoint {
     /// Zero once the whole chain is known.
     seq: u64,

@@ -4,6 +4,7 @@ mod entry;
 mod ephemeral;
 mod event;
 mod grant;
+mod leftover;
 mod link;
 mod message;
 mod node;
@@ -14,6 +15,7 @@ mod space;
 mod timeline;
 mod topic;
 mod trust;
+mod undelivered;
 mod unread;
 mod value;
 
@@ -53,6 +55,8 @@ pub fn routes() -> Routes {
         [node::show]
         [topic::list, topic::add]
         [topic::show, topic::leave]
+        [leftover::list]
+        [leftover::discard]
         [topic::ticket]
         [topic::rule]
         [topic::declare_complete]
@@ -62,6 +66,7 @@ pub fn routes() -> Routes {
         [message::entry]
         [message::retract]
         [message::retract_all]
+        [undelivered::list, undelivered::discard]
         [timeline::stream]
         [timeline::older]
         [timeline::newer]

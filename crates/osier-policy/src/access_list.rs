@@ -110,7 +110,8 @@ impl AccessList {
         records
     }
 
-    fn record_about(&self, node: NodeId) -> Option<EntryHash> {
+    /// The latest grant or revocation of a node.
+    pub fn record_about(&self, node: NodeId) -> Option<EntryHash> {
         self.standings.get(&node).map(|((_, hash), _)| *hash)
     }
 

@@ -67,6 +67,18 @@ pub enum Change {
     /// Tells the nodes that have lost these records to go on without them. Only the owner key signs it, because a
     /// lost record may have removed any device.
     AcceptLoss(BTreeSet<RecordHash>),
+    /// Takes the rules that release 0.3.0 lacks (`ROS-21`). The variants below need them.
+    Upgrade,
+    /// Decides about the entries that are set aside beyond a device's cut.
+    Settle {
+        topic: TopicId,
+        device: NodeId,
+        /// As many as the admin was shown.
+        entries: u64,
+        takes: bool,
+    },
+    /// Stops telling members of the losses that were declared so far.
+    DismissLoss,
 }
 
 /// A link's consent that one device joins. It names the request's base, because it stays in the roster, where a
@@ -113,6 +125,20 @@ impl Change {
             Self::Join { voucher, .. } | Self::AddDevice { voucher } => Some(voucher),
             _ => None,
         }
+    }
+
+    /// Whether a sequencer may record it again after a term has dropped it (`ROS-23`). Others could undo a later decision.
+    pub(crate) const fn can_be_carried(&self) -> bool {
+        matches!(
+            self,
+            Self::Join { .. }
+                | Self::AddDevice { .. }
+                | Self::OpenDeviceLink(_)
+                | Self::ReplaceRecovery(_)
+                | Self::Invite { .. }
+                | Self::CreateTopic(_)
+                | Self::Retract { .. }
+        )
     }
 
     /// Checks what needs no roster.

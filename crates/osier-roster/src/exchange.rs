@@ -19,6 +19,9 @@ use crate::{
 
 const WHAT: &str = "roster message";
 
+/// The last sample of a node that can read an upgraded roster. Release 0.3.0 takes it for a record that it lacks.
+const READS_UPGRADES: RecordHash = RecordHash::from_bytes([12; 32]);
+
 /// All its signatures are valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exchange {
@@ -102,7 +105,12 @@ impl Exchange {
             Self::Position { position, link } => Wire::Position {
                 terms: encode_all(&position.terms),
                 count: position.count,
-                samples: position.samples.clone(),
+                samples: position
+                    .samples
+                    .iter()
+                    .copied()
+                    .chain((!position.is_outdated).then_some(READS_UPGRADES))
+                    .collect(),
                 link: link.clone(),
             },
             Self::Records { records, is_last } => Wire::Records(encode_all(records), *is_last),
@@ -126,7 +134,7 @@ impl Exchange {
             Wire::Position {
                 terms,
                 count,
-                samples,
+                mut samples,
                 link,
             } => {
                 let terms = parse_all(&terms, keys)?;
@@ -134,10 +142,12 @@ impl Exchange {
                     let rule = "CLO-5: a position has terms, and at most 64 samples";
                     return Err(Malformed::rule(WHAT, rule).into());
                 }
+                let is_outdated = samples.pop_if(|last| *last == READS_UPGRADES).is_none();
                 let position = Position {
                     terms,
                     count,
                     samples,
+                    is_outdated,
                 };
                 Self::Position { position, link }
             }

@@ -5,7 +5,7 @@
 //!
 //! | modules | contents |
 //! | --- | --- |
-//! | `change`, `request`, `term`, `record` | what is signed, and its encoding |
+//! | `change`, `request`, `term`, `amendment`, `record` | what is signed, and its encoding |
 //! | `roster` | the state after a chain of records, and which record may follow |
 //! | `log` | which chain a node follows, what it has lost, and whom it may serve |
 //! | `sequencer` | which record to write |
@@ -13,6 +13,7 @@
 //! | `journal` | how a store keeps a log |
 //! | `grant`, `refusal`, `signatures`, `limit` | small shared types and bounds |
 
+mod amendment;
 mod change;
 mod exchange;
 mod grant;
@@ -27,13 +28,15 @@ mod sequencer;
 mod signatures;
 mod term;
 
+pub use amendment::{Amendment, Beyond, Revision};
 pub use change::{Change, NewTopic, Readers, Server, Voucher, Writers};
 pub use exchange::{Exchange, Handover, LinkProof, Submission};
+pub use grant::Grant;
 pub use journal::{JournalDamaged, Staged};
-pub use log::{Halt, Log, Position, Recipient, Rejection};
-pub use record::{Body, Cut, Record};
+pub use log::{Dropped, Halt, Log, Position, Recipient, Rejection};
+pub use record::{Body, DeviceCut, Record};
 pub use refusal::{Limited, LinkEnd, Refusal};
 pub use request::Request;
-pub use roster::{Link, LinkKind, Member, MemberRole, Roster, Topic};
+pub use roster::{DeclaredLoss, Link, LinkKind, Member, MemberRole, Roster, Topic};
 pub use sequencer::{Sequenced, Sequencer};
 pub use term::{Term, TermDraft};

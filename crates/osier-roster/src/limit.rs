@@ -18,6 +18,13 @@ pub const RECORDS_MAX: usize = 65_536;
 /// member can use up [`RECORDS_MAX`]. A browser that is evicted every week lasts for 19 years.
 pub const MEMBER_ADDITIONS_MAX: u32 = 1_024;
 
+/// How often the cuts of one member's devices are revised before an admin has to decide. A member that passes on what its
+/// removed device goes on writing could otherwise use up [`RECORDS_MAX`].
+pub const MEMBER_REVISIONS_MAX: usize = 1_024;
+
+/// The spans of all cuts in one record. That is one for each of a member's devices in each topic.
+pub const RECORD_SPANS_MAX: usize = MEMBER_DEVICES_MAX * SPACE_TOPICS_MAX;
+
 /// A proof waits for each archive.
 pub const ARCHIVES_MAX: usize = 16;
 
@@ -36,8 +43,8 @@ pub const EXCHANGE_BYTES_MAX: usize = RECORD_BYTES_MAX + 64 * 1024;
 /// The hashes in a position. Their distances double, so no roster needs as many.
 pub const SAMPLES_MAX: usize = 64;
 
-/// Topic, device, `seq` and hash.
-const CUT_BYTES_MAX: usize = 32 + 32 + 10 + 32;
+/// Topic, device, a count and one span.
+const CUT_BYTES_MAX: usize = 32 + 32 + 2 + (10 + 32 + 10 + 1);
 
 /// All of a record but its lists: signers, signatures, hashes and a name.
 const FIXED_BYTES_MAX: usize = 1_024;

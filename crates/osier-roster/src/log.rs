@@ -3,6 +3,7 @@
 //! Terms can continue any record, so the records of a space form a tree. A node keeps the one branch with the
 //! highest precedence that it has seen, and remembers what it has lost with the others.
 
+mod dropped;
 mod loss;
 mod position;
 mod precedence;
@@ -14,7 +15,7 @@ use std::{
 
 use osier_core::{LinkKey, NodeId, RecordHash, TopicId, WriteAccess};
 
-pub use self::position::Position;
+pub use self::{dropped::Dropped, position::Position};
 use self::{
     loss::Loss,
     precedence::{Choice, Precedence, beats},
@@ -195,12 +196,28 @@ impl Log {
 
     /// The sequencer of the latest term that this node has heard of.
     pub fn latest_sequencer(&self) -> &Server {
+        &self
+            .latest_term()
+            .term()
+            .expect("it is a term")
+            .draft()
+            .sequencer
+    }
+
+    pub fn latest_term(&self) -> &Record {
         let last = match &self.later_terms {
             Some(terms) => terms.last(),
             None => self.chain.terms.last().map(|at| &self.chain.records[*at]),
         };
-        let term = last.and_then(Record::term).expect("both lists have terms");
-        &term.draft().sequencer
+        last.expect("both lists have terms")
+    }
+
+    /// Whether any term of the chain names this node.
+    pub fn was_sequencer(&self, node: NodeId) -> bool {
+        self.chain
+            .terms
+            .iter()
+            .any(|at| self.chain.records[*at].signer() == node)
     }
 
     /// The sequencer's signature is proof enough, whatever the record says. It takes no effect, so whoever has
@@ -224,6 +241,12 @@ impl Log {
     /// Whether the chain has a record, such as the one that a link or a marker names.
     pub fn contains(&self, record: RecordHash) -> bool {
         self.chain.has(record)
+    }
+
+    /// Whether the chain has a record, and no exclusion after it.
+    pub fn is_after_exclusions(&self, record: RecordHash) -> bool {
+        let positions = &self.chain.positions;
+        positions.get(&record) >= positions.get(&self.roster().last_exclusion())
     }
 
     /// The record that has carried out a request.
@@ -255,12 +278,13 @@ impl Log {
         (!is_settled).then_some(Halt::LostRemoval)
     }
 
-    /// The records that this node has had, and that a term has dropped (`ROS-17`).
+    /// The records that this node has had, that a term has dropped, and that nothing has made good (`ROS-17`).
     pub fn lost_records(&self) -> Vec<&Record> {
         // A branch can be dropped twice.
         let mut seen = BTreeSet::new();
         let all = self.losses.iter().flat_map(Loss::records);
-        all.filter(|record| seen.insert(record.hash())).collect()
+        all.filter(|record| !self.has_made_good(record) && seen.insert(record.hash()))
+            .collect()
     }
 
     /// Those of them that are the reason for [`Halt::LostRemoval`].
@@ -324,10 +348,13 @@ impl Chain {
     }
 
     fn push(&mut self, record: &Record) -> Result<(), Rejection> {
+        if !self.is_fresh(record) {
+            return Err(invalid(record, Refusal::Stale));
+        }
         let applied = self.roster.apply(record);
         let removed = applied.map_err(|refusal| invalid(record, refusal))?;
         let position = self.records.len();
-        if let Body::Change { request, .. } = record.body() {
+        if let Some(request) = record.request() {
             self.requests.insert(request.hash(), position);
         }
         if record.term().is_some() {
@@ -337,6 +364,15 @@ impl Chain {
         self.records.push(record.clone());
         self.removed.push(removed);
         Ok(())
+    }
+
+    /// No base guards a carried request. It must be new here, and must not be one that this term's sequencer has held back.
+    fn is_fresh(&self, record: &Record) -> bool {
+        let Body::Carried { request, .. } = record.body() else {
+            return true;
+        };
+        !self.requests.contains_key(&request.hash())
+            && self.positions.get(&request.base()) < self.terms.last()
     }
 
     fn has(&self, record: RecordHash) -> bool {

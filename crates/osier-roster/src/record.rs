@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Domain, EntryHash, EnvelopeError, KeyCache, Malformed, NodeId, NodeSecret, Payload, RecordHash,
-    Seq, Signed, Timestamp, TopicId, decode_canonical, encode_canonical,
+    Cut, Domain, EntryHash, EnvelopeError, KeyCache, Malformed, NodeId, NodeSecret, Payload,
+    RecordHash, Seq, Signed, Timestamp, TopicId, decode_canonical, decode_canonical_prefix,
+    encode_canonical,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    amendment::Amendment,
     limit::RECORD_BYTES_MAX,
     request::{Request, RequestPayload},
     signatures::Signatures,
@@ -25,6 +27,9 @@ struct Parts {
     signed: Signed<Step>,
     prev: Option<RecordHash>,
     body: Body,
+    /// What follows the envelope, encoded.
+    trailer: Vec<u8>,
+    is_extended: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,21 +40,33 @@ pub enum Body {
         time: Timestamp,
         request: Request,
         /// Ascending. A device that loses write access without a cut has no entries that count.
-        cuts: Vec<Cut>,
+        cuts: Vec<DeviceCut>,
     },
     /// Closes the links that have expired by this time.
     Expiry {
         time: Timestamp,
     },
+    /// A request of a dropped branch, with the time that it had there (`ROS-23`).
+    Carried {
+        time: Timestamp,
+        request: Request,
+    },
+    Amendment {
+        time: Timestamp,
+        amendment: Amendment,
+    },
 }
 
-/// The last entry of a device that still counts in a topic (`ROS-12`). The field order is the wire format.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cut {
+/// The entries of a device that still count in a topic (`ROS-12`). The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeviceCut {
     pub topic: TopicId,
     pub device: NodeId,
-    pub last: (Seq, EntryHash),
+    pub cut: Cut,
 }
+
+/// A plain [`DeviceCut`], in the form of release 0.3.0.
+type PlainCut = (TopicId, NodeId, (Seq, EntryHash));
 
 /// What the sequencer signs. The order of variants and fields is the wire format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,6 +84,20 @@ enum Step {
         prev: RecordHash,
         time: Timestamp,
     },
+    /// Its [`Extension`] follows the envelope.
+    Extended {
+        prev: RecordHash,
+        time: Timestamp,
+        digest: [u8; 32],
+    },
+}
+
+/// What only an upgraded space records. The order of variants is the wire format.
+#[derive(Serialize, Deserialize)]
+enum Extension {
+    Change(Signed<RequestPayload>, Vec<DeviceCut>),
+    Carried(Signed<RequestPayload>),
+    Amendment(Amendment),
 }
 
 impl Record {
@@ -74,7 +105,7 @@ impl Record {
     /// declared lost. [`Sequencer::begin_term`](crate::Sequencer::begin_term) makes sure that a term drops none.
     pub fn of_term(sequencer: &NodeSecret, term: Term) -> Self {
         let step = Step::Term(term.signed().clone());
-        Self::sign(sequencer, &step, Body::Term(term))
+        Self::sign(sequencer, &step, Body::Term(term), no_cuts())
     }
 
     pub(crate) fn hash_of_term(term: &Term) -> RecordHash {
@@ -86,23 +117,30 @@ impl Record {
         sequencer: &NodeSecret,
         (prev, time): (RecordHash, Timestamp),
         request: Request,
-        cuts: Vec<Cut>,
+        cuts: Vec<DeviceCut>,
     ) -> Self {
+        let signed = request.signed().clone();
+        let plain: Option<Vec<PlainCut>> = cuts.iter().map(DeviceCut::to_plain).collect();
+        let body = Body::Change {
+            time,
+            request,
+            cuts: cuts.clone(),
+        };
+        let Some(plain) = plain else {
+            return Self::extended(
+                sequencer,
+                (prev, time),
+                &Extension::Change(signed, cuts),
+                body,
+            );
+        };
         let step = Step::Change {
             prev,
             time,
-            request: request.signed().clone(),
-            cuts_digest: digest(&cuts),
+            request: signed,
+            cuts_digest: digest(&plain),
         };
-        Self::sign(
-            sequencer,
-            &step,
-            Body::Change {
-                time,
-                request,
-                cuts,
-            },
-        )
+        Self::sign(sequencer, &step, body, encode_canonical(&plain))
     }
 
     pub(crate) fn of_expiry(sequencer: &NodeSecret, prev: RecordHash, time: Timestamp) -> Self {
@@ -110,18 +148,68 @@ impl Record {
             sequencer,
             &Step::Expiry { prev, time },
             Body::Expiry { time },
+            no_cuts(),
         )
     }
 
-    fn sign(sequencer: &NodeSecret, step: &Step, body: Body) -> Self {
-        Self::new(Signed::sign(sequencer, step), step, body)
+    /// Checks nothing, like [`Record::of_change`].
+    pub fn of_carried(
+        sequencer: &NodeSecret,
+        (prev, time): (RecordHash, Timestamp),
+        request: Request,
+    ) -> Self {
+        let extension = Extension::Carried(request.signed().clone());
+        Self::extended(
+            sequencer,
+            (prev, time),
+            &extension,
+            Body::Carried { time, request },
+        )
+    }
+
+    /// Checks nothing, like [`Record::of_change`].
+    pub fn of_amendment(
+        sequencer: &NodeSecret,
+        (prev, time): (RecordHash, Timestamp),
+        amendment: Amendment,
+    ) -> Self {
+        let extension = Extension::Amendment(amendment.clone());
+        Self::extended(
+            sequencer,
+            (prev, time),
+            &extension,
+            Body::Amendment { time, amendment },
+        )
+    }
+
+    fn extended(
+        sequencer: &NodeSecret,
+        (prev, time): (RecordHash, Timestamp),
+        extension: &Extension,
+        body: Body,
+    ) -> Self {
+        let trailer = encode_canonical(extension);
+        let digest = Domain::RecordExtension.hash(&[&trailer]);
+        Self::sign(
+            sequencer,
+            &Step::Extended { prev, time, digest },
+            body,
+            trailer,
+        )
+    }
+
+    fn sign(sequencer: &NodeSecret, step: &Step, body: Body, trailer: Vec<u8>) -> Self {
+        Self::new(Signed::sign(sequencer, step), step, body, trailer)
     }
 
     /// The hash leaves out the sequencer's signature, of which it could make many.
-    fn new(signed: Signed<Step>, step: &Step, body: Body) -> Self {
+    fn new(signed: Signed<Step>, step: &Step, body: Body, trailer: Vec<u8>) -> Self {
         let hash = step.hash();
         let prev = match (step, &body) {
-            (Step::Change { prev, .. } | Step::Expiry { prev, .. }, _) => Some(*prev),
+            (
+                Step::Change { prev, .. } | Step::Expiry { prev, .. } | Step::Extended { prev, .. },
+                _,
+            ) => Some(*prev),
             (Step::Term(_), body) => body.term().and_then(|term| term.draft().continues),
         };
         Self(Arc::new(Parts {
@@ -129,6 +217,8 @@ impl Record {
             signed,
             prev,
             body,
+            trailer,
+            is_extended: matches!(step, Step::Extended { .. }),
         }))
     }
 
@@ -138,42 +228,46 @@ impl Record {
     }
 
     pub(crate) fn decode(bytes: &[u8], keys: &mut Signatures<'_>) -> Result<Self, EnvelopeError> {
-        let (signed, cuts): (Signed<Step>, Vec<Cut>) =
-            decode_canonical(Step::WHAT, bytes, RECORD_BYTES_MAX)?;
+        let (signed, trailer): (Signed<Step>, &[u8]) =
+            decode_canonical_prefix(Step::WHAT, bytes, RECORD_BYTES_MAX)?;
         let step = keys.open(signed.clone())?.into_inner();
-        if step.cuts_digest() != digest(&cuts) {
+        let mut plain: Vec<PlainCut> = Vec::new();
+        if !matches!(step, Step::Extended { .. }) {
+            plain = decode_canonical(Step::WHAT, trailer, RECORD_BYTES_MAX)?;
+        }
+        if !step.vouches_for(trailer) {
             let rule = "ROS-2: its cuts match their digest";
             return Err(Malformed::rule(Step::WHAT, rule).into());
         }
         let body = match step.clone() {
             Step::Term(term) => Body::Term(Term::verify(term, keys)?),
             Step::Change { time, request, .. } => {
-                let request = Request::verify(request, keys)?;
-                Body::Change {
-                    time,
-                    request,
-                    cuts,
-                }
+                let cuts = plain.into_iter().map(DeviceCut::of_plain).collect();
+                Extension::Change(request, cuts).open(time, keys)?
             }
             Step::Expiry { time, .. } => Body::Expiry { time },
+            Step::Extended { time, .. } => {
+                decode_canonical::<Extension>(Step::WHAT, trailer, RECORD_BYTES_MAX)?
+                    .open(time, keys)?
+            }
         };
-        Ok(Self::new(signed, &step, body))
+        Ok(Self::new(signed, &step, body, trailer.to_vec()))
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {
-        encode_canonical(&(&self.0.signed, self.cuts()))
+        let mut bytes = encode_canonical(&self.0.signed);
+        bytes.extend(&self.0.trailer);
+        bytes
     }
 
     /// About the length of [`Self::to_bytes`].
     pub fn size(&self) -> usize {
-        size_of::<Signed<Step>>() + self.0.signed.payload_bytes() + size_of_val(self.cuts())
+        size_of::<Signed<Step>>() + self.0.signed.payload_bytes() + self.0.trailer.len()
     }
 
-    fn cuts(&self) -> &[Cut] {
-        match self.body() {
-            Body::Change { cuts, .. } => cuts,
-            Body::Term(_) | Body::Expiry { .. } => &[],
-        }
+    /// Whether only an upgraded space can have it.
+    pub(crate) fn is_extended(&self) -> bool {
+        self.0.is_extended
     }
 
     pub fn hash(&self) -> RecordHash {
@@ -199,8 +293,15 @@ impl Record {
 
     pub fn request(&self) -> Option<&Request> {
         match self.body() {
-            Body::Change { request, .. } => Some(request),
-            Body::Term(_) | Body::Expiry { .. } => None,
+            Body::Change { request, .. } | Body::Carried { request, .. } => Some(request),
+            Body::Term(_) | Body::Expiry { .. } | Body::Amendment { .. } => None,
+        }
+    }
+
+    pub fn amendment(&self) -> Option<&Amendment> {
+        match self.body() {
+            Body::Amendment { amendment, .. } => Some(amendment),
+            _ => None,
         }
     }
 }
@@ -209,7 +310,7 @@ impl Body {
     const fn term(&self) -> Option<&Term> {
         match self {
             Self::Term(term) => Some(term),
-            Self::Change { .. } | Self::Expiry { .. } => None,
+            _ => None,
         }
     }
 }
@@ -219,11 +320,47 @@ impl Step {
         RecordHash::from_bytes(Domain::RecordHash.hash(&[&encode_canonical(self)]))
     }
 
-    const fn cuts_digest(&self) -> Option<[u8; 32]> {
+    fn vouches_for(&self, trailer: &[u8]) -> bool {
         match self {
-            Self::Change { cuts_digest, .. } => *cuts_digest,
-            Self::Term(_) | Self::Expiry { .. } => None,
+            Self::Change {
+                cuts_digest: Some(digest),
+                ..
+            } => trailer != no_cuts() && *digest == Domain::Cuts.hash(&[trailer]),
+            Self::Extended { digest, .. } => *digest == Domain::RecordExtension.hash(&[trailer]),
+            Self::Term(_) | Self::Change { .. } | Self::Expiry { .. } => trailer == no_cuts(),
         }
+    }
+}
+
+impl Extension {
+    fn open(self, time: Timestamp, keys: &mut Signatures<'_>) -> Result<Body, EnvelopeError> {
+        Ok(match self {
+            Self::Change(request, cuts) => Body::Change {
+                time,
+                request: Request::verify(request, keys)?,
+                cuts,
+            },
+            Self::Carried(request) => Body::Carried {
+                time,
+                request: Request::verify(request, keys)?,
+            },
+            Self::Amendment(amendment) => Body::Amendment { time, amendment },
+        })
+    }
+}
+
+impl DeviceCut {
+    fn of_plain((topic, device, last): PlainCut) -> Self {
+        Self {
+            topic,
+            device,
+            cut: Cut::plain(Some(last)),
+        }
+    }
+
+    fn to_plain(&self) -> Option<PlainCut> {
+        let last = self.cut.last().filter(|_| self.cut.is_plain())?;
+        Some((self.topic, self.device, last))
     }
 }
 
@@ -232,6 +369,10 @@ impl Payload for Step {
     const WHAT: &'static str = "roster record";
 }
 
-fn digest(cuts: &[Cut]) -> Option<[u8; 32]> {
+fn no_cuts() -> Vec<u8> {
+    encode_canonical::<[PlainCut]>(&[])
+}
+
+fn digest(cuts: &[PlainCut]) -> Option<[u8; 32]> {
     (!cuts.is_empty()).then(|| Domain::Cuts.hash(&[&encode_canonical(cuts)]))
 }

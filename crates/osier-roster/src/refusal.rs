@@ -86,6 +86,12 @@ pub enum Refusal {
         "the new server could not take over from the old one; try again, or declare the old one lost"
     )]
     NotHandedOver,
+    #[error(
+        "by the rules of release 0.3.0, which this space still has, that would hide delivered messages; the owner must upgrade the space first (`osier space upgrade`)"
+    )]
+    NeedsUpgrade,
+    #[error("the messages that are set aside have changed; look at them again")]
+    SetAsideChanged,
 }
 
 /// What a limit counts (`ROS-13`). The order of variants is the wire format.
@@ -105,6 +111,8 @@ pub enum Limited {
     Topics,
     #[error("archives")]
     Archives,
+    #[error("revisions of one member's cuts")]
+    Revisions,
 }
 
 /// Why a link is closed.

@@ -6,10 +6,12 @@
 //! | `admission`, `own`, `manage` | whether a newcomer, a member or an admin may have a change |
 //! | `succession` | whether a term may follow |
 //! | `enact` | what a permitted change does |
+//! | `amend` | whether an amendment may follow, and what it does |
 //! | `access` | who reads and who writes |
 
 mod access;
 mod admission;
+mod amend;
 mod enact;
 mod manage;
 mod own;
@@ -21,14 +23,18 @@ use std::{
     ops::Range,
 };
 
-use osier_core::{EntryHash, LinkKey, MemberId, NodeId, RecordHash, Seq, Timestamp, TopicId};
+use osier_core::{EntryHash, LinkKey, MemberId, NodeId, RecordHash, Timestamp, TopicId};
 
-use self::signer::Signer;
+pub use self::amend::DeclaredLoss;
+use self::{
+    amend::{EndedWriter, Suspension},
+    signer::Signer,
+};
 use crate::{
-    change::{Readers, Writers},
+    change::{Change, Readers, Writers},
     grant::Grant,
     limit::{KEYS_MAX, RECORDS_MAX},
-    record::{Body, Cut, Record},
+    record::{Body, DeviceCut, Record},
     refusal::{Limited, LinkEnd, Refusal, require_room},
     request::Request,
 };
@@ -48,6 +54,11 @@ pub struct Roster {
     last_by_admin: Place,
     /// The last record that has removed something.
     last_removal: Place,
+    /// The last record that has taken a topic from a node, or else the upgrade or the first record.
+    last_exclusion: Place,
+    /// The last amendment that a provider must know, or the last end of a suspension.
+    last_amendment: Place,
+    is_upgraded: bool,
     members: BTreeMap<MemberId, Member>,
     /// With those that were removed, because their messages stay their member's.
     devices: BTreeMap<NodeId, Device>,
@@ -61,6 +72,13 @@ pub struct Roster {
     removed_topics: BTreeSet<TopicId>,
     /// Dropped records that the owner has given up.
     accepted_losses: BTreeSet<RecordHash>,
+    /// Dropped records for which there has been a suspension.
+    answered_removals: BTreeSet<RecordHash>,
+    suspensions: BTreeMap<Grant, Suspension>,
+    /// How many records have revised each member's cuts since an admin last decided about them.
+    revisions: BTreeMap<MemberId, usize>,
+    /// The nodes that were found to run an earlier release, and whether they still do.
+    outdated: BTreeMap<NodeId, bool>,
     /// How many of the devices are live, so that a join need not count them.
     device_count: usize,
 }
@@ -141,7 +159,8 @@ pub struct Topic {
     /// The messages that admins have retracted.
     pub retracted: BTreeSet<EntryHash>,
     /// Where the write access of each device has last ended.
-    cuts: BTreeMap<NodeId, (Seq, EntryHash)>,
+    ended: BTreeMap<NodeId, EndedWriter>,
+    pub loss: DeclaredLoss,
 }
 
 /// What a permitted request takes away.
@@ -165,6 +184,9 @@ impl Roster {
         };
         if record.signer() != sequencer {
             return Err(Refusal::NotSequencer(record.signer()));
+        }
+        if record.is_extended() && !self.is_upgraded() {
+            return Err(Refusal::NeedsUpgrade);
         }
         let place = Place {
             position: self.head.position + 1,
@@ -190,9 +212,23 @@ impl Roster {
                 self.expire(*time)?;
                 BTreeSet::new()
             }
+            Body::Carried { time, request } => {
+                let permit = self.permit_carried(request, *time)?;
+                self.enact(request, &permit, &[], (place, *time));
+                permit.removals
+            }
+            Body::Amendment { time, amendment } => self.amend(amendment, (place, *time))?,
         };
         if !removals.is_empty() {
             self.last_removal = place;
+        }
+        if removals.iter().any(|grant| {
+            matches!(
+                grant,
+                Grant::Device(_) | Grant::Reader(..) | Grant::Archive(_)
+            )
+        }) {
+            self.last_exclusion = place;
         }
         self.head = place;
         Ok(removals)
@@ -204,6 +240,35 @@ impl Roster {
         if request.base() != self.base_of(signer) {
             return Err(Refusal::Stale);
         }
+        self.permit_from(signer, request, time)
+    }
+
+    /// Its base was on another branch. The [`Log`](crate::Log) sees to it that it applies only once.
+    fn permit_carried(&self, request: &Request, time: Timestamp) -> Result<Permit, Refusal> {
+        let signer = match (request.change(), self.member_of(request.signer())) {
+            // The device is often lost together with the server.
+            (Change::Retract { .. }, Some(member))
+                if self.members.contains_key(&member) && self.is_admin(member) =>
+            {
+                Signer::Manager(member)
+            }
+            (change, _) => self.signer(request.signer(), change)?,
+        };
+        // It may have been removed since it signed this.
+        let is_known_device =
+            matches!(signer, Signer::Newcomer(device) if self.devices.contains_key(&device));
+        if !request.change().can_be_carried() || is_known_device {
+            return Err(Refusal::Stale);
+        }
+        self.permit_from(signer, request, time)
+    }
+
+    fn permit_from(
+        &self,
+        signer: Signer,
+        request: &Request,
+        time: Timestamp,
+    ) -> Result<Permit, Refusal> {
         let removals = match signer {
             Signer::Newcomer(device) => {
                 self.permit_admission(device, request, time)?;
@@ -215,7 +280,11 @@ impl Roster {
             Signer::OwnerKey => self.permit_acceptance(request.change())?,
             Signer::Manager(member) => self.permit_management(member, request.change())?,
         };
-        if removals.is_empty() && !self.is_owners_recovery(request) {
+        // A full roster must still be able to remove a member, which may take the upgrade.
+        if removals.is_empty()
+            && !self.is_owners_recovery(request)
+            && *request.change() != Change::Upgrade
+        {
             require_room(self.head.position + 1, RECORDS_MAX, Limited::Records)?;
         }
         self.require_no_archive(&removals)?;
@@ -239,8 +308,13 @@ impl Roster {
         Ok(())
     }
 
-    pub(crate) fn has_accepted_loss_of(&self, record: RecordHash) -> bool {
-        self.accepted_losses.contains(&record)
+    /// Whether the owner has accepted the loss of a dropped removal, or the sequencer has suspended what it removed.
+    pub(crate) fn has_settled(&self, removal: RecordHash) -> bool {
+        self.accepted_losses.contains(&removal) || self.answered_removals.contains(&removal)
+    }
+
+    pub(crate) fn has_answered(&self, removal: RecordHash) -> bool {
+        self.answered_removals.contains(&removal)
     }
 
     /// No key is used twice, so a closed link stays closed.
@@ -282,10 +356,25 @@ impl Roster {
         self.term
             .max(self.last_by_admin)
             .max(self.last_removal)
+            .max(self.last_amendment)
             .hash
     }
 
-    /// The last record that has removed something, or else the first.
+    /// A node without this record would pass a topic on to one that may not have it (`CLO-4`).
+    pub const fn last_exclusion(&self) -> RecordHash {
+        self.last_exclusion.hash
+    }
+
+    pub const fn last_term(&self) -> RecordHash {
+        self.term.hash
+    }
+
+    /// Whether it has the rules that release 0.3.0 lacks (`ROS-21`).
+    pub const fn is_upgraded(&self) -> bool {
+        self.is_upgraded
+    }
+
+    /// The last record that has removed something or moved a cut, or else the first.
     pub const fn last_removal(&self) -> RecordHash {
         self.last_removal.hash
     }
@@ -357,10 +446,10 @@ impl Link {
 }
 
 /// Nobody can check where a cut is, but a sequencer cannot move one that its record does not concern (`ROS-12`).
-fn require_cuts_of(writers: &[(TopicId, NodeId)], cuts: &[Cut]) -> Result<(), Refusal> {
-    let writer = |cut: &Cut| (cut.topic, cut.device);
+fn require_cuts_of(writers: &[(TopicId, NodeId)], cuts: &[DeviceCut]) -> Result<(), Refusal> {
+    let writer = |cut: &DeviceCut| (cut.topic, cut.device);
     let is_ascending = cuts.is_sorted_by(|one, next| writer(one) < writer(next));
-    let is_listed = |cut: &Cut| writers.binary_search(&writer(cut)).is_ok();
+    let is_listed = |cut: &DeviceCut| writers.binary_search(&writer(cut)).is_ok();
     if is_ascending && cuts.iter().all(is_listed) {
         Ok(())
     } else {

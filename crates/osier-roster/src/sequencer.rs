@@ -1,14 +1,19 @@
 //! Which record the sequencer writes next (`ROS-20`). It must be durable before anybody sees it.
 
-use osier_core::{EntryHash, NodeId, NodeSecret, Seq, Timestamp, TopicId};
+use osier_core::{Cut, NodeId, NodeSecret, Timestamp, TopicId};
 
 use crate::{
+    amendment::Amendment,
+    limit::RECORD_SPANS_MAX,
     log::{Log, Rejection},
-    record::{Cut, Record},
-    refusal::Refusal,
+    record::{DeviceCut, Record},
+    refusal::{Limited, Refusal},
     request::Request,
     term::Term,
 };
+
+/// The cut that keeps all that this node holds of a device in a topic.
+pub(crate) type CutOf<'a> = &'a dyn Fn(TopicId, NodeId) -> Cut;
 
 /// One decision of the node with this secret.
 #[derive(Debug, Clone, Copy)]
@@ -27,12 +32,7 @@ pub enum Sequenced {
 }
 
 impl Sequencer<'_> {
-    /// `last_entry` gives the end of the gapless chain that this node holds of a device in a topic.
-    pub fn sequence(
-        &self,
-        request: &Request,
-        last_entry: &dyn Fn(TopicId, NodeId) -> Option<(Seq, EntryHash)>,
-    ) -> Result<Sequenced, Refusal> {
+    pub fn sequence(&self, request: &Request, cut_of: CutOf<'_>) -> Result<Sequenced, Refusal> {
         if let Some(record) = self.log.record_of(request)
             && self.log.fork().is_none()
         {
@@ -40,18 +40,12 @@ impl Sequencer<'_> {
         }
         self.require_office()?;
         let roster = self.log.roster();
-        let mut cuts = Vec::new();
-        for (topic, device) in roster.permit(request, self.now)?.writers {
-            if let Some(last) = last_entry(topic, device) {
-                cuts.push(Cut {
-                    topic,
-                    device,
-                    last,
-                });
-            }
-        }
+        let cuts = cuts_of(&roster.permit(request, self.now)?.writers, cut_of);
         let place = (roster.head(), self.now);
         let record = Record::of_change(self.secret, place, request.clone(), cuts);
+        if record.is_extended() && !roster.is_upgraded() {
+            return Err(Refusal::NeedsUpgrade);
+        }
         Ok(Sequenced::New(record))
     }
 
@@ -102,6 +96,25 @@ impl Sequencer<'_> {
         self.log.roster().permit_term(term).map(drop)
     }
 
+    /// The expiry that is to precede a request's record. It is for good, so a clock that is behind some link's record
+    /// closes links only to make room (`CLO-10`).
+    pub fn expire_before(&self, request: &Request) -> Option<Record> {
+        let roster = self.log.roster();
+        let mut lifetimes = roster
+            .links()
+            .values()
+            .filter_map(|link| link.lifetime.as_ref());
+        let is_behind = lifetimes.any(|lifetime| self.now < lifetime.start);
+        self.expire()
+            .filter(|_| match roster.permit(request, self.now) {
+                Ok(_) => !is_behind,
+                Err(Refusal::Limit { what, .. }) => {
+                    matches!(what, Limited::Keys | Limited::Devices)
+                }
+                Err(_) => false,
+            })
+    }
+
     /// The record that closes the links that have expired, if there are any.
     pub fn expire(&self) -> Option<Record> {
         self.require_office().ok()?;
@@ -111,6 +124,14 @@ impl Sequencer<'_> {
             .values()
             .any(|link| link.has_expired(self.now));
         is_due.then(|| Record::of_expiry(self.secret, roster.head(), self.now))
+    }
+
+    /// `None` if the roster would refuse it.
+    pub fn amend(&self, amendment: Amendment) -> Option<Record> {
+        self.require_office().ok()?;
+        let mut roster = self.log.roster().clone();
+        let record = Record::of_amendment(self.secret, (roster.head(), self.now), amendment);
+        roster.apply(&record).is_ok().then_some(record)
     }
 
     fn require_office(&self) -> Result<(), Refusal> {
@@ -123,4 +144,19 @@ impl Sequencer<'_> {
         }
         Ok(())
     }
+}
+
+/// The devices share the room in a record. What does not fit is set aside, and a revision offers it to the admins.
+pub(crate) fn cuts_of(writers: &[(TopicId, NodeId)], cut_of: CutOf<'_>) -> Vec<DeviceCut> {
+    let mut cuts = Vec::new();
+    for &(topic, device) in writers {
+        let cut = Cut::new(
+            cut_of(topic, device).spans().to_vec(),
+            RECORD_SPANS_MAX / writers.len(),
+        );
+        if cut != Cut::default() {
+            cuts.push(DeviceCut { topic, device, cut });
+        }
+    }
+    cuts
 }

@@ -53,5 +53,6 @@ fn step(log: &Log, rows: Vec<Vec<u8>>) -> RosterStep {
         devices: further_devices(log, 0),
         // A copy does not show that this node holds any topic completely.
         created: Vec::new(),
+        is_upgraded: log.roster().is_upgraded(),
     }
 }

@@ -36,6 +36,7 @@
 //! | `value`, `unread` | what a store has about a subject, and what has arrived since a read mark |
 //! | `subscription` | following an archive's log, which keeps excerpts current |
 //! | `refresh` | checking and filling a light node's cache, and taking its writes |
+//! | `offer` | handing a sequencer what is set aside, or what a former one has |
 //! | `roster`, `hosting` | the stream that carries a closed space's roster, and asking a server to keep one |
 //! | `bucket` | the marker in a bucket, and its verification |
 //! | `heads`, `window` | finding the difference |
@@ -59,6 +60,7 @@ pub mod limit;
 mod liveness;
 mod marker;
 mod message;
+mod offer;
 mod output;
 mod peer_address;
 mod proof;
@@ -106,19 +108,21 @@ pub use message::{
     Alive, Entries, Expect, Heads, Hello, HelloAck, Message, Mode, Phase, RangeFrame, Received,
     Refuse, RefuseReason, Verdict, Want, Window,
 };
+pub use offer::{Offer, OfferClient, OfferProvider, OfferScope};
 pub use osier_core::StoreId;
 pub use osier_view::{
     CacheEdit, Copies, Demand, Hole, LogPage, LogRow, Lsn, Mark, MarkRange, MarkTextInvalid,
-    MissingText, Offloaded, Omitted, Outline, RowPage, Source, StorePoint, Summary, Token,
-    Uncached, ValueRow, View, ViewError, cache_coverage, is_message, range_item, tips_of,
+    MissingText, Offloaded, Omitted, Outline, OwnBudget, QuarantineEdit, Revoked, RowPage, Source,
+    StorePoint, Summary, Token, Uncached, ValueRow, View, ViewError, cache_coverage, is_message,
+    range_item, tips_of,
 };
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use refresh::{
-    CacheGoal, CacheSize, Digest, Receipt, Refresh, RefreshClient, RefreshMarker, RefreshOrder,
-    RefreshProvider, Refreshed,
+    CacheGoal, CacheSize, ChainSpan, Digest, HeldEntry, Receipt, Refresh, RefreshClient,
+    RefreshMarker, RefreshOrder, RefreshProvider, Refreshed, SpanContent,
 };
 pub use replay::{Keep, ReplayNext, ReplayStep, SurveyRequest};
 pub use roster::{RosterOrder, RosterPart, RosterStream};
@@ -133,7 +137,8 @@ pub use token::{ResumePoint, TokenSeal};
 pub use unread::{ReadMark, ReadMarkTextInvalid, UnreadCount, UnreadQuery};
 pub use value::{Labelled, Lookup, Subjects, ValueQuery, ValueSet, withheld_labels};
 pub use version::{
-    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY,
-    WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+    WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2, WIRE_VERSION_AUDIT, WIRE_VERSION_EXCERPT,
+    WIRE_VERSION_OFFER, WIRE_VERSION_QUERY, WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER,
+    WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
 };
 pub use watermark::Watermark;

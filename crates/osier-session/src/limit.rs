@@ -301,6 +301,12 @@ pub const TEXT_WANTED_MAX: usize = 16;
 /// Entries per batch of a light node. A receipt that rejects them all must fit an envelope.
 pub const DELIVERY_ENTRIES_MAX: usize = 512;
 
+/// Entries in one span of an audit. If one of them differs, the answer lists them all, in 9 KiB.
+pub const AUDIT_SPAN_ENTRIES_MAX: u16 = 256;
+
+/// Entries in all spans of one `Audit`, so that it and its answer fit a frame. More take further ones.
+pub const AUDIT_ENTRIES_MAX: usize = 8_192;
+
 /// Notices that wait for room on a subscription's stream. A further ephemeral item is dropped, and any
 /// other notice replaces the last of its kind.
 pub const NOTICES_WAITING_MAX: usize = 64;

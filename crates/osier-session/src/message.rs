@@ -14,13 +14,14 @@ use crate::{
     excerpt::{ExcerptMarker, Extent, Query, QueryEnd},
     hosting::{HostRefusal, HostRequest},
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
+    offer::Offer,
     peer_address::PeerAddress,
-    refresh::{Receipt, Refresh, RefreshMarker},
+    refresh::{ChainSpan, Receipt, Refresh, RefreshMarker, SpanContent},
     roster::RosterPart,
     subscription::{Listing, Notice, Update},
     version::{
-        STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_QUERY, WIRE_VERSION_REFRESH,
-        WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
+        STORE_RETRY_AFTER_MS, WIRE_VERSION_EXCERPT, WIRE_VERSION_OFFER, WIRE_VERSION_QUERY,
+        WIRE_VERSION_REFRESH, WIRE_VERSION_ROSTER, WIRE_VERSION_RUNS, WIRE_VERSION_SUBSCRIPTION,
     },
 };
 
@@ -95,6 +96,14 @@ pub enum Message {
     Host(Box<HostRequest>),
     /// Provider: its answer.
     Hosted(Result<(), HostRefusal>),
+    /// Provider, after the marker of a refresh: it speaks the version that the client's token names.
+    Version(u16),
+    /// Light node: parts of chains that it holds outside its new cache.
+    Audit(Vec<ChainSpan>),
+    /// Provider: what it holds of those that differ.
+    Audited(Vec<SpanContent>),
+    /// Client: entries that the sequencer may want.
+    Offer(Offer),
 }
 
 /// A client's request (`SES-2`).
@@ -111,7 +120,7 @@ pub struct Hello {
     /// What the client holds.
     pub summary: Summary,
     /// The token of the last drained session with this provider, if any. For an excerpt, it stands
-    /// for the messages that the client has (`TML-16`).
+    /// for the messages that the client has (`TML-16`). For a refresh, it names a wire version (`LGT-18`).
     pub token: Option<Token>,
 }
 
@@ -146,6 +155,11 @@ impl Hello {
         self.versions == [WIRE_VERSION_ROSTER]
     }
 
+    /// The same for an offer (`CLO-15`).
+    pub fn makes_offer(&self) -> bool {
+        self.versions == [WIRE_VERSION_OFFER]
+    }
+
     /// Whether it asks for none of those.
     pub fn asks_for_session(&self) -> bool {
         !self.asks_for_excerpt()
@@ -153,6 +167,7 @@ impl Hello {
             && !self.asks_for_subscription()
             && !self.asks_for_refresh()
             && !self.asks_for_roster()
+            && !self.makes_offer()
     }
 }
 

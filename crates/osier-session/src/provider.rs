@@ -347,6 +347,10 @@ impl ProviderSession {
             | Message::Roster(_)
             | Message::Host(_)
             | Message::Hosted(_)
+            | Message::Version(_)
+            | Message::Audit(_)
+            | Message::Offer(_)
+            | Message::Audited(_)
             | Message::Failed(_) => Err(self.unexpected(name)),
         }
     }

@@ -7,26 +7,34 @@
 //!   |----------------------------------------->|
 //!   |  RefreshMarker, Checkpoints, Entries ... |  only the ranges that differ
 //!   |<-----------------------------------------|
+//!   | Audit                                    |  if something has changed outside the cache
+//!   |----------------------------------------->|
+//!   |                                  Audited |
+//!   |<-----------------------------------------|
 //!   | Entries that the archive lacks           |
 //!   |----------------------------------------->|  for each batch
 //!   |                                  Receipt |
 //!   |<-----------------------------------------|
 //! ```
 //!
-//! A *delivery* is the second half alone.
+//! A *delivery* is the last step alone.
 //!
 //! | module | contents |
 //! | --- | --- |
 //! | `select` | which entries a cache should have |
 //! | `inventory` | which it has, and what must change |
+//! | `audit` | what the provider lacks of the entries outside it |
+//! | `upload` | handing entries over, and their receipts |
 //! | `provider`, `client` | the state machines |
 
+mod audit;
 mod client;
 mod inventory;
 mod provider;
 mod select;
 #[cfg(test)]
 mod tests;
+mod upload;
 
 use std::ops::RangeInclusive;
 
@@ -34,11 +42,15 @@ use osier_core::{
     Completeness, Domain, Entry, EntryHash, NodeId, Payload, RequestId, Role, Seq, SessionId,
     SetSum, Timestamp, TopicId, Verified,
 };
-use osier_view::{Summary, Uncached};
+use osier_view::{QuarantineEdit, Summary, Uncached};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::inventory::Matched;
-pub use self::{client::RefreshClient, provider::RefreshProvider};
+pub use self::{
+    audit::{ChainSpan, HeldEntry, SpanContent},
+    client::RefreshClient,
+    provider::RefreshProvider,
+};
+pub(crate) use self::{inventory::Matched, upload::Upload};
 
 /// What the engine asks of a [`RefreshClient`].
 #[derive(Debug, Clone, Copy)]
@@ -51,6 +63,9 @@ pub struct RefreshOrder {
     pub outbox: Seq,
     /// Whether this node may write. If not, its outbox stays where it is.
     pub may_write: bool,
+    /// The owner's latest record about this node. It stays cached, because an archive that loses a grant rejects the
+    /// entries that rest on it.
+    pub own_record: Option<EntryHash>,
     /// Whether a delivery begins with a batch of the retractions alone, which a full archive still takes.
     pub retracts_first: bool,
 }
@@ -146,6 +161,7 @@ pub struct Refreshed {
     pub rejected: Vec<EntryHash>,
     /// The same for own entries, which stay.
     pub own_rejected: Vec<Seq>,
+    pub quarantine: QuarantineEdit,
     /// The authors of the entries that it does count.
     pub writers: Vec<NodeId>,
     /// The pending positions of the own chain that the provider has passed, and that are empty here.
@@ -160,7 +176,11 @@ pub struct Refreshed {
 
 impl Digest {
     pub fn of(set: &SetSum) -> Self {
-        let hash = Domain::CacheDigest.hash(&[&set.count().to_be_bytes(), set.sum()]);
+        Self::of_bytes(&[&set.count().to_be_bytes(), set.sum()])
+    }
+
+    fn of_bytes(parts: &[&[u8]]) -> Self {
+        let hash = Domain::CacheDigest.hash(parts);
         Self(*hash.first_chunk().expect("a hash is longer"))
     }
 

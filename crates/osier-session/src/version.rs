@@ -12,6 +12,14 @@
 //! | 8 | a fetch brings any number of tips (`SES-209`); only surveys offer it |
 //! | 9 | queries for values and unread counts (`VAL-8`), which is all that it is offered for |
 //! | 10 | roster streams (`CLO-5`), likewise; only nodes of closed spaces get the messages that came with it |
+//! | 11 | audits within a refresh (`LGT-18`); a client names it in the token of its `Hello` |
+//! | 12 | offers (`CLO-15`), which is all that it is offered for, and upgraded rosters (`ROS-21`) |
+
+/// The version of an offer.
+pub const WIRE_VERSION_OFFER: u16 = 12;
+
+/// The version of a refresh with audits.
+pub const WIRE_VERSION_AUDIT: u16 = 11;
 
 /// The version of a roster stream.
 pub const WIRE_VERSION_ROSTER: u16 = 10;

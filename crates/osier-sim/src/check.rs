@@ -9,6 +9,7 @@
 //! | `property`, `departure`, `history`, `checkpoint` | "complete" is true of what the disks hold |
 //! | `liveness`, `agreement` | the nodes converge on the same entries |
 //! | `cache` | what a light node keeps and drops |
+//! | `conservation` | what leaves a log is not destroyed, and returns to an archive that has lost it |
 //! | `false_alarm` | they need no person for that, unless something is lost |
 //! | `value` | the values on a proven screen |
 //! | `roster`, `exclusion` | a closed space's records, and what a removal ends |
@@ -17,6 +18,7 @@
 mod agreement;
 mod cache;
 mod checkpoint;
+mod conservation;
 mod departure;
 pub(crate) mod exclusion;
 pub(crate) mod exemption;
@@ -115,6 +117,8 @@ pub(crate) struct Checks {
     pub(crate) values: BTreeMap<EntryHash, osier_session::Labelled>,
     /// Entries that a revocation removed on at least one node.
     withdrawn: BTreeSet<EntryHash>,
+    /// The writers whom an owner has revoked with all their entries.
+    discarded: BTreeSet<(TopicId, NodeId)>,
     holdings: BTreeMap<(NodeIndex, TopicId), Holdings>,
     /// Entries that a node was given without some of their text, or whose text it has dropped.
     pub(crate) textless: BTreeSet<(NodeIndex, EntryHash)>,

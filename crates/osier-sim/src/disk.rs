@@ -270,3 +270,19 @@ pub(crate) struct DiskState {
     /// When the last transaction is reported to the engine.
     pub(crate) reported_at: Time,
 }
+
+/// The entries that a disk has outside its log.
+pub(crate) fn read_quarantine(view: &dyn View) -> BTreeMap<EntryHash, Verified<Entry>> {
+    let mut entries = BTreeMap::new();
+    for author in view.quarantined_authors().expect("memory can be read") {
+        for place in view
+            .quarantined_chain(&author, Seq::FIRST)
+            .expect("memory can be read")
+        {
+            let wire = view.quarantined_entry(&place).expect("memory can be read");
+            let entry = SignedEntry::parse(wire.expect("it is listed")).expect("it was stored");
+            entries.insert(place.hash, entry.trust_stored());
+        }
+    }
+    entries
+}

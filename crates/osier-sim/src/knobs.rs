@@ -62,6 +62,8 @@ knobs! {
     lost_servers: 0,
     /// Times that it is made to fork the roster.
     forks: 0,
+/// 1 if a closed space keeps the rules of release 0.3.0 until somebody upgrades it.
+old_rules: 0,
     /// What people do in a closed space: see [`crate::Deed`].
     deeds: 0,
     /// Crashes, each followed by a restart.

@@ -157,6 +157,8 @@ pub(crate) struct Running {
     /// The roster that its application has been shown.
     pub(crate) roster: Option<Arc<Log>>,
     pub(crate) gossip_filter: GossipFilter,
+    /// The swarm that each topic has last joined.
+    pub(crate) swarms: BTreeMap<TopicId, [u8; 32]>,
     /// How many are scheduled.
     pub(crate) tasks: usize,
 }

@@ -145,6 +145,21 @@ impl World {
             .member_of(self.node_id(target))
             .unwrap_or(roster.owner());
         let topic = self.topic(number);
+        if let Some((device, entries, _)) = roster.set_aside(topic).next()
+            && self.rng.people.chance(50)
+        {
+            let takes = self.rng.people.chance(70);
+            self.call(
+                admin,
+                request(Change::Settle {
+                    topic,
+                    device,
+                    entries,
+                    takes,
+                }),
+            );
+            return;
+        }
         let has_room = roster.topics().len() < TOPICS_MAX;
         let server = self.any_server();
         let change = match self.rng.people.below(20) {

@@ -7,18 +7,23 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `access` | who may write |
-//! | `quarantine` | entries that wait for a grant |
+//! | `walk` | which entries a cut links |
+//! | `quarantine` | entries outside the log |
 //! | `revoke` | removes the entries that a revocation excludes |
+//! | `undelivered` | this node's own among them |
 
 pub(crate) mod access;
 pub(crate) mod quarantine;
 pub(crate) mod revoke;
+mod undelivered;
+pub(crate) mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Entry, EntryHash, NodeId, Note, RevocationPoint, Verified, Writing};
+use osier_core::{Entry, NodeId, Note, Verified, Writing};
 use osier_view::Lsn;
 
+use self::walk::Walk;
 use crate::{
     commit,
     commit::{
@@ -55,6 +60,7 @@ pub(crate) fn insert_permitted(
     let decision = AclDecision {
         drops_unlinked: batch.notes.contains(&Note::DropUnlinked),
         is_closed: owner == NodeId::NOBODY,
+        sets_aside: batch.notes.contains(&Note::SetAside),
         ..AclDecision::default()
     };
     apply(
@@ -74,7 +80,12 @@ pub(crate) fn enforce(
     spared: Option<NodeId>,
 ) -> Result<CommittedTopic> {
     let mut authors: BTreeMap<NodeId, AuthorBatch<'_>> = BTreeMap::new();
-    for (author, _) in topic.tables.heads(topic.no)? {
+    let heads = topic
+        .tables
+        .heads(topic.no)?
+        .into_iter()
+        .map(|(author, _)| author);
+    for author in heads.chain(quarantine::authors(topic.tables, topic.no)?) {
         authors.entry(author).or_default().access_changed = true;
     }
     let decision = AclDecision {
@@ -102,10 +113,17 @@ fn apply<'b>(
         }
     }
 
-    let removed = revoke::remove(topic, &decision.revoked, spared, &erased)?;
+    // A cut says what one server has, and is nobody's order to delete the rest (`CLO-7`).
+    let is_spared = |author| owner == NodeId::NOBODY || spared == Some(author);
+    let removed = revoke::remove(topic, &decision.revoked, is_spared, &erased)?;
     for entry in &decision.withheld {
         if !erased.contains(&entry.signer()) {
-            quarantine::put(topic.tables, topic.no, entry, false)?;
+            let entry = retraction::without_retracted_text(topic, entry)?;
+            if decision.sets_aside {
+                quarantine::set_aside(topic.tables, topic.no, &entry)?;
+            } else {
+                quarantine::put(topic.tables, topic.no, &entry)?;
+            }
         }
     }
     for id in erased.iter().filter(|id| authors[id].access_changed) {
@@ -114,7 +132,7 @@ fn apply<'b>(
             retraction::mark_unscrubbed(topic)?;
         }
     }
-    for entry in &decision.released {
+    for entry in decision.released.iter().chain(decision.returned) {
         quarantine::remove(topic.tables, topic.no, entry)?;
     }
     let withheld: BTreeSet<_> = decision.withheld.iter().map(|entry| entry.hash()).collect();
@@ -162,6 +180,8 @@ struct AclDecision<'b> {
     withheld: Vec<&'b Verified<Entry>>,
     /// Quarantined entries that are now permitted.
     released: Vec<Verified<Entry>>,
+    /// Permitted batch entries of revoked authors, of which the quarantine may have a copy.
+    returned: Vec<&'b Verified<Entry>>,
     /// Stored entries that are no longer permitted, in seq order.
     revoked: BTreeMap<NodeId, Vec<Lsn>>,
     /// Whether a new cut also removes the entries below it that are not linked to it. A replay node of a closed
@@ -169,6 +189,8 @@ struct AclDecision<'b> {
     drops_unlinked: bool,
     /// Whether the topic is closed. A node that prunes then takes entries below a cut only on an archive's word.
     is_closed: bool,
+    /// Whether the limits of the quarantine spare the withheld entries.
+    sets_aside: bool,
     is_chain_partial: BTreeMap<NodeId, bool>,
 }
 
@@ -197,7 +219,7 @@ impl<'b> AclDecision<'b> {
         } else {
             Vec::new()
         };
-        let Some(point) = &mut access.revoked else {
+        let Some(mut walk) = Walk::read(tables, no, &id, &access)? else {
             self.released.extend(quarantined);
             if batch.access_changed {
                 self.is_chain_partial.insert(id, false);
@@ -205,34 +227,47 @@ impl<'b> AclDecision<'b> {
             return Ok(());
         };
 
-        // A revocation permits one chain. Stored entries at the seqs that the walk covers are
-        // revoked unless they are on it; a new revocation also covers all later seqs.
-        let last_seq = if batch.access_changed {
-            u64::MAX
-        } else {
-            point.next().0
-        };
-        let candidates = batch.entries.iter().copied().chain(&quarantined);
-        let on_chain = follow_chain(tables, no, id, point, candidates)?;
+        // A former cache may have evicted what an earlier walk has passed.
+        if batch.access_changed {
+            walk = walk.restarted();
+        }
+        let earlier = walk.clone();
+        let candidates: Vec<&Verified<Entry>> =
+            batch.entries.iter().copied().chain(&quarantined).collect();
+        let on_chain = walk.follow(tables, no, id, &candidates)?;
+
         let head = tables.head(no, &id)?;
-        let mut revoked = BTreeSet::new();
-        if let Some(head) = &head
-            && (batch.access_changed || !on_chain.is_empty())
-        {
-            let first_seq = if self.drops_unlinked && batch.access_changed {
-                0
+        let mut unlinked = BTreeSet::new();
+        if let Some(head) = &head {
+            let judged = if batch.access_changed {
+                vec![0..=u64::MAX]
             } else {
-                point.next().0
+                walk.passed_since(&earlier)
             };
-            for row in tables.chain(no, head.number, first_seq..=last_seq)? {
-                let (seq, lsn) = row?;
-                let hash = tables.hash_at(no, lsn)?;
-                if !on_chain.contains(&hash) {
-                    revoked.insert(hash);
-                    self.revoked.entry(id).or_default().push(lsn);
-                    access.last_withheld = access.last_withheld.max((seq.get(), hash));
+            let is_strict = self.drops_unlinked && batch.access_changed;
+            for seqs in judged {
+                for row in tables.chain(no, head.number, seqs)? {
+                    let (seq, lsn) = row?;
+                    let hash = tables.hash_at(no, lsn)?;
+                    if !on_chain.contains(&hash) && (is_strict || !walk.tolerates(seq, hash, 0)) {
+                        unlinked.insert((seq, lsn, hash));
+                    }
                 }
             }
+        }
+        // The span of another branch may have passed them in an earlier batch.
+        if !unlinked.is_empty() && !batch.access_changed && !walk.cut().is_plain() {
+            let mut again = walk.restarted();
+            let linked = again.follow(tables, no, id, &candidates)?;
+            unlinked.retain(|(seq, _, hash)| {
+                !linked.contains(hash) && !again.tolerates(*seq, *hash, 0)
+            });
+        }
+        let mut revoked = BTreeSet::new();
+        for (seq, lsn, hash) in unlinked {
+            revoked.insert(hash);
+            self.revoked.entry(id).or_default().push(lsn);
+            access.last_withheld = access.last_withheld.max((seq.get(), hash));
         }
 
         let dropped_seq = head.map_or(0, |head| head.dropped_seq);
@@ -243,7 +278,7 @@ impl<'b> AclDecision<'b> {
             let seq = entry.header().seq();
             let key = key::clamp(&entry.order_key());
             let permitted = on_chain.contains(&key.hash)
-|| point.leaves(seq, key.hash, dropped_seq) || is_vouched_for && point.leaves(seq, key.hash, 0)
+|| walk.tolerates(seq, key.hash, dropped_seq) || is_vouched_for && walk.tolerates(seq, key.hash, 0)
 || !revoked.contains(&key.hash) && tables.order.contains(&key::order(no, &key))?
 // Possibly pruned already: let retention reject it (`STO-222`).
 || Some(key) < topic.stats.floor && seq.get() <= dropped_seq;
@@ -253,7 +288,9 @@ impl<'b> AclDecision<'b> {
             Ok(permitted)
         };
         for entry in &batch.entries {
-            if !admit(entry, is_vouched_for)? {
+            if admit(entry, is_vouched_for)? {
+                self.returned.push(entry);
+            } else {
                 self.withheld.push(entry);
             }
         }
@@ -262,33 +299,8 @@ impl<'b> AclDecision<'b> {
                 self.released.push(entry);
             }
         }
+        access.revoked = Some(walk.write(topic.tables, no, &id)?);
         self.is_chain_partial.insert(id, access.is_chain_partial());
         access::write(topic.tables, no, &id, &access)
     }
-}
-
-/// Advances `point` along `prev` links through stored entries and `candidates`, until one is
-/// missing. Returns the entries visited.
-pub(crate) fn follow_chain<'e>(
-    tables: &TableSet<impl Transaction>,
-    no: TopicNo,
-    author: NodeId,
-    point: &mut RevocationPoint,
-    candidates: impl Iterator<Item = &'e Verified<Entry>>,
-) -> Result<BTreeSet<EntryHash>> {
-    let candidates: BTreeMap<_, _> = candidates.map(|entry| (entry.hash(), entry)).collect();
-    let mut visited = BTreeSet::new();
-    while let (1.., hash) = point.next() {
-        let advanced = match candidates.get(&hash) {
-            Some(entry) => point.follow(author, hash, entry.header()),
-            None => tables
-                .find_header(no, &hash)?
-                .is_some_and(|header| point.follow(author, hash, &header)),
-        };
-        if !advanced {
-            break;
-        }
-        visited.insert(hash);
-    }
-    Ok(visited)
 }

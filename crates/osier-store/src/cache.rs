@@ -2,7 +2,9 @@
 //!
 //! Its tables are those of a topic without a floor that has yet to sync. Two things differ. An archive
 //! has decided which entries count, so write access is not checked here. And its coverage begins
-//! where the row in `cache` says.
+//! where the row in `cache` says. `kept` decides what outlasts its place in the cache.
+
+mod kept;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,9 +74,21 @@ pub(crate) fn commit(topic: &mut TopicTxn<'_, '_>, batch: &TopicBatch) -> Result
             evicted,
             withdrawn,
             uncached,
+            quarantine,
+            own,
         }) => {
             set_floor(topic, *floor)?;
-            evict(topic, evicted, batch)?;
+            let leaving = leaving(topic, evicted, batch)?;
+            if let Some(me) = batch.spared {
+                kept::keep_own(topic, me, &leaving, *own)?;
+            }
+            kept::edit(
+                topic,
+                quarantine,
+                &evicted.iter().chain(withdrawn).collect(),
+            )?;
+            omitted::note_evicted(topic, leaving)?;
+            revoke::unstore(topic, &by_author(topic, evicted)?, false)?;
             if uncached.is_some() {
                 omitted::note_uncached(topic, *uncached)?;
             }
@@ -100,16 +114,18 @@ fn set_floor(topic: &mut TopicTxn<'_, '_>, floor: Option<Timestamp>) -> Result<(
     Ok(())
 }
 
-fn evict(topic: &mut TopicTxn<'_, '_>, evicted: &[EntryHash], batch: &TopicBatch) -> Result<()> {
-    // A reader misses no entry that comes back at a later position.
+/// The positions of the evicted entries, without those that the batch brings back at a later one.
+fn leaving(
+    topic: &TopicTxn<'_, '_>,
+    evicted: &[EntryHash],
+    batch: &TopicBatch,
+) -> Result<Vec<Lsn>> {
     let returning: BTreeSet<EntryHash> = batch.entries.iter().map(|entry| entry.hash()).collect();
     let mut leaving = Vec::new();
     for hash in evicted.iter().filter(|hash| !returning.contains(hash)) {
         leaving.extend(topic.tables.find(topic.no, hash)?);
     }
-    omitted::note_evicted(topic, leaving)?;
-    revoke::unstore(topic, &by_author(topic, evicted)?, false)?;
-    Ok(())
+    Ok(leaving)
 }
 
 fn end(topic: &mut TopicTxn<'_, '_>, spared: Option<NodeId>) -> Result<CommittedTopic> {
@@ -118,6 +134,7 @@ fn end(topic: &mut TopicTxn<'_, '_>, spared: Option<NodeId>) -> Result<Committed
     omitted::note_uncached(topic, None)?;
     match acl::owner(topic.tables, topic.no)? {
         Some(owner) if was_cache => acl::enforce(topic, owner, spared),
+        None if was_cache => kept::release_all(topic),
         _ => commit::insert(topic, &[]),
     }
 }

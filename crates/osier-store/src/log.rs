@@ -287,6 +287,18 @@ pub(crate) fn hash(mut row: &[u8]) -> Result<EntryHash> {
     Ok(WireEntry::hash_of_parts(header, &signature))
 }
 
+/// See [`osier_view::View::dropped_items`]. Reads no item that is outside the row.
+pub(crate) fn dropped_items(mut row: &[u8]) -> Result<usize> {
+    if let Some(stub) = Stub::decode(row)? {
+        return Ok(stub.gone.len());
+    }
+    preamble(&mut row).ok_or(Cause::Damaged(WHAT))?;
+    let items = std::iter::from_fn(|| next_item(&mut row));
+    Ok(items
+        .filter(|item| matches!(item, StoredItem::Absent(Item::Gone(..))))
+        .count())
+}
+
 /// Parses an entry that was verified before it was stored.
 pub(crate) fn trusted(wire: WireEntry) -> Result<Verified<Entry>> {
     let entry = SignedEntry::parse(wire).map_err(Cause::invalid)?;

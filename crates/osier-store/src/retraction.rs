@@ -11,11 +11,13 @@
 //! | `authority` | whose retractions count |
 //! | `below_floor` | the records that a replay node would skip although it keeps their targets |
 //! | `due` | what a commit has to leave for later: offloaded targets, and old bytes in pages |
+//! | `quarantined` | targets that are outside the log |
 //! | `search` | finds the records that an older release has stored |
 
 mod authority;
 mod below_floor;
 mod due;
+mod quarantined;
 mod search;
 
 use std::sync::atomic::Ordering;
@@ -28,9 +30,11 @@ use self::authority::IN_ROSTER;
 pub(crate) use self::{
     authority::{Authority, apply_roster},
     due::is_any_due,
+    quarantined::{erase_quarantined, without_retracted_text},
     search::apply_all,
 };
 use crate::{
+    acl::quarantine,
     commit::{Stored, topic_txn::TopicTxn},
     error::{Result, StoreError},
     log,
@@ -275,9 +279,10 @@ pub(crate) fn apply_rejected(topic: &mut TopicTxn<'_, '_>, entry: &Entry) -> Res
     }
 }
 
-/// Removes the items of `target` and of the values about it, if they are in the log and `signer` may.
+/// Removes the items of `target` and of the values about it, if they are stored and `signer` may.
 fn apply(topic: &mut TopicTxn<'_, '_>, target: EntryHash, signer: NodeId) -> Result<()> {
     let no = topic.no;
+    quarantined::apply(topic, target, signer)?;
     let named = topic.tables.named_by(no, (target, signer))?;
     if named.is_empty() {
         return Ok(());
@@ -340,6 +345,17 @@ fn erase(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, entry: &Entry) -> Result<()> {
     }
     for projection in topic.store.projections() {
         projection.retracted(&topic.log_change(), lsn, entry)?;
+    }
+    Ok(())
+}
+
+/// Erases an entry on this node alone, in the log and in quarantine.
+pub(crate) fn erase_copies(topic: &mut TopicTxn<'_, '_>, entry: &Entry) -> Result<()> {
+    if let Some(lsn) = topic.tables.find(topic.no, &entry.hash())? {
+        erase(topic, lsn, entry)?;
+    }
+    if quarantine::get(topic.tables, topic.no, &quarantine::place_of(entry))?.is_some() {
+        erase_quarantined(topic, entry)?;
     }
     Ok(())
 }

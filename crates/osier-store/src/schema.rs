@@ -80,6 +80,13 @@ macro_rules! tables {
             }
         }
 
+        /// Creates the missing tables one at a time. If redb panics on a damaged page while another table is open, closing
+        /// that one panics too, which aborts the process.
+        pub(crate) fn create_all(txn: &WriteTransaction) -> Result<(), TableError> {
+            $(txn.open_table($name)?;)+
+            Ok(())
+        }
+
         /// Copies all tables and returns the number of rows.
         pub(crate) fn copy_all(
             from: &ReadTransaction,
@@ -131,10 +138,16 @@ tables! {
     control: Fixed<44> => Blob;
     /// Topic and node to its latest grant or revocation.
     writer: Fixed<36> => Fixed<121>;
+    /// Topic and node to its cut and how far that was followed, unless the cut is plain.
+    cut: Fixed<36> => Blob;
     /// Topic, author, seq and hash to a quarantined entry.
     waiting: Fixed<76> => Blob;
     /// Topic and author to quarantine usage.
     waiting_share: Fixed<36> => Fixed<13>;
+    /// Topic, a hash whose retraction erases a quarantined entry, and that entry's author, seq and hash.
+    waiting_target: Fixed<108> => ();
+    /// A key of `waiting` whose page may have erased text.
+    waiting_due: Fixed<76> => ();
     /// Topic and an author number that is free for reuse.
     spare: Fixed<8> => ();
     /// Number to id of a topic whose removal is unfinished.
@@ -185,6 +198,8 @@ tables! {
     device: Fixed<36> => Fixed<32>;
     /// That topic and a name to what this node alone knows about the space.
     space_note: Fixed<5> => Blob;
+    /// The id of a topic that was left to what is kept of it.
+    leftover: Fixed<32> => Blob;
 }
 
 fn copy_table<K: Key + 'static, V: Value + 'static>(

@@ -7,13 +7,13 @@ use osier_core::{
 };
 use osier_reconcile::{Item, Storage};
 use osier_view::{
-    Hole, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, RowPage, StorePoint, Summary,
-    ValueRow, View, ViewError,
+    Hole, LogPage, LogRow, Lsn, MissingText, Omitted, Outline, Revoked, RowPage, StorePoint,
+    Summary, ValueRow, View, ViewError,
 };
-use redb::ReadTransaction;
+use redb::{ReadTransaction, ReadableTable};
 
 use crate::{
-    acl::revoke,
+    acl::{access, quarantine, revoke},
     error::{Cause, Result, view},
     index::order::view::OrderView,
     log, offload,
@@ -383,6 +383,40 @@ impl View for Snapshot {
     fn is_revoked_tip(&self, hash: &EntryHash) -> Result<bool, ViewError> {
         view("reading revoked entries", || {
             revoke::is_revoked_tip(&self.tables, self.no, hash)
+        })
+    }
+
+    fn revoked(&self, author: &NodeId) -> Result<Option<Revoked>, ViewError> {
+        view("reading who may write", || {
+            access::revoked(&self.tables, self.no, author)
+        })
+    }
+
+    fn quarantined_authors(&self) -> Result<Vec<NodeId>, ViewError> {
+        view("reading the quarantine", || {
+            quarantine::authors(&self.tables, self.no)
+        })
+    }
+
+    fn quarantined_chain(&self, author: &NodeId, from: Seq) -> Result<Vec<Head>, ViewError> {
+        view("reading the quarantine", || {
+            quarantine::chain(&self.tables, self.no, *author, from)
+        })
+    }
+
+    fn quarantined_entry(&self, place: &Head) -> Result<Option<WireEntry>, ViewError> {
+        view("reading the quarantine", || {
+            quarantine::get(&self.tables, self.no, place)
+        })
+    }
+
+    fn dropped_items(&self, hash: &EntryHash) -> Result<usize, ViewError> {
+        let Some(lsn) = self.place(hash)? else {
+            return Ok(0);
+        };
+        view("reading an entry", || {
+            let row = self.tables.log.get(&key::log(self.no, lsn))?;
+            row.map_or(Ok(0), |row| log::dropped_items(row.value()))
         })
     }
 

@@ -3,12 +3,14 @@
 mod api;
 mod backup;
 mod crash;
+mod cut;
 mod deferred;
 mod failure;
 mod file;
 mod fork;
 mod granted;
 mod history;
+mod kept;
 mod missing_text;
 mod model;
 mod note;

@@ -10,6 +10,7 @@
 //! | `note` | completeness, ledgers and known peers |
 
 pub(crate) mod control;
+pub(crate) mod leftover;
 pub(crate) mod note;
 pub(crate) mod roster;
 pub(crate) mod settings;

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use osier_core::{MemberId, NodeId};
+use osier_core::{MemberId, NodeId, Timestamp, TopicId};
 use osier_roster::Log;
 
 /// Cheap to clone and to compare.
@@ -33,6 +33,14 @@ impl Authors {
             return all.filter(|other| *other != device).collect();
         }
         Vec::new()
+    }
+
+    /// Messages from before this time may have been lost with a server.
+    pub fn lost_before(&self, topic: TopicId) -> Option<Timestamp> {
+        match self {
+            Self::Nodes(_) => None,
+            Self::Members(log) => log.roster().topics().get(&topic)?.loss.before(),
+        }
     }
 
     /// Whether a retraction by `signer` counts for what `author` has written.

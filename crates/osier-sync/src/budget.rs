@@ -5,11 +5,15 @@ use std::collections::BTreeSet;
 use osier_core::TopicId;
 use osier_session::Demand;
 
-use crate::limit::{CACHE_GROWTH_SHARE, CACHES_MAX, UNREAD_CACHE_BYTES_MAX, UNREAD_CACHES_SHARE};
+use crate::limit::{
+    CACHE_GROWTH_SHARE, CACHES_MAX, OWN_BYTES_KEPT_MAX, UNREAD_CACHE_BYTES_MAX, UNREAD_CACHES_SHARE,
+};
 
 #[derive(Debug)]
 pub(crate) struct CacheBudget {
     bytes: u64,
+    /// For the own entries that have left the caches.
+    own_bytes: u64,
     topics: BTreeSet<TopicId>,
     /// Those whose entries the application reads.
     read: BTreeSet<TopicId>,
@@ -19,6 +23,7 @@ impl CacheBudget {
     pub(crate) const fn new(bytes: u64) -> Self {
         Self {
             bytes,
+            own_bytes: OWN_BYTES_KEPT_MAX,
             topics: BTreeSet::new(),
             read: BTreeSet::new(),
         }
@@ -26,6 +31,11 @@ impl CacheBudget {
 
     pub(crate) fn lower_to(&mut self, bytes: u64) {
         self.bytes = self.bytes.min(bytes);
+        self.own_bytes = self.own_bytes.min(bytes);
+    }
+
+    pub(crate) const fn own_bytes(&self) -> u64 {
+        self.own_bytes
     }
 
     /// Gives a topic its share, unless there are too many.

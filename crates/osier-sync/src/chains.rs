@@ -1,15 +1,12 @@
-//! Which of an author's entries a revocation or a cut can end with (`ENT-241`, `ROS-12`).
+//! Which of an author's entries a revocation can end with (`ENT-241`).
 //!
 //! Below a missing entry, nobody can tell the preserved chain from a branch. A writer that has left such a gap
 //! could go on writing into it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, KeyCache, NodeId, Seq, SignedEntry, TopicId, WireEntry};
-use osier_session::{Source, View, ViewError};
-
-/// The end of the gapless chain of each device in each topic, if it has one.
-pub type ChainEnds = BTreeMap<(TopicId, NodeId), Option<(Seq, EntryHash)>>;
+use osier_core::{EntryHash, KeyCache, NodeId, Seq, SignedEntry, WireEntry};
+use osier_session::{View, ViewError};
 
 /// An author's stored entries, divided by whether their chain has a gap.
 #[derive(Debug)]
@@ -53,18 +50,6 @@ impl Chains {
     pub(crate) fn cut(&self, view: &dyn View) -> Result<Option<(Seq, EntryHash)>, ViewError> {
         signed_from(view, self.author, self.last_gapless)
     }
-}
-
-pub(crate) fn read_ends(
-    source: &dyn Source,
-    writers: &[(TopicId, NodeId)],
-) -> Result<ChainEnds, ViewError> {
-    let mut ends = ChainEnds::new();
-    for &(topic, device) in writers {
-        let view = source.view(topic)?;
-        ends.insert((topic, device), Chains::read(&*view, device)?.cut(&*view)?);
-    }
-    Ok(ends)
 }
 
 /// `gapless` has the entries of lower `seq` that are.
@@ -112,7 +97,7 @@ pub(crate) fn signed_from(
     Ok(None)
 }
 
-fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
+pub(crate) fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
     SignedEntry::parse(stored).map_err(|error| ViewError {
         doing: "reading a chain",
         cause: error.to_string(),

@@ -205,10 +205,12 @@ impl Engine {
             return;
         };
         topic.handle(event, &mut sx.cx);
-        if let Some(id) = topic.closed_space()
-            && spaces.get(&id).is_some_and(|space| space.awaits_topics())
-        {
-            self.tell_space(id, SpaceEvent::Poll, now);
+        let Some(space) = topic.closed_space().and_then(|id| spaces.get_mut(&id)) else {
+            return;
+        };
+        if space.note_news(id, &topic.take_news(), now.at) || space.awaits_topics() {
+            let space = space.id();
+            self.tell_space(space, SpaceEvent::Poll, now);
         }
     }
 
@@ -225,7 +227,7 @@ impl Engine {
         };
         let event = match input {
             Input::Roster { command, what, .. } => SpaceEvent::Command(command, what),
-            Input::Chains { id, ends, .. } => SpaceEvent::Chains(id, ends),
+            Input::Chains { id, cuts, .. } => SpaceEvent::Chains(id, cuts),
             Input::Durable { batch, result } if is_storing(batch) => {
                 SpaceEvent::Durable(result.map(drop))
             }

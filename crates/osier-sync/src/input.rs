@@ -8,7 +8,7 @@ use osier_core::{
     SessionId, Ticket, TopicId, TopicNotes, Verified, WriteKey,
 };
 use osier_policy::{AccessList, Rank, Rule};
-use osier_roster::{Exchange, Log};
+use osier_roster::{Exchange, Log, Revision};
 use osier_session::{
     Appended, Checkpoints, ClientEnd, Demand, Hello, Keep, Lsn, MissingText, Mode, Notice,
     PeerAddress, ProviderEnd, ReadEvent, Refreshed, StorePoint, Summary, Token,
@@ -16,7 +16,6 @@ use osier_session::{
 use osier_status::CommandError;
 
 use crate::{
-    chains::ChainEnds,
     inspection::Inspected,
     space::RosterCommand,
     timeline::{TimelineId, Wanted},
@@ -128,7 +127,7 @@ pub enum Input {
         space: TopicId,
         id: u64,
         /// `None` if the store cannot be read.
-        ends: Option<ChainEnds>,
+        cuts: Option<Vec<Revision>>,
     },
     Session {
         key: SessionKey,

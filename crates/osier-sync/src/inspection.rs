@@ -3,15 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, SetSum, TopicId};
+use osier_core::{EntryHash, SetSum, TopicId};
 use osier_policy::TipsToCheck;
 use osier_session::{Lsn, Source, View, ViewError, stored_entry};
 
 use crate::{
-    chains::read_ends,
+    cuts::{self, CutQuestion},
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
     log::read_log,
+    space::CAN_SEQUENCE,
 };
 
 /// A request to the driver, which answers it with the result of [`Inspection::run`].
@@ -25,7 +26,7 @@ pub(crate) enum Question {
         space: TopicId,
         /// Tells the answer from one that a reopened space did not ask for.
         id: u64,
-        writers: Vec<(TopicId, NodeId)>,
+        questions: Vec<CutQuestion>,
     },
 }
 
@@ -59,10 +60,18 @@ impl Inspection {
                     found: found.unwrap_or_default(),
                 }
             }
-            Question::Chains { space, id, writers } => Input::Chains {
+            Question::Chains {
                 space,
                 id,
-                ends: read_ends(source, &writers).ok(),
+                questions,
+            } => Input::Chains {
+                space,
+                id,
+                cuts: if CAN_SEQUENCE {
+                    cuts::read(source, &questions).ok()
+                } else {
+                    None
+                },
             },
         }
     }

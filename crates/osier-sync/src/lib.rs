@@ -23,10 +23,10 @@
 //! | `timeline`, `topic::timeline` | which range of messages is proven before the whole topic is |
 //! | `topic::light`, `budget` | a light node's cache and outbox |
 //! | `space` | a closed space's roster: fetching, storing and sequencing it |
-//! | `topic::closed`, `audience`, `authors`, `chains` | what a roster means for one topic |
+//! | `topic::closed`, `audience`, `authors`, `cuts` | what a roster means for one topic |
 //! | `topic::bucket` | when to read a bucket, and what it proves |
 //! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
-//! | `call` | the steps of a revocation, of overwriting a value and of replacing a server |
+//! | `call`, `chains` | the steps of a revocation, of overwriting a value and of replacing a server |
 //! | `reason` | the texts that explain an outcome to people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
@@ -40,6 +40,7 @@ mod budget;
 mod call;
 mod chains;
 mod context;
+mod cuts;
 mod engine;
 mod input;
 mod inspection;
@@ -68,7 +69,6 @@ pub use call::{
     Overwrite, Replacement, ReplacementStep, Restoration, Revocation, RevocationError,
     change_to_add_archive, has_joined,
 };
-pub use chains::ChainEnds;
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, LightSetup, PruneReport, SessionEvent, SessionKey,

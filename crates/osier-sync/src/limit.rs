@@ -161,9 +161,6 @@ pub const ROSTER_WITNESSES_MAX: usize = 32;
 /// How long they have to answer.
 pub const ROSTER_WITNESS_WAIT: Duration = Duration::from_secs(2);
 
-/// The longest that a sequencer waits before it looks for expired links, since its clock may be set meanwhile.
-pub const EXPIRY_CHECK_MAX: Duration = Duration::from_secs(600);
-
 /// How long a new sequencer has to drain the old one. It then refuses the term.
 pub const TAKEOVER_WAIT: Duration = Duration::from_secs(10);
 
@@ -423,6 +420,10 @@ pub const SURVEYS_REPEATED_MAX: u8 = 3;
 /// Topics that a light node caches, each of which takes a subscription. Further ones are replicas.
 pub const CACHES_MAX: usize = 448;
 
+/// Bytes of its own entries that a light node keeps outside its caches: five years at a hundred messages of 350 bytes a
+/// day. Beyond it, overwritten values and the oldest messages go.
+pub const OWN_BYTES_KEPT_MAX: u64 = 64 * 1024 * 1024;
+
 /// What is cached of a topic that is not small, while only timelines read it: the first screen.
 pub const CACHE_SCREEN: CacheSize = CacheSize {
     entries: 50,
@@ -515,3 +516,34 @@ pub const MESSAGE_TIMES_MAX: usize = 64;
 
 /// How long a node reports that it has refused entries. Their writers try again sooner.
 pub const REFUSAL_LASTS: Duration = Duration::from_secs(300);
+
+/// A sequencer reviews a topic's cuts once nothing has been set aside for this long, so that one record follows a whole offer.
+pub const REVIEW_AFTER: Duration = Duration::from_secs(1);
+
+/// The longest that a steady flow of entries puts a review off.
+pub const REVIEW_WITHIN: Duration = Duration::from_secs(30);
+
+/// The dropped branches that wait for a sequencer, each with a roster in memory. A node whose branch finds no room sends
+/// it again in its next stream.
+pub const DROPPED_BRANCHES_MAX: usize = 16;
+
+/// The dropped branches that a sequencer remembers, so that it replays each once and not for every member.
+pub const DROPPED_BRANCHES_SEEN_MAX: usize = 1_024;
+
+/// The offers that a sequencer takes at once. Each holds a batch in memory.
+pub const OFFERS_SERVED_MAX: usize = 64;
+
+/// The pause after a first failed offer. It doubles with each further one.
+pub const OFFER_RETRY: Duration = Duration::from_millis(500);
+
+/// The longest pause after an offer that did not get through.
+pub const OFFER_RETRY_MAX: Duration = Duration::from_secs(30);
+
+/// The same after one that was turned down, which may have listed a whole history.
+pub const OFFER_REPEAT_MAX: Duration = Duration::from_secs(3_600);
+
+/// How long the sequencer is out of reach before a node asks other members for a new one. Most restarts take less.
+pub const SEARCH_AFTER: Duration = Duration::from_secs(10);
+
+/// The members that it asks each time.
+pub const SEARCH_PEERS_MAX: usize = 8;

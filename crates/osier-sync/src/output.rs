@@ -11,8 +11,8 @@ use osier_policy::Rank;
 use osier_roster::{Exchange, Log};
 use osier_session::{
     Advance, BucketReader, CacheEdit, Checkpoints, FailureReason, Hello, Interest, LogPrefix, Lsn,
-    Notice, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason, ReplayStep,
-    RosterOrder, Source, Span, TextRequest, Token,
+    Notice, OfferScope, PeerAddress, Query, ReadGoal, RefreshOrder, Refuse, RefuseReason,
+    ReplayStep, RosterOrder, Source, Span, TextRequest, Token,
 };
 use osier_status::{CommandError, PassedOn, SyncEvent};
 
@@ -73,6 +73,7 @@ pub enum Output {
         space: TopicId,
         log: Arc<Log>,
     },
+    /// A topic that is in another swarm moves to this one.
     JoinGossip {
         topic: TopicId,
         swarm: [u8; 32],
@@ -214,6 +215,8 @@ pub struct OpenSession {
     pub subscription: Option<Box<(LogPrefix, Option<Interest>)>>,
     /// Refresh a light node's cache, or deliver its entries.
     pub refresh: Option<Box<RefreshOrder>>,
+    /// Only offer these entries to a sequencer.
+    pub offer: Option<OfferScope>,
     pub checkpoints: Option<Checkpoints>,
     pub text: TextRequest,
     /// For a topic of a closed space, the last decision in this node's roster (`CLO-4`).
@@ -261,6 +264,27 @@ pub struct AdmitSession {
     pub peers: Vec<PeerAddress>,
     /// The most entries that the client may upload.
     pub upload_max: Option<u64>,
+}
+
+impl AdmitSession {
+    /// For a stream that states nothing about the history.
+    pub(crate) fn without_marker(ask: AskId, key: SessionKey, keys: TopicKeys) -> Self {
+        Self {
+            ask,
+            key,
+            topic: keys.topic(),
+            keys,
+            session: SessionId::from_bytes(Default::default()),
+            role: Role::Peer,
+            store: osier_core::StoreId::from_bytes(Default::default()),
+            completeness: Completeness::Partial,
+            checkpoints: None,
+            runs: None,
+            records: Vec::new(),
+            peers: Vec::new(),
+            upload_max: None,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

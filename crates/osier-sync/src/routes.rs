@@ -35,6 +35,10 @@ pub(crate) enum Side {
     Delivery,
     /// It serves a light node's refresh or delivery.
     Refresher,
+    /// It offers entries to a sequencer.
+    Offerer,
+    /// It is the sequencer, and takes an offer.
+    Collector,
     /// Either side of a roster stream, which belongs to the space and not to its control topic.
     Roster,
 }

@@ -39,6 +39,8 @@ pub(crate) enum TopicTimer {
     Refusal,
     /// A light node's next delivery is due.
     Delivery,
+    /// The next offer to a sequencer is due.
+    Offer,
     /// The deadline of the look at this node's own bucket.
     OwnBucket,
     /// Writes have waited long enough for a recovery.

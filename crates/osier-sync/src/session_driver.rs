@@ -10,14 +10,15 @@ use osier_core::{EntryHash, Instant, NodeId, NodeSecret, RecordHash};
 use osier_roster::Exchange;
 use osier_session::{
     Advance, ClientConfig, ClientSession, ExcerptProvider, ExcerptSession, FailureReason, Fault,
-    FrameError, Hello, Message, Moved, Notice, ProviderConfig, ProviderSession, RefreshClient,
-    RefreshProvider, Refuse, RosterStream, RunSession, Session, SessionOutput, SliceSession,
-    Source, SubscriptionClient, SubscriptionProvider, TokenSeal,
+    FrameError, Hello, Message, Moved, Notice, OfferClient, OfferProvider, ProviderConfig,
+    ProviderSession, RefreshClient, RefreshProvider, Refuse, RosterStream, RunSession, Session,
+    SessionOutput, SliceSession, Source, SubscriptionClient, SubscriptionProvider, TokenSeal,
 };
 
 use crate::{
     input::{Input, SessionEvent},
     output::{AdmitSession, OpenSession},
+    space::CAN_SEQUENCE,
 };
 
 /// A client or provider session that takes the engine's commands and produces its events.
@@ -45,6 +46,9 @@ impl SessionDriver {
     pub fn accept(config: ProviderConfig, hello: Hello, now: Instant) -> Result<Self, Refuse> {
         if hello.asks_for_roster() {
             return Ok(Self::new(RosterStream::accept(&config, &hello)?));
+        }
+        if CAN_SEQUENCE && hello.makes_offer() {
+            return Ok(Self::new(OfferProvider::accept(config, &hello, now)?));
         }
         if hello.asks_for_runs() {
             return Ok(Self::new(RunSession::accept(config, &hello, now)?));
@@ -253,6 +257,9 @@ impl OpenSession {
         };
         if let Some(order) = self.roster_stream {
             return Ok(SessionDriver::new(RosterStream::open(&config, *order)));
+        }
+        if let Some(scope) = self.offer {
+            return Ok(SessionDriver::new(OfferClient::new(&config, scope, now)?));
         }
         if let Some(query) = self.runs {
             let machine = RunSession::ask(config, *query, now);

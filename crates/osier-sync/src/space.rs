@@ -11,8 +11,10 @@
 //! | `dials` | with whom to have a stream |
 //! | `commands` | this node's own requests |
 //! | `office` | the sequencer's answers |
+//! | `chores` | what it records without a request |
 //! | `handover` | how one sequencer takes over from another |
 
+mod chores;
 mod commands;
 mod dials;
 mod handover;
@@ -26,10 +28,11 @@ use std::{
 };
 
 use osier_core::{Instant, NodeId, RecordHash, Ticket, TopicId};
-use osier_roster::Log;
+use osier_roster::{Log, Revision};
 use osier_session::Hello;
 
 use self::{
+    chores::Chores,
     commands::Commands,
     dials::Dial,
     handover::{Resignation, Takeover},
@@ -41,7 +44,6 @@ pub use self::{
     inbox::further_devices,
 };
 use crate::{
-    chains::ChainEnds,
     context::Context,
     input::{AskId, BatchId, CommandId, DiskError, SessionEvent, SessionKey},
     output::Output,
@@ -53,7 +55,7 @@ use crate::{
 };
 
 /// A browser is never a sequencer, and need not download that code.
-const CAN_SEQUENCE: bool = !cfg!(target_family = "wasm");
+pub(crate) const CAN_SEQUENCE: bool = !cfg!(target_family = "wasm");
 
 #[derive(Debug)]
 pub(crate) struct Space {
@@ -70,13 +72,14 @@ pub(crate) struct Space {
     dials: BTreeMap<NodeId, Dial>,
     /// When to ask the sequencer again whether it lists this node. `None` while an answer is due.
     recheck_at: Option<Instant>,
+    /// When to ask other members where the space is. `None` while the sequencer answers.
+    search_at: Option<Instant>,
     commands: Commands,
+    chores: Chores,
     takeover: Option<Takeover>,
     resignation: Option<Resignation>,
     /// What its topics were last told.
     freeze: Freeze,
-    /// No expiry is recorded before this, after a commit has failed.
-    expiry_paused_until: Instant,
     is_stopping: bool,
 }
 
@@ -90,7 +93,7 @@ pub(crate) enum SpaceEvent {
     StreamRequested(AskId, NodeId, Box<Hello>),
     Stream(SessionKey, SessionEvent),
     Durable(Result<(), DiskError>),
-    Chains(u64, Option<ChainEnds>),
+    Chains(u64, Option<Vec<Revision>>),
     /// A peer has refused a session because of its roster.
     Refused(NodeId),
     /// One of the topics has a connection with this peer.
@@ -120,11 +123,12 @@ impl Space {
             streams: BTreeMap::new(),
             dials: BTreeMap::new(),
             recheck_at: None,
+            search_at: None,
             commands: Commands::default(),
+            chores: Chores::default(),
             takeover: None,
             resignation: None,
             freeze: Freeze::default(),
-            expiry_paused_until: Instant::default(),
             is_stopping: false,
         }
     }
@@ -142,7 +146,7 @@ impl Space {
             SpaceEvent::StreamRequested(ask, peer, hello) => self.admit(ask, peer, &hello, sx),
             SpaceEvent::Stream(key, event) => self.on_stream_event(key, event, &mut sx.cx),
             SpaceEvent::Durable(result) => self.on_durable(result, sx),
-            SpaceEvent::Chains(id, ends) => self.on_chains(id, ends, &mut sx.cx),
+            SpaceEvent::Chains(id, cuts) => self.on_chains(id, cuts, &mut sx.cx),
             SpaceEvent::Refused(peer) => self.visit(peer, sx.cx.now),
             SpaceEvent::Reached(peer) => self.hasten(peer),
             SpaceEvent::Slept => self.redial_all(&mut sx.cx),
@@ -163,6 +167,7 @@ impl Space {
             self.tell_applications(sx);
         }
         self.direct_all(&Directive::Freeze(Freeze::default()), sx);
+        self.gather_news(sx);
         self.plan_first_visits(&sx.cx);
     }
 
@@ -189,7 +194,9 @@ impl Space {
                 self.advance_handover(sx);
             }
             self.advance_commands(sx);
-            self.queue_expiry(sx);
+            if CAN_SEQUENCE {
+                self.queue_chore(sx);
+            }
             if self.inbox.is_empty() {
                 break;
             }
@@ -205,8 +212,8 @@ impl Space {
     fn set_timer(&self, cx: &mut Context<'_>) {
         let mut deadlines = self.command_deadlines();
         deadlines.extend(self.handover_deadlines());
-        deadlines.extend(self.next_expiry(cx));
         deadlines.extend(self.dial_deadlines());
+        deadlines.extend(self.chores.deadlines());
         deadlines.extend(
             self.streams
                 .values()
@@ -216,6 +223,11 @@ impl Space {
             Some(at) => cx.wake_at(TopicTimer::Space, at),
             None => cx.cancel(TopicTimer::Space),
         }
+    }
+
+    /// Its control topic.
+    pub(crate) fn id(&self) -> TopicId {
+        self.ticket.topic()
     }
 
     /// The hash of the first record.

@@ -15,7 +15,7 @@ mod values;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use osier_core::{Away, Duration, Entry, Instant, NodeId, StoreId, Timestamp, Verified};
+use osier_core::{Away, Duration, Entry, Instant, NodeId, Seq, StoreId, Timestamp, Verified};
 use osier_policy::Archived;
 use osier_session::{Anchor, Lsn, Mark, MarkRange, Subjects, UnreadCount, UnreadQuery, ValueQuery};
 use osier_status::DegradedReason;
@@ -120,6 +120,8 @@ pub struct TimelineState {
     pub clock_lag: Duration,
     /// This node's own messages that are not pending.
     pub archived: Archived,
+    /// The first one that no archive will take.
+    pub first_undelivered: Option<Seq>,
     /// The store has applied this roster.
     pub authors: Authors,
 }

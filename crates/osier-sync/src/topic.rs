@@ -27,13 +27,13 @@ use std::{
 };
 
 use osier_core::{
-    CompletenessRecord, Coverage, Entry, Forks, Instant, KnownPeer, NodeId, OrderKey, RefuseReason,
-    Role, Ticket, Timestamp, TokenBucket, TopicId, TopicKeys, Verified,
+    CompletenessRecord, Coverage, Entry, Forks, Instant, KnownPeer, NodeId, OrderKey, RecordHash,
+    RefuseReason, Role, Ticket, Timestamp, TokenBucket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{
     AccessList, Contiguous, Heard, Ledger, Rule, RunStart, StoredLedger, TrustList,
 };
-use osier_session::{Keep, Lsn, MissingText, Summary, Token, limit::WANT_HASHES_MAX};
+use osier_session::{Hello, Keep, Lsn, MissingText, Summary, Token, limit::WANT_HASHES_MAX};
 use osier_status::{BehindCause, SyncEvent};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -60,7 +60,7 @@ use self::{
 use crate::{
     context::Context,
     engine::Now,
-    input::{BatchId, Input, SessionKey, TopicSetup},
+    input::{AskId, BatchId, Input, SessionKey, TopicSetup},
     limit::{LIGHT_DEPS_MAX, PEERS_PER_TOPIC_MAX, ROSTER_RETRY_MS},
     output::Output,
     own_chain::{OwnChain, Write},
@@ -330,6 +330,7 @@ impl Topic {
                 | TopicTimer::Trim
                 | TopicTimer::Swarm
                 | TopicTimer::Space
+                | TopicTimer::Offer
                 | TopicTimer::Delivery,
             ) => {}
             TopicEvent::Timer(TopicTimer::Refusal) => self.expire_refusal(cx.now),
@@ -351,6 +352,7 @@ impl Topic {
         self.ask_about_pending(has_news, cx);
         self.evaluate_timelines(cx);
         self.tend_light(cx);
+        self.tend_closed(cx);
         self.advance_subscribers(has_news, cx);
         self.store_ledger(cx);
     }
@@ -386,10 +388,10 @@ impl Topic {
                 ..
             } => self.change_trust(command, (node, entry), cx),
             Input::DeclareComplete { command, .. } => {
-                self.declare(Some(command), Declaration::Complete, cx);
+                self.declare(Some(command), Declaration::Complete, cx.wall, cx);
             }
             Input::DeclareRestored { command, .. } => {
-                self.declare(Some(command), Declaration::Restored, cx);
+                self.declare(Some(command), Declaration::Restored, cx.wall, cx);
             }
             Input::Demand {
                 command, demand, ..
@@ -419,22 +421,7 @@ impl Topic {
                 hello,
                 roster,
                 ..
-            } if !self.may_serve(cx.me, peer, roster) => {
-                cx.push(Output::refusal(
-                    ask,
-                    &hello,
-                    RefuseReason::Roster,
-                    ROSTER_RETRY_MS,
-                ));
-            }
-            Input::SessionRequested {
-                ask, peer, hello, ..
-            } if !hello.asks_for_session() => {
-                self.on_question(ask, peer, &hello, cx);
-            }
-            Input::SessionRequested {
-                ask, peer, hello, ..
-            } => self.on_session_request(ask, peer, &hello, cx),
+            } => self.on_request(ask, (peer, roster), &hello, cx),
             Input::Session { key, mut event } => {
                 self.expect_topic_soon(&mut event);
                 self.on_session_event(key, event, cx);
@@ -453,6 +440,30 @@ impl Topic {
             | Input::Roster { .. }
             | Input::Chains { .. }
             | Input::Tick => {}
+        }
+    }
+
+    /// `named` is the record of a closed space that the client has named.
+    fn on_request(
+        &mut self,
+        ask: AskId,
+        (client, named): (NodeId, Option<RecordHash>),
+        hello: &Hello,
+        cx: &mut Context<'_>,
+    ) {
+        if hello.makes_offer() {
+            self.on_offer(ask, (client, named), hello, cx);
+        } else if !self.may_serve(cx.me, client, named) {
+            cx.push(Output::refusal(
+                ask,
+                hello,
+                RefuseReason::Roster,
+                ROSTER_RETRY_MS,
+            ));
+        } else if hello.asks_for_session() {
+            self.on_session_request(ask, client, hello, cx);
+        } else {
+            self.on_question(ask, client, hello, cx);
         }
     }
 
@@ -482,7 +493,7 @@ impl Topic {
     fn join_swarm(&self, cx: &mut Context<'_>) {
         cx.push(Output::JoinGossip {
             topic: self.id(),
-            swarm: self.keys.gossip_topic(),
+            swarm: self.swarm(),
             bootstrap: self.addresses_of(&self.recent_peers()),
         });
         self.schedule_watermark(cx);

@@ -1,6 +1,6 @@
 //! What a store is told about a light node's cache (`specs/20-light.md`).
 
-use osier_core::{Coverage, EntryHash, OrderKey, Timestamp};
+use osier_core::{Coverage, EntryHash, Head, OrderKey, Seq, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::omitted::Uncached;
@@ -27,9 +27,38 @@ pub enum CacheEdit {
         /// Removed as by a revocation.
         withdrawn: Vec<EntryHash>,
         uncached: Option<Uncached>,
+        quarantine: QuarantineEdit,
+        own: OwnBudget,
     },
     /// Turns a cache into a replica that has yet to fetch the rest.
     End,
+}
+
+/// What a refresh changes among the entries that a light node keeps outside its cache (`LGT-18`).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct QuarantineEdit {
+    /// Entries of other authors that the provider has rejected. Those that leave the cache are set aside.
+    pub rejected: Vec<EntryHash>,
+    /// Own entries whose text the provider has erased.
+    pub erased: Vec<Head>,
+    /// Entries of other authors that the provider has, or that the owner has discarded.
+    pub dropped: Vec<Head>,
+}
+
+impl QuarantineEdit {
+    /// Whether it has an effect even if nothing leaves the cache.
+    pub const fn changes_quarantine(&self) -> bool {
+        !self.erased.is_empty() || !self.dropped.is_empty()
+    }
+}
+
+/// Limits the own entries that a light node keeps outside its caches (`LGT-17`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OwnBudget {
+    /// For all topics together.
+    pub bytes: u64,
+    /// This topic's first pending entry. It stays, and so do all later ones.
+    pub outbox: Seq,
 }
 
 /// The coverage of a cache with this floor.

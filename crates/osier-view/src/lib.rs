@@ -22,13 +22,13 @@ mod summary;
 mod token;
 mod view;
 
-pub use cache::{CacheEdit, Demand, cache_coverage};
+pub use cache::{CacheEdit, Demand, OwnBudget, QuarantineEdit, cache_coverage};
 pub use mark::{Mark, MarkRange, MarkTextInvalid, is_message};
 pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
 pub use omitted::{Omitted, Uncached};
 pub use summary::Summary;
 pub use token::Token;
 pub use view::{
-    Hole, LogPage, Lsn, MissingText, Outline, Source, StorePoint, ValueRow, View, ViewError,
-    range_item, tips_of,
+    Hole, LogPage, Lsn, MissingText, Outline, Revoked, Source, StorePoint, ValueRow, View,
+    ViewError, range_item, tips_of,
 };

@@ -1,8 +1,8 @@
 //! The read-only store interface that sessions use.
 
 use osier_core::{
-    Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId, SubjectId, TopicId,
-    WireEntry,
+    Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId, SubjectId,
+    Timestamp, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
@@ -88,6 +88,15 @@ pub enum Hole {
     Open,
     /// It is below the floor, and will never be stored (`STO-223`).
     Boundary,
+}
+
+/// How an author's write access has ended. The field order is the wire format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revoked {
+    /// No later entry counts.
+    pub last: Option<Seq>,
+    /// The date of the owner's record, if that discards all of the author's entries (`ENT-212`).
+    pub discarded_at: Option<Timestamp>,
 }
 
 /// A failure of the local store.
@@ -213,6 +222,30 @@ pub trait View: Send {
     /// Whether the owner's revocation excludes an entry, and nothing before it in its chain is left to fetch (`CMP-207`).
     fn is_revoked_tip(&self, _hash: &EntryHash) -> Result<bool, ViewError> {
         Ok(false)
+    }
+
+    /// `None` for an author that may write, or of whom the store has no record.
+    fn revoked(&self, _author: &NodeId) -> Result<Option<Revoked>, ViewError> {
+        Ok(None)
+    }
+
+    /// The authors with entries in quarantine, which is no part of the history (`ENT-211`).
+    fn quarantined_authors(&self) -> Result<Vec<NodeId>, ViewError> {
+        Ok(Vec::new())
+    }
+
+    /// An author's entries in quarantine from a `seq` on, ascending.
+    fn quarantined_chain(&self, _author: &NodeId, _from: Seq) -> Result<Vec<Head>, ViewError> {
+        Ok(Vec::new())
+    }
+
+    fn quarantined_entry(&self, _place: &Head) -> Result<Option<WireEntry>, ViewError> {
+        Ok(None)
+    }
+
+    /// How many items of a stored entry were dropped for a reason, here or by its sender. Never waits for a bucket.
+    fn dropped_items(&self, hash: &EntryHash) -> Result<usize, ViewError> {
+        Ok(self.row(hash)?.map_or(0, |row| row.dropped_items()))
     }
 
     /// Whether a retraction in the log removes the items of this entry, which need not be stored.

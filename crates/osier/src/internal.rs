@@ -12,6 +12,7 @@ pub use osier_sync::limit::{AWAKE_CHECK_EVERY, SLEEP_MIN};
 pub use redb;
 
 pub use crate::{
+    leftover::LastCopies,
     light::{JoinRole, JoinRoleTextInvalid},
     space::RosterAccess,
 };

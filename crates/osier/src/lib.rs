@@ -126,6 +126,7 @@ mod join_options;
 mod key;
 mod keyed;
 mod left;
+mod leftover;
 mod light;
 mod node;
 mod owner;
@@ -179,13 +180,15 @@ pub use self::{
     home::Home,
     join_options::JoinOptions,
     key::NodeKey,
+    leftover::Leftover,
     node::{CheckReport, Osier, TOPICS_MAX},
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{
         GrantScope, Halt, IncompleteTopic, Invite, LostChange, Member, MemberRole, Membership,
-        Roster, RosterTopic, RosterWatch, Space, SpaceCompletion, SpaceCursor, SpaceEvent,
-        SpaceMember, SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate, SpaceWatch,
+        Roster, RosterTopic, RosterWatch, SetAside, Space, SpaceCompletion, SpaceCursor,
+        SpaceEvent, SpaceMember, SpaceMessage, SpaceMessageWatch, SpaceState, SpaceUpdate,
+        SpaceWatch,
     },
     stream::Watch,
     timeline::{
@@ -213,7 +216,7 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// The newest version of each format that this crate reads and writes, for `osier --version`.
 #[doc(hidden)]
 pub const FORMATS: &[(&str, u32)] = &[
-    ("wire", osier_session::WIRE_VERSION_ROSTER as u32),
+    ("wire", osier_session::WIRE_VERSION_OFFER as u32),
     ("ticket", osier_core::TICKET_VERSION as u32),
     ("store", osier_store::FORMAT_VERSION),
     ("bucket", osier_bucket::FORMAT_VERSION as u32),

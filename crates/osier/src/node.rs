@@ -53,6 +53,8 @@ pub(crate) struct Inner {
     /// Started on open, or by the first write if opened offline.
     node: OnceCell<Node>,
     topic_changes: watch::Sender<u64>,
+    /// Tells the timelines of text that was erased without an entry or a record.
+    pub(crate) discards: watch::Sender<()>,
     pub(crate) labels: LabelCache,
     pub(crate) problems: Problems,
     checks: Mutex<Vec<IndexCheck>>,
@@ -108,6 +110,7 @@ impl Osier {
             defaults,
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
+            discards: watch::Sender::default(),
             labels: LabelCache::default(),
             problems,
             checks: Mutex::default(),

@@ -1,9 +1,16 @@
 //! Whether an archive has this node's own entries.
 
-use osier_core::Role;
-use osier_policy::{Archived, StoredLedger};
+use std::time::Duration;
 
-use crate::{error::Result, page, topic::Topic};
+use osier_core::{Entry, Role, Seq, Verified, Writing};
+use osier_policy::{Archived, StoredLedger};
+use osier_task::{Instant, sleep};
+
+use crate::{Error, TopicPhase, Window, error::Result, page, page::blocking, topic::Topic};
+
+/// How long an archive in reach gets to confirm what is pending, before a call that ends the chance.
+const DELIVERY_WAIT: Duration = Duration::from_secs(10);
+const DELIVERY_POLL: Duration = Duration::from_millis(100);
 
 impl Topic {
     /// How many of this node's own entries are *pending*: no trusted archive is known to have stored
@@ -25,6 +32,61 @@ impl Topic {
         Ok(archived.pending(last.map(|(seq, _)| seq)))
     }
 
+    /// This node's messages and values that are *undelivered*, oldest first: it lost write access before an archive had
+    /// them. They stay here until [`Topic::discard_undelivered`], and are delivered if it gets write access again.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn undelivered(&self) -> Result<Vec<Verified<Entry>>> {
+        let (store, id, me) = (self.inner.store()?, self.id(), self.inner.id());
+        blocking(move || Ok(store.undelivered(id, me)?)).await
+    }
+
+    /// Erases the content of [`Topic::undelivered`] on this node, and returns their number.
+    ///
+    /// # Errors
+    /// If the store cannot be written.
+    pub async fn discard_undelivered(&self) -> Result<u64> {
+        let (store, id, me) = (self.inner.store()?, self.id(), self.inner.id());
+        let discarded = blocking(move || Ok(store.discard_undelivered(id, me)?)).await?;
+        self.inner.discards.send_replace(());
+        Ok(discarded)
+    }
+
+    /// For the local API's status.
+    #[doc(hidden)]
+    pub fn undelivered_count(&self) -> Result<u64> {
+        if self.ticket.writing() == Writing::Open || self.is_owned() {
+            return Ok(0);
+        }
+        Ok(self
+            .inner
+            .store()?
+            .undelivered(self.id(), self.inner.id())?
+            .len() as u64)
+    }
+
+    pub(crate) async fn stored_first_undelivered(&self) -> Result<Option<Seq>> {
+        let me = self.inner.id();
+        let revoked = self
+            .read(move |view| view.revoked(&me).map_err(Error::read))
+            .await?;
+        Ok(revoked.and_then(|revoked| revoked.last.map_or(Some(Seq::FIRST), Seq::next)))
+    }
+
+    async fn may_deliver_soon(&self) -> bool {
+        let Ok((info, Some(detail))) = self.info_with_completion().await else {
+            return false;
+        };
+        let is_in_reach = info.state.is_some_and(|state| {
+            matches!(state.phase, TopicPhase::Syncing | TopicPhase::Behind)
+                || state.providers.iter().any(|provider| {
+                    provider.trusted && provider.connected && provider.role == Role::Archive
+                })
+        });
+        detail.pending_entries > 0 && is_in_reach
+    }
+
     /// What the engine knew when it last ran.
     pub(crate) async fn stored_archived(&self) -> Result<Archived> {
         let me = self.inner.id();
@@ -36,6 +98,7 @@ impl Topic {
         let decides_cuts = log.is_none_or(|log| log.roster().sequencer() == me);
         if is_trusted
             && decides_cuts
+            && !self.inner.is_evictable()
             && coverage.is_complete()
             && (self.role() != Role::Replay || has_bucket)
         {
@@ -48,5 +111,22 @@ impl Topic {
             return Ok(archived.before_first_gap());
         }
         Ok(archived)
+    }
+}
+
+/// Returns once nothing is pending that an archive could confirm now, or after [`DELIVERY_WAIT`].
+pub(crate) async fn await_delivery(topics: &[Topic]) {
+    let began = Instant::now();
+    let mut waiting = Vec::new();
+    for topic in topics {
+        if topic.may_deliver_soon().await {
+            // While a timeline is open, the node asks for the confirmation within seconds.
+            waiting.push((topic, topic.timeline(Window::newest(1)).await));
+        }
+    }
+    for (topic, _timeline) in &waiting {
+        while began.elapsed() < DELIVERY_WAIT && topic.may_deliver_soon().await {
+            sleep(DELIVERY_POLL).await;
+        }
     }
 }

@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, sync::Arc};
 pub(crate) use closed::check_closed_ticket;
 pub use closed::{
     Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterAccess, RosterTopic,
-    RosterWatch,
+    RosterWatch, SetAside,
 };
 pub use completion::{IncompleteTopic, SpaceCompletion};
 pub use cursor::SpaceCursor;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, num::NonZeroU32};
 
 use osier_core::{
-    KeyCache, LinkKey, MemberId, NodeSecret, Timestamp, decode_canonical, encode_canonical,
+    Cut, KeyCache, LinkKey, MemberId, NodeSecret, Timestamp, decode_canonical, encode_canonical,
 };
 use osier_roster::{
     Change, Exchange, LinkProof, Log, NewTopic, Readers, Record, Request, Sequenced, Sequencer,
@@ -126,7 +126,7 @@ fn submit(log: &mut Log, request: &Request) {
         secret: &secret(0),
         now: Timestamp::default(),
     };
-    if let Ok(Sequenced::New(record)) = sequencer.sequence(request, &|_, _| None) {
+    if let Ok(Sequenced::New(record)) = sequencer.sequence(request, &|_, _| Cut::default()) {
         let sent = Record::parse(&record.to_bytes(), &mut KeyCache::new());
         let taken = log.offer(&[sent.expect("every node reads what a sequencer writes")]);
         taken.expect("and accepts it");

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::{both_ways, kept::lost, recording::Recording};
 use crate::support::{
-    files_have, json,
-    node::{Folder, Node},
+    fails, files_have, json,
+    node::{Folder, Node, arg, is_complete, lines},
     ok,
     program::Program,
     release::Release,
@@ -45,6 +45,76 @@ fn a_closed_space_works_across_versions() {
     }
 }
 
+/// ROS-21. A restore has left a gap in the chain of a light member, which release 0.3.0 does not fill.
+#[test]
+#[ignore = "needs a release"]
+fn an_earlier_space_with_a_gap_loses_nothing_at_its_next_removal() {
+    let release = Release::V0_3.program();
+    let [server, light, _] = club(&release, &release);
+    let saved = tempfile::tempdir().unwrap();
+    let backup = arg(&saved.path().join("backup"));
+    server.ok(&["backup", &backup]);
+    let is_delivered = |state: &Value| state["status"]["pending"] == 0;
+    light.publish_lines("general", &lines("mine", 2));
+    light.until_state("general", is_delivered);
+    server.publish_lines("general", &lines(&"later".repeat(200), 1_200));
+    light.until_state("general", |state| {
+        state["phase"] == "synced" && !is_complete(state) && state["entries"].as_u64() < Some(200)
+    });
+    let folder = server.stop();
+    release.ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let server = Node::start_of(&release, folder);
+    let mine = |node: &Node| node.ok(&["export", "general"]).matches("mine").count();
+    wait_until("the member is back", || mine(&server) == 1);
+    server.ok(&["topic", "declare-complete", "club", "--yes"]);
+    light.publish_lines("general", &lines("mine too", 20));
+    light.until_state("general", is_delivered);
+    let peer = Node::start_of(&release, Folder::new());
+    peer.ok(&[
+        "space",
+        "join",
+        server.ok(&["space", "invite", "club"]).trim(),
+    ]);
+
+    let server = Node::start_in(server.stop());
+    let removal = ["space", "remove-member", "club", &light.id()];
+    let (_, error) = fails(&server.data(), &removal);
+    assert!(error.contains("osier space upgrade"), "{error}");
+    server.ok(&["space", "upgrade", "club"]);
+    let outdated = || {
+        json(&server.data(), MEMBERS)["outdated"]
+            .as_array()
+            .unwrap()
+            .len()
+    };
+    wait_until("the owner is told of both members", || outdated() == 2);
+    server.ok(&removal);
+    assert_eq!(mine(&server), 21);
+
+    server.ok(&["publish", "general", "--text", "after the removal"]);
+    for node in [&light, &peer] {
+        wait_until("it halts", || {
+            get(node, "/v1/spaces/club/roster")["halt"] == "superseded"
+        });
+        assert_eq!(
+            get(node, "/v1/topics/general/messages")["status"]["proven"],
+            false
+        );
+    }
+    let [light, peer] = [light, peer].map(Node::stop);
+    for folder in [&light, &peer] {
+        assert!(!files_have(&folder.path(), "after the removal"));
+    }
+    let peer = Node::start_in(peer);
+    wait_until("the upgraded member goes on", || {
+        peer.ok(&["export", "general"])
+            .contains("after the removal")
+            && outdated() == 0
+    });
+    assert_eq!(mine(&peer), 21);
+    peer.ok(&["check"]);
+}
+
 /// The light member has a pending message.
 pub(super) fn record(recording: &Recording) {
     let release = recording.release.program();
@@ -77,8 +147,10 @@ pub(super) fn opens_intact(recording: &Recording) {
 
 /// The [`NODES`] of a space with a private topic. Each has written a message, and the light member a value.
 fn club(of_server: &Program, of_members: &Program) -> [Node; 3] {
-    let server = Node::start_of(of_server, Folder::new());
-    server.ok(&["space", "new", "club", "--closed"]);
+    // A space that a later release makes has rules that this one lacks (`ROS-21`).
+    let maker = Node::start_of(&Release::V0_3.program(), Folder::new());
+    maker.ok(&["space", "new", "club", "--closed"]);
+    let server = Node::start_of(of_server, maker.stop());
     server.ok(&["space", "topic", "club", "general"]);
     server.ok(&["space", "topic", "club", "staff", "--private"]);
     server.ok(&["publish", "staff", "--text", "only for staff"]);

@@ -138,3 +138,17 @@ fn a_value_from_a_fast_clock_does_not_hide_that_of_another_device() {
         .ok(&["value", "set", "general", "profile", "name", "of today"]);
     wait_until("the new value counts", || shows(&club.server, "of today"));
 }
+
+/// CLO-10.
+#[test]
+#[ignore = "needs libfaketime"]
+fn a_start_with_a_wrong_clock_ends_no_invite() {
+    let Club { mut server, owner } = Club::found();
+    let invite = owner.ok(&["space", "invite", "club", "--expires", "7d"]);
+    for offset in ["-30d", "+30d"] {
+        server = after_a_moment_ahead(server, offset, |wrong| {
+            drop(wrong.until_state("general", is_complete));
+        });
+    }
+    Node::start().ok(&["space", "join", invite.trim()]);
+}

@@ -130,6 +130,7 @@ fn a_light_member_learns_of_its_grant_and_its_revocation() {
     let member = Node::start_in(folder);
     member.until_state("closed", |state| state["may_write"] == false);
     assert_eq!(member.state("closed")["status"]["pending"], 1);
+    member.until_state("closed", |state| state["status"]["undelivered"] == 1);
     owner.ok(&["grant", "closed", &id, "--role", "writer"]);
     member.until_state("closed", |state| state["status"]["pending"] == 0);
     member.ok(&["check"]);

@@ -106,6 +106,14 @@ fn reach(
              space's server, or `osier space remove-archive` for another archive."
         );
     }
+    if context
+        .sequencer
+        .is_some_and(|server| nodes.contains(&server))
+    {
+        return format!(
+            "{step}; if the space has a new server, run `osier space join TICKET` with a member's present ticket."
+        );
+    }
     let mut commands = Vec::from_iter(revocation(context, nodes));
     if may_declare {
         commands.push(declaration(context));

@@ -28,11 +28,11 @@ pub(crate) const fn trouble(membership: Membership, halt: Option<Halt>) -> Optio
         ),
         (_, Some(_)) => Some(
             "Nothing can be written: the space has a new server, and this node does not have its roster yet. \
-             If that lasts, the new roster does not list it: a former server can leave the space, and a device needs a new link.",
+             If that lasts, the new roster does not list it: a device needs a new link, and a former server should run until members see no loss.",
         ),
         (Membership::Unlisted, None) => Some(
             "The roster does not list this node, so it gets nothing new. \
-             A former server can leave the space, and a device needs a new link.",
+             A device needs a new link. A former server hands over what it has, so keep it running until members see no loss.",
         ),
         (_, None) => None,
     }
@@ -47,4 +47,11 @@ pub(crate) const fn no_access(access: RosterAccess) -> &'static str {
              This node keeps what it has, and gets nothing new."
         }
     }
+}
+
+pub(crate) fn loss(before: osier::Timestamp) -> String {
+    format!(
+        "Messages from before {} may have been lost with a server.",
+        crate::time(before.as_millis())
+    )
 }

@@ -24,6 +24,10 @@ pub(crate) fn describe(
     } else {
         badge
     };
+    let text = match access.lost_before {
+        Some(before) => format!("{text} {}", roster::loss(before)),
+        None => text,
+    };
     let trouble = roster::trouble(access.membership, access.halt);
     (badge, trouble.map_or(text, str::to_owned))
 }

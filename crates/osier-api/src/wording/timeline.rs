@@ -24,7 +24,10 @@ pub(crate) const VALUES: Shown = Shown {
 };
 
 pub(crate) fn text(status: &TimelineStatus, relays: &RelayUse) -> String {
-    let proven = if status.is_topic_complete {
+    let loss = status.lost_before.map(super::roster::loss);
+    let proven = if let Some(loss) = &loss {
+        loss
+    } else if status.is_topic_complete {
         "The whole history is here."
     } else {
         "No message is missing among these."

@@ -59,12 +59,16 @@ impl Status {
             progress,
             missing: (complete || missing > 0).then_some(missing),
             pending: context.detail.pending_entries,
+            undelivered: context.undelivered,
+            lost_before: context.lost_before.map(osier::Timestamp::as_millis),
         }
     }
 
     pub(crate) fn offline(context: &TopicContext) -> Self {
         Self {
             pending: context.detail.pending_entries,
+            undelivered: context.undelivered,
+            lost_before: context.lost_before.map(osier::Timestamp::as_millis),
             badge: BadgeKind::Offline.badge("offline"),
             brief: "not syncing".to_owned(),
             text: "The node is offline. It syncs once `osier run` starts it.".to_owned(),
@@ -192,12 +196,24 @@ fn synced(context: &TopicContext, state: &TopicState, synced: &Synced) -> Wordin
         (None, None) => "this node".to_owned(),
     };
     let mut causes = Vec::new();
+    causes.extend(context.lost_before.map(super::roster::loss));
+    if context.set_aside > 0 {
+        causes.push(format!(
+            "An admin has yet to decide about {} of removed devices.",
+            entries(context.set_aside)
+        ));
+    }
     if synced.convergence == Convergence::Diverged {
         causes.push("Another trusted provider holds a different history.".to_owned());
     }
     let (badge, brief, headline) = match synced.coverage {
         Coverage::Complete => {
-            let text = format!("All of it is here: {held}, confirmed by {source}.");
+            let all = if context.lost_before.is_some() {
+                "All that is left"
+            } else {
+                "All of it"
+            };
+            let text = format!("{all} is here: {held}, confirmed by {source}.");
             (BadgeKind::Synced.badge("synced"), held, text)
         }
         Coverage::From { floor } => {

@@ -10,6 +10,9 @@ pub(crate) fn context() -> osier_api::TopicContext {
     osier_api::TopicContext {
         sequencer: None,
         no_access: None,
+        lost_before: None,
+        set_aside: 0,
+        undelivered: 0,
         topic: TopicId::from_bytes([9; 32]),
         owner: node(1),
         may_give_up: false,

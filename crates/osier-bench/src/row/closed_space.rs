@@ -89,7 +89,7 @@ fn admit_all(server: &Osier, invite: &SpaceLink, members: u64) -> Result<Log> {
             now: Timestamp::from_millis(now_ms as u64),
         };
         let (Sequenced::New(record) | Sequenced::Known(record)) = sequencer
-            .sequence(&request, &|_, _| None)
+            .sequence(&request, &|_, _| osier_core::Cut::default())
             .with_context(|| format!("member {n} cannot join"))?;
         staged.offer(&[record])?;
     }
@@ -98,6 +98,7 @@ fn admit_all(server: &Osier, invite: &SpaceLink, members: u64) -> Result<Log> {
         rows,
         devices: Vec::new(),
         created: Vec::new(),
+        is_upgraded: log.roster().is_upgraded(),
     };
     let mut batch = Batch::new();
     batch.keep_note(invite.space(), Note::Roster(step));

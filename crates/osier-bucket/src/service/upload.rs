@@ -333,8 +333,8 @@ impl TopicBuckets {
         let mut in_force = BTreeMap::new();
         if self.ticket.closed_space().is_some() {
             for (author, access) in self.store()?.notes(self.id())?.access {
-                if let WriteAccess::UpTo(last) = access {
-                    let last = last.map(|(_, hash)| hash);
+                if let WriteAccess::UpTo(cut) = access {
+                    let last = cut.last().map(|(_, hash)| hash);
                     in_force.insert(author, Revocation { author, last });
                 }
             }

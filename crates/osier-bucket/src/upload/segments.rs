@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::atomic::Ordering};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use osier_core::{EntryHash, SignedEntry};
+use osier_core::{EntryHash, Head, SignedEntry};
 use osier_session::{LogRow, Lsn, View};
 
 use super::{Job, Revocation, log::LogRange, publish::Published};
@@ -224,5 +224,11 @@ fn was_revoked(view: &dyn View, entry: &SignedEntry, revocations: &[Revocation])
     let Some(last) = revocation.last else {
         return Ok(true);
     };
-    Ok(view.holds(&last)? && !view.links(&author, &entry.hash())?)
+    let place = Head {
+        author,
+        seq: entry.clone().trust_stored().header().seq(),
+        hash: entry.hash(),
+    };
+    Ok(view.quarantined_entry(&place)?.is_some()
+        || view.holds(&last)? && !view.links(&author, &entry.hash())?)
 }

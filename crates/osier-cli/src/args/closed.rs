@@ -132,7 +132,7 @@ pub(crate) enum ClosedCommand {
         #[arg(long, value_name = "LINK")]
         recovery_link: Option<String>,
     },
-    /// Replace a server that is gone; what no node in reach has is declared lost (owner)
+    /// Replace a server that is gone; what turns up later is still taken (owner)
     ReplaceServer {
         /// The owner's recovery link; `-` reads it from standard input
         recovery_link: String,
@@ -149,11 +149,39 @@ pub(crate) enum ClosedCommand {
         #[arg(long, value_name = "LINK")]
         recovery_link: Option<String>,
     },
+    /// Decide about a removed device's messages that the server has set aside; `members` lists them (admins)
+    Settle {
+        /// Space: name, id or id prefix
+        space: String,
+        /// Topic: name, id or id prefix
+        topic: String,
+        /// Their author: node id or id prefix
+        device: String,
+        /// Show them to all readers, if there are still this many
+        #[arg(long, value_name = "N", required_unless_present = "dismiss")]
+        take: Option<u64>,
+        /// Leave them aside and stop asking, if there are still this many
+        #[arg(long, value_name = "N", conflicts_with = "take")]
+        dismiss: Option<u64>,
+    },
+    /// Stop telling members that messages may have been lost with a server (owner)
+    DismissLoss {
+        /// Space: name, id or id prefix
+        space: String,
+    },
+    /// Give a closed space of release 0.3.0 the present rules; nodes of that release then get nothing of it (owner)
+    Upgrade {
+        /// Space: name, id or id prefix
+        space: String,
+        /// The owner's recovery link, unless this node still has it; without one, those nodes still serve each other
+        #[arg(long, value_name = "LINK")]
+        recovery_link: Option<String>,
+    },
     /// Go on without the changes that were lost with a server; repeat lost removals first
     AcceptLosses {
         /// Space: name, id or id prefix
         space: String,
-        /// The owner's recovery link, to decide for all nodes; `-` reads it from standard input
+        /// The owner's recovery link, to decide for all nodes and lift all suspensions; `-` reads it from standard input
         #[arg(long, value_name = "LINK")]
         recovery_link: Option<String>,
     },

@@ -64,6 +64,20 @@ pub(crate) enum TopicCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Print this node's messages that no archive had when it lost write access
+    Undelivered {
+        /// Topic: name, id or id prefix
+        topic: String,
+        /// Also erase them from this node
+        #[arg(long)]
+        discard: bool,
+    },
+    /// List what this node has kept of topics and spaces that it has left, since there may be no other copy
+    Leftovers {
+        /// Delete the one with this whole id
+        #[arg(long, value_name = "ID")]
+        discard: Option<osier::TopicId>,
+    },
     /// Leave a topic and delete its history from this node
     Leave {
         /// Topic: name, id or id prefix

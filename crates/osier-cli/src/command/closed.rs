@@ -126,6 +126,32 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
             change.recovery_link = secret(recovery_link)?;
             (space, change)
         }
+        ClosedCommand::Settle {
+            space,
+            topic,
+            device,
+            take,
+            dismiss,
+        } => {
+            let mut change = Change::new(if take.is_some() {
+                Action::TakeSetAside
+            } else {
+                Action::DismissSetAside
+            });
+            change.topic = Some(topic);
+            change.node = Some(device);
+            change.entries = take.or(dismiss);
+            (space, change)
+        }
+        ClosedCommand::DismissLoss { space } => (space, Change::new(Action::DismissLoss)),
+        ClosedCommand::Upgrade {
+            space,
+            recovery_link,
+        } => {
+            let mut change = Change::new(Action::Upgrade);
+            change.recovery_link = secret(recovery_link)?;
+            (space, change)
+        }
         ClosedCommand::AcceptLosses {
             space,
             recovery_link,
@@ -201,7 +227,20 @@ fn outcome(space: &str, change: &Change, devices: &[Hex], roster: &Roster) -> St
         Action::RemoveArchive => format!("{node} gets nothing new of {space}"),
         Action::Move => format!("the server of {space} is now {}", roster.server.short()),
         Action::HandOver => format!("{member} owns {space}; the former owner stays an admin"),
+        Action::AcceptLosses if !roster.suspended.is_empty() => format!(
+            "this node goes on without the lost changes of {space}; only the owner's --recovery-link lifts its suspensions"
+        ),
         Action::AcceptLosses => format!("{space} goes on without the lost changes"),
+        Action::Upgrade => format!(
+            "upgraded {space}; `osier status` names the nodes that turn up with release 0.3.0"
+        ),
+        Action::TakeSetAside => format!("the readers of {topic} get those messages of {node}"),
+        Action::DismissSetAside => {
+            format!("those messages of {node} stay aside; you can still take them")
+        }
+        Action::DismissLoss => {
+            format!("{space} no longer shows the loss; what turns up later is still taken")
+        }
     }
 }
 
@@ -215,9 +254,22 @@ fn replace_server(context: &Context, recovery_link: String, token: String) -> Re
         .out
         .note("the new server collects the history from the nodes in reach; this takes a while");
     let space: Space = node.post_slow("/v1/replace-server", &request)?;
-    let text = format!(
-        "replaced the server of {}; `osier space members` on each node lists the changes that it has lost",
-        space::title(&space)
-    );
-    context.out.print(&space, text)
+    let roster: Roster = node.get(&(space::path(space.id.as_str()) + "/roster"))?;
+    let id = space.id.short();
+    let mut lines = vec![format!(
+        "replaced the server of {}; members in its roster: {}",
+        space::title(&space),
+        roster.members.len()
+    )];
+    if roster.upgraded {
+        lines.push("Messages, joins and removals that it lacks are taken whenever a member or the old server brings them.".to_owned());
+    } else {
+        lines.push(
+            "It runs release 0.3.0, so remove nobody before all members have been online."
+                .to_owned(),
+        );
+    }
+    lines.push(format!("A member that does not find it needs `osier space join TICKET`, with the output of `osier space ticket {id}`."));
+    lines.extend(notice::of_roster(id, &roster));
+    context.out.print(&space, lines.join("\n"))
 }

@@ -24,7 +24,7 @@ pub(crate) fn tail(context: &Context, args: &LogArgs) -> Result {
     for message in &page.messages {
         out.print(message, line(out, message))?;
     }
-    if !page.status.proven || !page.status.away.is_empty() {
+    if !page.status.proven || !page.status.away.is_empty() || page.status.lost_before.is_some() {
         out.note(text::one_line(&page.status.text));
     }
     Ok(())

@@ -1,12 +1,13 @@
-//! Keeps `leave` from deleting this node's own messages before an archive has them.
+//! This node's own messages that no archive has: showing them, and keeping `leave` from deleting them.
 
 use std::{
     thread::sleep,
     time::{Duration, Instant},
 };
 
-use osier_api::{Phase, Role, Space, Spaces, TimelineEvent, Topic};
+use osier_api::{Left, Leftovers, Phase, Role, Space, Spaces, TimelineEvent, Topic, Undelivered};
 
+use super::Context;
 use crate::{
     client::{Client, topic_path},
     failure::{Failure, Result},
@@ -86,4 +87,60 @@ fn count_after_waiting(node: &Client, topic: &Topic) -> Result<u64> {
         pending = node.topic(topic.id.as_str())?.status.pending;
     }
     Ok(pending)
+}
+
+pub(super) fn describe_undelivered(topic: &Topic) -> Option<String> {
+    let count = topic.status.undelivered;
+    (count > 0).then(|| format!("the archives lacked {count} of this node's messages when it lost write access; `osier topic undelivered {}` prints them", topic.id.short()))
+}
+
+pub(super) fn undelivered(context: &Context, topic: &str, discard: bool) -> Result {
+    let node = context.connect()?;
+    let path = topic_path(topic) + "/undelivered";
+    let listed: Undelivered = if discard {
+        node.delete(&path)?
+    } else {
+        node.get(&path)?
+    };
+    for entry in &listed.entries {
+        context
+            .out
+            .print(entry, crate::text::entry(context.out, entry))?;
+    }
+    let fate = if discard { "discarded" } else { "undelivered" };
+    context
+        .out
+        .note(format!("{fate}: {}", listed.entries.len()));
+    Ok(())
+}
+
+pub(super) fn note_leftovers(context: &Context, left: &Left) {
+    if left.kept_entries > 0 {
+        context.out.note(format!(
+            "entries that may exist nowhere else stay on this node until it joins again: {}",
+            left.kept_entries
+        ));
+    }
+    if left.kept_recovery_link {
+        context.out.note("your recovery link stays on this node; `osier topic leftovers` prints it, and --discard erases it");
+    }
+}
+
+pub(super) fn leftovers(context: &Context, discard: Option<osier::TopicId>) -> Result {
+    let node = context.connect()?;
+    let listed: Leftovers = match discard {
+        Some(id) => node.delete(&format!("/v1/leftovers/{id}"))?,
+        None => node.get("/v1/leftovers")?,
+    };
+    let mut lines = Vec::new();
+    for leftover in &listed.leftovers {
+        lines.push(match &leftover.recovery_link {
+            Some(link) => format!("{}  recovery link: {link}", leftover.id),
+            None => format!("{}  entries: {}", leftover.id, leftover.entries),
+        });
+    }
+    if lines.is_empty() {
+        lines.push("this node has kept nothing of what it has left".to_owned());
+    }
+    context.out.print(&listed, lines.join("\n"))
 }

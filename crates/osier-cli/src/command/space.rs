@@ -220,6 +220,7 @@ fn leave(context: &Context, space: &str, delete_history: bool) -> Result {
     }
     let path = format!("{}?delete_history={delete_history}", path(space));
     let left: Left = node.delete(&path)?;
+    pending::note_leftovers(context, &left);
     let name = one_line(&left.name);
     let text = format!(
         "left space {name}, and each of its topics that no other space lists; their history is gone from this node"

@@ -252,6 +252,7 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     }
     [
         ("pending", pending::describe(topic, topic.status.pending)),
+        ("undelivered", pending::describe_undelivered(topic)),
         ("bucket", bucket),
         ("away", away),
         ("declared", declared),

@@ -57,6 +57,10 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
         TopicCommand::DeclareComplete { topic, yes, .. } => {
             declare_complete::run(context, topic.as_deref(), yes)
         }
+        TopicCommand::Undelivered { topic, discard } => {
+            pending::undelivered(context, &topic, discard)
+        }
+        TopicCommand::Leftovers { discard } => pending::leftovers(context, discard),
         TopicCommand::Leave {
             topic,
             delete_history,
@@ -73,6 +77,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
                 .parse()
                 .is_ok_and(|id| context.home().has_bucket(id));
             let left: Left = node.delete(&path)?;
+            pending::note_leftovers(context, &left);
             if was_archived {
                 out.note("its uploads have ended too; after joining again, run `osier archive TOPIC URL`");
             }

@@ -2,6 +2,7 @@
 
 mod authentic;
 mod corpus;
+mod cuts;
 mod entry;
 mod frontier;
 mod ticket;

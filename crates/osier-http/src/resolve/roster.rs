@@ -60,6 +60,24 @@ pub(crate) fn topic(roster: &Roster, named: &str) -> ApiResult<TopicId> {
     among(&roster.topics.iter().map(label).collect::<Vec<_>>(), named)
 }
 
+pub(crate) fn set_aside(
+    roster: &Roster,
+    topic: TopicId,
+    named: &str,
+) -> ApiResult<osier::SetAside> {
+    let in_topic = roster
+        .set_aside
+        .iter()
+        .enumerate()
+        .filter(|(_, listed)| listed.topic == topic);
+    let at = by_prefix(
+        "device with messages set aside",
+        in_topic.map(|(at, listed)| (listed.device.to_string(), at)),
+        named,
+    )?;
+    Ok(roster.set_aside[at].clone())
+}
+
 fn with_text<Id: Display>(id: Id) -> (String, Id) {
     (id.to_string(), id)
 }

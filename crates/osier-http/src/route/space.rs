@@ -18,7 +18,7 @@ use osier_api::{
 
 use super::{
     event,
-    topic::{check_deletion, check_name, parse_join_role, parse_writing, ticket_of},
+    topic::{check_deletion, check_name, last_copies, parse_join_role, parse_writing, ticket_of},
 };
 use crate::{
     advice::by_platform,
@@ -213,20 +213,23 @@ pub(crate) async fn show(SpaceParam(space): SpaceParam) -> ApiResult<Json<osier_
     params(LeaveQuery),
     responses((status = 200, body = Left)))]
 pub(crate) async fn leave(
+    State(shared): State<Shared>,
     SpaceParam(space): SpaceParam,
     Params(leave): Params<LeaveQuery>,
 ) -> ApiResult<Json<Left>> {
+    let mut leaving = space.topics_only_here()?;
+    leaving.insert(0, space.control().clone());
     if !leave.delete_history {
-        let mut leaving = space.topics_only_here()?;
-        leaving.insert(0, space.control().clone());
-        for topic in leaving {
+        for topic in &leaving {
             check_deletion(&topic.info().await?, "leaving the space")?;
         }
     }
-    space.leave().await?;
-    let left = hex(space.id());
-    let name = space.name().to_owned();
-    Ok(Json(Left { left, name }))
+    space.leave_and(last_copies(&leave)).await?;
+    Ok(Json(Left::new(
+        &shared.osier,
+        (space.id(), space.name()),
+        &leaving,
+    )?))
 }
 
 /// A space's ticket, with the addresses of this node and the archives. It opens all the space's topics,

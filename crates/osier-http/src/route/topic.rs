@@ -1,7 +1,10 @@
 //! `/v1/topics`: list, create, join, inspect and leave.
 
 use axum::{Json, extract::State, http::StatusCode};
-use osier::{JoinOptions, Role, TicketKind, Topic, TopicInfo, Writing, internal::JoinRole};
+use osier::{
+    JoinOptions, Role, TicketKind, Topic, TopicInfo, Writing,
+    internal::{JoinRole, LastCopies},
+};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use crate::{
@@ -208,9 +211,16 @@ pub(crate) async fn leave(
     if !leave.delete_history {
         check_deletion(&topic.info().await?, "leaving it")?;
     }
-    shared.osier.leave(id).await?;
-    let left = hex(id);
-    Ok(Json(Left { left, name }))
+    shared.osier.leave_and(id, last_copies(&leave)).await?;
+    Ok(Json(Left::new(&shared.osier, (id, &name), &[topic])?))
+}
+
+pub(super) const fn last_copies(leave: &LeaveQuery) -> LastCopies {
+    if leave.delete_history {
+        LastCopies::Delete
+    } else {
+        LastCopies::Keep
+    }
 }
 
 async fn describe(shared: &Shared, topic: &Topic) -> ApiResult<osier_api::Topic> {

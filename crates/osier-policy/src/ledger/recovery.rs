@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{NodeId, RunRow, StoreId, Timestamp};
+use osier_core::{EntryHash, NodeId, RunRow, StoreId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{Account, Change, Heard, Ledger, hints::Hints, stores::Presence};
@@ -105,6 +105,17 @@ impl Ledger {
             });
         }
         self.conclude();
+    }
+
+    /// The tips of the checkpoints that this node has signed, and whose entries it may have lost since.
+    pub fn own_lost_tips(&self) -> Vec<EntryHash> {
+        let mut tips = Vec::new();
+        for statement in self.uncovered() {
+            if statement.node == self.own.node() {
+                tips.extend(&statement.checkpoint.tips.hashes);
+            }
+        }
+        tips
     }
 
     pub fn is_replay_node(&self, member: NodeId) -> bool {

@@ -73,8 +73,7 @@ impl Loss {
             self.has_won = beats(&chain.records, &self.dropped.records);
         }
         let roster = &chain.roster;
-        self.removals
-            .retain(|record| !roster.has_accepted_loss_of(*record));
+        self.removals.retain(|record| !roster.has_settled(*record));
         if self.has_won && self.is_harmless(roster) {
             self.removals.clear();
         }

@@ -16,6 +16,8 @@ pub struct Position {
     /// The last record, then earlier ones at doubling distances, and the first. A peer on another branch finds a
     /// common record among them.
     pub(crate) samples: Vec<RecordHash>,
+    /// Whether its node runs release 0.3.0, which cannot read an upgraded roster.
+    pub is_outdated: bool,
 }
 
 impl Position {
@@ -74,6 +76,7 @@ impl Log {
             terms: terms.cloned().collect(),
             count: count as u64,
             samples,
+            is_outdated: false,
         }
     }
 
@@ -85,10 +88,24 @@ impl Log {
         if is_further || beats(&peer.terms, &terms) {
             return &[];
         }
-        let mut samples = peer.samples.iter();
-        let common = samples.find_map(|hash| self.chain.positions.get(hash));
-        let from = common.map_or(0, |at| at + 1);
-        permitted.get(from..).unwrap_or_default()
+        permitted.get(self.shared_with(peer)..).unwrap_or_default()
+    }
+
+    /// The records that the terms of a peer may have dropped. A node whose join is among them gets no other branch.
+    pub fn superseded_by(&self, peer: &Position) -> &[Record] {
+        if !beats(&peer.terms, &self.terms()) {
+            return &[];
+        }
+        &self.records()[self.shared_with(peer)..]
+    }
+
+    /// How many of the first records a peer is known to have.
+    fn shared_with(&self, peer: &Position) -> usize {
+        let common = peer
+            .samples
+            .iter()
+            .find_map(|hash| self.chain.positions.get(hash));
+        common.map_or(0, |at| at + 1)
     }
 
     /// Whether a peer at this position has the record, as far as this chain can tell.

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{MemberId, NodeId, TopicId, WriteAccess};
+use osier_core::{Cut, MemberId, NodeId, TopicId, WriteAccess};
 
-use super::{DeviceState, MemberRole, Roster, Topic};
+use super::{DeviceState, MemberRole, Place, Roster, Topic};
 use crate::{
     change::{Readers, Writers},
     grant::Grant,
@@ -17,6 +17,7 @@ type ReliesOn<'a> = &'a dyn Fn(Grant) -> bool;
 impl Roster {
     /// `relies_on` says whether a grant of the roster counts. The space's control topic is for all its nodes.
     pub(crate) fn admits(&self, id: TopicId, node: NodeId, relies_on: ReliesOn<'_>) -> bool {
+        let relies_on = &|grant| relies_on(grant) && !self.is_suspended(grant);
         if id.as_bytes() == self.space.as_bytes() {
             return self.is_party(Recipient::Node(node), relies_on);
         }
@@ -51,13 +52,32 @@ impl Roster {
 
     /// Which of a device's entries count in a topic (`ROS-12`).
     pub fn write_access(&self, topic: TopicId, device: NodeId) -> WriteAccess {
-        let Some(topic) = self.topics.get(&topic) else {
-            return WriteAccess::UpTo(None);
+        let Some(listed) = self.topics.get(&topic) else {
+            return WriteAccess::UpTo(Cut::default());
         };
         match self.live_member_of(device) {
-            Some(member) if self.writes(topic, member) => WriteAccess::All,
-            Some(_) | None => WriteAccess::UpTo(topic.cuts.get(&device).copied()),
+            Some(member) if self.writes((topic, listed), member) => WriteAccess::All,
+            Some(_) | None => WriteAccess::UpTo(
+                listed
+                    .ended
+                    .get(&device)
+                    .map(|ended| ended.cut.clone())
+                    .unwrap_or_default(),
+            ),
         }
+    }
+
+    /// Whether it is a live device or an archive.
+    pub fn lists(&self, node: NodeId) -> bool {
+        self.is_party(Recipient::Node(node), &|_| true)
+    }
+
+    pub(super) fn is_admin(&self, member: MemberId) -> bool {
+        self.members[&member].role >= MemberRole::Admin && !self.is_suspended(Grant::Admin(member))
+    }
+
+    pub(super) fn suspended_at(&self, grant: Grant) -> Option<Place> {
+        Some(self.suspensions.get(&grant)?.place)
     }
 
     /// How many of the first records a recipient may have. One that was removed may learn that it was.
@@ -73,12 +93,16 @@ impl Roster {
             .get(&node)
             .and_then(|device| device.state.end());
         let as_archive = self.former_archives.get(&node).copied();
-        let removed_at = as_archive.max(as_device.map(|place| place.position));
+        let suspended = self
+            .suspended_at(Grant::Device(node))
+            .max(self.suspended_at(Grant::Archive(node)));
+        let removed_at = as_archive.max(as_device.max(suspended).map(|place| place.position));
         removed_at.map_or(0, |position| position + 1)
     }
 
     /// Whether it is a live device, an archive or an open link.
     pub(crate) fn is_party(&self, recipient: Recipient, relies_on: ReliesOn<'_>) -> bool {
+        let relies_on = &|grant| relies_on(grant) && !self.is_suspended(grant);
         match recipient {
             Recipient::Link(key) => self.links.contains_key(&key) && relies_on(Grant::Link(key)),
             Recipient::Node(node) => {
@@ -105,25 +129,27 @@ impl Roster {
         }
         grants.extend(self.links.keys().copied().map(Grant::Link));
         grants.extend(self.archives.keys().copied().map(Grant::Archive));
+        grants.retain(|grant| !self.is_suspended(*grant));
         grants
     }
 
-    /// The member of a device, unless either was removed.
+    /// The member of a device, unless either was removed or is suspended.
     pub fn live_member_of(&self, node: NodeId) -> Option<MemberId> {
         let device = self.devices.get(&node)?;
-        (device.state == DeviceState::Live).then_some(device.member)
+        (device.state == DeviceState::Live && !self.is_suspended(Grant::Device(node)))
+            .then_some(device.member)
     }
 
-    fn writes(&self, topic: &Topic, member: MemberId) -> bool {
+    fn writes(&self, (id, topic): (TopicId, &Topic), member: MemberId) -> bool {
         let has_role = match topic.writers {
             Writers::Readers => true,
-            Writers::Admins => self.members[&member].role >= MemberRole::Admin,
+            Writers::Admins => self.is_admin(member),
         };
-        has_role && topic.readers.includes(member)
+        has_role && topic.readers.includes(member) && !self.is_suspended(Grant::Reader(id, member))
     }
 
     /// Each device that writes in a topic now, and will not after these removals. Ascending.
-    pub(super) fn writers_removed_by(&self, removals: &BTreeSet<Grant>) -> Vec<(TopicId, NodeId)> {
+    pub(crate) fn writers_removed_by(&self, removals: &BTreeSet<Grant>) -> Vec<(TopicId, NodeId)> {
         let mut affected = BTreeSet::new();
         for removal in removals {
             match removal {
@@ -137,7 +163,7 @@ impl Roster {
         for member in affected {
             let is_demoted = removals.contains(&Grant::Admin(member));
             for (id, topic) in &self.topics {
-                if !self.writes(topic, member) {
+                if !self.writes((*id, topic), member) {
                     continue;
                 }
                 let loses_topic = removals.contains(&Grant::Reader(*id, member))
@@ -149,6 +175,8 @@ impl Roster {
                 }
             }
         }
+        // It keeps the cut of its suspension.
+        writers.retain(|(_, device)| !self.is_suspended(Grant::Device(*device)));
         writers.sort_unstable();
         writers
     }

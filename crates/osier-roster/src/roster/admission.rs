@@ -5,6 +5,7 @@ use osier_core::{LinkKey, NodeId, Timestamp};
 use super::{DeviceState, Link, LinkKind, Roster};
 use crate::{
     change::Change,
+    grant::Grant,
     refusal::{LinkEnd, Refusal},
     request::Request,
 };
@@ -61,6 +62,9 @@ impl Roster {
     pub fn open_link(&self, key: LinkKey) -> Result<&Link, Refusal> {
         if let Some(end) = self.closed_links.get(&key) {
             return Err(Refusal::LinkClosed(*end));
+        }
+        if self.is_suspended(Grant::Link(key)) {
+            return Err(Refusal::LinkClosed(LinkEnd::Withdrawn));
         }
         self.links.get(&key).ok_or(Refusal::UnknownLink)
     }

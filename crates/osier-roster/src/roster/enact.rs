@@ -8,14 +8,14 @@ use std::{
 use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId};
 
 use super::{
-    Device, DeviceState, Link, LinkKind, Member, MemberRole, Permit, Place, Roster, Topic,
-    signer::Signer,
+    DeclaredLoss, Device, DeviceState, Link, LinkKind, Member, MemberRole, Permit, Place, Roster,
+    Topic, signer::Signer,
 };
 use crate::{
     change::{Change, Readers},
     grant::Grant,
     limit::DEVICE_LINK_LIFETIME_MS,
-    record::Cut,
+    record::DeviceCut,
     refusal::LinkEnd,
     request::Request,
 };
@@ -25,16 +25,11 @@ impl Roster {
         &mut self,
         request: &Request,
         permit: &Permit,
-        cuts: &[Cut],
+        cuts: &[DeviceCut],
         (place, time): (Place, Timestamp),
     ) {
         self.move_bases(permit.signer, place);
-        for (topic, device) in &permit.writers {
-            self.topic_mut(*topic).cuts.remove(device);
-        }
-        for cut in cuts {
-            self.topic_mut(cut.topic).cuts.insert(cut.device, cut.last);
-        }
+        self.end_writers(&permit.writers, cuts);
         self.remove_all(&permit.removals, place);
         match permit.signer {
             Signer::Newcomer(device) => self.admit(device, request, place),
@@ -106,7 +101,8 @@ impl Roster {
                     readers: new.readers.clone(),
                     writers: new.writers,
                     retracted: BTreeSet::new(),
-                    cuts: BTreeMap::new(),
+                    ended: BTreeMap::new(),
+                    loss: DeclaredLoss::default(),
                 };
                 self.topics.insert(new.id(self.space, maker), topic);
             }
@@ -119,7 +115,21 @@ impl Roster {
             Change::SetArchive(server) => {
                 self.archives.insert(server.node, server.addresses.clone());
             }
-            Change::AcceptLoss(records) => self.accepted_losses.extend(records),
+            Change::AcceptLoss(records) => self.accept_loss(records, place),
+            Change::Upgrade => {
+                self.is_upgraded = true;
+                self.last_exclusion = place;
+            }
+            Change::Settle {
+                topic,
+                device,
+                takes,
+                ..
+            } => self.settle((*topic, *device), *takes),
+            Change::DismissLoss => self
+                .topics
+                .values_mut()
+                .for_each(|topic| topic.loss.dismiss()),
             Change::Join { .. }
             | Change::AddDevice { .. }
             | Change::KeepDevices(_)
@@ -135,6 +145,11 @@ impl Roster {
 
     pub(super) fn remove_all(&mut self, removals: &BTreeSet<Grant>, place: Place) {
         for removal in removals {
+            // A suspended node has had no records since, and is owed none.
+            let place = self
+                .suspensions
+                .remove(removal)
+                .map_or(place, |suspension| suspension.place);
             match *removal {
                 Grant::Device(node) => {
                     let device = self.devices.get_mut(&node).expect("it is live");
@@ -158,6 +173,8 @@ impl Roster {
                 Grant::Topic(topic) => {
                     self.topics.remove(&topic);
                     self.removed_topics.insert(topic);
+                    self.suspensions
+                        .retain(|grant, _| !matches!(grant, Grant::Reader(of, _) if *of == topic));
                 }
             }
         }
@@ -180,8 +197,10 @@ impl Roster {
     pub(super) fn add_device(&mut self, node: NodeId, member: MemberId) {
         let state = DeviceState::Live;
         self.devices.insert(node, Device { member, state });
-        self.member_mut(member).devices.insert(node);
-        self.device_count += 1;
+        // One that was suspended is listed already.
+        self.suspensions.remove(&Grant::Device(node));
+        let is_new = self.member_mut(member).devices.insert(node);
+        self.device_count += usize::from(is_new);
     }
 
     pub(super) fn set_recovery(&mut self, member: MemberId, key: LinkKey) {
@@ -213,7 +232,7 @@ impl Roster {
         self.members.get_mut(&member).expect("it is a member")
     }
 
-    fn topic_mut(&mut self, topic: TopicId) -> &mut Topic {
+    pub(super) fn topic_mut(&mut self, topic: TopicId) -> &mut Topic {
         self.topics.get_mut(&topic).expect("the topic exists")
     }
 

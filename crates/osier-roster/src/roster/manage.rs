@@ -65,6 +65,15 @@ impl Roster {
                 let retracted = &self.topic_read_by(admin, *topic)?.retracted;
                 require_effect(!retracted.contains(message))?;
             }
+            Change::Settle {
+                topic,
+                device,
+                entries,
+                takes,
+            } => {
+                self.topic_managed_by(admin, *topic)?;
+                self.permit_settlement((*topic, *device), *entries, *takes)?;
+            }
             _ => {
                 self.require_owner(admin)?;
                 removals = self.permit_appointment(change)?;
@@ -98,6 +107,12 @@ impl Roster {
                 require_effect(self.archives.contains_key(node))?;
                 removals.insert(Grant::Archive(*node));
             }
+            Change::Upgrade => require_effect(!self.is_upgraded())?,
+            Change::DismissLoss => require_effect(
+                self.topics
+                    .values()
+                    .any(|topic| topic.loss.before().is_some()),
+            )?,
             _ => unreachable!("`signer` has sorted the changes"),
         }
         Ok(removals)
@@ -144,7 +159,7 @@ impl Roster {
 
     fn topic_read_by(&self, admin: MemberId, id: TopicId) -> Result<&Topic, Refusal> {
         let topic = self.topics.get(&id).ok_or(Refusal::UnknownTopic(id))?;
-        if !topic.readers.includes(admin) {
+        if !topic.readers.includes(admin) || self.is_suspended(Grant::Reader(id, admin)) {
             return Err(Refusal::NotReader);
         }
         Ok(topic)
@@ -186,7 +201,7 @@ impl Topic {
 }
 
 /// A record that changed nothing could be repeated without end, also in a full roster.
-const fn require_effect(has_effect: bool) -> Result<(), Refusal> {
+pub(super) const fn require_effect(has_effect: bool) -> Result<(), Refusal> {
     if has_effect {
         Ok(())
     } else {

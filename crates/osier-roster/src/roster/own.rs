@@ -72,7 +72,7 @@ impl Roster {
     }
 
     /// Everything that ends with a membership. A member who returns gets none of it back.
-    pub(super) fn all_of(&self, id: MemberId) -> Result<BTreeSet<Grant>, Refusal> {
+    pub(crate) fn all_of(&self, id: MemberId) -> Result<BTreeSet<Grant>, Refusal> {
         let member = self.known_member(id)?;
         let mut removals = BTreeSet::from([Grant::Member(id)]);
         match member.role {

@@ -6,9 +6,10 @@
 
 use osier_core::{MemberId, NodeId, RecordHash};
 
-use super::{LinkKind, MemberRole, Place, Roster};
+use super::{LinkKind, Place, Roster};
 use crate::{
     change::{Change, link_key},
+    grant::Grant,
     refusal::Refusal,
 };
 
@@ -30,7 +31,7 @@ impl Roster {
     pub(super) fn signer(&self, key: NodeId, change: &Change) -> Result<Signer, Refusal> {
         let as_device = self.live_member_of(key).ok_or(Refusal::NotMember);
         let as_recovery_link = || {
-            let link = self.links.get(&link_key(key));
+            let link = self.open_link(link_key(key)).ok();
             let link = link.filter(|link| link.kind == LinkKind::Recovery)?;
             Some(Signer::RecoveryLink(link.maker))
         };
@@ -57,9 +58,12 @@ impl Roster {
             | Change::AddAdmin(_)
             | Change::RemoveAdmin(_)
             | Change::SetArchive(_)
-            | Change::RemoveArchive(_) => {
+            | Change::RemoveArchive(_)
+            | Change::Upgrade
+            | Change::Settle { .. }
+            | Change::DismissLoss => {
                 let member = as_device?;
-                if self.members[&member].role < MemberRole::Admin {
+                if !self.is_admin(member) {
                     return Err(Refusal::NotAdmin);
                 }
                 Ok(Signer::Manager(member))
@@ -89,7 +93,8 @@ impl Roster {
                     .devices
                     .get(&device)
                     .and_then(|known| known.state.end());
-                end.unwrap_or(self.term)
+                end.or(self.suspended_at(Grant::Device(device)))
+                    .unwrap_or(self.term)
             }
             Signer::Device(member) => self.members[&member].last_own,
             Signer::RecoveryLink(member) => self.members[&member].last_by_recovery,

@@ -39,6 +39,9 @@ impl Roster {
             last_by_owner: place,
             last_by_admin: place,
             last_removal: place,
+            last_exclusion: place,
+            last_amendment: place,
+            is_upgraded: false,
             members: BTreeMap::new(),
             devices: BTreeMap::new(),
             links: BTreeMap::new(),
@@ -48,6 +51,10 @@ impl Roster {
             topics: BTreeMap::new(),
             removed_topics: BTreeSet::new(),
             accepted_losses: BTreeSet::new(),
+            answered_removals: BTreeSet::new(),
+            suspensions: BTreeMap::new(),
+            revisions: BTreeMap::new(),
+            outdated: BTreeMap::new(),
             device_count: 0,
         };
         let device = NodeId::from_bytes(*draft.owner.as_bytes());
@@ -109,6 +116,9 @@ impl Roster {
         self.sequencer = draft.sequencer.node;
         self.archives
             .insert(self.sequencer, draft.sequencer.addresses.clone());
+        for grant in self.essential_grants() {
+            self.suspensions.remove(&grant);
+        }
         self.term = place;
         self.term_number = (!term.is_transfer()).then_some(draft.number);
     }

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeSet, num::NonZeroU32};
 
-use osier_core::{EntryHash, LinkKey, MemberId, NodeId, Seq, Timestamp, TopicId, testing::secret};
+use osier_core::{
+    Cut, EntryHash, LinkKey, MemberId, NodeId, Seq, Timestamp, TopicId, testing::secret,
+};
 use osier_roster::{
     Change, Log, NewTopic, Readers, Record, Refusal, Rejection, Request, Roster, Sequenced,
     Sequencer, Server, Term, TermDraft, Writers,
@@ -164,7 +166,8 @@ impl Club {
             secret: &secret(self.sequencer()),
             now: self.now,
         };
-        let sequenced = sequencer.sequence(request, &|_, _| Some(last_entry(&self.log)))?;
+        let sequenced =
+            sequencer.sequence(request, &|_, _| Cut::plain(Some(last_entry(&self.log))))?;
         Ok(self.append(sequenced))
     }
 

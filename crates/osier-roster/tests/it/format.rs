@@ -225,10 +225,109 @@ fn records() -> Vec<(&'static str, Fields)> {
         ("the voucher of another device", change(1, &voucher(EVE))),
         ("a device twice", change(3, &twice)),
         ("an invite without uses", change(6, &no_uses)),
-        ("a change of a later release", change(20, &none())),
-        ("a record of a later release", without_cuts(&step(3))),
+        ("an upgrade", change(20, &none())),
+        (
+            "taking what is set aside",
+            change(21, &writer().field("entries", [20]).field("takes", [1])),
+        ),
+        ("dismissing a loss", change(22, &none())),
+        ("a change of a later release", change(23, &none())),
+        ("a record of a later release", without_cuts(&step(4))),
         ("a byte too many", founding().field("one more", [0])),
     ]);
+    records.extend(extended_records());
+    records
+}
+
+fn writer() -> Fields {
+    Fields::default()
+        .field("topic", TOPIC)
+        .field("device", [0xde; 32])
+}
+
+fn cut_above(seq: u8) -> Fields {
+    Fields::default()
+        .field("one span", [1])
+        .field("tip: seq", [9])
+        .field("tip: hash", [0xe7; 32])
+        .field("above", [seq])
+        .field("not isolated", [0])
+}
+
+fn extended_records() -> Vec<(&'static str, Fields)> {
+    let kind = |variant: u8| Fields::default().field("extension", [variant]);
+    let amendment = |variant: u8| kind(2).field("amendment", [variant]);
+    let request = |change: &[u8]| {
+        envelope::<REQUEST>(
+            OWNER,
+            &Fields::default()
+                .field("base", BASE)
+                .field("change", change),
+        )
+    };
+    let leaving = |above| {
+        kind(0)
+            .then(&request(&[5]))
+            .field("one cut", [1])
+            .then(&writer())
+            .then(&cut_above(above))
+    };
+    let extensions = [
+        ("a cut above a gap", leaving(4)),
+        ("a span that begins above its tip", leaving(10)),
+        (
+            "a carried device link",
+            kind(1).then(&request(&[&[2], &KEY[..]].concat())),
+        ),
+        (
+            "a revision",
+            amendment(0)
+                .field("one", [1])
+                .then(&writer())
+                .then(&cut_above(4))
+                .field("beyond it: two entries", [1, 2])
+                .then(&cut_above(2)),
+        ),
+        (
+            "a suspension",
+            amendment(1)
+                .field("removal", [0x10; 32])
+                .field("one grant: a device", [1, 0])
+                .field("device", [0xde; 32])
+                .field("no cuts", [0]),
+        ),
+        (
+            "a declared loss",
+            amendment(2)
+                .field("one topic", [1])
+                .field("topic", TOPIC)
+                .field("a former sequencer", [1])
+                .field("node", [0xa7; 32]),
+        ),
+        (
+            "a return",
+            amendment(3).field("topic", TOPIC).field("node", [0xa7; 32]),
+        ),
+        (
+            "an outdated node",
+            amendment(4)
+                .field("node", [0xa7; 32])
+                .field("outdated", [1]),
+        ),
+        ("an amendment of a later release", amendment(5)),
+    ];
+    let record = |extension: &Fields| {
+        let step = step(3).field(
+            "digest",
+            Domain::RecordExtension.hash(&[&extension.bytes()]),
+        );
+        envelope::<RECORD>(SERVER, &step).then(extension)
+    };
+    let mut records = Vec::from(extensions.map(|(name, extension)| (name, record(&extension))));
+    records.push((
+        "another extension than signed",
+        record(&leaving(4)).with("above", [3]),
+    ));
     records
 }
 
@@ -242,6 +341,8 @@ fn judge(vector: &mut Value) {
     let says = match record.body() {
         Body::Term(term) => format!("{:?}", term.draft()),
         Body::Change { request, cuts, .. } => format!("{:?} {cuts:?}", request.change()),
+        Body::Carried { request, .. } => format!("carried {:?}", request.change()),
+        Body::Amendment { amendment, .. } => format!("{amendment:?}"),
         Body::Expiry { time } => format!("expiry at {time:?}"),
     };
     vector["yay"] = json!({ "hash": hex(record.hash().as_bytes()), "says": says });

@@ -1,6 +1,7 @@
 //! The roster, through its public interface.
 
 mod club;
+mod dropped;
 mod format;
 mod limits;
 mod links;

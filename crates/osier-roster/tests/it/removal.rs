@@ -1,7 +1,7 @@
 //! Removals, cuts and private topics.
 
-use osier_core::{EntryHash, WriteAccess, testing::secret};
-use osier_roster::{Change, Cut, Readers, Recipient, Record, Refusal, Rejection, Writers};
+use osier_core::{Cut, EntryHash, WriteAccess, testing::secret};
+use osier_roster::{Change, DeviceCut, Readers, Recipient, Record, Refusal, Rejection, Writers};
 
 use crate::club::*;
 
@@ -84,17 +84,20 @@ fn an_admins_request_does_not_apply_to_other_permissions() {
 #[test]
 fn each_loss_of_write_access_has_its_own_cut() {
     let mut club = Club::new();
-    let demoted = WriteAccess::UpTo(Some(last_entry(&club.log)));
+    let demoted = WriteAccess::UpTo(Cut::plain(Some(last_entry(&club.log))));
     club.does(OWNER, Change::RemoveAdmin(member(ADMIN)));
     assert_eq!(access(&club, ADMIN, "news"), demoted);
     assert_eq!(access(&club, ADMIN, "general"), WriteAccess::All);
     assert!(club.reads(ADMIN, "news"));
 
-    let removed = WriteAccess::UpTo(Some(last_entry(&club.log)));
+    let removed = WriteAccess::UpTo(Cut::plain(Some(last_entry(&club.log))));
     club.does(OWNER, remove(ADMIN, true));
     assert_eq!(access(&club, ADMIN, "news"), demoted);
     assert_eq!(access(&club, ADMIN, "general"), removed);
-    assert_eq!(access(&club, EVE, "staff"), WriteAccess::UpTo(None));
+    assert_eq!(
+        access(&club, EVE, "staff"),
+        WriteAccess::UpTo(Cut::default())
+    );
 
     club.does(OWNER, invite(NEW_LINK, 1));
     club.join(ADMIN, NEW_LINK).unwrap();
@@ -106,10 +109,10 @@ fn each_loss_of_write_access_has_its_own_cut() {
 #[test]
 fn a_sequencer_cannot_cut_a_writer_that_a_record_does_not_remove() {
     let mut club = Club::new();
-    let cut = Cut {
+    let cut = DeviceCut {
         topic: club.topic("general"),
         device: node(BOB),
-        last: last_entry(&club.log),
+        cut: Cut::plain(Some(last_entry(&club.log))),
     };
     let place = (club.roster().head(), club.now);
     let request = club.request(ADMIN, remove(EVE, true));

@@ -1,6 +1,6 @@
 //! Moving a space, handing it over, and forks.
 
-use osier_core::testing::secret;
+use osier_core::{Cut, testing::secret};
 use osier_roster::{Change, Halt, MemberRole, Record, Refusal, Rejection, Sequencer};
 
 use crate::club::*;
@@ -161,7 +161,10 @@ fn a_former_sequencer_changes_nothing_and_stops_nothing() {
         now: club.now,
     };
     let refusal = Refusal::NotSequencer(node(SERVER));
-    assert_eq!(former.sequence(&request, &|_, _| None), Err(refusal));
+    assert_eq!(
+        former.sequence(&request, &|_, _| Cut::default()),
+        Err(refusal)
+    );
     let place = (club.roster().head(), club.now);
     let forged = Record::of_change(&secret(SERVER), place, request, Vec::new());
     assert!(club.log.offer(std::slice::from_ref(&forged)).is_err());

@@ -94,7 +94,10 @@ impl Overlay {
         peers: Vec<EndpointId>,
         now: Instant,
     ) {
-        if self.topics.contains_key(&topic) {
+        if let Some(old) = self.topics.get(&topic).copied() {
+            if old != swarm {
+                self.change_swarm(old, swarm, now);
+            }
             return self.join_peers(topic, peers, now);
         }
         let mut membership = Membership::new(topic, now);
@@ -103,6 +106,16 @@ impl Overlay {
         self.swarms.insert(swarm, membership);
         self.command(swarm, Command::Join(Vec::new()), now);
         self.rejoin_due(swarm, now);
+    }
+
+    /// Keeps the known peers, and reports the neighbours as lost.
+    fn change_swarm(&mut self, old: SwarmId, new: SwarmId, now: Instant) {
+        self.command(old, Command::Quit, now);
+        if let Some(membership) = self.swarms.remove(&old) {
+            self.topics.insert(membership.topic, new);
+            self.swarms.insert(new, membership);
+            self.rejoin(new, now);
+        }
     }
 
     pub(super) fn join_peers(&mut self, topic: TopicId, peers: Vec<EndpointId>, now: Instant) {

@@ -1,39 +1,41 @@
 //! The light node's side: verifies the marker, hands over what the provider lacks, and has the result
-//! stored. Nothing within the new floor leaves the cache before the provider has been offered it.
+//! stored. Nothing leaves the cache before the provider has it, or has been offered it.
 
-use std::collections::VecDeque;
+use std::collections::BTreeSet;
 
 use osier_core::{
-    Checkpoint, EntryHash, Instant, KeyCache, Kind, NodeId, Payload, Seq, SetSum, Signed,
-    SignedEntry, authenticate,
+    Checkpoint, EntryHash, Head, Instant, KeyCache, NodeId, Payload, Seq, Signed, SignedEntry,
+    authenticate,
 };
 use osier_view::{Summary, View, ViewError};
 
 use super::{
     Receipt, RefreshMarker, RefreshOrder, Refreshed,
-    inventory::{Inventory, Matched},
+    audit::{self, Audit},
+    inventory::{Difference, Inventory, Matched},
     select::Listed,
+    upload::{Answered, Upload},
 };
 use crate::{
     channel::Channel,
     client::{ClientConfig, Evidence},
-    excerpt::stored_entry,
     fault::{Fault, Violation},
     intake::Intake,
-    limit::{BATCH_BYTES_TARGET, DELIVERY_ENTRIES_MAX, REFRESH_BYTES_MAX},
+    limit::REFRESH_BYTES_MAX,
     liveness::Moved,
     marker::FailureReason,
     message::{Entries, Hello, Message, Mode},
     output::{ClientEnd, CutReason, SessionOutput, Started},
     session::Session,
     successors::{self, Links},
-    version::WIRE_VERSION_REFRESH,
+    version::{WIRE_VERSION_AUDIT, WIRE_VERSION_REFRESH},
 };
 
 /// A refresh ends with [`ClientEnd::Drained`], and a delivery with [`ClientEnd::Delivered`].
 pub struct RefreshClient {
     config: ClientConfig,
     view: Box<dyn View>,
+    outbox: Seq,
     state: State,
     /// The entries received, and those expected.
     progress: (u64, Option<u64>),
@@ -45,7 +47,9 @@ enum State {
     Asked(Box<Inventory>),
     Receiving(Box<Incoming>),
     AwaitingSuccessors(Box<Incoming>),
-    Uploading(Upload),
+    Auditing(Box<Auditing>),
+    /// With what to store afterwards, unless this is a delivery.
+    Uploading(Upload, Option<Box<Conclusion>>),
     Storing(Box<RefreshMarker>, Matched),
     /// Between two of the others.
     Changing,
@@ -55,33 +59,42 @@ enum State {
 struct Incoming {
     inventory: Inventory,
     marker: RefreshMarker,
+    takes_audits: bool,
     has_checkpoint: bool,
     omits_store: bool,
     entries: Vec<SignedEntry>,
     bytes: usize,
 }
 
-#[derive(Default)]
-struct Upload {
-    /// These go first, in batches of their own.
-    urgent: VecDeque<EntryHash>,
-    unsent: VecDeque<EntryHash>,
-    /// The batch that awaits its receipt.
-    sent: Vec<Listed>,
-    /// What to store afterwards, unless this is a delivery.
-    result: Option<Box<(RefreshMarker, Matched, Refreshed)>>,
+struct Auditing {
+    audit: Audit,
+    marker: RefreshMarker,
+    difference: Difference,
+    omits_store: bool,
+}
+
+struct Conclusion {
+    marker: RefreshMarker,
+    matched: Matched,
+    refreshed: Refreshed,
+    /// The cached entries that the owner has discarded.
+    discarded: BTreeSet<EntryHash>,
+    /// The offered entries that are outside the new cache.
+    outside: BTreeSet<EntryHash>,
 }
 
 impl RefreshClient {
     pub fn new(config: ClientConfig, order: RefreshOrder, now: Instant) -> Result<Self, ViewError> {
         let hello = Hello {
             versions: vec![WIRE_VERSION_REFRESH],
+            token: order.goal.map(|_| audit::version_token()),
             ..config.request(Summary::empty())
         };
         let me = config.me;
         let mut client = Self {
             view: config.source.view(config.topic)?,
             config,
+            outbox: order.outbox,
             state: State::Changing,
             progress: (0, None),
             keys: KeyCache::new(),
@@ -94,17 +107,8 @@ impl RefreshClient {
             client.channel.send(Message::Refresh(request), now);
             client.state = State::Asked(Box::new(inventory));
         } else {
-            let archived = Seq::new(order.outbox.get() - 1);
-            let outbox = client.view.chain(&me, archived, usize::MAX)?;
-            let mut upload = Upload::default();
-            for (_, hash) in outbox {
-                if order.retracts_first && is_retraction(&*client.view, &hash)? {
-                    upload.urgent.push_back(hash);
-                } else {
-                    upload.unsent.push_back(hash);
-                }
-            }
-            client.upload(upload, now)?;
+            let upload = Upload::of_outbox(&*client.view, me, &order)?;
+            client.upload(upload, None, now)?;
         }
         Ok(client)
     }
@@ -120,6 +124,12 @@ impl RefreshClient {
             }
             (State::Asked(inventory), Message::RefreshMarker(signed)) => {
                 self.on_marker(*inventory, signed)
+            }
+            (State::Receiving(mut incoming), Message::Version(WIRE_VERSION_AUDIT))
+                if !incoming.takes_audits =>
+            {
+                incoming.takes_audits = true;
+                self.receive(incoming, now)
             }
             (State::Receiving(incoming), Message::Peers(peers)) => {
                 self.channel.on_peers(peers)?;
@@ -142,8 +152,13 @@ impl RefreshClient {
                 let links = Links::of(headers, self.config.topic)?;
                 self.verify(incoming, Some(&links), now)
             }
-            (State::Uploading(upload), Message::Receipt(signed)) => {
-                self.on_receipt(upload, signed, now)
+            (State::Auditing(mut auditing), Message::Audited(differing)) => {
+                auditing.audit.on_answer(differing)?;
+                self.report_progress();
+                Ok(self.audit(auditing, now)?)
+            }
+            (State::Uploading(upload, conclusion), Message::Receipt(signed)) => {
+                self.on_receipt(upload, conclusion, signed, now)
             }
             (_, other) => Err(Fault::unexpected(other.name(), "refreshing a cache")),
         }
@@ -194,6 +209,7 @@ impl RefreshClient {
         self.state = State::Receiving(Box::new(Incoming {
             inventory,
             marker,
+            takes_audits: false,
             has_checkpoint: false,
             omits_store: false,
             entries: Vec::new(),
@@ -239,6 +255,7 @@ impl RefreshClient {
         let Incoming {
             inventory,
             marker,
+            takes_audits,
             omits_store,
             ..
         } = *incoming;
@@ -253,18 +270,62 @@ impl RefreshClient {
             self.end(ClientEnd::Cut { reason });
             return Ok(());
         };
-        if !difference.surplus.is_empty() || omits_store {
+        let mut audit = Audit::new(&*self.view, self.config.me, self.outbox, &difference.doubts)?;
+        if !takes_audits {
+            audit.infer_from(&marker);
+        }
+        let auditing = Auditing {
+            audit,
+            marker,
+            difference,
+            omits_store,
+        };
+        Ok(self.audit(Box::new(auditing), now)?)
+    }
+
+    /// Asks the next question, or hands over what the provider lacks.
+    fn audit(&mut self, mut auditing: Box<Auditing>, now: Instant) -> Result<(), ViewError> {
+        if let Some(spans) = auditing.audit.next_question() {
+            self.channel.send(Message::Audit(spans), now);
+            self.state = State::Auditing(auditing);
+            return Ok(());
+        }
+        let Auditing {
+            audit,
+            marker,
+            difference,
+            omits_store,
+        } = *auditing;
+        let findings = audit.findings;
+        let in_cache: BTreeSet<EntryHash> =
+            difference.surplus.iter().map(|place| place.hash).collect();
+        let mut lacking = findings.lacking;
+        lacking.retain(|listed| !in_cache.contains(&listed.hash));
+        // A grant must precede the entries that rest on it.
+        lacking.sort_by_key(|listed| (!listed.is_control(), listed.time));
+        let outside = lacking.iter().map(|listed| listed.hash).collect();
+        let lacking: Vec<Head> = lacking
+            .iter()
+            .map(Listed::place)
+            .chain(difference.surplus)
+            .collect();
+        if !lacking.is_empty() || omits_store {
             // A provider that lacks what it once announced must find out that it was rolled back.
             let checkpoints = self.config.checkpoints.take();
             self.channel
                 .send_checkpoints(checkpoints, WIRE_VERSION_REFRESH, now);
         }
-        let upload = Upload {
-            unsent: difference.surplus.into(),
-            result: Some(Box::new((marker, difference.matched, difference.refreshed))),
-            ..Upload::default()
+        let conclusion = Conclusion {
+            marker,
+            matched: difference.matched,
+            refreshed: Refreshed {
+                quarantine: findings.edit,
+                ..difference.refreshed
+            },
+            discarded: findings.discarded,
+            outside,
         };
-        Ok(self.upload(upload, now)?)
+        self.upload(Upload::of(lacking), Some(Box::new(conclusion)), now)
     }
 
     /// Whether this node knows a store of the provider that its checkpoint does not mention. The provider
@@ -291,25 +352,13 @@ impl RefreshClient {
     }
 
     /// Sends the next batch, or finishes.
-    fn upload(&mut self, mut upload: Upload, now: Instant) -> Result<(), ViewError> {
-        let mut entries = Vec::new();
-        let mut bytes = 0;
-        let queue = if upload.urgent.is_empty() {
-            &mut upload.unsent
-        } else {
-            &mut upload.urgent
-        };
-        while entries.len() < DELIVERY_ENTRIES_MAX
-            && bytes < BATCH_BYTES_TARGET
-            && let Some(hash) = queue.pop_front()
-        {
-            if let Some(entry) = stored_entry(&*self.view, &hash)? {
-                bytes += entry.size();
-                upload.sent.push(Listed::of(&entry));
-                entries.push(entry.to_wire());
-            }
-        }
-        if !entries.is_empty() {
+    fn upload(
+        &mut self,
+        mut upload: Upload,
+        conclusion: Option<Box<Conclusion>>,
+        now: Instant,
+    ) -> Result<(), ViewError> {
+        if let Some(entries) = upload.next_batch(&*self.view)? {
             self.channel.send(
                 Message::Entries(Entries {
                     entries,
@@ -317,9 +366,14 @@ impl RefreshClient {
                 }),
                 now,
             );
-            self.state = State::Uploading(upload);
-        } else if let Some(result) = upload.result {
-            let (marker, matched, refreshed) = *result;
+            self.state = State::Uploading(upload, conclusion);
+        } else if let Some(conclusion) = conclusion {
+            let Conclusion {
+                marker,
+                matched,
+                refreshed,
+                ..
+            } = *conclusion;
             self.channel
                 .push(SessionOutput::Refreshed(Box::new(refreshed)));
             self.state = State::Storing(Box::new(marker), matched);
@@ -332,37 +386,25 @@ impl RefreshClient {
     fn on_receipt(
         &mut self,
         mut upload: Upload,
+        mut conclusion: Option<Box<Conclusion>>,
         signed: Signed<Receipt>,
         now: Instant,
     ) -> Result<(), Fault> {
         let receipt = self.open(signed)?;
-        let mut sum = SetSum::EMPTY;
-        let mut archived = Vec::new();
-        let mut rejected = Vec::new();
-        let mut own_rejected = Vec::new();
-        for listed in upload.sent.drain(..) {
-            sum.insert(&listed.hash);
-            match (
-                listed.author == self.config.me,
-                receipt.rejected.contains(&listed.hash),
-            ) {
-                (true, false) => archived.push(listed.seq),
-                (false, true) => rejected.push(listed.hash),
-                // An own entry stays whatever the provider says of it (`LGT-9`).
-                (true, true) => own_rejected.push(listed.seq),
-                (false, false) => {}
-            }
-        }
-        if receipt.request != self.config.request || receipt.batch != sum {
+        if receipt.request != self.config.request {
             return Err(Violation::MarkerRequest.into());
         }
-        if let Some((_, _, refreshed)) = upload.result.as_deref_mut() {
-            refreshed.rejected.extend(rejected);
-            refreshed.own_rejected.extend(own_rejected);
+        let answered = upload.on_receipt(&receipt)?;
+        let me = self.config.me;
+        if let Some(conclusion) = &mut conclusion {
+            conclusion.note(&answered, me, &*self.view)?;
         }
-        self.channel.push(SessionOutput::Archived(archived));
+        let own = answered.taken.iter().filter(|place| place.author == me);
+        self.channel.push(SessionOutput::Archived(
+            own.map(|place| place.seq).collect(),
+        ));
         self.report_progress();
-        Ok(self.upload(upload, now)?)
+        Ok(self.upload(upload, conclusion, now)?)
     }
 
     fn report_progress(&mut self) {
@@ -379,9 +421,35 @@ impl RefreshClient {
     }
 }
 
-fn is_retraction(view: &dyn View, hash: &EntryHash) -> Result<bool, ViewError> {
-    let entry = stored_entry(view, hash)?;
-    Ok(entry.is_some_and(|entry| entry.header().kind() == Kind::RETRACTION))
+impl Conclusion {
+    fn note(&mut self, answered: &Answered, me: NodeId, view: &dyn View) -> Result<(), ViewError> {
+        let refreshed = &mut self.refreshed;
+        for place in &answered.rejected {
+            // An own entry stays whatever the provider says of it (`LGT-9`).
+            if place.author == me {
+                refreshed.own_rejected.push(place.seq);
+            } else if view.holds(&place.hash)? {
+                refreshed.rejected.push(place.hash);
+                if !self.discarded.contains(&place.hash) {
+                    refreshed.quarantine.rejected.push(place.hash);
+                }
+            }
+        }
+        // The sum is that of the marker's snapshot. If it stayed so, a second restore from the same backup would look
+        // like no change.
+        if let Some(uncached) = refreshed
+            .uncached
+            .as_mut()
+            .filter(|uncached| uncached.has_skipped)
+        {
+            for place in &answered.taken {
+                if self.outside.contains(&place.hash) {
+                    uncached.set.insert(&place.hash);
+                }
+            }
+        }
+        Ok(())
+    }
 }
 
 impl RefreshMarker {
@@ -416,7 +484,10 @@ impl Session for RefreshClient {
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
-        let is_transferring = matches!(self.state, State::Receiving(_) | State::Uploading(_));
+        let is_transferring = matches!(
+            self.state,
+            State::Receiving(_) | State::Auditing(_) | State::Uploading(..)
+        );
         let liveness = &mut self.channel.liveness;
         if liveness.on_bytes(bytes, now) && is_transferring && liveness.should_report(now) {
             self.report_progress();

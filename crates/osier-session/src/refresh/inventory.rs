@@ -5,11 +5,14 @@ use std::{
     ops::RangeInclusive,
 };
 
-use osier_core::{Entry, EntryHash, NodeId, Seq, SetSum, SignedEntry, Timestamp, Verified};
-use osier_view::{Lsn, Uncached, View, ViewError};
+use osier_core::{
+    Entry, EntryHash, Head, Kind, NodeId, Seq, SetSum, SignedEntry, Timestamp, Verified,
+};
+use osier_view::{Lsn, QuarantineEdit, Uncached, View, ViewError};
 
 use super::{
     CacheGoal, Digest, Refresh, RefreshMarker, RefreshOrder, Refreshed,
+    audit::Doubts,
     select::{Listed, sums},
 };
 use crate::{
@@ -28,6 +31,8 @@ pub(super) struct Inventory {
     held: Vec<Listed>,
     /// Those that the digests cover.
     compared: Vec<Listed>,
+    /// The pending entries that have left the cache.
+    kept_pending: Vec<Head>,
     /// The rest of the history, as of the last refresh.
     uncached: Option<SetSum>,
     pub(super) request: Refresh,
@@ -37,7 +42,32 @@ pub(super) struct Difference {
     pub(super) matched: Matched,
     pub(super) refreshed: Refreshed,
     /// What the provider lacks or has yet to confirm, in log order.
-    pub(super) surplus: Vec<EntryHash>,
+    pub(super) surplus: Vec<Head>,
+    pub(super) doubts: Doubts,
+}
+
+/// The entries outside the cache (`LGT-14`).
+struct Outside {
+    /// By the marker, before this refresh.
+    stated: SetSum,
+    /// What the refresh adds and takes.
+    change: SetSum,
+}
+
+impl Outside {
+    /// `None` if what is `known` stays right.
+    fn update(&self, known: Option<SetSum>, marker: &RefreshMarker) -> Option<Uncached> {
+        let Self { stated, change } = *self;
+        let mut set = known.unwrap_or(stated);
+        // A provider that is still filling up lacks old entries, which says nothing about this node.
+        let has_more = stated.count().wrapping_sub(set.count()).cast_signed() > 0;
+        let has_skipped = stated != set && (has_more || marker.completeness.is_complete());
+        if has_skipped {
+            set = stated;
+        }
+        set.add(&change);
+        (has_skipped || Some(set) != known).then_some(Uncached { set, has_skipped })
+    }
 }
 
 impl Inventory {
@@ -67,6 +97,7 @@ impl Inventory {
             order,
             held,
             compared,
+            kept_pending: view.quarantined_chain(&me, order.outbox)?,
             uncached: view.omitted()?.uncached,
             request,
         })
@@ -100,15 +131,15 @@ impl Inventory {
             let is_own = listed.author == self.me;
             let is_pending = is_own && self.is_pending(listed.seq, marker);
             if is_lacked || is_pending && self.order.may_write {
-                surplus.push(listed.hash);
+                surplus.push(listed.place());
             }
             // The next own entry must link to the last.
             let is_tip = is_own && Some(listed.seq) == own_last;
             has_leftovers |= is_pending && !is_tip && !is_within;
             // A provider erases text a moment after a deletion, which this refresh may have skipped.
             has_leftovers |= is_tip && !is_within && listed.is_within(self.request.floor);
-            let is_unneeded =
-                marker.cached.is_some() && !(is_within || is_sent || is_pending || is_tip);
+            let is_pinned = is_pending || is_tip || Some(listed.hash) == self.order.own_record;
+            let is_unneeded = marker.cached.is_some() && !(is_within || is_sent || is_pinned);
             let has_less_text = |entry: &Verified<Entry>| {
                 entry.hash() == listed.hash
                     && Listed::of(entry).items_with_text < listed.items_with_text
@@ -121,8 +152,11 @@ impl Inventory {
                 kept.insert(listed.hash);
             }
         }
-        let leaving = evicted.iter().filter(|hash| !sent.contains(hash));
-        let uncached = self.uncached(marker, &theirs, &received, &leaving.collect());
+        let leaving = evicted.iter().filter(|hash| !sent.contains(hash)).collect();
+        let outside = self.outside(marker, &theirs, &received, &leaving);
+        let uncached = outside.update(self.uncached, marker);
+        let has_changed = outside.stated != self.uncached.unwrap_or(SetSum::EMPTY);
+        let doubts = self.doubts(has_changed, &leaving, &surplus);
         received.retain(|entry| !kept.contains(&entry.hash()));
         let writers: BTreeSet<NodeId> = theirs.into_values().collect();
         let refreshed = Refreshed {
@@ -133,6 +167,7 @@ impl Inventory {
             erased,
             rejected: Vec::new(),
             own_rejected: Vec::new(),
+            quarantine: QuarantineEdit::default(),
             writers: writers.into_iter().collect(),
             own_evicted: self.own_evicted(marker),
             uncached,
@@ -143,18 +178,47 @@ impl Inventory {
             matched: Matched(()),
             refreshed,
             surplus,
+            doubts,
         })
+    }
+
+    /// While nothing has changed outside the cache, the provider has lost nothing there, and each retraction has passed
+    /// through the cache (`LGT-18`).
+    fn doubts(
+        &self,
+        has_changed: bool,
+        leaving: &BTreeSet<&EntryHash>,
+        surplus: &[Head],
+    ) -> Doubts {
+        // The store cannot tell what a Nostr deletion or a moderator erases.
+        let may_erase = |listed: &Listed| [Kind::NOSTR, Kind::MODERATION].contains(&listed.kind);
+        let includes_own = has_changed || self.held.iter().any(may_erase);
+        let lacked: BTreeSet<EntryHash> = surplus.iter().map(|place| place.hash).collect();
+        let is_doubted = |listed: &&Listed| {
+            let is_leaving = leaving.contains(&listed.hash);
+            if listed.author == self.me {
+                // One that has stayed below the floor may have missed its retraction earlier.
+                is_leaving && (includes_own || !listed.is_within(self.request.floor))
+            } else {
+                let is_own_record = Some(listed.hash) == self.order.own_record;
+                (is_leaving || is_own_record) && has_changed || lacked.contains(&listed.hash)
+            }
+        };
+        Doubts {
+            cached: self.held.iter().filter(is_doubted).copied().collect(),
+            includes_own,
+        }
     }
 
     /// Sums are additive. So unless something was skipped, the provider's set is what was outside the cache,
     /// what was inside, and the new entries that belong inside (`LGT-14`).
-    fn uncached(
+    fn outside(
         &self,
         marker: &RefreshMarker,
         theirs: &BTreeMap<EntryHash, NodeId>,
         received: &[Verified<Entry>],
         leaving: &BTreeSet<&EntryHash>,
-    ) -> Option<Uncached> {
+    ) -> Outside {
         let mut stated = marker.summary.set;
         let mut change = SetSum::EMPTY;
         let mut seen = BTreeSet::new();
@@ -174,15 +238,7 @@ impl Inventory {
                 change.remove(&entry.hash());
             }
         }
-        let mut set = self.uncached.unwrap_or(stated);
-        // A provider that is still filling up lacks old entries, which says nothing about this node.
-        let has_more = stated.count().wrapping_sub(set.count()).cast_signed() > 0;
-        let has_skipped = stated != set && (has_more || marker.completeness.is_complete());
-        if has_skipped {
-            set = stated;
-        }
-        set.add(&change);
-        (has_skipped || Some(set) != self.uncached).then_some(Uncached { set, has_skipped })
+        Outside { stated, change }
     }
 
     /// Whether the provider's set has this held entry. Below the floor, the marker says so only of own ones.
@@ -201,6 +257,7 @@ impl Inventory {
     fn own_evicted(&self, marker: &RefreshMarker) -> Vec<RangeInclusive<Seq>> {
         let own = self.held.iter().filter(|listed| listed.author == self.me);
         let mut ends: BTreeSet<Seq> = own.map(|listed| listed.seq).collect();
+        ends.extend(self.kept_pending.iter().map(|place| place.seq));
         ends.retain(|seq| Some(*seq) <= marker.own_last);
         ends.extend(marker.own_last.and_then(Seq::next));
         let mut ranges = Vec::new();
@@ -265,7 +322,7 @@ fn list(view: &dyn View) -> Result<Vec<Listed>, ViewError> {
 
 /// Ranges of equal size. The last begins after the newest entry, so new messages come alone.
 fn bounds(entries: &[Listed]) -> Vec<Timestamp> {
-    let entries = entries.iter().filter(|listed| !listed.is_control);
+    let entries = entries.iter().filter(|listed| !listed.is_control());
     let mut times: Vec<u64> = entries.map(|listed| listed.time.as_millis()).collect();
     times.sort_unstable();
     let size = times

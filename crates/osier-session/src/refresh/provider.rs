@@ -8,7 +8,7 @@ use osier_core::{
 use osier_view::{View, ViewError, cache_coverage, tips_of};
 
 use super::{
-    Digest, Receipt, Refresh, RefreshMarker,
+    Digest, Receipt, Refresh, RefreshMarker, audit,
     select::{Listed, select, sums},
 };
 use crate::{
@@ -25,7 +25,7 @@ use crate::{
     session::Session,
     successors,
     transfer::{SendQueue, Tally},
-    version::WIRE_VERSION_REFRESH,
+    version::{WIRE_VERSION_AUDIT, WIRE_VERSION_REFRESH},
 };
 
 /// Serves one refresh or delivery, until the client closes its side.
@@ -34,6 +34,8 @@ pub struct RefreshProvider {
     request: RequestId,
     state: State,
     has_sent_successors: bool,
+    /// Whether the client knows audits. An earlier release could not read `Version`.
+    offers_audits: bool,
     channel: Channel,
 }
 
@@ -55,6 +57,7 @@ impl RefreshProvider {
             request: hello.request,
             state: State::Opened,
             has_sent_successors: false,
+            offers_audits: audit::is_offered_in(hello),
             channel: Channel::new(now),
         })
     }
@@ -69,6 +72,12 @@ impl RefreshProvider {
                 self.has_sent_successors = true;
                 let view = self.config.source.view(self.config.topic)?;
                 self.channel.send(successors::answer(&*view, &want)?, now);
+                Ok(())
+            }
+            (State::Listening, Message::Audit(spans)) => {
+                let view = self.config.source.view(self.config.topic)?;
+                self.channel
+                    .send(Message::Audited(audit::answer(&*view, &spans)?), now);
                 Ok(())
             }
             (State::Opened | State::Listening, Message::Entries(batch)) => self.on_entries(batch),
@@ -89,6 +98,9 @@ impl RefreshProvider {
         let (marker, hashes) = self.answer(&*view, refresh)?;
         let signed = Signed::sign(&self.config.me, &marker);
         self.channel.send(Message::RefreshMarker(signed), now);
+        if self.offers_audits {
+            self.channel.send(Message::Version(WIRE_VERSION_AUDIT), now);
+        }
         let peers = std::mem::take(&mut self.config.peers);
         self.channel.send_peers(peers, WIRE_VERSION_REFRESH, now);
         let checkpoints = self.config.checkpoints.take();

@@ -1,6 +1,6 @@
 //! Chooses the entries that a cache should have, and divides them into ranges (`LGT-4`).
 
-use osier_core::{Entry, EntryHash, Kind, NodeId, OrderKey, Seq, SetSum, Timestamp};
+use osier_core::{Entry, EntryHash, Head, Kind, NodeId, OrderKey, Seq, SetSum, Timestamp};
 use osier_reconcile::Item;
 use osier_view::{View, ViewError, is_message};
 
@@ -21,8 +21,9 @@ pub(super) struct Listed {
     pub(super) time: Timestamp,
     pub(super) author: NodeId,
     pub(super) seq: Seq,
-    pub(super) is_control: bool,
+    pub(super) kind: Kind,
     pub(super) items_with_text: usize,
+    pub(super) dropped_items: usize,
 }
 
 #[derive(Debug, Default)]
@@ -59,7 +60,7 @@ fn whole(view: &dyn View, goal: &CacheGoal) -> Result<Option<Vec<Listed>>, ViewE
     let has_all = walk_back(view, |entry| {
         let listed = Listed::of(entry);
         bytes += entry.size() as u64;
-        controls += u64::from(listed.is_control);
+        controls += u64::from(listed.is_control());
         entries.push(listed);
         bytes <= size.bytes && controls <= goal.whole_controls
     })?;
@@ -87,7 +88,7 @@ fn newest(view: &dyn View, goal: &CacheGoal, floor_min: Timestamp) -> Result<Sel
         } else {
             size.entries
         };
-        let bytes = if listed.is_control {
+        let bytes = if listed.is_control() {
             0
         } else {
             entry.size() as u64
@@ -107,7 +108,7 @@ fn newest(view: &dyn View, goal: &CacheGoal, floor_min: Timestamp) -> Result<Sel
             return false;
         }
         taken.entries += u64::from(is_message(entry) && listed.time <= goal.horizon);
-        if !listed.is_control {
+        if !listed.is_control() {
             entries.push(listed);
         }
         true
@@ -158,18 +159,35 @@ impl Listed {
                 .iter()
                 .filter(|item| item.bytes().is_some())
                 .count(),
-            is_control: header.kind() == Kind::CONTROL,
+            kind: header.kind(),
+            dropped_items: entry
+                .items()
+                .iter()
+                .filter_map(osier_core::Item::reason)
+                .count(),
+        }
+    }
+
+    pub(super) fn is_control(&self) -> bool {
+        self.kind == Kind::CONTROL
+    }
+
+    pub(super) const fn place(&self) -> Head {
+        Head {
+            author: self.author,
+            seq: self.seq,
+            hash: self.hash,
         }
     }
 
     /// Whether it belongs in a cache with this floor.
     pub(super) fn is_within(&self, floor: Option<Timestamp>) -> bool {
-        floor.is_none_or(|floor| self.time >= floor && !self.is_control)
+        floor.is_none_or(|floor| self.time >= floor && !self.is_control())
     }
 
     /// The number of the digest that covers it.
     pub(super) fn range(&self, bounds: &[Timestamp]) -> usize {
-        if self.is_control {
+        if self.is_control() {
             return 0;
         }
         1 + bounds.partition_point(|bound| *bound <= self.time)

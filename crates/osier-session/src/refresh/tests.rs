@@ -1,6 +1,7 @@
 //! Refreshes and deliveries between the two machines, with one flight of messages tampered with.
 
 mod answer;
+mod audit;
 mod cache;
 mod marker;
 mod pair;
@@ -209,6 +210,7 @@ fn an_honest_refresh_fetches_uploads_and_evicts() {
         erased: Vec::new(),
         rejected: Vec::new(),
         own_rejected: Vec::new(),
+        quarantine: QuarantineEdit::default(),
         writers: vec![secret(3).node_id()],
         own_evicted: Vec::new(),
         uncached: Some(Uncached {

@@ -6,7 +6,8 @@ use osier_core::{
     EntryHash, LinkKey, MemberId, RecordHash, Seq, Timestamp, encode_canonical, testing::secret,
 };
 use osier_roster::{
-    Cut, Handover, Log, Refusal, Request, Server, Submission, Term, TermDraft, limit::SAMPLES_MAX,
+    DeviceCut, Handover, Log, Refusal, Request, Server, Submission, Term, TermDraft,
+    limit::SAMPLES_MAX,
 };
 
 use super::*;
@@ -154,10 +155,10 @@ fn join() -> Request {
 /// The cuts make a record as large as a test needs. Only the engine asks whether it may follow.
 fn record(cuts: u64) -> Record {
     let (topic, device) = (PairConfig::topic(), secret(1).node_id());
-    let cut = |n| Cut {
+    let cut = |n| DeviceCut {
         topic,
         device,
-        last: (Seq::new(n).unwrap(), EntryHash::MIN),
+        cut: osier_core::Cut::plain(Some((Seq::new(n).unwrap(), EntryHash::MIN))),
     };
     let place = (term().record_hash(), Timestamp::from_millis(1));
     Record::of_change(

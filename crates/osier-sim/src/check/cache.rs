@@ -44,6 +44,9 @@ impl World {
             // A fork is found again when its entries return.
             watch.forked.clear();
         }
+        if is_cache {
+            self.check_evicted(node, topic, &gone);
+        }
         for hash in gone {
             let acknowledged = self.checks.acknowledged.entry((node, topic)).or_default();
             let is_archive =

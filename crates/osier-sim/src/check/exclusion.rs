@@ -8,11 +8,10 @@ use osier_roster::{Exchange, Log};
 use osier_session::{Message, encode_frame};
 use osier_sync::Composition;
 
-use super::{
-    exemption::Exemption,
-    roster::{reads, writes},
+use super::roster::{reads, writes};
+use crate::{
+    check::liveness::Core, clock::Time, disk::read_quarantine, event::NodeIndex, world::World,
 };
-use crate::{clock::Time, event::NodeIndex, world::World};
 
 /// Begins every text, so that it can be found in any frame.
 const MARK: &str = "<text ";
@@ -87,12 +86,21 @@ impl World {
         };
         let leak = match sent {
             Sent::First(Message::Refuse(_)) => None,
+            // A former server offers its entries to the present one, and hears only which of them are wanted.
+            Sent::First(Message::Want(_)) if shown.was_sequencer(peer) => None,
+            _ if shown.latest_sequencer().node == peer
+                && shown.was_sequencer(self.node_id(from)) =>
+            {
+                None
+            }
             Sent::Gossip(bytes) => {
                 (is_excluded(topic) || has_excluded_text(bytes)).then_some("gossip")
             }
             Sent::First(message) => is_excluded(topic).then_some(message.name()),
             Sent::Further(Message::Roster(part)) => {
+                // The owner has named that server, which gets what its term has dropped.
                 let is_leak = is_excluded(topic)
+                    && shown.latest_sequencer().node != peer
                     && !self.is_entitled(from, to, shown.roster())
                     && has_record_after_removal(&part.bytes, shown, topic, peer);
                 is_leak.then_some("records")
@@ -141,7 +149,9 @@ impl World {
             other.contains(removal) && removal_of(other, topic, author) != Some(removal)
         };
         let rosters = &self.checks.rosters;
-        rosters.first_shown(removal) < time && !rosters.all_stored().any(|other| is_back(other))
+        rosters.first_shown(removal) < time
+            && !rosters.has_taken(author)
+            && !rosters.all_stored().any(|other| is_back(other))
     }
 
     pub(crate) fn note_confirmed(
@@ -161,27 +171,45 @@ impl World {
         }
     }
 
-    /// Says what the sequencer of a space at rest lacks, although somebody was told that it is safe.
-    pub(crate) fn lost_by_server(&self, sequencer: NodeIndex) -> Option<String> {
+    /// Says what the sequencer of a space at rest lacks, although somebody was told that it is safe. Once a server was lost,
+    /// it owes what some reader still has, and may leave a removed device's entry to the admins.
+    pub(crate) fn lost_by_server(&self, core: &Core) -> Option<String> {
+        let sequencer = core.nodes[0];
         let log = self.roster(sequencer)?;
-        let is_excused =
-            || self.checks.rosters.has_lost_server() && self.checks.excuses(Exemption::LostServer);
-        if self
-            .checks
-            .rosters
-            .acknowledged()
-            .any(|record| !log.contains(record))
-            && !is_excused()
+        let has_lost_server = self.checks.rosters.has_lost_server();
+        if !has_lost_server
+            && self
+                .checks
+                .rosters
+                .acknowledged()
+                .any(|record| !log.contains(record))
         {
             return Some("reset: an acknowledged change is gone".to_owned());
         }
-        for (hash, (topic, author)) in &self.checks.exclusion.confirmed {
-            let is_kept = self.checks.has(sequencer, *topic, hash)
-                || is_excused()
-                || self.checks.has_lost_disk(*author) && self.checks.excuses(Exemption::CutFork);
-            if !is_kept {
+        let topic = self.topic(core.topic);
+        let set_aside = |node: NodeIndex| read_quarantine(&*self.view(node, core.topic));
+        for (hash, (of, author)) in &self.checks.exclusion.confirmed {
+            if *of != topic || self.checks.has(sequencer, topic, hash) {
+                continue;
+            }
+            let device = self.node_id(*author);
+            let holds = |node: &NodeIndex| {
+                self.checks
+                    .held(*node, topic)
+                    .iter()
+                    .any(|(_, held)| held == hash)
+                    || set_aside(*node).contains_key(hash)
+            };
+            let is_left_to_admins = set_aside(sequencer).contains_key(hash)
+                && log
+                    .roster()
+                    .set_aside(topic)
+                    .any(|(named, ..)| named == device);
+            let can_return =
+                log.roster().member_of(device).is_some() && core.nodes.iter().any(holds);
+            if !has_lost_server || can_return && !is_left_to_admins {
                 return Some(format!(
-                    "durability: n{author} was told that {hash:?} is not pending, and it is gone"
+                    "durability: n{author} was told that {hash:?} is not pending, and n{sequencer} lacks it"
                 ));
             }
         }

@@ -74,14 +74,12 @@ impl Checks {
             None => self
                 .grants
                 .get(&(node, entry.topic))
-                .and_then(|grants| Some(grants.0.get(&entry.author)?.1)),
+                .and_then(|grants| Some(grants.0.get(&entry.author)?.1.clone())),
         };
         match access {
             Some(WriteAccess::All) => true,
-            Some(WriteAccess::UpTo(Some((seq, head)))) => {
-                entry.seq < seq || entry.seq == seq && *hash == head
-            }
-            Some(WriteAccess::UpTo(None)) | None => false,
+            Some(WriteAccess::UpTo(cut)) => cut.covers(entry.seq, *hash),
+            None => false,
         }
     }
 
@@ -93,6 +91,11 @@ impl Checks {
             .is_some_and(|log| log.roster().member_of(self.known[hash].author).is_some());
         (self.withdrawn.contains(hash) || knows_author && !self.allows(node, hash))
             && self.excuses(Exemption::Withdrawn)
+    }
+
+    pub(super) fn is_discarded(&self, hash: &EntryHash) -> bool {
+        let entry = &self.known[hash];
+        self.discarded.contains(&(entry.topic, entry.author))
     }
 
     /// An entry's position, if it is by `author`.
@@ -110,6 +113,11 @@ impl Checks {
                 }
                 if !entry.has_all_text() {
                     self.textless.insert((node, entry.hash()));
+                }
+            }
+            for record in &commit.control {
+                if let Control::Revoke { node, last: None } = record.control {
+                    self.discarded.insert((commit.topic, node));
                 }
             }
             if kept && self.owners.contains_key(&commit.topic) {

@@ -8,8 +8,10 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{LinkKey, NodeId, NodeSecret, RecordHash, Ticket, TopicId};
-use osier_roster::{Change, Handover, Log, MemberRole, Record, Roster, Writers};
+use osier_core::{LinkKey, MemberId, NodeId, NodeSecret, RecordHash, Ticket, TopicId};
+use osier_roster::{
+    Body, Change, Grant, Handover, Log, MemberRole, Record, Request, Roster, Writers,
+};
 use osier_status::{CommandError, RosterError};
 use osier_sync::{CommandId, Reply, RosterCommand};
 
@@ -29,7 +31,7 @@ pub(crate) struct Rosters {
     /// When each record was first shown anywhere.
     first_shown: BTreeMap<RecordHash, Time>,
     /// The records that each node has shown from its present disk.
-    shown: BTreeMap<NodeIndex, BTreeSet<RecordHash>>,
+    shown: BTreeMap<NodeIndex, BTreeMap<RecordHash, Record>>,
     stored: BTreeMap<NodeIndex, Arc<Log>>,
     has_lost_server: bool,
     /// The topics of which a server may lack an unknown part: it was rolled back to before it had them, or it has replaced
@@ -56,8 +58,15 @@ impl Call {
 
     fn asks_for(&self, record: &Record, signer: NodeId) -> bool {
         match (&self.what, record.request()) {
-            (RosterCommand::Change { change, .. }, Some(request)) => {
-                request.signer() == signer && request.change() == change
+            (
+                RosterCommand::Change {
+                    change,
+                    signer: link,
+                },
+                Some(request),
+            ) => {
+                request.signer() == link.as_ref().map_or(signer, NodeSecret::node_id)
+                    && request.change() == change
             }
             (RosterCommand::Join { .. }, Some(request)) => {
                 request.signer() == signer
@@ -97,6 +106,11 @@ impl Rosters {
             Some(Ok(Reply::Recorded(record))) => Some(record),
             _ => None,
         })
+    }
+
+    /// Whether an admin may have taken what was set aside of a device.
+    pub(super) fn has_taken(&self, author: NodeId) -> bool {
+        self.calls.values().any(|call| call.may_have_applied() && matches!(call.what, RosterCommand::Change { change: Change::Settle { device, takes: true, .. }, .. } if device == author))
     }
 
     pub(crate) fn has_waiting_call(&self) -> bool {
@@ -245,10 +259,14 @@ impl World {
         let named: BTreeSet<RecordHash> =
             log.lost_records().into_iter().map(Record::hash).collect();
         let shown = rosters.shown.entry(node).or_default();
-        let is_silent = shown
-            .iter()
-            .any(|hash| !log.contains(*hash) && !named.contains(hash));
-        shown.extend(log.records().iter().map(Record::hash));
+        let is_silent = shown.iter().any(|(hash, record)| {
+            !log.contains(*hash) && !named.contains(hash) && !log.has_made_good(record)
+        });
+        shown.extend(
+            log.records()
+                .iter()
+                .map(|record| (record.hash(), record.clone())),
+        );
         if !rosters.has_lost_server && (!named.is_empty() || log.fork().is_some()) {
             self.fail(format!(
                 "reset: n{node} has lost a record, and nobody has restored or replaced a server"
@@ -259,6 +277,44 @@ impl World {
                 "reset: n{node} has dropped a record without naming it"
             ));
         }
+    }
+
+    /// Says which member the sequencer serves, although one of `nodes` has shown its removal, and it has not joined since.
+    pub(crate) fn undone_removal(&self, nodes: &[NodeIndex]) -> Option<String> {
+        let roster = self.roster(nodes[0])?.roster();
+        let rosters = &self.checks.rosters;
+        for (node, shown) in rosters
+            .shown
+            .iter()
+            .filter(|(node, _)| nodes.contains(node))
+        {
+            for (hash, record) in shown {
+                let Some(&Change::RemoveMember { member, .. }) =
+                    record.request().map(Request::change)
+                else {
+                    continue;
+                };
+                let is_return = |other: &Record| {
+                    rosters.first_shown(other.hash()) > rosters.first_shown(*hash)
+                        && matches!(other.body(), Body::Change { request, .. } if matches!(request.change(), Change::Join { .. }) && roster.member_of(request.signer()) == Some(member))
+                };
+                let is_served = roster
+                    .devices_of(member)
+                    .any(|device| listed_member(roster, device).is_some());
+                if is_served
+                    && !rosters
+                        .shown
+                        .values()
+                        .flat_map(BTreeMap::values)
+                        .any(is_return)
+                {
+                    return Some(format!(
+                        "exclusion: n{node} knows that {member:?} was removed, and the server serves it"
+                    ));
+                }
+            }
+        }
+        None
     }
 
     /// Each record comes from a call of its own. The roster's own model checks who may ask for what.
@@ -307,27 +363,36 @@ impl World {
 }
 
 /// Whether a member list gives a node a topic. The control topic goes with any place on it.
-pub(crate) fn reads(roster: &Roster, topic: TopicId, node: NodeId) -> bool {
-    let member = roster
-        .members()
-        .iter()
-        .find(|(_, member)| member.devices.contains(&node));
-    let is_archive = roster.archives().contains_key(&node);
-    match roster.topics().get(&topic) {
-        Some(topic) => is_archive || member.is_some_and(|(id, _)| topic.readers.includes(*id)),
-        None => topic.as_bytes() == roster.space().as_bytes() && (is_archive || member.is_some()),
+pub(crate) fn reads(roster: &Roster, id: TopicId, node: NodeId) -> bool {
+    let member = listed_member(roster, node);
+    let is_archive =
+        roster.archives().contains_key(&node) && !roster.is_suspended(Grant::Archive(node));
+    if !roster.topics().contains_key(&id) {
+        return id.as_bytes() == roster.space().as_bytes() && (is_archive || member.is_some());
     }
+    !roster.is_suspended(Grant::Topic(id))
+        && (is_archive || member.is_some_and(|member| is_reader(roster, id, member)))
 }
 
-pub(crate) fn writes(roster: &Roster, topic: TopicId, node: NodeId) -> bool {
-    let member = roster
+pub(crate) fn writes(roster: &Roster, id: TopicId, node: NodeId) -> bool {
+    let (Some(member), Some(topic)) = (listed_member(roster, node), roster.topics().get(&id))
+    else {
+        return false;
+    };
+    let is_admin = roster.members()[&member].role >= MemberRole::Admin
+        && !roster.is_suspended(Grant::Admin(member));
+    is_reader(roster, id, member) && (topic.writers == Writers::Readers || is_admin)
+}
+
+fn listed_member(roster: &Roster, node: NodeId) -> Option<MemberId> {
+    let (id, _) = roster
         .members()
         .iter()
-        .find(|(_, member)| member.devices.contains(&node));
-    member
-        .zip(roster.topics().get(&topic))
-        .is_some_and(|((id, member), topic)| {
-            topic.readers.includes(*id)
-                && (topic.writers == Writers::Readers || member.role >= MemberRole::Admin)
-        })
+        .find(|(_, member)| member.devices.contains(&node))?;
+    (!roster.is_suspended(Grant::Device(node))).then_some(*id)
+}
+
+fn is_reader(roster: &Roster, topic: TopicId, member: MemberId) -> bool {
+    roster.topics()[&topic].readers.includes(member)
+        && !roster.is_suspended(Grant::Reader(topic, member))
 }

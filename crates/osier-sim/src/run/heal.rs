@@ -49,6 +49,7 @@ pub(super) fn heal(world: &mut World) {
         world
             .unerased(&core.nodes, core.topic)
             .or_else(|| world.wrong_cache(core))
+            .or_else(|| world.unreturned(core))
     });
     // Long enough for a window that is out of date to be noticed.
     if world.has_readers() {
@@ -64,6 +65,7 @@ pub(super) fn heal(world: &mut World) {
         world.fail(what);
     }
     if world.space.is_some() {
+        eventually(world, SEC, &cores, World::lost_by_server);
         space::check_at_rest(world, &cores);
     }
 }

@@ -56,10 +56,7 @@ fn agree(world: &mut World) {
     if world.checks.rosters.has_lost_server() && !world.run_while(OWNER_WAITS, differs) {
         replace_server(world);
     }
-    world.run_while(AGREED_WITHIN, |world| {
-        accept_losses(world);
-        differs(world)
-    });
+    world.run_while(AGREED_WITHIN, differs);
     if let Some(what) = disagreement(world) {
         world.fail(format!("agreement: {what}"));
     }
@@ -158,11 +155,12 @@ pub(super) fn check_at_rest(world: &mut World, cores: &[Core]) {
         }
     }
     if let Some(what) = cores
-        .first()
-        .and_then(|core| world.lost_by_server(core.nodes[0]))
+        .iter()
+        .find_map(|core| world.undone_removal(&core.nodes))
     {
         world.fail(what);
     }
+    accept_losses(world);
 }
 
 /// With only servers online, a valid link leads to a proven first screen, and an expired one is refused.

@@ -149,6 +149,7 @@ impl World {
                     rows,
                     devices: further_devices(&log, 0),
                     created: Vec::new(),
+                    is_upgraded: log.roster().is_upgraded(),
                 };
                 batch.keep_note(self.control_topic(), Note::Roster(step));
             }

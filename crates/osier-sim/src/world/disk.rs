@@ -77,6 +77,7 @@ impl World {
             .flat_map(|(_, result)| result.iter().flatten())
         {
             self.checks.pruned(index, report.topic, &report.summary);
+            self.check_removed(index, report.topic, &report.removed);
         }
         results
     }

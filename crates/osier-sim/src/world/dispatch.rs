@@ -104,8 +104,13 @@ impl World {
             Output::Audience(audience) => self.confine_gossip(index, audience),
             Output::Roster { log, .. } => self.on_roster(index, &log),
             Output::JoinGossip {
-                topic, bootstrap, ..
-            } => self.join_swarm(index, topic, bootstrap),
+                topic,
+                swarm,
+                bootstrap,
+            } => {
+                self.choose_swarm(index, topic, swarm);
+                self.join_swarm(index, topic, bootstrap);
+            }
             Output::JoinPeers { topic, peers } => self.join_swarm(index, topic, peers),
             Output::LeaveGossip { topic } => self.leave_swarm(index, topic, LEAVE_DELAY),
             Output::Broadcast { topic, bytes } => self.broadcast(index, &packet(topic, bytes)),

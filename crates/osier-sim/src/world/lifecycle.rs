@@ -36,6 +36,7 @@ impl World {
             sleep: None,
             roster: None,
             gossip_filter: GossipFilter::default(),
+            swarms: BTreeMap::new(),
             tasks: 0,
         });
         trace!(self, index, "starts as {:?}, epoch {}", node.id, node.epoch);

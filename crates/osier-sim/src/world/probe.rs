@@ -1,16 +1,27 @@
 //! Inspects a running world, for checkers and scenarios.
 
-use osier_core::{Coverage, EntryHash, NodeId, Timestamp, TopicId};
+use osier_core::{Coverage, Entry, EntryHash, NodeId, Timestamp, TopicId, Verified};
 use osier_session::{Lsn, View};
 use osier_status::{CompletionDetail, SyncEvent, TopicState};
 
 use super::World;
-use crate::{clock::Time, disk::read_log, event::NodeIndex};
+use crate::{
+    clock::Time,
+    disk::{read_log, read_quarantine},
+    event::NodeIndex,
+};
 
 /// A stream may exceed its window by one batch and a few small messages.
 const STREAM_SLACK_BYTES: usize = 4 * 1024 * 1024;
 
 impl World {
+    /// The entries that a node keeps outside its log.
+    pub fn set_aside(&self, index: NodeIndex, topic: usize) -> Vec<Verified<Entry>> {
+        read_quarantine(&*self.view(index, topic))
+            .into_values()
+            .collect()
+    }
+
     /// Runs after every event.
     pub(super) fn probe(&mut self) {
         self.checks.overdue(self.now);

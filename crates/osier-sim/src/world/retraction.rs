@@ -7,7 +7,7 @@ use osier_sync::CommandId;
 use super::World;
 use crate::{
     check::{exemption::Exemption, value::ValueLog},
-    disk::read_log,
+    disk::{read_log, read_quarantine},
     event::NodeIndex,
 };
 
@@ -68,6 +68,8 @@ impl World {
         for node in nodes {
             let mut log = read_log(&*self.view(*node, topic), Lsn::START);
             log.retain(|_, entry| entry.has_all_text());
+            let mut set_aside = read_quarantine(&*self.view(*node, topic));
+            set_aside.retain(|_, entry| entry.has_all_text());
             let mut archives = self.archives_trusted_by(*node, topic);
             archives.retain(|archive| nodes.contains(archive));
             for archive in archives {
@@ -77,12 +79,15 @@ impl World {
                     self.authorship(archive, self.topic(topic)),
                     history.values(),
                 );
-                for entry in log.values() {
+                let known = set_aside
+                    .values()
+                    .filter(|entry| view.holds(&entry.hash()).expect("memory can be read"));
+                for entry in log.values().chain(known) {
                     // A store remembers a record that the roster has lost.
                     let is_excused = || {
                         self.checks.rosters.has_lost_server()
                             && self.has_lost_retraction(archive, topic, entry)
-                            && self.checks.excuses(Exemption::LostServer)
+                            && self.checks.excuses(Exemption::LostRetraction)
                     };
                     if values.retracts(entry)
                         || view.is_retracted(entry).expect("memory can be read") && !is_excused()

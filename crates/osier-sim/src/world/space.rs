@@ -104,6 +104,9 @@ impl World {
             control = control.with_address(self.node_id(*node), &format!("sim:{node}"));
         }
         let mut calls = vec![RosterCommand::Found(term)];
+        if self.knobs.old_rules == 0 {
+            calls.push(RosterCommand::UPGRADE);
+        }
         for _ in 0..self.knobs.topics {
             let topic = self.new_topic(Readers::All, Writers::Readers);
             let ticket = control.sibling(topic.id(first, owner), &topic.name);
@@ -151,6 +154,17 @@ impl World {
 impl World {
     pub fn change_roster(&mut self, node: NodeIndex, change: Change) {
         self.must(node, &request(change));
+    }
+
+    /// Like [`World::change_roster`], for a call that may fail.
+    pub fn try_change(
+        &mut self,
+        node: NodeIndex,
+        change: Change,
+    ) -> Result<RecordHash, CommandError> {
+        let signer =
+            matches!(change, Change::AcceptLoss(_)).then(|| self.space().owner_key.clone());
+        self.attempt(node, &RosterCommand::Change { change, signer })
     }
 
     /// Has the founder remove the member of a device.

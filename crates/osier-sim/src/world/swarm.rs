@@ -42,12 +42,28 @@ impl World {
             .gossip_filter
             .confine(audience, ids.into_iter())
         {
-            for other in neighbors {
-                self.unlink(topic, index, other);
-                self.request_neighbor(index, topic, other);
-            }
-            self.push_input(index, Input::GossipLagged { topic });
+            self.join_anew(index, topic);
         }
+    }
+
+    pub(super) fn choose_swarm(&mut self, index: NodeIndex, topic: TopicId, swarm: [u8; 32]) {
+        if self.has_flaw(Flaw::GossipsToAll) {
+            return;
+        }
+        let before = self.nodes[index].running().swarms.insert(topic, swarm);
+        if before.is_some_and(|before| before != swarm)
+            && self.overlay.member(topic, index).is_some()
+        {
+            self.join_anew(index, topic);
+        }
+    }
+
+    fn join_anew(&mut self, index: NodeIndex, topic: TopicId) {
+        for other in self.neighbors(topic, index) {
+            self.unlink(topic, index, other);
+            self.request_neighbor(index, topic, other);
+        }
+        self.push_input(index, Input::GossipLagged { topic });
     }
 
     fn gossips_with(&self, index: NodeIndex, topic: TopicId, other: NodeIndex) -> bool {
@@ -89,7 +105,9 @@ impl World {
     pub(super) fn add_neighbor(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
         let are_willing =
             self.gossips_with(index, topic, with) && self.gossips_with(with, topic, index);
+        let swarm_of = |node: NodeIndex| self.nodes[node].up.as_ref()?.swarms.get(&topic);
         if !are_willing
+            || swarm_of(index) != swarm_of(with)
             || !self.network.connects(index, with)
             || !self.overlay.link(topic, index, with)
         {

@@ -3,9 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::BufMut;
-use osier_core::{Control, EntryHash, NodeId, Note, RevocationPoint, Seq, TopicId, WriteAccess};
+use osier_core::{
+    Control, Cut, EntryHash, NodeId, Note, RevocationPoint, Seq, TopicId, WriteAccess,
+};
+use osier_view::Revoked;
 use redb::ReadableTable;
 
+use super::walk::Walk;
 use crate::{
     commit::batch::TopicBatch,
     error::{Result, StoreError},
@@ -83,18 +87,37 @@ pub(super) fn keeps_nothing(
     no: TopicNo,
     node: &NodeId,
 ) -> Result<bool> {
-    let revoked = read(tables, no, node)?.filter(|row| row.revoked.is_some());
-    let Some((seq, hash)) = revoked.map(|row| row.record) else {
+    let Some(row) = read(tables, no, node)?.filter(|row| row.revoked.is_some()) else {
         return Ok(false);
     };
-    let Some(seq) = Seq::new(seq) else {
-        return Ok(false);
+    Ok(matches!(
+        row.control(tables, no)?,
+        Some(Control::Revoke { last: None, .. })
+    ))
+}
+
+/// See [`osier_view::View::revoked`].
+pub(crate) fn revoked(tables: &ReadTables, no: TopicNo, node: &NodeId) -> Result<Option<Revoked>> {
+    let Some(row) = read(tables, no, node)?.filter(|row| row.revoked.is_some()) else {
+        return Ok(None);
     };
-    let Some(record) = tables.control.get(&key::control(no, seq, &hash))? else {
-        return Ok(false);
+    let (seq, hash) = row.record;
+    let mut revoked = Revoked {
+        last: None,
+        discarded_at: None,
     };
-    let control = Control::parse(record.value());
-    Ok(matches!(control, Ok(Control::Revoke { last: None, .. })))
+    match row.control(tables, no)? {
+        Some(Control::Revoke {
+            last: Some((last, _)),
+            ..
+        }) => revoked.last = Some(last),
+        Some(_) => {
+            let record = tables.find_header(no, &hash)?;
+            revoked.discarded_at = record.map(|header| header.time());
+        }
+        None => revoked.last = Seq::new(seq),
+    }
+    Ok(Some(revoked))
 }
 
 /// Whether the node's latest entry that a revocation excluded is neither in the log nor in quarantine.
@@ -115,7 +138,7 @@ pub(crate) fn parse(control: &ControlRow) -> Option<(NodeId, AccessRow)> {
         record: (control.seq.get(), control.hash),
         revoked: match leave {
             WriteAccess::All => None,
-            WriteAccess::UpTo(last) => Some(RevocationPoint::new(last)),
+            WriteAccess::UpTo(cut) => Some(RevocationPoint::new(cut.last())),
         },
         last_withheld: NONE,
     };
@@ -137,14 +160,17 @@ pub(crate) fn apply_batch(
             continue;
         };
         let old = read(tables, no, node)?;
-        if old.is_some_and(|old| old.of_roster() == *access) {
+        if let Some(old) = &old
+            && old.access(tables, no, node)? == *access
+        {
             continue;
         }
-        let (record, revoked) = match *access {
+        tables.cut.remove(&key::node(no, node))?;
+        let (record, revoked) = match access {
             WriteAccess::All => (NONE, None),
-            WriteAccess::UpTo(last) => {
-                let point = RevocationPoint::new(last);
-                (point.next(), Some(point))
+            WriteAccess::UpTo(cut) => {
+                let point = Walk::new(cut.clone()).write(tables, no, node)?;
+                (RevocationPoint::new(cut.last()).next(), Some(point))
             }
         };
         let row = AccessRow {
@@ -166,8 +192,9 @@ pub(super) fn all(tables: &ReadTables, no: TopicNo) -> Result<Vec<(NodeId, Acces
 
 /// All rows of a topic of a closed space.
 pub(crate) fn of_roster(tables: &ReadTables, no: TopicNo) -> Result<BTreeMap<NodeId, WriteAccess>> {
-    let access = |node, row: &[u8; 121]| Ok((node, AccessRow::decode(row)?.of_roster()));
-    tables.writer.rows(no, access)
+    let rows = all(tables, no)?.into_iter();
+    rows.map(|(node, row)| Ok((node, row.access(tables, no, &node)?)))
+        .collect()
 }
 
 /// The authors whose permitted chain the store holds only in part. `access` is that of [`of_roster`].
@@ -191,13 +218,50 @@ impl AccessRow {
         self.revoked.is_some_and(|point| point.next().0 > 0)
     }
 
-    fn of_roster(&self) -> WriteAccess {
+    /// `None` in a topic of a closed space.
+    fn control(&self, tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Option<Control>> {
         let (seq, hash) = self.record;
-        match self.revoked {
-            None => WriteAccess::All,
-            Some(_) => WriteAccess::UpTo(Seq::new(seq).map(|seq| (seq, hash))),
-        }
+        let Some(seq) = Seq::new(seq) else {
+            return Ok(None);
+        };
+        let record = tables.control.get(&key::control(no, seq, &hash))?;
+        Ok(record.and_then(|record| Control::parse(record.value()).ok()))
     }
+
+    /// For a revoked author without a row in `cut`.
+    pub(super) fn plain_cut(
+        &self,
+        tables: &TableSet<impl Transaction>,
+        no: TopicNo,
+    ) -> Result<Cut> {
+        let (seq, hash) = self.record;
+        Ok(Cut::plain(match self.control(tables, no)? {
+            Some(Control::Revoke { last, .. }) => last,
+            _ => Seq::new(seq).map(|seq| (seq, hash)),
+        }))
+    }
+
+    fn access(
+        &self,
+        tables: &TableSet<impl Transaction>,
+        no: TopicNo,
+        node: &NodeId,
+    ) -> Result<WriteAccess> {
+        let walk = Walk::read(tables, no, node, self)?;
+        Ok(walk.map_or(WriteAccess::All, |walk| {
+            WriteAccess::UpTo(walk.cut().clone())
+        }))
+    }
+}
+
+/// Whether an author with a cut has entries in quarantine. `access` is that of [`of_roster`].
+pub(crate) fn has_set_aside(
+    tables: &ReadTables,
+    no: TopicNo,
+    access: &BTreeMap<NodeId, WriteAccess>,
+) -> Result<bool> {
+    let has_cut = |author: &NodeId| matches!(access.get(author), Some(WriteAccess::UpTo(_)));
+    Ok(super::quarantine::authors(tables, no)?.iter().any(has_cut))
 }
 
 /// Applies a control record and returns the node whose access changed.
@@ -220,7 +284,7 @@ fn apply_control(
 }
 
 impl Store {
-    /// A node's latest known entry that a revocation excluded. If granted access again, the node
+    /// A node's latest known entry outside the log. If granted access again, the node
     /// must continue after it to avoid a fork.
     pub fn cut_off_tip(
         &self,
@@ -229,7 +293,14 @@ impl Store {
     ) -> Result<Option<(Seq, EntryHash)>, StoreError> {
         self.read_topic("read who may write in", topic, |tables, no| {
             let (seq, hash) = read(tables, no, &node)?.map_or(NONE, |row| row.last_withheld);
-            Ok(Seq::new(seq).map(|seq| (seq, hash)))
+            let mut quarantined = tables
+                .waiting
+                .keys::<(NodeId, Seq, EntryHash)>(key::prefix((no, node)))?;
+            let last = quarantined
+                .next_back()
+                .transpose()?
+                .map(|(_, seq, hash)| (seq, hash));
+            Ok(Seq::new(seq).map(|seq| (seq, hash)).max(last))
         })
     }
 }

@@ -1,10 +1,14 @@
-//! Entries that lack write permission (`ENT-211`). They are never indexed, served or shown, and are
+//! Entries that a node keeps outside its log (`ENT-211`). They are never indexed, served or shown, and are
 //! re-evaluated when their author's access changes.
 //!
-//! Anyone with the topic's secret can send them, so space is limited. Entries over a limit are
-//! dropped and the topic is flagged, so that a later grant triggers a sync.
+//! Anyone with the topic's secret can send entries that lack write permission, so space for those is limited. Entries
+//! over a limit are dropped and the topic is flagged, so that a later grant triggers a sync. Entries that come from the
+//! log may be the last copies, and are *set aside* whatever their number.
 
-use osier_core::{Entry, EntryHash, NodeId, Verified, decode_canonical, limit};
+use osier_core::{
+    Entry, EntryHash, Head, NodeId, Retraction, Seq, Verified, WireEntry, decode_canonical, limit,
+};
+use redb::ReadableTable;
 
 use crate::{
     error::{Cause, Result},
@@ -62,15 +66,20 @@ pub(crate) fn usage(
     Ok(row.unwrap_or_default())
 }
 
-/// Quarantines an entry if it fits, or `is_spared`.
-pub(crate) fn put(
-    tables: &mut Tables<'_>,
-    no: TopicNo,
-    entry: &Entry,
-    is_spared: bool,
-) -> Result<()> {
-    let author = entry.header().author();
-    let key = key::waiting(no, &author, entry.header().seq().get(), &entry.hash());
+/// Quarantines an entry if it fits.
+pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result<()> {
+    insert(tables, no, entry, false)
+}
+
+/// Quarantines an entry beyond all limits.
+pub(crate) fn set_aside(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result<()> {
+    insert(tables, no, entry, true)
+}
+
+fn insert(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry, is_spared: bool) -> Result<()> {
+    let place = place_of(entry);
+    let author = place.author;
+    let key = key_of(no, &place);
     if tables.waiting.contains(&key)? {
         return Ok(());
     }
@@ -86,6 +95,11 @@ pub(crate) fn put(
         ) && all.fits(bytes, QUARANTINE_MAX, QUARANTINE_BYTES_MAX);
     if fits {
         tables.waiting.insert(&key, row.as_slice())?;
+        for (target, _) in Retraction::targets_for(entry) {
+            tables
+                .waiting_target
+                .insert(&key::waiting_target(no, &target, &place), ())?;
+        }
         for usage in [&mut own, &mut all] {
             usage.entries += 1;
             usage.bytes += bytes;
@@ -104,17 +118,58 @@ pub(super) fn record_missed(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> 
 }
 
 /// An author's quarantined entries in seq order.
-pub(super) fn entries(
+pub(crate) fn entries(
     tables: &TableSet<impl Transaction>,
     no: TopicNo,
     author: NodeId,
 ) -> Result<Vec<Verified<Entry>>> {
     let mut entries = Vec::new();
     for row in tables.waiting.scan(key::prefix((no, author)))? {
-        let wire = decode_canonical("waiting row", row?.1.value(), limit::ENTRY_WIRE_BYTES_MAX);
-        entries.push(log::trusted(wire.map_err(Cause::invalid)?)?);
+        entries.push(log::trusted(decode(row?.1.value())?)?);
     }
     Ok(entries)
+}
+
+pub(crate) fn get(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    place: &Head,
+) -> Result<Option<WireEntry>> {
+    let row = tables.waiting.get(&key_of(no, place))?;
+    row.map(|row| decode(row.value())).transpose()
+}
+
+pub(crate) fn authors(tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Vec<NodeId>> {
+    let mut authors: Vec<NodeId> = tables.waiting_share.rows(no, |author, _| Ok(author))?;
+    authors.retain(|author| *author != TOTAL);
+    Ok(authors)
+}
+
+pub(crate) fn chain(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    author: NodeId,
+    from: Seq,
+) -> Result<Vec<Head>> {
+    let mut chain = Vec::new();
+    for row in tables
+        .waiting
+        .keys(key::between((no, author, from), (no, author)))?
+    {
+        let (author, seq, hash) = row?;
+        chain.push(Head { author, seq, hash });
+    }
+    Ok(chain)
+}
+
+/// The entries that a retraction of `target` may erase.
+pub(crate) fn named_by(tables: &Tables<'_>, no: TopicNo, target: EntryHash) -> Result<Vec<Head>> {
+    let mut named = Vec::new();
+    for row in tables.waiting_target.keys(key::prefix((no, target)))? {
+        let (_, author, seq, hash): (EntryHash, NodeId, Seq, EntryHash) = row?;
+        named.push(Head { author, seq, hash });
+    }
+    Ok(named)
 }
 
 /// Whether an entry is here, and so are its predecessors back to the log or the start of its chain.
@@ -146,13 +201,20 @@ pub(super) fn holds_chain(
     }
 }
 
+/// The next scrub clears the old bytes from the page, which a retraction could not reach any more.
 pub(crate) fn remove(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result<()> {
-    let author = entry.header().author();
-    let key = key::waiting(no, &author, entry.header().seq().get(), &entry.hash());
+    let place = place_of(entry);
+    let key = key_of(no, &place);
     let Some(bytes) = tables.waiting.remove(&key)?.map(|row| row.value().len()) else {
         return Ok(());
     };
-    for account in [author, TOTAL] {
+    tables.waiting_due.insert(&key, ())?;
+    for (target, _) in Retraction::targets_for(entry) {
+        tables
+            .waiting_target
+            .remove(&key::waiting_target(no, &target, &place))?;
+    }
+    for account in [place.author, TOTAL] {
         let mut usage = usage(tables, no, &account)?;
         usage.entries -= 1;
         usage.bytes -= bytes as u64;
@@ -174,4 +236,20 @@ fn set_usage(
         tables.waiting_share.insert(&key, &fixed(&usage))?;
     }
     Ok(())
+}
+
+pub(crate) fn place_of(entry: &Entry) -> Head {
+    Head {
+        author: entry.header().author(),
+        seq: entry.header().seq(),
+        hash: entry.hash(),
+    }
+}
+
+fn key_of(no: TopicNo, place: &Head) -> [u8; 76] {
+    key::waiting(no, &place.author, place.seq.get(), &place.hash)
+}
+
+fn decode(row: &[u8]) -> Result<WireEntry> {
+    decode_canonical("waiting row", row, limit::ENTRY_WIRE_BYTES_MAX).map_err(Cause::invalid)
 }

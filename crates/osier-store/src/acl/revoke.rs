@@ -23,11 +23,11 @@ use crate::{
 };
 
 /// Removes the entries, given in seq order per author, and returns their hashes. Those of the `erased`
-/// authors are not quarantined.
+/// authors are not quarantined, and those of the spared ones are beyond the limits.
 pub(super) fn remove(
     topic: &mut TopicTxn<'_, '_>,
     revoked: &BTreeMap<NodeId, Vec<Lsn>>,
-    spared: Option<NodeId>,
+    is_spared: impl Fn(NodeId) -> bool,
     erased: &BTreeSet<NodeId>,
 ) -> Result<Vec<EntryHash>> {
     let no = topic.no;
@@ -36,7 +36,7 @@ pub(super) fn remove(
         if erased.contains(author) {
             continue;
         }
-        let is_spared = spared == Some(*author);
+        let is_spared = is_spared(*author);
         // One more than fits, so that the overflow is recorded.
         let most = if is_spared {
             lsns.len()
@@ -49,7 +49,8 @@ pub(super) fn remove(
                 .map(log::trusted)
                 .transpose()?
             {
-                Some(entry) => quarantine::put(tables, no, &entry, is_spared)?,
+                Some(entry) if is_spared => quarantine::set_aside(tables, no, &entry)?,
+                Some(entry) => quarantine::put(tables, no, &entry)?,
                 None => quarantine::record_missed(tables, no)?,
             }
         }

@@ -7,6 +7,7 @@
 //! | 3 | Format 1 with a write-ahead log in use. Releases without one refuse it (`STO-216`). |
 //! | 4 | The file may have stubs (`TIE-201`), with or without a write-ahead log. |
 //! | 5 | Format 4 that may have closed spaces, which an earlier release would not guard (`CLO-12`). |
+//! | 6 | Format 5 that may have upgraded spaces, and cuts that are not plain (`ROS-21`). |
 //!
 //! Any other migration must first copy the file.
 
@@ -32,8 +33,9 @@ const UNRELEASED: u32 = 2;
 const WITH_WAL: u32 = 3;
 pub(crate) const WITH_STUBS: u32 = 4;
 pub(crate) const WITH_CLOSED_SPACES: u32 = 5;
+pub(crate) const WITH_SPANS: u32 = 6;
 /// The newest format of a store.
-pub const VERSION: u32 = WITH_CLOSED_SPACES;
+pub const VERSION: u32 = WITH_SPANS;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");
@@ -72,7 +74,7 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     match found {
         SELF_CONTAINED => ensure(meta.get(WAL)?.is_none(), FORMAT)?,
         WITH_WAL => ensure(meta.get(WAL)?.is_some(), FORMAT)?,
-        WITH_STUBS | WITH_CLOSED_SPACES => {}
+        WITH_STUBS | WITH_CLOSED_SPACES | WITH_SPANS => {}
         // Its write-ahead log has another block size and payload, so replay would misread it.
         UNRELEASED => return Err(StoreFault::Unreleased(found).into()),
         0 => return Err(Cause::Damaged(FORMAT)),
@@ -131,9 +133,7 @@ fn read<T: Field>(meta: &impl ReadableTable<&'static str, Blob>, name: &'static 
 /// Tables can be added without a new version, so older files may lack some.
 pub(crate) fn create_missing_tables(db: &Database) -> Result<()> {
     match ReadTables::open(&db.begin_read()?) {
-        Err(TableError::TableDoesNotExist(_)) => {
-            transact(db, |txn| Ok(Tables::open(txn).map(drop)?))
-        }
+        Err(TableError::TableDoesNotExist(_)) => transact(db, |txn| Ok(schema::create_all(txn)?)),
         opened => Ok(opened.map(drop)?),
     }
 }

@@ -159,8 +159,11 @@ fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Resul
     clear(&mut tables.trust, no, budget)?;
     clear(&mut tables.control, no, budget)?;
     clear(&mut tables.writer, no, budget)?;
+    clear(&mut tables.cut, no, budget)?;
     clear(&mut tables.waiting, no, budget)?;
     clear(&mut tables.waiting_share, no, budget)?;
+    clear(&mut tables.waiting_target, no, budget)?;
+    clear(&mut tables.waiting_due, no, budget)?;
     clear(&mut tables.spare, no, budget)?;
     // After `head`, from which `list_forks` could add rows again.
     clear(&mut tables.fork, no, budget)?;

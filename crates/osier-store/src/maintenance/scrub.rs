@@ -45,6 +45,7 @@ impl Store {
     /// Takes time in proportion to the free space. Reads and writes continue meanwhile.
     pub fn scrub(&self) -> Result<(), StoreError> {
         self.rebuild_retracted_pages()?;
+        self.rebuild_quarantine_pages(DOING)?;
         let Some(file) = &*self.inner.file.lock() else {
             return Ok(());
         };
@@ -137,7 +138,7 @@ pub(crate) fn rebuild_page(tables: &mut Tables<'_>, entry: (TopicNo, Lsn)) -> Re
 }
 
 /// Rewrites the rows in a range and their two neighbours.
-fn rewrite_around<const N: usize>(
+pub(crate) fn rewrite_around<const N: usize>(
     table: &mut Table<'_, Fixed<N>, Blob>,
     keys: RangeInclusive<[u8; N]>,
 ) -> Result<()> {

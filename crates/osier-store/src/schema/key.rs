@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use osier_core::{EntryHash, NodeId, OrderKey, RunId, Seq, Timestamp};
+use osier_core::{EntryHash, Head, NodeId, OrderKey, RunId, Seq, Timestamp};
 use osier_reconcile::Item as RangeItem;
 use osier_view::{Lsn, range_item};
 
@@ -125,6 +125,10 @@ pub(crate) fn awaited(no: TopicNo, hash: &EntryHash, author: &NodeId) -> [u8; 68
 
 pub(crate) fn waiting(no: TopicNo, author: &NodeId, seq: u64, hash: &EntryHash) -> [u8; 76] {
     fixed(&(no, *author, seq, *hash))
+}
+
+pub(crate) fn waiting_target(no: TopicNo, target: &EntryHash, place: &Head) -> [u8; 108] {
+    fixed(&(no, *target, (place.author, place.seq, place.hash)))
 }
 
 pub(crate) fn retraction(no: TopicNo, target: &EntryHash, signer: &NodeId, lsn: Lsn) -> [u8; 76] {

@@ -120,7 +120,7 @@ fn a_newer_format_is_refused_untouched() {
     set_meta(&path, FORMAT, &(format::VERSION + 1).to_be_bytes());
     let error = refused(&path);
     assert!(
-        matches!(error.fault(), StoreFault::Newer { found: 6, known: 5 }),
+        matches!(error.fault(), StoreFault::Newer { found: 7, known: 6 }),
         "{error}"
     );
     set_meta(&path, FORMAT, &0_u32.to_be_bytes());

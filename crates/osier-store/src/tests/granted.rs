@@ -265,10 +265,10 @@ fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
         match words.get(&author) {
             _ if author == node(OWNER) => true,
             Some((_, osier_core::WriteAccess::All)) => true,
-            None | Some((_, osier_core::WriteAccess::UpTo(None))) => false,
-            Some((_, osier_core::WriteAccess::UpTo(Some((seq, head))))) => {
+            None => false,
+            Some((_, osier_core::WriteAccess::UpTo(cut))) => {
                 let mut part = BTreeSet::new();
-                let mut next = Some((seq.get(), *head));
+                let mut next = cut.last().map(|(seq, head)| (seq.get(), head));
                 while let Some((seq, hash)) = next.filter(|(seq, _)| *seq > 0) {
                     let found = by_hash.get(&hash).filter(|found| {
                         found.signer() == author && found.header().seq().get() == seq

@@ -114,6 +114,7 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
         Default::default()
     };
     Ok(TopicNotes {
+        has_set_aside: is_closed && access::has_set_aside(tables, no, &access)?,
         access,
         partial_chains,
         retracted,
@@ -156,7 +157,11 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
             }
         }
         // These change the log, or depend on what becomes of its entries.
-        Note::Written(_) | Note::Access(..) | Note::DropUnlinked | Note::Retracted(_) => {}
+        Note::Written(_)
+        | Note::Access(..)
+        | Note::DropUnlinked
+        | Note::SetAside
+        | Note::Retracted(_) => {}
         Note::Roster(step) => super::roster::put(tables, no, step)?,
         Note::Runs(changes) => {
             for (run, change) in changes {

@@ -8,6 +8,7 @@ use super::{note, number_or_create};
 use crate::{
     Store, StoreError,
     error::Result,
+    file::format,
     maintenance::scrub::UNSCRUBBED,
     schema::{
         TableSet, Tables, Transaction,
@@ -67,6 +68,9 @@ impl Store {
 }
 
 pub(super) fn put(tables: &mut Tables<'_>, no: TopicNo, step: &RosterStep) -> Result<()> {
+    if step.is_upgraded {
+        format::raise(tables, format::WITH_SPANS)?;
+    }
     let last = tables.roster.keys::<Lsn>(key::prefix(no))?.next_back();
     let mut number = last.transpose()?.map_or(0, Lsn::get);
     for row in &step.rows {

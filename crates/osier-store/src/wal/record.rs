@@ -115,6 +115,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
                 | Note::Runs(_)
                 | Note::Access(..)
                 | Note::DropUnlinked
+                | Note::SetAside
                 | Note::Retracted(_)
                 | Note::Roster(_) => return None,
             };

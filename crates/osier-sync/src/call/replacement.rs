@@ -43,6 +43,7 @@ enum Stage {
     Named,
     Joined,
     Gathering { until: Duration, is_uploading: bool },
+    Upgraded,
     Declared,
 }
 
@@ -75,7 +76,12 @@ impl Replacement {
             } if is_uploading && elapsed < until => {
                 (ReplacementStep::Wait(GATHERING_POLL), gathering(until))
             }
-            Stage::Gathering { .. } => (self.term(Handover::DeclaredLost), Stage::Declared),
+            // Members of release 0.3.0 have brought what they could. The term that follows halts them.
+            Stage::Gathering { .. } => (
+                ReplacementStep::Command(Box::new(RosterCommand::UPGRADE)),
+                Stage::Upgraded,
+            ),
+            Stage::Upgraded => (self.term(Handover::DeclaredLost), Stage::Declared),
             Stage::Declared => return None,
         };
         self.stage = stage;

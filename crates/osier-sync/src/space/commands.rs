@@ -91,6 +91,12 @@ struct Command {
 }
 
 impl RosterCommand {
+    /// It succeeds without a record if the space is upgraded, or if its sequencer runs a release that cannot do that.
+    pub const UPGRADE: Self = Self::Change {
+        change: Change::Upgrade,
+        signer: None,
+    };
+
     /// A term that changes only the sequencer.
     pub fn name_sequencer(owner_key: NodeSecret, server: Server, handover: Handover) -> Self {
         let plan = TermPlan {
@@ -300,6 +306,16 @@ impl Space {
                 self.visit(peer, now);
             }
         }
+        // Before the first term they may have records, and before the second they are told of the new server.
+        if matches!(
+            what,
+            RosterCommand::Term {
+                handover: Handover::Skipped | Handover::DeclaredLost,
+                ..
+            }
+        ) {
+            self.visit_members(limit::ROSTER_WITNESSES_MAX, sx);
+        }
         if matches!(what, RosterCommand::AcceptLosses) {
             self.inbox.push_back(Item::AcceptLosses);
         }
@@ -329,6 +345,7 @@ impl Space {
             .streams
             .values()
             .any(|stream| stream.origin != Origin::Peer && !stream.is_level);
+        let is_outdated = stream.is_some_and(|key| self.is_outdated(key));
         let log = self.log.as_deref();
         let Some(command) = self.commands.queue.front_mut() else {
             return Ok(None);
@@ -354,6 +371,22 @@ impl Space {
             if !log.contains(*record) {
                 let why = "the space's server does not know the link, so it may have lost records; ask for a new link";
                 return Err(RosterError::LinkClosed(why.to_owned()));
+            }
+        }
+        if let Some(roster) = log.map(Log::roster) {
+            if is_outdated && roster.is_upgraded() {
+                let why = "that server runs a release that cannot read this space; have its operator upgrade it";
+                return Err(RosterError::Invalid(why.to_owned()));
+            }
+            if matches!(
+                command.what,
+                RosterCommand::Change {
+                    change: Change::Upgrade,
+                    ..
+                }
+            ) && (is_outdated || roster.is_upgraded())
+            {
+                return Ok(Some(roster.head()));
             }
         }
         if command.signed.is_none() {

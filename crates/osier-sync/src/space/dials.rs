@@ -94,6 +94,55 @@ impl Space {
         }
     }
 
+    /// Asks other members for their roster while the sequencer is away, since any of them may have heard of a new one.
+    fn search(&mut self, sx: &SpaceContext<'_>) {
+        let now = sx.cx.now;
+        if self.search_at.take_if(|at| *at <= now).is_none() {
+            return;
+        }
+        let followed = self.followed(sx.cx.me);
+        if self
+            .log
+            .as_ref()
+            .is_some_and(|log| followed.contains(&log.latest_sequencer().node))
+        {
+            self.search_at = Some(now.after(limit::ROSTER_RECHECK));
+            self.visit_members(limit::SEARCH_PEERS_MAX, sx);
+        }
+    }
+
+    /// The owner's devices come last, because only discovery finds those that no topic has met.
+    pub(super) fn visit_members(&mut self, max: usize, sx: &SpaceContext<'_>) {
+        let Some(log) = self.log.clone() else {
+            return;
+        };
+        let roster = log.roster();
+        let met = self
+            .topics
+            .iter()
+            .filter_map(|id| sx.topics.get(id))
+            .flat_map(|topic| topic.contacts());
+        let owners = roster.members()[&roster.owner()]
+            .devices
+            .iter()
+            .map(|node| (*node, Vec::new()));
+        let mut seen = self.followed(sx.cx.me);
+        seen.push(sx.cx.me);
+        let mut members = Vec::new();
+        for (node, addresses) in met.chain(owners) {
+            if members.len() == max {
+                break;
+            }
+            if roster.lists(node) && !seen.contains(&node) {
+                seen.push(node);
+                members.push(Server { node, addresses });
+            }
+        }
+        for member in &members {
+            self.visit_at(member, sx.cx.now);
+        }
+    }
+
     pub(super) fn visit_ticket(&mut self, now: Instant) {
         let nodes: Vec<NodeId> = self.ticket.bootstrap().map(|(node, _)| node).collect();
         for node in nodes {
@@ -136,6 +185,7 @@ impl Space {
         }
         let now = sx.cx.now;
         self.recheck(&sx.cx);
+        self.search(sx);
         let followed = self.followed(sx.cx.me);
         for node in &followed {
             let dial = self.dials.entry(*node).or_default();
@@ -214,6 +264,15 @@ impl Space {
             SessionEvent::ClientEnded(ClientEnd::Fault(fault)) => fault.to_string(),
             _ => "the connection was lost".to_owned(),
         });
+        if is_followed
+            && self
+                .log
+                .as_ref()
+                .is_some_and(|log| log.latest_sequencer().node == peer)
+        {
+            self.search_at
+                .get_or_insert(cx.after_jittered(limit::SEARCH_AFTER));
+        }
         // The members in the ticket may know where the space has moved.
         if is_followed && matches!(end, Some(SessionEvent::Unreachable { .. })) {
             let mut members: Vec<NodeId> = self.ticket.bootstrap().map(|(node, _)| node).collect();
@@ -236,7 +295,7 @@ impl Space {
 
     pub(super) fn dial_deadlines(&self) -> impl Iterator<Item = Instant> {
         let due = self.dials.values().filter_map(|dial| dial.due);
-        due.chain(self.recheck_at)
+        due.chain(self.recheck_at).chain(self.search_at)
     }
 
     /// When to close a stream, unless it is to stay.

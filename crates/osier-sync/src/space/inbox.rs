@@ -2,19 +2,22 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{MemberId, NodeId, Note, RosterStep, TopicId};
-use osier_roster::{Exchange, Log, Position, Record, Refusal, Request, Staged, Submission, Term};
+use osier_core::{MemberId, NodeId, Note, RosterStep, Timestamp, TopicId};
+use osier_roster::{
+    Body, Change, Dropped, Exchange, Log, Position, Record, Refusal, Request, Revision, Staged,
+    Submission, Term,
+};
 
 use super::{
-    Space, SpaceContext,
+    CAN_SEQUENCE, Space, SpaceContext,
+    chores::Chore,
     office::{Decision, Preparation},
 };
 use crate::{
-    chains::ChainEnds,
     context::Context,
+    cuts::CutQuestion,
     input::{BatchId, DiskError, SessionKey},
     inspection::{Inspection, Question},
-    limit::DISK_SLOW,
     output::{Commit, Output},
     topic::{Topic, closed::Directive},
 };
@@ -23,9 +26,8 @@ use crate::{
 pub(super) enum Item {
     Message(SessionKey, Box<Exchange>),
     Submission(Submitter, Box<Submission>, Preparation),
-    /// Some links may have expired.
-    Expiry,
     AcceptLosses,
+    Chore(Box<Chore>),
 }
 
 /// Who waits for the answer to a submission.
@@ -66,12 +68,33 @@ pub(super) enum Step {
     Applying(Vec<Sequel>),
 }
 
-/// A request that ends the write access of some devices.
+/// Something that waits for chains to be read.
 #[derive(Debug)]
 pub(super) struct Cutting {
-    from: Submitter,
-    request: Request,
-    writers: Vec<(TopicId, NodeId)>,
+    pub(super) purpose: Purpose,
+    pub(super) questions: Vec<CutQuestion>,
+}
+
+#[derive(Debug)]
+pub(super) enum Purpose {
+    /// It ends the write access of some devices.
+    Request(Submitter, Box<Request>),
+    MakeGood(Arc<Dropped>),
+    Review,
+}
+
+impl Purpose {
+    fn resume(self, cuts: Vec<Revision>) -> Item {
+        match self {
+            Self::Request(from, request) => Item::Submission(
+                from,
+                Box::new(Submission::Request(*request)),
+                Preparation::Cuts(cuts),
+            ),
+            Self::MakeGood(dropped) => Item::Chore(Box::new(Chore::MakeGood(dropped, cuts))),
+            Self::Review => Item::Chore(Box::new(Chore::Revise(cuts))),
+        }
+    }
 }
 
 /// What comes with a change of the log.
@@ -84,12 +107,35 @@ pub(super) struct Effects {
     pub(super) cut_devices: BTreeSet<NodeId>,
 }
 
+impl Effects {
+    /// Appends records that this node has signed as the sequencer.
+    pub(super) fn append(&mut self, records: &[Record], staged: &mut Staged<'_>, now: Timestamp) {
+        let appended = staged.offer(records);
+        assert!(appended.is_ok(), "a sequencer writes only valid records");
+        for record in records {
+            if let (Some(request), Some(log)) = (record.request(), staged.log())
+                && let Change::CreateTopic(topic) = request.change()
+                && let Some(maker) = log.roster().member_of(request.signer())
+            {
+                let topic = topic.id(log.roster().space(), maker);
+                self.created.push(topic);
+                // This node may have it open from the dropped branch.
+                if matches!(record.body(), Body::Carried { .. }) {
+                    self.directives.push((topic, Directive::Declare(now)));
+                }
+            }
+        }
+    }
+}
+
 impl Step {
     pub(super) fn frozen_devices(&self) -> BTreeSet<NodeId> {
         match self {
-            Self::Settling(cutting) | Self::Reading(_, cutting) => {
-                cutting.writers.iter().map(|(_, device)| *device).collect()
-            }
+            Self::Settling(cutting) | Self::Reading(_, cutting) => cutting
+                .questions
+                .iter()
+                .filter_map(CutQuestion::device)
+                .collect(),
             Self::Storing { effects, .. } => effects.cut_devices.clone(),
             Self::Idle | Self::Applying(_) => BTreeSet::new(),
         }
@@ -116,10 +162,8 @@ impl Space {
             }
             return;
         };
-        if let Some(Cutting { from, request, .. }) = cutting {
-            let submission = Box::new(Submission::Request(request));
-            self.inbox
-                .push_front(Item::Submission(from, submission, Preparation::None));
+        if let Some(cutting) = cutting {
+            self.inbox.push_front(cutting.purpose.resume(Vec::new()));
         }
         self.store(log, rows, effects, &mut sx.cx);
     }
@@ -139,9 +183,8 @@ impl Space {
                 let stream = Some(key);
                 (Submitter { stream, id }, submission, preparation)
             }
-            Item::Expiry => {
-                Self::record_expiry(staged, &sx.cx);
-                return None;
+            Item::Chore(chore) => {
+                return CAN_SEQUENCE.then(|| self.do_chore(*chore, staged, effects, sx))?;
             }
             Item::AcceptLosses => {
                 staged.accept_losses();
@@ -151,15 +194,18 @@ impl Space {
         let answer = match self.decide(staged.log(), (&submission, preparation), effects, sx) {
             Ok(Decision::Known) => Ok(()),
             Ok(Decision::Append(records)) => {
-                let appended = staged.offer(&records);
-                assert!(appended.is_ok(), "a sequencer writes only valid records");
+                effects.append(&records, staged, sx.cx.wall);
                 Ok(())
             }
             Ok(Decision::Cut(request, writers)) => {
+                let question = |(topic, device)| CutQuestion::New {
+                    topic,
+                    device,
+                    known: Vec::new(),
+                };
                 return Some(Cutting {
-                    from,
-                    request,
-                    writers,
+                    purpose: Purpose::Request(from, Box::new(request)),
+                    questions: writers.into_iter().map(question).collect(),
                 });
             }
             Ok(Decision::TakeOver(term)) => {
@@ -201,6 +247,7 @@ impl Space {
                 rows,
                 devices,
                 created,
+                is_upgraded: log.roster().is_upgraded(),
             })],
         }));
         let log = Arc::new(log);
@@ -224,13 +271,14 @@ impl Space {
         for (topic, directive) in effects.directives {
             sx.direct(topic, directive);
         }
+        self.gather_news(sx);
         self.step = Step::Applying(effects.sequels);
     }
 
     /// A peer takes the records that it has sent to be here, so its stream must begin anew.
     fn on_commit_failed(&mut self, sequels: Vec<Sequel>, error: &DiskError, cx: &mut Context<'_>) {
-        self.expiry_paused_until = cx.now.after(DISK_SLOW);
         self.commands.note_disk_error(error);
+        self.pause_chores(cx.now);
         for sequel in sequels {
             match sequel {
                 Sequel::Answer(to, _) => self.refuse(to, Refusal::Storage, cx),
@@ -251,7 +299,7 @@ impl Space {
                 let question = Question::Chains {
                     space: sx.cx.topic,
                     id,
-                    writers: cutting.writers.clone(),
+                    questions: cutting.questions.clone(),
                 };
                 sx.cx.push(Output::Inspect(Inspection(question)));
                 Step::Reading(id, cutting)
@@ -264,16 +312,13 @@ impl Space {
         };
     }
 
-    pub(super) fn on_chains(&mut self, id: u64, ends: Option<ChainEnds>, cx: &mut Context<'_>) {
+    pub(super) fn on_chains(&mut self, id: u64, cuts: Option<Vec<Revision>>, cx: &mut Context<'_>) {
         match std::mem::replace(&mut self.step, Step::Idle) {
-            Step::Reading(asked, cutting) if asked == id => {
-                let Some(ends) = ends else {
-                    return self.refuse(cutting.from, Refusal::Storage, cx);
-                };
-                let submission = Box::new(Submission::Request(cutting.request));
-                let item = Item::Submission(cutting.from, submission, Preparation::Cuts(ends));
-                self.inbox.push_front(item);
-            }
+            Step::Reading(asked, cutting) if asked == id => match (cuts, cutting.purpose) {
+                (Some(cuts), purpose) => self.inbox.push_front(purpose.resume(cuts)),
+                (None, Purpose::Request(from, _)) => self.refuse(from, Refusal::Storage, cx),
+                (None, Purpose::MakeGood(_) | Purpose::Review) => self.pause_chores(cx.now),
+            },
             step => self.step = step,
         }
     }
@@ -309,6 +354,10 @@ impl Space {
     pub(super) fn refuse(&mut self, to: Submitter, refusal: Refusal, cx: &mut Context<'_>) {
         let id = to.id;
         match to.stream {
+            // Of the refusals that it can read, this one also sends it to the owner.
+            Some(key) if refusal == Refusal::NeedsUpgrade && self.is_outdated(key) => {
+                self.refuse(to, Refusal::Incomplete, cx);
+            }
             Some(key) => self.send(key, Exchange::Refused { id, refusal }, cx),
             None => self.on_refused(to, &refusal, cx),
         }

@@ -1,19 +1,16 @@
 //! How the sequencer answers a request or a term (`ROS-20`, `CLO-10`).
 
-use osier_core::{Duration, Instant, NodeId, TopicId};
+use std::borrow::Cow;
+
+use osier_core::{Cut, NodeId, TopicId};
 use osier_roster::{
-    Change, Halt, Handover, Log, Record, Refusal, Request, Sequenced, Sequencer, Staged,
+    Amendment, Halt, Handover, Log, Record, Refusal, Request, Revision, Sequenced, Sequencer,
     Submission, Term,
 };
 
-use super::{
-    CAN_SEQUENCE, Space, SpaceContext,
-    inbox::{Effects, Item},
-};
+use super::{CAN_SEQUENCE, Space, SpaceContext, inbox::Effects};
 use crate::{
-    chains::ChainEnds,
     context::Context,
-    limit::EXPIRY_CHECK_MAX,
     topic::{Topic, closed::Directive},
 };
 
@@ -22,7 +19,7 @@ use crate::{
 pub(super) enum Preparation {
     None,
     /// The chains were read, and their devices are frozen.
-    Cuts(ChainEnds),
+    Cuts(Vec<Revision>),
     /// The former sequencer has resigned, and was drained.
     Drained,
     /// The owner has sent the side of a fork that its term continues.
@@ -86,13 +83,26 @@ impl Space {
         effects: &mut Effects,
         sx: &SpaceContext<'_>,
     ) -> Result<Decision, Refusal> {
+        // A sequencer signs nothing unasked. After a rollback, any record would fork the roster.
+        let mut records = Vec::from_iter(sequencer(log, &sx.cx).expire_before(request));
+        let mut log = Cow::Borrowed(log);
+        if !records.is_empty() {
+            log.to_mut()
+                .offer(&records)
+                .expect("a sequencer writes only valid records");
+        }
+        let log = &*log;
         let sequencer = sequencer(log, &sx.cx);
-        let ends = match preparation {
-            Preparation::Cuts(ends) => ends,
-            Preparation::None | Preparation::Drained | Preparation::Branch(_) => ChainEnds::new(),
+        let cuts = match preparation {
+            Preparation::Cuts(cuts) => cuts,
+            Preparation::None | Preparation::Drained | Preparation::Branch(_) => Vec::new(),
         };
-        let end_of = |topic, device| ends.get(&(topic, device)).copied().flatten();
-        let sequenced = sequencer.sequence(request, &end_of);
+        let cut_of = |topic, device| {
+            cut_among(&cuts, (topic, device))
+                .cloned()
+                .unwrap_or_default()
+        };
+        let sequenced = sequencer.sequence(request, &cut_of);
         if matches!(sequenced, Ok(Sequenced::Known(_))) {
             return Ok(Decision::Known);
         }
@@ -102,19 +112,18 @@ impl Space {
         }
         let (Sequenced::New(record) | Sequenced::Known(record)) = sequenced?;
         let writers = sequencer.writers_ended_by(request);
-        if writers.iter().any(|writer| !ends.contains_key(writer)) {
+        if writers
+            .iter()
+            .any(|writer| cut_among(&cuts, *writer).is_none())
+        {
             require_complete(writers.iter().map(|(topic, _)| *topic), sx)?;
             return Ok(Decision::Cut(request.clone(), writers));
         }
         effects
             .cut_devices
             .extend(writers.iter().map(|(_, device)| *device));
-        if let (Change::CreateTopic(topic), Some(maker)) =
-            (request.change(), log.roster().member_of(request.signer()))
-        {
-            effects.created.push(topic.id(self.first_record(), maker));
-        }
-        Ok(Decision::Append(vec![record]))
+        records.push(record);
+        Ok(Decision::Append(records))
     }
 
     fn decide_term(
@@ -126,7 +135,7 @@ impl Space {
     ) -> Result<Decision, Refusal> {
         let sequencer = sequencer(log, &sx.cx);
         let is_drained = matches!(preparation, Preparation::Drained);
-        let records = match preparation {
+        let mut records = match preparation {
             Preparation::Branch(branch) if handover == Handover::Skipped => {
                 sequencer.begin_term_on(branch, term)?
             }
@@ -152,67 +161,28 @@ impl Space {
                 }
                 return Ok(Decision::TakeOver(term.clone()));
             }
-            Handover::Skipped => effects.directives.push((control, Directive::Declare)),
+            Handover::Skipped => effects
+                .directives
+                .push((control, Directive::Declare(sx.cx.wall))),
             Handover::DeclaredLost => {
                 if !sx.all_are(topics(), |_| true) {
                     return Err(Refusal::Busy);
                 }
                 effects
                     .directives
-                    .extend(topics().map(|topic| (topic, Directive::Declare)));
+                    .extend(topics().map(|topic| (topic, Directive::Declare(sx.cx.wall))));
             }
         }
+        records.extend(loss_with(log, &records, handover, &sx.cx));
         Ok(Decision::Append(records))
     }
 
     /// A sequencer that may have lost records would sign a second one for their position.
-    fn require_office(&self, log: &Log, sx: &SpaceContext<'_>) -> Result<(), Refusal> {
+    pub(super) fn require_office(&self, log: &Log, sx: &SpaceContext<'_>) -> Result<(), Refusal> {
         if self.resignation.is_some() || log.halt() == Some(Halt::Superseded) {
             return Err(Refusal::Busy);
         }
         require_complete([sx.cx.topic], sx)
-    }
-
-    pub(super) fn queue_expiry(&mut self, sx: &SpaceContext<'_>) {
-        let is_due = self.next_expiry(&sx.cx).is_some_and(|at| at <= sx.cx.now);
-        if is_due
-            && self
-                .log
-                .as_ref()
-                .is_some_and(|log| self.require_office(log, sx).is_ok())
-        {
-            self.inbox.push_back(Item::Expiry);
-        }
-    }
-
-    pub(super) fn record_expiry(staged: &mut Staged<'_>, cx: &Context<'_>) {
-        if let Some(record) = staged.log().and_then(|log| sequencer(log, cx).expire()) {
-            let appended = staged.offer(&[record]);
-            assert!(appended.is_ok(), "a sequencer writes only valid records");
-        }
-    }
-
-    /// When to look whether a link has expired, if this node is the sequencer.
-    pub(super) fn next_expiry(&self, cx: &Context<'_>) -> Option<Instant> {
-        let log = self.log.as_ref()?;
-        if log.roster().sequencer() != cx.me || log.fork().is_some() || self.is_stopping {
-            return None;
-        }
-        let lifetimes = log
-            .roster()
-            .links()
-            .values()
-            .filter_map(|link| link.lifetime.as_ref());
-        let waits = lifetimes.map(|lifetime| {
-            let left_ms = lifetime.end.as_millis().saturating_sub(cx.wall.as_millis());
-            if lifetime.contains(&cx.wall) {
-                left_ms
-            } else {
-                0
-            }
-        });
-        let wait = Duration::from_millis(waits.min()?.min(EXPIRY_CHECK_MAX.as_millis()));
-        Some(cx.now.after(wait).max(self.expiry_paused_until))
     }
 }
 
@@ -237,4 +207,38 @@ fn require_complete(
         }
     }
     Ok(())
+}
+
+pub(super) fn cut_among(cuts: &[Revision], writer: (TopicId, NodeId)) -> Option<&Cut> {
+    let at = cuts
+        .binary_search_by_key(&writer, |read| (read.topic, read.device))
+        .ok()?;
+    Some(&cuts[at].cut)
+}
+
+/// The record that tells the members that a replaced sequencer may have more (`CLO-11`). `records` end with the term.
+fn loss_with(
+    log: &Log,
+    records: &[Record],
+    handover: Handover,
+    cx: &Context<'_>,
+) -> Option<Record> {
+    let terms_back = match handover {
+        Handover::Drained => return None,
+        Handover::Skipped => 1,
+        Handover::DeclaredLost => 2,
+    };
+    let mut log = log.clone();
+    log.offer(records).ok()?;
+    let former = log
+        .terms()
+        .iter()
+        .nth_back(terms_back)
+        .map(Record::signer)
+        .filter(|node| *node != cx.me)?;
+    let topics = log.roster().topics().keys().copied().collect();
+    sequencer(&log, cx).amend(Amendment::Loss {
+        topics,
+        former: Some(former),
+    })
 }

@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use osier_core::{
-    Completeness, Instant, LinkKey, NodeId, RecordHash, RefuseReason, Role, SessionId, StoreId,
-};
+use osier_core::{Instant, LinkKey, NodeId, RecordHash, RefuseReason};
 use osier_roster::{
     Exchange, Handover, Log, Position, Recipient, Record, Refusal, Rejection, Staged, Submission,
 };
 use osier_session::Hello;
 
 use super::{
-    Space, SpaceContext,
+    CAN_SEQUENCE, Space, SpaceContext,
     inbox::{Effects, Item, Sequel, Submitter},
     office::Preparation,
 };
@@ -38,6 +36,8 @@ pub(super) struct Stream {
     pub(super) is_due: bool,
     /// What the peer has, or will have once all that was sent has arrived.
     theirs: Position,
+    /// Whether it runs a release that cannot read an upgraded roster.
+    is_outdated: bool,
     /// The link that the peer has proved.
     link: Option<LinkKey>,
     told: Told,
@@ -67,11 +67,14 @@ struct Told {
     /// The last term in that position.
     term: Option<RecordHash>,
     fork: bool,
+    /// The last term of each side when the peer was sent the branches that they have dropped, and whether
+    /// this node was listed then. Its word counts for more once it is.
+    dropped: Option<(RecordHash, RecordHash, bool)>,
 }
 
 impl Listing {
     fn after(self, log: &Log, peer: NodeId) -> Self {
-        match (self, lists(log, peer)) {
+        match (self, log.roster().lists(peer)) {
             (_, true) => Self::Listed,
             (Self::Unlisted, false) => Self::Unlisted,
             (Self::Listed | Self::Removed, false) => Self::Removed,
@@ -91,11 +94,13 @@ impl Stream {
             is_level: false,
             is_due: false,
             theirs: Position::default(),
+            is_outdated: false,
             link: None,
             told: Told {
                 position: origin != Origin::Peer,
                 term: last_term(log),
                 fork: false,
+                dropped: None,
             },
             branch: Vec::new(),
         }
@@ -144,27 +149,23 @@ impl Space {
         stream.link = hello.signing_link(cx.keys);
         self.streams.insert(key, stream);
         cx.push(Output::AdmitSession(AdmitSession {
-            ask,
-            key,
-            topic: cx.topic,
-            keys: self.ticket.keys(),
-            // A roster stream has no marker, so it reads none of the rest.
-            session: SessionId::from_bytes(Default::default()),
-            role: Role::Peer,
-            store: StoreId::from_bytes(Default::default()),
-            completeness: Completeness::Partial,
-            checkpoints: None,
-            runs: None,
-            records: Vec::new(),
-            peers: Vec::new(),
             upload_max: (strangers >= limit::ROSTER_STRANGERS_UNLIMITED_MAX)
                 .then_some(limit::ROSTER_STRANGER_MESSAGE_BYTES_MAX),
+            ..AdmitSession::without_marker(ask, key, self.ticket.keys())
         }));
     }
 
     /// Whether the roster has a node as a live device or an archive.
     pub(super) fn lists(&self, node: NodeId) -> bool {
-        self.log.as_ref().is_some_and(|log| lists(log, node))
+        self.log
+            .as_ref()
+            .is_some_and(|log| log.roster().lists(node))
+    }
+
+    pub(super) fn is_outdated(&self, key: SessionKey) -> bool {
+        self.streams
+            .get(&key)
+            .is_some_and(|stream| stream.is_outdated)
     }
 
     pub(super) fn set_log(&mut self, log: Arc<Log>) {
@@ -325,6 +326,9 @@ impl Space {
                 stream.told.position = false;
                 stream.is_due = true;
             }
+            Err(Rejection::Superseded) if CAN_SEQUENCE => {
+                self.take_dropped(key, &records, staged.log()?, cx);
+            }
             // A peer on a branch that loses is sent this one.
             Ok(()) | Err(Rejection::Superseded | Rejection::RivalTransfer | Rejection::Forked) => {}
         }
@@ -332,6 +336,26 @@ impl Space {
             self.commands.note_progress(cx.now);
         }
         records.pop()
+    }
+
+    fn take_dropped(
+        &mut self,
+        key: SessionKey,
+        records: &[Record],
+        log: &Log,
+        cx: &mut Context<'_>,
+    ) {
+        let roster = log.roster();
+        let is_witnessed = self
+            .streams
+            .get(&key)
+            .is_some_and(|stream| log.is_witness(stream.peer));
+        if roster.sequencer() == cx.me
+            && roster.is_upgraded()
+            && self.chores.refuses_branch(log, records, is_witnessed)
+        {
+            self.close_stream(key, cx);
+        }
     }
 
     pub(super) fn on_received(&mut self, key: SessionKey, last: &Record) {
@@ -355,6 +379,15 @@ impl Space {
             return;
         };
         let sequencer = position.sequencer(first).cloned();
+        stream.is_outdated = position.is_outdated;
+        if let Some(log) = self
+            .log
+            .as_ref()
+            .filter(|log| CAN_SEQUENCE && log.roster().sequencer() == cx.me)
+        {
+            self.chores
+                .note_release(log, stream.peer, stream.is_outdated);
+        }
         stream.theirs = position;
         stream.is_level = true;
         stream.is_due = true;
@@ -363,6 +396,7 @@ impl Space {
             self.on_dial_answered(peer, cx.now);
             let is_sequencer = sequencer.as_ref().is_some_and(|server| server.node == peer);
             if is_sequencer {
+                self.search_at = None;
                 self.recheck_at = Some(cx.now.after(limit::ROSTER_RECHECK));
             }
             if let (Some(proved), Some(refusal)) = (proved, link) {
@@ -396,6 +430,7 @@ impl Space {
             let permitted;
             (permitted, link) = permitted_records(log, stream, heir, cx);
             messages = stream.records_due(log, permitted);
+            messages.extend(stream.dropped_due(log, cx.me));
         }
         let term = last_term(self.log.as_deref());
         if !stream.told.position || stream.told.term != term {
@@ -428,6 +463,31 @@ impl Stream {
             return term.draft().owner.as_bytes() == self.peer.as_bytes();
         }
         *handover == Handover::Drained || self.link == Some(term.signer())
+    }
+
+    /// What a term has dropped goes to its sequencer, which makes good what it can (`ROS-23`).
+    fn dropped_due(&mut self, log: &Log, me: NodeId) -> Vec<Exchange> {
+        let roster = log.roster();
+        let latest = log.latest_term().hash();
+        let occasion = (roster.last_term(), latest, roster.lists(me));
+        let is_of_use = !self.is_outdated && (roster.is_upgraded() || roster.last_term() != latest);
+        if self.peer != log.latest_sequencer().node
+            || !is_of_use
+            || self.told.dropped.replace(occasion) == Some(occasion)
+        {
+            return Vec::new();
+        }
+        let branches = [log.superseded_by(&self.theirs)]
+            .into_iter()
+            .chain(log.dropped_branches());
+        let whole = |records: &[Record]| Exchange::Records {
+            records: records.to_vec(),
+            is_last: true,
+        };
+        branches
+            .filter(|records| !records.is_empty())
+            .map(whole)
+            .collect()
     }
 
     fn records_due(&mut self, log: &Log, permitted: &[Record]) -> Vec<Exchange> {
@@ -465,6 +525,10 @@ fn permitted_records<'a>(
     heir: Option<NodeId>,
     cx: &Context<'_>,
 ) -> (&'a [Record], Option<Refusal>) {
+    // The later terms in this node's position then halt it (`ROS-21`).
+    if stream.is_outdated && log.roster().is_upgraded() {
+        return (&[], stream.link.map(|_| Refusal::WrongLink));
+    }
     if heir == Some(stream.peer) {
         return (log.records(), None);
     }
@@ -472,14 +536,10 @@ fn permitted_records<'a>(
     let Some(link) = stream.link.filter(|_| stream.listing == Listing::Unlisted) else {
         return (as_node, None);
     };
-    // Only the sequencer's clock judges expiry.
-    let open = if log.roster().sequencer() == cx.me {
-        log.roster().link_at(link, cx.wall)
-    } else {
-        log.roster().open_link(link)
-    };
-    if let Err(refusal) = open {
-        return (as_node, Some(refusal));
+    if let Err(refusal) = log.roster().link_at(link, cx.wall) {
+        // The peer gives up on a closed link, so only the sequencer's clock may say that.
+        let is_certain = log.roster().sequencer() == cx.me || log.roster().open_link(link).is_err();
+        return (as_node, is_certain.then_some(refusal));
     }
     let by_link = log.records_for(Recipient::Link(link));
     (
@@ -491,11 +551,6 @@ fn permitted_records<'a>(
 pub(super) fn position_for(log: Option<&Log>, peer: NodeId) -> Position {
     let position = log.map(|log| log.position_for(Recipient::Node(peer)));
     position.unwrap_or_default()
-}
-
-fn lists(log: &Log, node: NodeId) -> bool {
-    let roster = log.roster();
-    roster.live_member_of(node).is_some() || roster.archives().contains_key(&node)
 }
 
 fn last_term(log: Option<&Log>) -> Option<RecordHash> {

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, SubjectId, Timestamp};
+use osier_core::{Away, EntryHash, NodeId, Retraction, Seq, SubjectId, Timestamp, TopicId};
 use osier_policy::Archived;
 use osier_session::{
     Anchor, Lookup, Lsn, Mark, MarkRange, ReadMark, Subjects, UnreadCount, UnreadQuery, View,
@@ -27,7 +27,7 @@ use crate::{authors::Authors, limit::TIMELINE_MESSAGES_MAX, log::read_log};
 pub struct News {
     /// The ranges of the log that arrived live, each as (after, up to).
     pub live: Vec<(Lsn, Lsn)>,
-    /// Whether entries may have left the store by a revocation.
+    /// Whether entries may have left the store by a revocation, or their text by a discard.
     pub has_removals: bool,
 }
 
@@ -73,6 +73,8 @@ pub struct Composer {
     is_subscribed: bool,
     /// This node's own entries that are not pending. Each state replaces it.
     pub archived: Archived,
+    /// Likewise, the first one that no archive will take.
+    pub first_undelivered: Option<Seq>,
     /// The first own message that the subscription has yet to bring. Its receipt may come sooner.
     own_awaited: Seq,
     /// Live messages that gossip has brought before the subscription, and that are not shown yet.
@@ -86,6 +88,11 @@ pub struct Composer {
 }
 
 impl Composer {
+    /// By the roster of the last composition.
+    pub fn lost_before(&self, topic: TopicId) -> Option<Timestamp> {
+        self.authors.lost_before(topic)
+    }
+
     pub fn new(me: NodeId, authors: Authors, wanted: Wanted) -> Self {
         Self {
             me,
@@ -101,6 +108,7 @@ impl Composer {
             shown_marks: Vec::new(),
             is_subscribed: false,
             archived: Archived::default(),
+            first_undelivered: None,
             own_awaited: Seq::FIRST,
             early: Vec::new(),
             subjects: Vec::new(),
@@ -170,6 +178,7 @@ impl Composer {
                 self.adopt(view, &state.excerpts)?;
             }
             self.archived.clone_from(&state.archived);
+            self.first_undelivered = state.first_undelivered;
             if state.authors != self.authors {
                 self.authors = state.authors.clone();
                 self.is_roster_new = true;
@@ -231,6 +240,7 @@ impl Composer {
     fn flag(&self, message: &mut Message, horizon: Mark) {
         message.is_future = message.mark >= horizon;
         message.is_pending = self.own().is_pending(&message.entry);
+        message.is_undelivered = self.own().is_undelivered(&message.entry);
         message.member = self.authors.member_of(message.author());
     }
 
@@ -325,6 +335,7 @@ impl Composer {
             me: self.me,
             archived: &self.archived,
             awaited: self.own_awaited,
+            first_undelivered: self.first_undelivered,
         }
     }
 
@@ -470,6 +481,9 @@ impl Composer {
         anchor: Mark,
         news: &News,
     ) -> Result<Stored, ViewError> {
+        if news.has_removals {
+            self.stored_values = StoredValues::default();
+        }
         let known = self.stored.take();
         let has_changed = std::mem::take(&mut self.is_roster_new) || news.has_removals;
         let known = known.filter(|known| !has_changed && known.can_follow(view, anchor));

@@ -24,6 +24,8 @@ pub struct Message {
     pub is_future: bool,
     /// Whether this node wrote it, and no trusted archive is known to have stored it.
     pub is_pending: bool,
+    /// Whether it stays pending, because this node lost write access before an archive had it.
+    pub is_undelivered: bool,
     /// Its edits, reactions and other values, if the timeline was opened with them.
     pub values: Values,
 }
@@ -82,6 +84,7 @@ impl Message {
             removed: (!has_content).then_some(removal),
             is_future: false,
             is_pending: false,
+            is_undelivered: false,
             values: Values::default(),
             entry,
         }

@@ -22,6 +22,8 @@ pub struct Value {
     pub mark: Mark,
     /// Whether this node wrote it, and no trusted archive is known to have stored it.
     pub is_pending: bool,
+    /// Whether it stays pending, because this node lost write access before an archive had it.
+    pub is_undelivered: bool,
 }
 
 /// The current values of one subject.

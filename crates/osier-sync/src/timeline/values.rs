@@ -33,6 +33,7 @@ pub(super) struct OwnEntries<'a> {
     pub(super) archived: &'a Archived,
     /// The first that the subscription has yet to bring. Its receipt may come sooner.
     pub(super) awaited: Seq,
+    pub(super) first_undelivered: Option<Seq>,
 }
 
 /// What the store has of the subjects that are shown, so that an update reads only those that have changed.
@@ -47,6 +48,13 @@ impl OwnEntries<'_> {
     pub(super) fn is_pending(&self, entry: &Entry) -> bool {
         let header = entry.header();
         header.author() == self.me && !self.archived.contains(header.seq())
+    }
+
+    pub(super) fn is_undelivered(&self, entry: &Entry) -> bool {
+        self.is_pending(entry)
+            && self
+                .first_undelivered
+                .is_some_and(|first| first <= entry.header().seq())
     }
 
     /// Whether only the store can supply it.
@@ -172,6 +180,7 @@ fn show(set: &ValueSet, sources: &Sources<'_>) -> Values {
             bytes: content.bytes,
             mark: Mark::of(entry),
             is_pending: sources.own.is_pending(entry),
+            is_undelivered: sources.own.is_undelivered(entry),
         };
         by_key.insert((entry.signer(), content.key), shown);
     }

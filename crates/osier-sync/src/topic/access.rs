@@ -66,7 +66,7 @@ impl Topic {
             return self.access.revoked_after(node);
         };
         match closed.write_access(node)? {
-            WriteAccess::UpTo(last) => last.map(|(seq, _)| seq),
+            WriteAccess::UpTo(cut) => cut.last().map(|(seq, _)| seq),
             WriteAccess::All => None,
         }
     }

@@ -8,20 +8,24 @@
 //! | `doubt` | when its store may count entries that are beyond a cut |
 //! | `guard` | whom it serves and asks |
 //! | `intake` | whose entries it takes, and what the store must be told |
+//! | `offer`, `collect` | how entries that no session brings get to the sequencer |
 
+mod collect;
 mod doubt;
 mod guard;
 mod intake;
+mod offer;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{CompletenessRecord, Instant, NodeId, Role, TopicId, WriteAccess};
+use osier_core::{CompletenessRecord, Instant, NodeId, Role, Timestamp, TopicId, WriteAccess};
 use osier_policy::{Rank, Standing};
 use osier_roster::{Halt, Log};
 use osier_status::{BehindCause, RosterError};
 
+pub(crate) use self::collect::TopicNews;
 pub(super) use self::intake::Screening;
-use self::{doubt::Doubt, intake::Intake};
+use self::{collect::Collection, doubt::Doubt, intake::Intake, offer::Offers};
 use crate::{
     audience::Audience,
     authors::Authors,
@@ -29,6 +33,7 @@ use crate::{
     input::TopicSetup,
     output::Output,
     reason,
+    space::CAN_SEQUENCE,
     timeline::TimelineVerdict,
     topic::{Topic, completion::completeness::Declaration, sessions::result::SessionResult},
 };
@@ -45,6 +50,8 @@ pub(crate) struct Closed {
     is_ahead_of_applications: bool,
     intake: Intake,
     doubt: Doubt,
+    offers: Offers,
+    collection: Collection,
 }
 
 /// What a space tells its topics.
@@ -57,8 +64,8 @@ pub(crate) enum Directive {
     Freeze(Freeze),
     /// This node has founded the space that the topic controls.
     Found,
-    /// The owner has declared lost what this node lacks.
-    Declare,
+    /// The owner has declared lost what this node lacks, at this time.
+    Declare(Timestamp),
     /// Drain the archives again.
     Resync,
 }
@@ -82,6 +89,8 @@ impl Closed {
             narrowed_at: now,
             is_ahead_of_applications: false,
             intake: Intake::new(&mut setup.notes),
+            offers: Offers::new(setup.notes.has_set_aside),
+            collection: Collection::default(),
             doubt: Doubt::new(std::mem::take(&mut setup.notes.partial_chains), now),
         }))
     }
@@ -166,9 +175,46 @@ impl Topic {
         }
     }
 
+    /// Runs after every event.
+    pub(super) fn tend_closed(&mut self, cx: &mut Context<'_>) {
+        self.make_offer(cx);
+        if CAN_SEQUENCE {
+            self.watch_office(cx.me);
+        }
+    }
+
+    /// A commit has put entries in quarantine.
+    pub(super) fn on_set_aside(&mut self) {
+        if let Some(closed) = &mut self.closed {
+            closed.offers.note_set_aside();
+            closed.collection.note_set_aside();
+        }
+    }
+
+    fn upgraded_log(&self) -> Option<&Arc<Log>> {
+        self.closed
+            .as_ref()?
+            .log
+            .as_ref()
+            .filter(|log| log.roster().is_upgraded())
+    }
+
     pub(super) fn on_directive(&mut self, directive: Directive, cx: &mut Context<'_>) {
         match directive {
-            Directive::Follow(log) => self.follow_roster(&log, cx),
+            Directive::Follow(log) => {
+                let swarm = self.swarm();
+                if self.upgraded_log().is_none() && log.roster().is_upgraded() {
+                    self.end_subscribers(cx);
+                }
+                self.follow_roster(&log, cx);
+                if self.swarm() != swarm && self.is_in_swarm() {
+                    cx.push(Output::JoinGossip {
+                        topic: cx.topic,
+                        swarm: self.swarm(),
+                        bootstrap: self.addresses_of(&self.recent_peers()),
+                    });
+                }
+            }
             Directive::Published => {
                 if let Some(closed) = &mut self.closed {
                     closed.is_ahead_of_applications = false;
@@ -180,9 +226,9 @@ impl Topic {
                 self.save_notes(cx);
                 self.facts_changed = true;
             }
-            Directive::Declare
+            Directive::Declare(_)
                 if self.vouches_for_itself(cx.me) && self.completion.is_complete() => {}
-            Directive::Declare => self.declare(None, Declaration::Complete, cx),
+            Directive::Declare(time) => self.declare(None, Declaration::Complete, time, cx),
             Directive::Resync => self.fall_behind(BehindCause::Gap, cx),
         }
     }

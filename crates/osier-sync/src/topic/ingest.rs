@@ -37,6 +37,8 @@ pub(super) enum Origin {
     Subscription(NodeId, Box<LogEnd>),
     /// A light node's batch, with the entries to gossip for it.
     Delivered((NodeId, SessionKey), Vec<Verified<Entry>>),
+    /// A batch of an offer.
+    Offered((NodeId, SessionKey)),
     /// The final resume token of a drained session.
     Token(NodeId, Token),
     /// The end of a read that verified a bucket.
@@ -131,6 +133,7 @@ impl Topic {
             Origin::Declared(_, record, what) => {
                 notes.extend(self.declaration_notes(*record, *what));
             }
+            Origin::Offered(_) => notes.push(Note::SetAside),
             Origin::Edit(_, edit) => cache = Some(edit.clone()),
             Origin::BucketRead(..) | Origin::Subscription(..) | Origin::Roster => {}
             Origin::Notes | Origin::Ledger => notes.push(Note::Completeness(self.completeness)),
@@ -299,7 +302,7 @@ impl Topic {
         };
         let mut opened_holes = false;
         let mut missed = false;
-        let mut withheld = std::mem::take(&mut pending.screening.turned_away);
+        let mut withheld = pending.screening.turned_away.clone();
         let mut dropped = Vec::new();
         let mut missing_text = None;
         let sent = pending.links.len() as u64;
@@ -310,6 +313,9 @@ impl Topic {
             missing_text = report.missing_text;
             // What was neither appended nor withheld was already here, or lies below the floor.
             known = sent.saturating_sub((report.appended.len() + report.withheld.len()) as u64);
+            if !report.withheld.is_empty() || !report.removed.is_empty() {
+                self.on_set_aside();
+            }
             withheld.append(&mut report.withheld);
             if matches!(pending.origin, Origin::Own(_)) {
                 dropped = not_appended(&pending, &report, &withheld);
@@ -342,6 +348,10 @@ impl Topic {
             Origin::Delivered(session, to_gossip) => {
                 self.session_stored(session, 0, Ok(withheld), cx);
                 self.gossip_own(to_gossip, cx);
+                self.schedule_hole_check(cx);
+            }
+            Origin::Offered(session) => {
+                self.session_stored(session, 0, Ok(pending.screening.turned_away), cx);
                 self.schedule_hole_check(cx);
             }
             Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
@@ -454,7 +464,9 @@ impl Topic {
                 }
                 self.write_own(cx);
             }
-            Origin::Edit(Some(session), _) | Origin::Delivered(session, _) => {
+            Origin::Edit(Some(session), _)
+            | Origin::Delivered(session, _)
+            | Origin::Offered(session) => {
                 self.session_stored(session, 0, Err(()), cx);
             }
             Origin::Edit(None, _) => self.facts_changed = true,

@@ -85,6 +85,13 @@ impl Topic {
             && self.decides_cuts(me)
     }
 
+    /// The first own entry that no archive will take, if this node has lost write access.
+    pub(crate) fn first_undelivered(&self, me: NodeId) -> Option<Seq> {
+        self.write_denial(me)
+            .filter(|_| self.grant_of(me) == Some(false))?;
+        self.revoked_after(me).map_or(Some(Seq::FIRST), Seq::next)
+    }
+
     /// Whether an entry stops being pending once this node has it.
     pub(super) fn confirms_entries(&self, node: NodeId) -> bool {
         self.keeps_entries(node) && self.decides_cuts(node)

@@ -195,6 +195,7 @@ impl Topic {
             log_ends: timeline.log_ends(),
             clock_lag,
             archived: self.archived(cx.me),
+            first_undelivered: self.first_undelivered(cx.me),
             authors: self.authors(),
         }
     }

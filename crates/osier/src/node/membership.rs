@@ -13,8 +13,10 @@ use super::{Osier, TOPICS_MAX};
 use crate::{
     error::{Error, Result},
     join_options::JoinOptions,
+    leftover::LastCopies,
     light::{JoinRole, LIGHT_ENTRIES},
     page::{self, blocking},
+    pending::await_delivery,
     record,
     topic::Topic,
 };
@@ -201,11 +203,13 @@ impl Osier {
         let running = self.inner.running();
         let id = ticket.topic();
         if known.is_none() && self.inner.has_left(id)? {
+            let ticket = ticket.clone();
             let store = self.inner.store()?;
             let record = record.clone();
             let save = move || {
                 store.set_topic_with(id, &record, settings)?;
-                Ok(store.lose_completeness(&[id].into())?)
+                store.lose_completeness(&[id].into())?;
+                Ok(store.restore_leftover(&ticket)?)
             };
             blocking(save).await?;
         }
@@ -271,9 +275,17 @@ impl Osier {
     /// Leaves a topic and deletes its local history. A node that has written in it, and joins again,
     /// holds back writes until it has fetched its entries.
     ///
+    /// An archive in reach first gets up to ten seconds to confirm what is pending. What it has not stays in
+    /// [`Osier::leftovers`].
+    ///
     /// # Errors
     /// If the topic is unknown, a space lists it, or the store cannot be written.
     pub async fn leave(&self, id: TopicId) -> Result<()> {
+        self.leave_and(id, LastCopies::Keep).await
+    }
+
+    #[doc(hidden)]
+    pub async fn leave_and(&self, id: TopicId, last_copies: LastCopies) -> Result<()> {
         if self.topic(id)?.ticket.closed_space() == Some(id) {
             return Err(Error::invalid(
                 "this topic holds the roster of a closed space; leave the space instead",
@@ -284,10 +296,17 @@ impl Osier {
             let space = space.name().to_owned();
             return Err(Error::Listed { topic: id, space });
         }
-        self.remove_topic(id).await
+        if last_copies == LastCopies::Keep {
+            await_delivery(&[self.topic(id)?]).await;
+        }
+        self.remove_topic(id, last_copies).await
     }
 
-    pub(crate) async fn remove_topic(&self, id: TopicId) -> Result<()> {
+    pub(crate) async fn remove_topic(&self, id: TopicId, last_copies: LastCopies) -> Result<()> {
+        let topic = self
+            .topic(id)
+            .ok()
+            .filter(|_| last_copies == LastCopies::Keep);
         let inner = Arc::clone(&self.inner);
         // Spawned so that cancellation cannot leave the topic half removed.
         let leaving = async move {
@@ -296,6 +315,15 @@ impl Osier {
                 node.close(id).await?;
                 node.forget_roster(id);
             }
+            if let Some(topic) = topic
+                && let Err(error) = topic.keep_last_copies().await
+            {
+                // A call that fails has no effect.
+                if let (Some(node), Some(record)) = (inner.running(), inner.store()?.topic(id)?) {
+                    node.open(record).await?;
+                }
+                return Err(error);
+            }
             inner.buckets.forget(id)?;
             let store = inner.store()?;
             let node = Arc::clone(&inner);
@@ -303,7 +331,7 @@ impl Osier {
             let remove = move || {
                 // A topic that cannot be read must still be removable.
                 let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
-                if !matches!(own, Ok(None)) {
+                if !matches!(own, Ok(None)) || !store.leftover(id)?.entries.is_empty() {
                     node.remember_left(id)?;
                 }
                 Ok(store.remove_topic(id)?)

@@ -3,7 +3,7 @@
 //! | module | contents |
 //! | --- | --- |
 //! | this one | reading the roster, and what it means for a topic |
-//! | `roster` | what applications see of it |
+//! | `roster`, `lost` | what applications see of it |
 //! | `entry` | founding a space, and joining by a link |
 //! | `links` | invites, device links and recovery links |
 //! | `manage` | members, devices and topics |
@@ -16,6 +16,7 @@ mod entry;
 mod follow;
 mod hosting;
 mod links;
+mod lost;
 mod manage;
 mod retractions;
 mod roster;
@@ -23,7 +24,7 @@ mod servers;
 
 use std::sync::Arc;
 
-use osier_core::{Manifest, MemberId, NodeId, RecordHash, Ticket, Writing};
+use osier_core::{Manifest, MemberId, NodeId, RecordHash, Ticket, Timestamp, Writing};
 use osier_roster::{Change, Log, Writers};
 use osier_runtime::{stored_roster, topic_ticket};
 use osier_status::{CommandError, RosterError};
@@ -33,6 +34,7 @@ use osier_sync::{Authors, RosterCommand};
 pub(super) use self::retractions::AdminRetractions;
 pub use self::roster::{
     Halt, Invite, LostChange, Member, MemberRole, Membership, Roster, RosterTopic, RosterWatch,
+    SetAside,
 };
 use crate::{Error, NodeError, Osier, Result, Space, Topic, node::JoinPlan};
 
@@ -45,6 +47,9 @@ pub struct RosterAccess {
     /// Whether the roster keeps the topic from this node.
     pub is_barred: bool,
     pub sequencer: NodeId,
+    pub lost_before: Option<Timestamp>,
+    /// The entries that wait for an admin.
+    pub set_aside: u64,
 }
 
 impl Space {
@@ -139,8 +144,26 @@ impl Topic {
                 halt,
                 is_barred: !log.may_receive(self.id(), me) || halt == Some(Halt::Superseded),
                 sequencer: log.roster().sequencer(),
+                set_aside: log
+                    .roster()
+                    .set_aside(self.id())
+                    .filter(|(.., is_dismissed)| !is_dismissed)
+                    .fold(0, |sum, (_, entries, _)| entries.saturating_add(sum)),
+                lost_before: self.lost_before(log.roster()),
             }
         }))
+    }
+
+    /// The control topic speaks for the whole space.
+    fn lost_before(&self, roster: &osier_roster::Roster) -> Option<Timestamp> {
+        if self.ticket.closed_space() == Some(self.id()) {
+            return roster
+                .topics()
+                .values()
+                .filter_map(|topic| topic.loss.before())
+                .max();
+        }
+        roster.topics().get(&self.id())?.loss.before()
     }
 
     /// In a closed space, [`Writing::Open`] means that all its readers write.

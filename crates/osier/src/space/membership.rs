@@ -7,8 +7,10 @@ use super::Space;
 use crate::{
     error::{Error, Result},
     join_options::JoinOptions,
+    leftover::LastCopies,
     light::JoinRole,
     node::{JoinPlan, Osier},
+    pending::await_delivery,
     topic::Topic,
 };
 
@@ -137,23 +139,33 @@ impl Space {
     /// Leaves the space and its topics, and deletes their local history. A topic stays if another
     /// space of this node lists it.
     ///
-    /// A closed space's roster does not change. [`Space::end_membership`] changes it.
+    /// A closed space's roster does not change. [`Space::end_membership`] changes it. Pending messages and an unsaved
+    /// recovery link stay in [`Osier::leftovers`], as for [`Osier::leave`].
     ///
     /// # Errors
     /// If the space was left, another space lists it, or the store cannot be written. A second call
     /// goes on where the first has failed.
     pub async fn leave(&self) -> Result<()> {
+        self.leave_and(LastCopies::Keep).await
+    }
+
+    #[doc(hidden)]
+    pub async fn leave_and(&self, last_copies: LastCopies) -> Result<()> {
+        if last_copies == LastCopies::Keep {
+            await_delivery(&self.topics_only_here()?).await;
+        }
         let _guard = self.node.inner.spaces.membership.lock().await;
         self.node.space(self.id())?;
         if self.listed_elsewhere()?.contains(&self.id()) {
             // This refuses, and names the other space.
             return self.node.leave(self.id()).await;
         }
+        self.keep_recovery_link().await?;
         // The control topic goes last, because its list says what else there is to leave.
         for topic in self.topics_only_here()? {
-            self.node.remove_topic(topic.id()).await?;
+            self.node.remove_topic(topic.id(), last_copies).await?;
         }
-        self.node.remove_topic(self.id()).await
+        self.node.remove_topic(self.id(), last_copies).await
     }
 
     pub(crate) fn joined_topics(&self) -> Result<Vec<Topic>> {

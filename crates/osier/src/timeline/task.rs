@@ -41,6 +41,7 @@ pub(super) struct Task {
     engine: Option<(TimelineFeed, EventStream)>,
     topic: TopicId,
     requests: watch::Receiver<Request>,
+    discards: watch::Receiver<()>,
     /// The last request that the composer has seen.
     request: Request,
     /// The last that the engine has seen.
@@ -72,12 +73,14 @@ impl Task {
         let mut composer = Composer::new(topic.inner.id(), topic.authors()?, wanted.clone());
         if engine.is_none() {
             composer.archived = topic.stored_archived().await?;
+            composer.first_undelivered = topic.stored_first_undelivered().await?;
         }
         Ok(Self {
             node: Arc::downgrade(&topic.inner),
             engine,
             topic: topic.id(),
             requests,
+            discards: topic.inner.discards.subscribe(),
             request,
             wanted,
             composer: Arc::new(Mutex::new(composer)),
@@ -122,6 +125,10 @@ impl Task {
         };
         let event = tokio::select! {
             requested = self.requests.changed() => return requested.is_ok(),
+            Ok(()) = self.discards.changed() => {
+                self.news.has_removals = true;
+                return true;
+            }
             () = sleep(LOOK_AGAIN_EVERY), if is_timed => return true,
             event = engine => event,
         };
@@ -194,6 +201,7 @@ impl Task {
                 topic_phase: self.phase,
                 away: composition.away,
                 withheld_labels: composition.withheld_labels,
+                lost_before: self.composer.lock().lost_before(self.topic),
             },
             place: composition.place,
             revision: self.request.revision,

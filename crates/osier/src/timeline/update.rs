@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::Away;
+use osier_core::{Away, Timestamp};
 use osier_session::{Mark, ReadMark, UnreadCount};
 use osier_status::TopicPhase;
 use osier_sync::{Message, Unproven, Values};
@@ -50,6 +50,8 @@ pub struct TimelineStatus {
     /// The topic's values that a member has passed on without their label, so that nobody knows what they are
     /// about. Counted only if values were asked for.
     pub withheld_labels: u64,
+    /// In a closed space: messages from before this time may have been lost with a server. No proof covers those.
+    pub lost_before: Option<Timestamp>,
 }
 
 impl TimelineStatus {

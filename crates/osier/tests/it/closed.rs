@@ -1,6 +1,7 @@
 //! Closed spaces between nodes on loopback (`specs/23-closed-spaces.md`).
 
 mod devices;
+mod leaving;
 mod members;
 mod servers;
 

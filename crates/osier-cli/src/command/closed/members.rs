@@ -15,16 +15,16 @@ pub(super) fn run(context: &Context, space: &str, follow: bool) -> Result {
     let path = space::path(space) + "/roster";
     if !follow {
         let roster: Roster = context.connect()?.get(&path)?;
-        return out.print(&roster, render(out, &roster));
+        return out.print(&roster, render(out, space, &roster));
     }
     let handle = |roster: Roster| {
-        out.print(&roster, render(out, &roster) + "\n")?;
+        out.print(&roster, render(out, space, &roster) + "\n")?;
         Ok(false)
     };
     watch::follow(context, &(path + "/events"), |_| None, handle)
 }
 
-fn render(out: Output, roster: &Roster) -> String {
+fn render(out: Output, space: &str, roster: &Roster) -> String {
     let summary = format!(
         "{}\nThe server is {}. The archives, which can read every topic: {}.",
         one_line(&roster.text),
@@ -49,7 +49,37 @@ fn render(out: Output, roster: &Roster) -> String {
         });
         parts.push(table::render(out, ["lost with a server"], rows));
     }
+    if !roster.set_aside.is_empty() {
+        parts.push(set_aside(out, roster));
+    }
+    parts.extend(super::notice::of_roster(space, roster));
     parts.join("\n\n")
+}
+
+fn set_aside(out: Output, roster: &Roster) -> String {
+    let rows = roster.set_aside.iter().map(|listed| {
+        let topic = roster.topics.iter().find(|topic| topic.id == listed.topic);
+        let (tone, state) = if listed.dismissed {
+            (Tone::Plain, "dismissed")
+        } else {
+            (Tone::Warn, "undecided")
+        };
+        (
+            tone,
+            [
+                listed.entries.to_string(),
+                or_dash(topic.map(|topic| topic.name.clone())),
+                listed.device.short().to_owned(),
+                listed.member.short().to_owned(),
+                state.to_owned(),
+            ],
+        )
+    });
+    table::render(
+        out,
+        ["set aside", "topic", "device", "member", "state"],
+        rows,
+    )
 }
 
 fn members(out: Output, roster: &Roster) -> String {

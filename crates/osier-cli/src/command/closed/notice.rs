@@ -1,8 +1,12 @@
 //! What `osier status` says of a closed space. Its history can be complete although nobody can write or be removed.
 
-use osier_api::{Roster, RosterHalt, Topic};
+use osier_api::{Hex, Roster, RosterHalt, RosterRole, Topic};
 
-use crate::{client::Client, command::space, text::one_line};
+use crate::{
+    client::Client,
+    command::space,
+    text::{list, one_line},
+};
 
 /// `control` is the control topic of a closed space.
 pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String> {
@@ -22,11 +26,56 @@ pub(in crate::command) fn notices(node: &Client, control: &Topic) -> Vec<String>
             "{name}: `osier space members {id}` lists what was lost, and `osier space accept-losses {id}` accepts it."
         ));
     }
+    notices.extend(
+        of_roster(control.id.short(), &roster)
+            .iter()
+            .map(|text| format!("{name}: {text}")),
+    );
     // The status of a topic that is not complete has been printed already.
     let is_untold = roster.halt.is_none() && control.why.is_none();
     let mut away = control.status.away.iter();
     if is_untold && away.any(|away| away.node == roster.server) {
         notices.push(format!("{name}: {}", one_line(&control.status.text)));
+    }
+    notices
+}
+
+/// What a lost server has left behind. Only those who can act are told how.
+pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
+    let me = roster
+        .members
+        .iter()
+        .find(|member| Some(&member.id) == roster.me.as_ref());
+    let role = me.map_or(RosterRole::Member, |member| member.role);
+    let mut notices = Vec::new();
+    if let Some(before) = roster
+        .topics
+        .iter()
+        .filter_map(|topic| topic.lost_before)
+        .max()
+    {
+        notices.push(format!(
+            "Messages from before {} may have been lost with a server.",
+            osier_api::time(before)
+        ));
+        if role == RosterRole::Owner {
+            notices.push(format!("Members see this until the old server has handed over a whole history, or you run `osier space dismiss-loss {space}`."));
+        }
+    }
+    if role == RosterRole::Member {
+        return notices;
+    }
+    for removal in &roster.suspended {
+        notices.push(format!("Suspended, because on a lost server {}. Repeat that; the owner lifts all suspensions with `osier space accept-losses {space} --recovery-link LINK`.", removal.text));
+    }
+    for listed in roster.set_aside.iter().filter(|listed| !listed.dismissed) {
+        let (topic, device, count) = (listed.topic.short(), listed.device.short(), listed.entries);
+        notices.push(format!("Messages of the removed device {device} have turned up, and are not shown. If you trust them, run `osier space settle {space} {topic} {device} --take {count}`."));
+    }
+    if let Some(nodes) = list(roster.outdated.iter().map(Hex::short)) {
+        notices.push(format!(
+            "These nodes run release 0.3.0, and get nothing until they are upgraded: {nodes}."
+        ));
     }
     notices
 }

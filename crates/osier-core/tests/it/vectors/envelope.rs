@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 46] = [
+const DOMAINS: [Domain; 48] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -72,6 +72,8 @@ const DOMAINS: [Domain; 46] = [
     Domain::RecordHash,
     Domain::RequestHash,
     Domain::Cuts,
+    Domain::RecordExtension,
+    Domain::ClosedSwarm,
     Domain::ClosedTopic,
     Domain::LinkSigning,
     Domain::LinkProof,

@@ -53,6 +53,16 @@ pub(super) async fn apply(space: &Space, change: &RosterChange) -> ApiResult<()>
         }
         RosterAction::Move => space.move_to(&server()?, recovery.as_ref()).await,
         RosterAction::HandOver => space.hand_over(member()?, recovery.as_ref()).await,
+        RosterAction::Upgrade => space.upgrade(recovery.as_ref()).await,
+        RosterAction::TakeSetAside | RosterAction::DismissSetAside => {
+            let mut set_aside =
+                resolve::roster::set_aside(&roster, topic()?, text(change.node.as_ref()))?;
+            set_aside.entries = change.entries.unwrap_or_default();
+            space
+                .settle(&set_aside, action == RosterAction::TakeSetAside)
+                .await
+        }
+        RosterAction::DismissLoss => space.dismiss_loss().await,
         RosterAction::AcceptLosses => space.accept_losses(recovery.as_ref()).await,
     };
     Ok(done?)
@@ -64,7 +74,7 @@ const fn fields_of(action: RosterAction) -> (&'static [&'static str], &'static [
         RosterAction::RemoveMember => (&["member"], &["keep_invites"]),
         RosterAction::SetRole => (&["member", "role"], &[]),
         RosterAction::KeepDevices => (&["devices"], &[]),
-        RosterAction::Quit => (&[], &[]),
+        RosterAction::Quit | RosterAction::DismissLoss => (&[], &[]),
         RosterAction::CloseInvite => (&["invite"], &[]),
         RosterAction::AddReader | RosterAction::RemoveReader => (&["topic", "member"], &[]),
         RosterAction::RenameTopic => (&["topic", "name"], &[]),
@@ -72,7 +82,10 @@ const fn fields_of(action: RosterAction) -> (&'static [&'static str], &'static [
         RosterAction::RemoveArchive => (&["node"], &[]),
         RosterAction::Move => (&["server"], &["recovery_link"]),
         RosterAction::HandOver => (&["member"], &["recovery_link"]),
-        RosterAction::AcceptLosses => (&[], &["recovery_link"]),
+        RosterAction::TakeSetAside | RosterAction::DismissSetAside => {
+            (&["topic", "node", "entries"], &[])
+        }
+        RosterAction::AcceptLosses | RosterAction::Upgrade => (&[], &["recovery_link"]),
     }
 }
 
@@ -90,6 +103,7 @@ fn check_fields(change: &RosterChange) -> ApiResult<()> {
         ("name", change.name.is_some()),
         ("server", change.server.is_some()),
         ("node", change.node.is_some()),
+        ("entries", change.entries.is_some()),
         ("recovery_link", change.recovery_link.is_some()),
     ] {
         let is_needed = needed.contains(&field);

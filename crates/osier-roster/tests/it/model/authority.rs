@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{LinkKey, MemberId, NodeId, TopicId, WriteAccess, testing::secret};
+use osier_core::{Cut, LinkKey, MemberId, NodeId, TopicId, WriteAccess, testing::secret};
 use osier_roster::{Change, Log, MemberRole, Readers, Refusal, Rejection, Request, Writers};
 use proptest::{collection::vec, prelude::*};
 
@@ -443,13 +443,10 @@ impl Step<'_> {
     }
 
     fn check_writers(&self) {
-        let cut = WriteAccess::UpTo(Some(last_entry(&self.world.club.log)));
+        let cut = WriteAccess::UpTo(Cut::plain(Some(last_entry(&self.world.club.log))));
+        let never = WriteAccess::UpTo(Cut::default());
         for (pair, access) in &self.after.writes {
-            let earlier = self
-                .before
-                .writes
-                .get(pair)
-                .unwrap_or(&WriteAccess::UpTo(None));
+            let earlier = self.before.writes.get(pair).unwrap_or(&never);
             let is_right = match (earlier, access) {
                 (_, WriteAccess::All) => self.after.served.contains(pair),
                 (WriteAccess::All, WriteAccess::UpTo(_)) => *access == cut,

@@ -3,7 +3,10 @@
 use osier_core::{Checkpoint, Currency, StateHash, StoreId, Tips, Version};
 
 use super::*;
-use crate::{Checkpoints, Evidence, PeerAddress, SessionOutput, testing::MemorySource};
+use crate::{
+    Checkpoints, Evidence, PeerAddress, SessionOutput, WIRE_VERSION_AUDIT, WIRE_VERSION_REFRESH,
+    testing::MemorySource,
+};
 
 pub(super) const REQUEST: usize = 0;
 pub(super) const ANSWER: usize = 1;
@@ -16,6 +19,8 @@ const NOW: Instant = Instant::START;
 pub(super) struct Case {
     pub(super) pair: PairConfig,
     pub(super) order: RefreshOrder,
+    /// The provider's newest. Without audits, each flight has a fixed place.
+    pub(super) version: u16,
     /// The control records that the provider has for the client.
     pub(super) records: Vec<EntryHash>,
     /// The entries that the provider's store rejects.
@@ -84,8 +89,10 @@ impl Case {
                 starts_over: false,
                 outbox: Seq::FIRST,
                 may_write: true,
+                own_record: None,
                 retracts_first: false,
             },
+            version: WIRE_VERSION_REFRESH,
             records: Vec::new(),
             withheld: Vec::new(),
             client_stores: true,
@@ -147,7 +154,8 @@ impl Case {
     }
 
     fn accept(&self, first: Message) -> Result<RefreshProvider, Refuse> {
-        let (hello, _) = first.into_hello().unwrap();
+        let (mut hello, _) = first.into_hello().unwrap();
+        hello.token.take_if(|_| self.version < WIRE_VERSION_AUDIT);
         assert!(hello.asks_for_refresh());
         let mut config = self.pair.provider_config();
         config.records.clone_from(&self.records);

@@ -109,6 +109,10 @@ fn a_rejection_withdraws_only_offered_entries_of_others() {
         held: 11,
         rejected: hashes(&lacked[1..]),
         own_rejected: vec![seq(2)],
+        quarantine: QuarantineEdit {
+            rejected: hashes(&lacked[1..]),
+            ..QuarantineEdit::default()
+        },
         ..stale().run().result()
     };
     assert_eq!(outcome.result(), expected);

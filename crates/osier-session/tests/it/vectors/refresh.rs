@@ -66,3 +66,36 @@ pub(super) fn messages() -> Vec<Value> {
         vector("Receipt", &kind(27).then(&enveloped::<Receipt>(&receipt))),
     ]
 }
+
+/// LGT-18.
+pub(super) fn audit_messages() -> Vec<Value> {
+    let audit = kind(35)
+        .field("one span", [1])
+        .field("author", secret(1).node_id().as_bytes())
+        .field("first seq", [3])
+        .field("count", [2])
+        .field("digest", [0xd1; 16]);
+    let audited = kind(36)
+        .field("one span differs", [1])
+        .field("its number", [0])
+        .field("one entry", [1])
+        .field("hash", [0xaa; 32])
+        .field("erased items", [1])
+        .field("its author is revoked", [1])
+        .field("a last entry", [1])
+        .field("seq", [3])
+        .field("nothing is discarded", [0]);
+    vec![
+        vector("Version", &kind(34).field("version", [11])),
+        vector("Audit", &audit),
+        vector("Audited", &audited),
+        vector(
+            "Offer",
+            &kind(37)
+                .field("author", [0xa0; 32])
+                .field("one entry", [1])
+                .field("seq", [3])
+                .field("hash", [0xe7; 32]),
+        ),
+    ]
+}

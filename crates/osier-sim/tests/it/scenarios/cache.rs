@@ -184,9 +184,9 @@ fn a_light_node_tells_a_restored_archive_of_its_earlier_store() {
     no_violation(&world);
 }
 
-/// `LGT-9`: its messages stay pending for good, so its status must say why.
+/// `LGT-9`: without it, its messages would stay pending for good.
 #[test]
-fn a_light_node_whose_grant_was_declared_lost_names_the_archive_that_refuses_it() {
+fn a_light_node_returns_its_grant_to_an_archive_that_has_lost_it() {
     let mut world = tuned(one_archive(), |knobs| knobs.granted = 1);
     world.start(OWNER);
     outgrow_the_cache(&mut world);
@@ -199,14 +199,15 @@ fn a_light_node_whose_grant_was_declared_lost_names_the_archive_that_refuses_it(
     world.publish_control(OWNER, 0, &grant);
     world.start(LIGHT);
     world.run_for(10 * SEC);
+    outgrow_the_cache(&mut world);
+    world.run_for(30 * SEC);
     restore_the_owner(&mut world);
     world.declare_complete(OWNER, 0);
 
     world.publish(LIGHT, 0, 2);
     world.run_for(30 * SEC);
     let detail = world.detail(LIGHT, 0).unwrap();
-    assert_eq!(detail.pending_entries, 2);
-    assert_eq!(detail.refused_by, Some(world.node_id(OWNER)));
+    assert_eq!((detail.pending_entries, detail.refused_by), (0, None));
     no_violation(&world);
 }
 

@@ -519,7 +519,7 @@ fn grant(world: &mut World, node: usize, rank: u16, role: Role) {
 
 /// `LGT-9`: the backup is older than the writer's grant.
 #[test]
-fn a_message_that_a_rolled_back_archive_rejects_is_pending_again() {
+fn a_writer_returns_its_grant_to_a_restored_archive() {
     let mut world = granted(vec![NodeSpec::archive(), NodeSpec::light(KEPT)]);
     world.start(LIGHT);
     world.act(&Action::BackUp { node: ARCHIVE });
@@ -532,8 +532,8 @@ fn a_message_that_a_rolled_back_archive_rejects_is_pending_again() {
     world.restore(ARCHIVE);
     world.start(ARCHIVE);
     world.run_for(60 * SEC);
-    assert_eq!(entries(&world, ARCHIVE), 2 * KEPT);
-    assert_eq!(world.pending(LIGHT, 0), Some(3));
+    assert_eq!(entries(&world, ARCHIVE), 2 * KEPT + 4);
+    assert_eq!(world.pending(LIGHT, 0), Some(0));
 }
 
 /// `LGT-7`.

@@ -211,6 +211,9 @@ fn an_archive_that_has_missed_a_revocation_confirms_nothing_beyond_it() {
     assert_eq!(entries(&world, archive), 3);
     world.run_for(2_100 * MS);
     no_violation(&world);
+    let window = world.open_timeline(light, 0, None, 1);
+    let message = &world.screen(window).messages[0];
+    assert!(message.is_pending && message.is_undelivered);
     assert_eq!(world.pending(light, 0), Some(1));
 }
 
@@ -270,8 +273,15 @@ fn what_a_revocation_has_kept_does_not_stay_pending() {
 
     world.start(archive);
     world.run_for(60 * SEC);
-    assert_eq!(world.pending(light, 0), Some(2));
-    world.stop(archive);
-    world.start(owner);
-    clears(&mut world, light, 120 * SEC);
+    let authors = world
+        .stamps(archive, 0)
+        .into_iter()
+        .map(|(author, _)| author);
+    assert_eq!(
+        authors
+            .filter(|author| *author == world.node_id(light))
+            .count(),
+        2
+    );
+    assert_eq!(world.pending(light, 0), Some(0));
 }

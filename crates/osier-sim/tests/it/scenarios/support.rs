@@ -176,3 +176,21 @@ pub(crate) fn alone_with_liar(lie: Lie, tune: impl FnOnce(&mut Knobs)) -> World 
     world.start(1);
     world
 }
+
+/// An archive and these members, five seconds after their start.
+pub(crate) fn running(members: &[NodeSpec], tune: impl FnOnce(&mut Knobs)) -> World {
+    let mut world = tuned([&[NodeSpec::archive()], members].concat(), tune);
+    start_all(&mut world);
+    world.run_for(5 * SEC);
+    world
+}
+
+/// Publishes messages with different times, and waits until they have spread.
+pub(crate) fn write(world: &mut World, node: usize, messages: u64) {
+    for _ in 0..messages {
+        world.publish(node, 0, 1);
+        world.run_for(10 * MS);
+    }
+    world.run_for(5 * SEC);
+    no_violation(world);
+}

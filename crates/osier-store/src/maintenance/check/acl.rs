@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{NodeId, RevocationPoint, WriteAccess};
+use osier_core::NodeId;
 
 use super::TopicCheck;
 use crate::{
     acl,
-    acl::{access, quarantine},
+    acl::{access, access::AccessRow, quarantine, walk::Walk},
     error::Result,
     schema::row::HeadRow,
     topic::control,
@@ -17,40 +17,31 @@ impl TopicCheck<'_> {
     pub(super) fn check_acl(&mut self) -> Result<()> {
         let no = self.no;
         let tables = self.tables;
+        let total = quarantine::usage(tables, no, &quarantine::TOTAL)?;
+        self.compare_rows(&tables.waiting, total.entries.into())?;
         let Some(owner) = acl::owner(tables, no)? else {
-            self.compare_rows(&tables.writer, 0)?;
-            return self.compare_rows(&tables.waiting, 0);
+            return self.compare_rows(&tables.writer, 0);
         };
-        let revoked = if owner == NodeId::NOBODY {
-            // The engine compares these rows with the roster whenever it opens the topic.
-            let point = |(node, access)| match access {
-                WriteAccess::All => (node, None),
-                WriteAccess::UpTo(last) => (node, Some(RevocationPoint::new(last))),
-            };
-            access::of_roster(tables, no)?
-                .into_iter()
-                .map(point)
-                .collect()
-        } else {
-            self.check_access_rows()?
-        };
+        // The engine compares the rows of a closed topic with the roster whenever it opens the topic.
+        if owner != NodeId::NOBODY {
+            self.check_access_rows()?;
+        }
         for (author, head) in tables.heads(no)? {
-            match revoked.get(&author).copied() {
+            match access::read(tables, no, &author)? {
                 _ if author == owner || tables.is_cache(no)? => {}
                 None => self.inconsistent(format!("{} has entries and no grant", author.short())),
                 // A replay node may have pruned the links that this check follows.
-                Some(Some(point)) if self.stats.floor.is_none() => {
-                    self.check_revoked(author, &head, point)?;
+                Some(row) if self.stats.floor.is_none() => {
+                    self.check_revoked(author, &head, &row)?;
                 }
                 Some(_) => {}
             }
         }
-        let total = quarantine::usage(tables, no, &quarantine::TOTAL)?;
-        self.compare_rows(&tables.waiting, total.entries.into())
+        Ok(())
     }
 
-    /// Compares the rows with the control records, and returns where each revocation begins.
-    fn check_access_rows(&mut self) -> Result<BTreeMap<NodeId, Option<RevocationPoint>>> {
+    /// Compares the rows with the control records.
+    fn check_access_rows(&mut self) -> Result<()> {
         let no = self.no;
         let tables = self.tables;
         // Records are in chain order, so each node's latest one wins.
@@ -65,27 +56,26 @@ impl TopicCheck<'_> {
                 Some((expected.record, expected.revoked.is_none())),
             );
         }
-        Ok(latest
-            .into_iter()
-            .map(|(node, row)| (node, row.revoked))
-            .collect())
+        Ok(())
     }
 
-    fn check_revoked(
-        &mut self,
-        author: NodeId,
-        head: &HeadRow,
-        mut point: RevocationPoint,
-    ) -> Result<()> {
+    fn check_revoked(&mut self, author: NodeId, head: &HeadRow, row: &AccessRow) -> Result<()> {
         let no = self.no;
         let tables = self.tables;
-        let on_chain = acl::follow_chain(tables, no, author, &mut point, std::iter::empty())?;
-        let stored = access::read(tables, no, &author)?.and_then(|row| row.revoked);
-        let what = format!("revocation point of {}", author.short());
-        self.compare(&what, stored, Some(point));
-        for row in tables.chain(no, head.number, point.next().0..=u64::MAX)? {
-            let hash = tables.hash_at(no, row?.1)?;
-            if !on_chain.contains(&hash) {
+        let Some(stored) = Walk::read(tables, no, &author, row)? else {
+            return Ok(());
+        };
+        let mut walk = stored.restarted();
+        let on_chain = walk.follow(tables, no, author, &[])?;
+        self.compare(
+            &format!("revocation point of {}", author.short()),
+            &stored,
+            &walk,
+        );
+        for row in tables.chain(no, head.number, 0..=u64::MAX)? {
+            let (seq, lsn) = row?;
+            let hash = tables.hash_at(no, lsn)?;
+            if !on_chain.contains(&hash) && !walk.tolerates(seq, hash, 0) {
                 self.inconsistent(format!("{hash:?} is revoked but still stored"));
             }
         }

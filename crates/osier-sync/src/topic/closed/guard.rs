@@ -1,7 +1,7 @@
 //! The engine's ways out of a closed topic: the sessions that it grants, those that it opens, and those that are
 //! running (`CLO-6`). The driver guards gossip.
 
-use osier_core::{Instant, NodeId, RecordHash, RefuseReason};
+use osier_core::{Domain, Instant, NodeId, RecordHash, RefuseReason};
 use osier_session::{ClientEnd, FailureReason};
 
 use crate::{
@@ -21,8 +21,8 @@ impl Topic {
     }
 
     /// The store must reflect all that the client has decided on, or it could show the client entries that are cut
-    /// off (`CLO-4`). A client that is behind is served, except in the control topic. That would prove its list
-    /// of topics. An archive that doubts a cut serves only other archives, which do not take its word (`CLO-14`).
+    /// off (`CLO-4`). A client that is behind is served, unless it would pass entries on to a removed node, or prove its
+    /// list of topics. An archive that doubts a cut serves only other archives, which do not take its word (`CLO-14`).
     pub(crate) fn may_serve(&self, me: NodeId, client: NodeId, named: Option<RecordHash>) -> bool {
         let Some(closed) = &self.closed else {
             return true;
@@ -33,7 +33,7 @@ impl Topic {
         let is_level = if self.id() == closed.space {
             log.roster().last_decision() == named
         } else {
-            log.contains(named)
+            log.is_after_exclusions(named)
         };
         let would_mislead = self.doubts_cut(me) && self.is_archive(me) && !self.is_archive(client);
         is_level && !would_mislead && closed.audience.admits(client)
@@ -52,7 +52,8 @@ impl Topic {
                 at += 1;
                 continue;
             };
-            if audience.admits(open.provider) {
+            // An offer goes to the sequencer, which may have every topic.
+            if audience.admits(open.provider) || open.offer.is_some() {
                 open.roster = decision;
                 at += 1;
                 continue;
@@ -71,10 +72,36 @@ impl Topic {
     pub(super) fn expel(&self, cx: &mut Context<'_>) {
         let topic = self.id();
         let barred = cx.routes.sessions_where(|route| {
-            let is_with_node = !matches!(route.side, Side::Roster | Side::Bucket);
-            route.topic == topic && is_with_node && !self.admits(route.peer)
+            let may_leak = !matches!(
+                route.side,
+                Side::Roster | Side::Bucket | Side::Offerer | Side::Collector
+            );
+            route.topic == topic && may_leak && !self.admits(route.peer)
         });
         for key in barred {
+            let reason = FailureReason::Cancelled;
+            cx.push(Output::CancelSession { key, reason });
+        }
+    }
+
+    /// In an upgraded space, each exclusion begins another swarm. Gossip is passed on unread, so it must not reach a node that
+    /// has yet to hear of that record (`CLO-6`).
+    pub(in crate::topic) fn swarm(&self) -> [u8; 32] {
+        let first = self.keys.gossip_topic();
+        match self.upgraded_log() {
+            Some(log) => {
+                Domain::ClosedSwarm.hash(&[&first, log.roster().last_exclusion().as_bytes()])
+            }
+            None => first,
+        }
+    }
+
+    /// A subscriber that cannot read the upgrade would go on proving its windows. The others subscribe again.
+    pub(super) fn end_subscribers(&self, cx: &mut Context<'_>) {
+        for key in cx
+            .routes
+            .sessions_where(|route| route.topic == self.id() && route.side == Side::Publisher)
+        {
             let reason = FailureReason::Cancelled;
             cx.push(Output::CancelSession { key, reason });
         }

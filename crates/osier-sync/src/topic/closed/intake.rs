@@ -88,7 +88,7 @@ impl Intake {
         let mut notes = Vec::new();
         for author in self.affected_authors(log) {
             let access = log.roster().write_access(topic, author);
-            if self.access[&author] != Some(access) {
+            if self.access[&author].as_ref() != Some(&access) {
                 notes.push(Note::Access(author, access));
             }
         }
@@ -159,9 +159,9 @@ impl Topic {
             if !is_vouched_for || is_cache {
                 closed.doubt.vouched.remove(&author);
             } else if !closed.intake.access.contains_key(&author) {
-                closed.doubt.vouched.insert(author, access);
+                closed.doubt.vouched.insert(author, access.clone());
             }
-            if closed.intake.access.get(&author) != Some(&Some(access)) {
+            if closed.intake.access.get(&author).and_then(Option::as_ref) != Some(&access) {
                 screening.notes.push(Note::Access(author, access));
             }
         }

@@ -260,10 +260,11 @@ impl Topic {
         &mut self,
         command: Option<CommandId>,
         what: Declaration,
+        time: Timestamp,
         cx: &mut Context<'_>,
     ) {
         let mut record = CompletenessRecord::new(true, self.completeness.complete_until);
-        record.declared = Some(cx.wall);
+        record.declared = Some(time);
         let refusal = if !self.acts_as_archive(cx.me) || !self.is_whole() {
             "only an archive that has dropped nothing can be declared complete; join the topic \
              with the role archive, or declare it on a node that did"

@@ -3,6 +3,7 @@
 use osier_core::{Instant, NodeId, RequestId, Seq};
 use osier_policy::Backoff;
 use osier_session::{ClientEnd, RefreshOrder, RefuseReason};
+use osier_status::BehindCause;
 
 use crate::{
     context::Context,
@@ -23,6 +24,8 @@ pub(super) struct Outbox {
     refused_by: Option<NodeId>,
     /// The last entry that an archive has taken whose word does not end "pending" (`CLO-10`).
     passed_on: Option<Seq>,
+    /// Whether a refresh was begun for pending positions without an entry.
+    has_asked_about_gap: bool,
     due: Instant,
     backoff: Backoff,
 }
@@ -51,6 +54,7 @@ impl Topic {
             starts_over: false,
             outbox: self.ledger.archived().first_pending(Seq::FIRST),
             may_write: self.write_denial(me).is_none(),
+            own_record: self.access.record_about(me),
             retracts_first: self
                 .light
                 .as_ref()
@@ -118,8 +122,10 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let first_pending = self.delivery_order(cx.me).outbox;
-        let is_passed_on = matches!(event, SessionEvent::ClientEnded(ClientEnd::Delivered))
-            && !self.decides_cuts(node);
+
+        let is_delivered = matches!(event, SessionEvent::ClientEnded(ClientEnd::Delivered));
+        let is_passed_on = is_delivered && !self.decides_cuts(node);
+        let archived = self.ledger.archived();
         let is_refused = match event {
             SessionEvent::ClientEnded(ClientEnd::Refused { reason, .. }) => {
                 *reason == RefuseReason::StoreError
@@ -139,6 +145,13 @@ impl Topic {
                 *outbox = Outbox::default();
             } else if is_passed_on {
                 outbox.passed_on = delivery.upto;
+            } else if is_delivered
+                && !outbox.has_asked_about_gap
+                && delivery.upto.is_some_and(|last| archived.contains(last))
+            {
+                // The archive has taken the last entry, so this node no longer has the first. A refresh settles its position.
+                outbox.has_asked_about_gap = true;
+                self.fall_behind(BehindCause::Gap, cx);
             } else {
                 if is_refused {
                     outbox.refused_by = Some(node);
@@ -187,6 +200,13 @@ impl Topic {
         if self.confirms_entries(node) && !has_written {
             for range in ranges {
                 self.confirm(range.clone(), me);
+            }
+            if let Some(light) = self.light.as_mut().filter(|_| !ranges.is_empty()) {
+                // The deliveries since have failed only to fill those positions.
+                light.outbox = Outbox {
+                    delivery: light.outbox.delivery,
+                    ..Outbox::default()
+                };
             }
         }
     }

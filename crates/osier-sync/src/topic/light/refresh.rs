@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use osier_core::{Entry, EntryHash, NodeId, Retraction, Verified};
 use osier_policy::{Outcome, Proof, TrustList};
 use osier_session::{
-    Appended, CacheEdit, ClientEnd, LogEnd, LogPrefix, RefreshOrder, Refreshed, RefuseReason,
-    cache_coverage,
+    Appended, CacheEdit, ClientEnd, LogEnd, LogPrefix, OwnBudget, RefreshOrder, Refreshed,
+    RefuseReason, cache_coverage,
 };
 use osier_status::BehindCause;
 
@@ -107,6 +107,7 @@ impl Topic {
             entries,
             evicted,
             uncached,
+            quarantine,
             ..
         } = refreshed;
         if !entries.is_empty() {
@@ -116,7 +117,7 @@ impl Topic {
         let keeps_shape =
             light.cache.is_stored && cache_coverage(floor) == self.held.summary.coverage;
         let keeps_entries = entries.is_empty() && evicted.is_empty() && withdrawn.is_empty();
-        if keeps_shape && keeps_entries && uncached.is_none() {
+        if keeps_shape && keeps_entries && uncached.is_none() && !quarantine.changes_quarantine() {
             return self.session_stored((node, key), 0, Ok(Vec::new()), cx);
         }
         if cache_coverage(floor).floor() < self.held.summary.coverage.floor() {
@@ -131,6 +132,11 @@ impl Topic {
             evicted,
             withdrawn,
             uncached,
+            quarantine,
+            own: OwnBudget {
+                bytes: cx.budget.own_bytes(),
+                outbox: self.delivery_order(cx.me).outbox,
+            },
         };
         self.commit(entries, Origin::Edit(Some((node, key)), edit), cx);
         self.set_store_state(self.held.summary, self.held.holes);

@@ -76,6 +76,15 @@ impl Topic {
             .is_none_or(|light| light.swarm.is_joined)
     }
 
+    /// The other nodes that this one could dial, those in reach first.
+    pub(crate) fn contacts(&self) -> Vec<(NodeId, Vec<String>)> {
+        let mut contacts = self.addresses_of(&self.reached_peers());
+        contacts.extend(self.addresses_of(&self.recent_peers()));
+        let members = self.light.iter().flat_map(|light| &light.swarm.members);
+        contacts.extend(members.map(|member| (member.node, member.addresses.clone())));
+        contacts
+    }
+
     pub(super) fn update_swarm(&mut self, cx: &mut Context<'_>) {
         let archives = self.peers_where(|node, peer| {
             peer.link == SessionLink::Up && self.is_archive(node) && !peer.has_left_topic()
@@ -99,7 +108,7 @@ impl Topic {
         if is_wanted {
             let members = light.swarm.members.iter();
             bootstrap.extend(members.map(|member| (member.node, member.addresses.clone())));
-            let swarm = self.keys.gossip_topic();
+            let swarm = self.swarm();
             return cx.push(Output::JoinGossip {
                 topic,
                 swarm,

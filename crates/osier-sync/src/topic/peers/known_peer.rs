@@ -155,7 +155,11 @@ impl Topic {
             peer.addresses.truncate(ADDRESSES_PER_PEER_MAX);
             peer.reached = peer.reached.max(reached);
             let is_trusted = self.trusts(known.node);
-            if is_trusted {
+            // A member of a closed space asks the others where a lost server has gone (`CLO-5`).
+            let is_contact = self.closed_space() == Some(self.id())
+                && self.admits(known.node)
+                && !self.acts_as_archive(cx.me);
+            if is_trusted || is_contact {
                 self.save_peer(known.node, cx);
             }
             if is_trusted || to_meet > 0 {

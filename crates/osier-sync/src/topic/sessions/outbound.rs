@@ -180,6 +180,7 @@ impl Topic {
             text,
             roster: None,
             roster_stream: None,
+            offer: None,
         }));
     }
 
@@ -211,6 +212,7 @@ impl Topic {
             text: osier_session::TextRequest::default(),
             roster: None,
             roster_stream: None,
+            offer: None,
         }
     }
 
@@ -228,6 +230,8 @@ impl Topic {
         match event {
             SessionEvent::Archived(positions) => self.on_archived(peer, &positions, cx.me),
             _ if side == Side::Delivery => self.on_delivery_event(peer, &event, cx),
+            _ if side == Side::Offerer => self.on_offerer_event(key, &event, cx),
+            _ if side == Side::Collector => self.on_collector_event((peer, key), event, cx),
             _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
             _ if side == Side::ExcerptClient => self.on_excerpt_event((peer, key), event, cx),
             _ if side == Side::RunClient => self.on_runs_event((peer, key), event, cx),

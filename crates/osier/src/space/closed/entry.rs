@@ -89,7 +89,8 @@ impl Osier {
                 if let Some(token) = server {
                     space.ask_to_host(token).await?;
                 }
-                space.command(RosterCommand::Found(term)).await.map(drop)
+                space.command(RosterCommand::Found(term)).await?;
+                space.command(RosterCommand::UPGRADE).await.map(drop)
             },
         )
         .await

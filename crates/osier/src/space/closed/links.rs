@@ -73,8 +73,12 @@ impl Space {
         let is_current = |seed: &Seed| {
             Some(LinkKey::of(&SpaceLink::secret_of(seed))) == current.map(|member| member.recovery)
         };
-        let seed = self.seeds()?.into_iter().find(is_current);
-        seed.map(|seed| self.recovery_link_of(seed)).transpose()
+        if let Some(seed) = self.seeds()?.into_iter().find(is_current) {
+            return self.recovery_link_of(seed).map(Some);
+        }
+        // This node has left the space, and joined it again.
+        let kept = self.node.leftover(self.id())?.recovery_link;
+        Ok(kept.filter(|link| Some(link.key()) == current.map(|member| member.recovery)))
     }
 
     /// Erases the recovery link from this device, so that a thief does not get it. Call it once the link is saved.
@@ -83,6 +87,7 @@ impl Space {
     /// If the space is not closed, or the store cannot be written.
     pub async fn forget_recovery_link(&self) -> Result<()> {
         self.require_closed()?;
+        self.node.discard_leftover(self.id()).await?;
         self.write_seeds(None).await
     }
 

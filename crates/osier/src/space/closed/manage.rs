@@ -4,7 +4,7 @@ use osier_core::{EntryHash, MemberId, NodeId, RecordHash, TopicId, Writing};
 use osier_roster::{Change, NewTopic, Readers, Writers};
 use osier_runtime::random_bytes;
 
-use crate::{Error, Result, Space, Topic};
+use crate::{Error, Result, SetAside, Space, Topic, pending::await_delivery};
 
 /// Each of these changes the roster, and returns once this node has the record. While the space's server is away,
 /// they fail within 5 s, and nothing is queued. [`RosterError`](crate::RosterError) tells the causes apart.
@@ -42,10 +42,13 @@ impl Space {
     }
 
     /// Takes this member out of the space, with all its devices. They keep what they have until [`Space::leave`].
+    /// The server first gets up to ten seconds to confirm what is pending here.
     ///
     /// # Errors
     /// If it is the owner, or the server is out of reach.
     pub async fn end_membership(&self) -> Result<()> {
+        self.require_closed()?;
+        await_delivery(&self.joined_topics()?).await;
         self.change(Change::Leave).await.map(drop)
     }
 
@@ -70,6 +73,37 @@ impl Space {
     pub async fn keep_devices(&self, others: &[NodeId]) -> Result<()> {
         let kept = others.iter().copied().chain([self.node.id()]).collect();
         self.change(Change::KeepDevices(kept)).await.map(drop)
+    }
+
+    /// Decides about one of [`Roster::set_aside`](crate::Roster::set_aside). Only an admin who reads the topic can. With
+    /// `takes`, the entries count on every node. Otherwise they are marked as dismissed, and can still be taken later.
+    ///
+    /// # Errors
+    /// If this member may not, their number has changed, or the server is out of reach.
+    pub async fn settle(&self, set_aside: &SetAside, takes: bool) -> Result<()> {
+        let SetAside {
+            topic,
+            device,
+            entries,
+            ..
+        } = *set_aside;
+        self.change(Change::Settle {
+            topic,
+            device,
+            entries,
+            takes,
+        })
+        .await
+        .map(drop)
+    }
+
+    /// Stops telling the members that messages may have been [lost](crate::RosterTopic::lost_before). Only the owner can.
+    /// What turns up later is still taken.
+    ///
+    /// # Errors
+    /// If this member may not, no loss is shown, or the server is out of reach.
+    pub async fn dismiss_loss(&self) -> Result<()> {
+        self.change(Change::DismissLoss).await.map(drop)
     }
 
     /// Creates a topic that only this member and `readers` get. Only an admin can. Archives get it too, and all

@@ -1,13 +1,17 @@
 //! What applications see of a roster.
 
-use std::future::pending;
+use std::{future::pending, time::Duration};
 
 use osier_core::{LinkKey, MemberId, NodeId, Timestamp, TopicId, Writing};
-use osier_roster::{Body, Change, LinkKind, Log, Readers, Record};
-use osier_runtime::Rosters;
+use osier_roster::{LinkKind, Log, Readers, Record};
+use osier_runtime::{Rosters, wall_clock};
 use tokio::sync::watch;
 
+use super::lost::{describe, suspension};
 use crate::{Result, Space};
+
+/// The longest wait for an expiry, since the clock may be set meanwhile.
+const EXPIRY_CHECK_MAX: Duration = Duration::from_mins(10);
 
 /// Who may do what in a closed space, as far as this node knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +35,32 @@ pub struct Roster {
     pub halt: Option<Halt>,
     /// The changes that this node has shown, and that were lost with a server. [`Space::accept_losses`] clears it.
     pub lost: Vec<LostChange>,
+    /// The removals that were lost with a server, and that the present one enforces all the same. Each lasts until it is
+    /// repeated, or the owner [lifts it](Space::accept_losses).
+    pub suspended: Vec<LostChange>,
+    /// What waits for [`Space::settle`].
+    pub set_aside: Vec<SetAside>,
+    /// False for a space of release 0.3.0 before [`Space::upgrade`].
+    pub is_upgraded: bool,
+    /// The nodes that get nothing, because they still run that release.
+    pub outdated: Vec<NodeId>,
+}
+
+/// Entries of a device that reached the server only after its write access had ended. Nobody can tell whether they were written
+/// before that, so they are kept and not shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SetAside {
+    /// Where they were written.
+    pub topic: TopicId,
+    /// Their author.
+    pub device: NodeId,
+    /// Whose device that is, or was.
+    pub member: MemberId,
+    /// How many there are.
+    pub entries: u64,
+    /// Whether an admin has declined them.
+    pub is_dismissed: bool,
 }
 
 /// What a node is to a closed space.
@@ -99,6 +129,9 @@ pub struct RosterTopic {
     pub readers: Option<Vec<MemberId>>,
     /// [`Writing::Granted`] if only the admins among its readers write.
     pub writing: Writing,
+    /// Messages from before this time may have been lost with a server. It ends once that server has handed them over, or with
+    /// [`Space::dismiss_loss`].
+    pub lost_before: Option<Timestamp>,
 }
 
 /// Why a node of a closed space writes nothing.
@@ -121,7 +154,7 @@ pub enum Halt {
 pub struct LostChange {
     /// What it did, in a few words for a person.
     pub text: String,
-    /// Whether it is a reason for [`Halt::LostRemoval`].
+    /// Whether it is a reason for [`Halt::LostRemoval`], or for a suspension.
     pub is_removal: bool,
 }
 
@@ -140,7 +173,7 @@ impl Space {
     /// # Errors
     /// If the space is not closed, or the store cannot be read.
     pub fn roster(&self) -> Result<Roster> {
-        Ok(Roster::of(&*self.log()?, self.node.id()))
+        Ok(Roster::of(&*self.log()?, self.node.id(), wall_clock()))
     }
 
     /// Follows [`Space::roster`]. A removed device sees its own removal, and nothing after it.
@@ -172,6 +205,7 @@ impl RosterWatch {
             tokio::select! {
                 changed = self.rosters.as_mut()?.changed() => changed.ok()?,
                 _ = node.ended() => return None,
+                () = next_expiry(roster.as_ref()) => {}
             }
         }
     }
@@ -188,8 +222,11 @@ impl RosterWatch {
 }
 
 impl Roster {
-    fn of(log: &Log, node: NodeId) -> Self {
+    fn of(log: &Log, node: NodeId, now: Timestamp) -> Self {
         let roster = log.roster();
+        let mut invites: Vec<Invite> = roster.links().iter().filter_map(Invite::of).collect();
+        // The server records an expiry only with the next change.
+        invites.retain(|invite| invite.expires.is_none_or(|end| now < end));
         let removals = log.lost_removals();
         let lost = |record: &Record| LostChange {
             text: describe(record),
@@ -199,13 +236,38 @@ impl Roster {
             membership: Membership::of(log, node),
             me: roster.member_of(node),
             members: roster.members().iter().map(Member::of).collect(),
-            invites: roster.links().iter().filter_map(Invite::of).collect(),
+            invites,
             topics: roster.topics().iter().map(RosterTopic::of).collect(),
             archives: roster.archives().keys().copied().collect(),
             sequencer: roster.sequencer(),
             halt: Halt::of(log),
             lost: log.lost_records().into_iter().map(lost).collect(),
+            suspended: roster
+                .suspensions()
+                .filter_map(|(grant, _)| suspension(roster, grant))
+                .collect(),
+            set_aside: SetAside::all(roster),
+            is_upgraded: roster.is_upgraded(),
+            outdated: roster.outdated().collect(),
         }
+    }
+}
+
+impl SetAside {
+    fn all(roster: &osier_roster::Roster) -> Vec<Self> {
+        let mut all = Vec::new();
+        for &topic in roster.topics().keys() {
+            for (device, entries, is_dismissed) in roster.set_aside(topic) {
+                all.extend(roster.member_of(device).map(|member| Self {
+                    topic,
+                    device,
+                    member,
+                    entries,
+                    is_dismissed,
+                }));
+            }
+        }
+        all
     }
 }
 
@@ -214,7 +276,7 @@ impl Membership {
         let roster = log.roster();
         match roster.member_of(node) {
             _ if roster.live_member_of(node).is_some() => Self::Device,
-            _ if roster.archives().contains_key(&node) => Self::Archive,
+            _ if roster.lists(node) => Self::Archive,
             Some(_) => Self::Removed,
             None => Self::Unlisted,
         }
@@ -224,6 +286,10 @@ impl Membership {
 impl Halt {
     pub(super) fn of(log: &Log) -> Option<Self> {
         Some(match log.halt()? {
+            // The owner has ended the fork, on a branch that no longer lists this node.
+            osier_roster::Halt::Forked if log.latest_term().hash() != log.roster().last_term() => {
+                Self::Superseded
+            }
             osier_roster::Halt::Forked => Self::Forked,
             osier_roster::Halt::LostRemoval => Self::LostRemoval,
             osier_roster::Halt::Superseded => Self::Superseded,
@@ -270,45 +336,17 @@ impl RosterTopic {
                 Readers::Listed(members) => Some(members.iter().copied().collect()),
             },
             writing: super::writing_of(topic.writers),
+            lost_before: topic.loss.before(),
         }
     }
 }
 
-/// The ids are whole, so that a person can repeat the change.
-fn describe(record: &Record) -> String {
-    let request = match record.body() {
-        Body::Term(term) => {
-            return format!("node {} became the server", term.draft().sequencer.node);
-        }
-        Body::Expiry { .. } => return "some links expired".to_owned(),
-        Body::Change { request, .. } => request,
+/// Resolves when an invite may have expired.
+async fn next_expiry(roster: Option<&Roster>) {
+    let invites = roster.iter().flat_map(|roster| &roster.invites);
+    let Some(end) = invites.filter_map(|invite| invite.expires).min() else {
+        return pending().await;
     };
-    let signer = request.signer();
-    let (what, id): (&str, &dyn std::fmt::Display) = match request.change() {
-        Change::Join { .. } => ("a member joined, with device", &signer),
-        Change::AddDevice { .. } => ("a member added device", &signer),
-        Change::OpenDeviceLink(_) => ("a device link was made by", &signer),
-        Change::KeepDevices(_) => ("a member's devices were removed by", &signer),
-        Change::ReplaceRecovery(_) => ("a recovery link was replaced:", &signer),
-        Change::Leave => ("a member left, from device", &signer),
-        Change::Invite { key, .. } => ("an invite was made:", key),
-        Change::CloseInvite(key) => ("an invite was closed:", key),
-        Change::RemoveMember { member, .. } => ("a member was removed:", member),
-        Change::CreateTopic(topic) => ("a topic was created:", &topic.name),
-        Change::RenameTopic { name, .. } => ("a topic was renamed to", name),
-        Change::RemoveTopic(topic) => ("a topic was removed:", topic),
-        Change::AddReader { topic, member } => {
-            return format!("topic {topic} got the reader {member}");
-        }
-        Change::RemoveReader { topic, member } => {
-            return format!("topic {topic} lost the reader {member}");
-        }
-        Change::Retract { message, .. } => ("a message was retracted:", message),
-        Change::AddAdmin(member) => ("a member became an admin:", member),
-        Change::RemoveAdmin(member) => ("an admin became a member:", member),
-        Change::SetArchive(server) => ("an archive was added:", &server.node),
-        Change::RemoveArchive(node) => ("an archive was removed:", node),
-        Change::AcceptLoss(_) => ("a loss was accepted with the key", &signer),
-    };
-    format!("{what} {id}")
+    let left = Duration::from_millis(end.as_millis().saturating_sub(wall_clock().as_millis()));
+    osier_task::sleep(left.min(EXPIRY_CHECK_MAX)).await;
 }

@@ -1,7 +1,9 @@
 //! The archives of a closed space, and what its owner's recovery link signs.
 
-use osier_core::{MemberId, NodeId, RecordHash, ServerToken, SpaceLink};
-use osier_roster::{Change, Handover, Server, limit::LISTED_MAX};
+use std::collections::BTreeSet;
+
+use osier_core::{LinkKey, MemberId, NodeId, NodeSecret, RecordHash, ServerToken, SpaceLink};
+use osier_roster::{Change, Handover, Refusal, Server, limit::LISTED_MAX};
 use osier_session::HostRequest;
 use osier_status::RosterError;
 use osier_sync::{Replacement, ReplacementStep, RosterCommand, TermPlan, change_to_add_archive};
@@ -49,9 +51,10 @@ impl Space {
     /// It takes the owner's recovery link, unless this device still has that.
     ///
     /// # Errors
-    /// As [`Space::add_archive`], or if the new server is still fetching the history. Call it again then.
+    /// As [`Space::add_archive`], if the link is not the owner's, or if the new server is still fetching the history.
+    /// It is an archive then, so call again later.
     pub async fn move_to(&self, token: &ServerToken, recovery: Option<&SpaceLink>) -> Result<()> {
-        let owner_key = self.signer(recovery)?;
+        let owner_key = self.owner_key(recovery)?;
         self.add_archive(token).await?;
         let term = RosterCommand::name_sequencer(owner_key, server_of(token), Handover::Drained);
         self.command(term).await.map(drop)
@@ -81,10 +84,50 @@ impl Space {
         .map(drop)
     }
 
+    /// Gives a space of release 0.3.0 the rules under which no removal hides a delivered message. Only the owner can.
+    /// Nodes of that release get nothing of the space afterwards, until they are upgraded too.
+    ///
+    /// With the owner's recovery link, given or still on this device, they also stop writing and serving each other. The call
+    /// can be repeated with it.
+    ///
+    /// # Errors
+    /// If this member may not, the link is not the owner's, or the server is out of reach or runs release 0.3.0.
+    pub async fn upgrade(&self, recovery: Option<&SpaceLink>) -> Result<()> {
+        let has_link = recovery.is_some() || self.recovery_link()?.is_some();
+        let owner_key = has_link.then(|| self.owner_key(recovery)).transpose()?;
+        self.command(RosterCommand::UPGRADE).await?;
+        if !self.log()?.roster().is_upgraded() {
+            let why =
+                "the space's server runs an earlier release; have its operator upgrade it first";
+            return Err(refused(RosterError::Invalid(why.to_owned())));
+        }
+        if let Some(owner_key) = owner_key {
+            self.command(RosterCommand::Term {
+                owner_key,
+                plan: TermPlan::default(),
+                handover: Handover::Drained,
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// For a call whose first step does not need the key, and must not be taken with a wrong one.
+    fn owner_key(&self, recovery: Option<&SpaceLink>) -> Result<NodeSecret> {
+        let key = self.signer(recovery)?;
+        if LinkKey::of(&key) != self.log()?.roster().owner_key() {
+            return Err(refused(RosterError::NotPermitted(
+                Refusal::NotOwnerKey.to_string(),
+            )));
+        }
+        Ok(key)
+    }
+
     /// Goes on without the changes in [`Roster::lost`](crate::Roster::lost). A device whose removal is among them
     /// gets the topics again, so repeat that first.
     ///
-    /// With the owner's recovery link, all nodes that have lost the same changes go on. Otherwise only this one does.
+    /// With the owner's recovery link, all nodes that have lost the same changes go on, and each
+    /// [suspension](crate::Roster::suspended) is lifted. Otherwise only this node goes on.
     ///
     /// # Errors
     /// If the space has forked, or the store cannot be written. With a link, also if it is not the owner's, or the server is out of reach.
@@ -95,12 +138,14 @@ impl Space {
         }
         if recovery.is_some() {
             let signer = Some(self.signer(recovery)?);
-            let lost: Vec<RecordHash> = self
-                .log()?
+            let log = self.log()?;
+            let mut lost: BTreeSet<RecordHash> = log
                 .lost_removals()
                 .iter()
                 .map(|record| record.hash())
                 .collect();
+            lost.extend(log.roster().suspensions().map(|(_, removal)| removal));
+            let lost = Vec::from_iter(lost);
             for records in lost.chunks(LISTED_MAX) {
                 let change = Change::AcceptLoss(records.iter().copied().collect());
                 self.command(RosterCommand::Change {
@@ -176,9 +221,9 @@ impl Osier {
     /// Makes the node that issued a token the server of a space whose server is gone, or must not be trusted.
     /// It takes the owner's recovery link, and joins the space with it if need be.
     ///
-    /// The new server gets what the other archives and the members in reach have. **All else is declared lost.** A
-    /// message that another member brings later is taken. A lost change of the roster shows in
-    /// [`Roster::lost`](crate::Roster::lost) on each node that had it. If the old server runs, use [`Space::move_to`].
+    /// The new server gets what the other archives and the members in reach have. All else is declared lost, and the members
+    /// [are told](crate::RosterTopic::lost_before). Messages, joins and removals that turn up later are still taken, also from the old
+    /// server. The call [upgrades](Space::upgrade) the space. If the old server runs, use [`Space::move_to`].
     ///
     /// With the same server, it ends the wait after a restore, or a fork, in favour of this node's version.
     ///

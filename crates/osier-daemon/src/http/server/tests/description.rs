@@ -132,6 +132,19 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
         "/v1/spaces/team/unread",
         Some("{}"),
     ),
+    (
+        "get",
+        "/v1/topics/{t}/undelivered",
+        "/v1/topics/lobby/undelivered",
+        None,
+    ),
+    (
+        "delete",
+        "/v1/topics/{t}/undelivered",
+        "/v1/topics/lobby/undelivered",
+        None,
+    ),
+    ("get", "/v1/leftovers", "/v1/leftovers", None),
     ("get", "/v1/spaces", "/v1/spaces", None),
     ("get", "/v1/spaces/{s}", "/v1/spaces/team", None),
     (
@@ -259,6 +272,7 @@ const APART: &[(&str, &str)] = &[
     ("get", "/v1/spaces/{s}/roster/events"),
     ("post", "/v1/server-tokens"),
     ("post", "/v1/replace-server"),
+    ("delete", "/v1/leftovers/{t}"),
     ("get", "/v1/topics/{t}/ephemeral"),
     ("post", "/v1/topics/{t}/nostr"),
     ("put", "/v1/topics/{t}/nostr/imports/{name}"),
@@ -570,7 +584,7 @@ async fn messages_of_a_spaces_stream_are_described() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rosters_stream_and_a_new_server_are_described() {
+async fn a_rosters_stream_a_new_server_and_a_leftover_are_described() {
     let rig = Rig::start(|_| {}).await;
     let description = Description::of(&rig);
     let post = |path: &str, body: Value| {
@@ -592,6 +606,19 @@ async fn a_rosters_stream_and_a_new_server_are_described() {
     let recovery = rig.json("/v1/spaces/club/recovery-link");
     let request = json!({ "recovery_link": recovery["link"], "server": token["token"] });
     assert_eq!(post("/v1/replace-server", request)["closed"], true);
+
+    assert_eq!(send(&rig, "delete", "/v1/spaces/club", None, true).0, 200);
+    let kept = &rig.json("/v1/leftovers")["leftovers"][0];
+    assert!(kept["recovery_link"].is_string(), "{kept}");
+    let (status, media, text) = send(
+        &rig,
+        "delete",
+        &format!("/v1/leftovers/{}", kept["id"].as_str().unwrap()),
+        None,
+        true,
+    );
+    description.check("delete", "/v1/leftovers/{t}", status, &media, &text);
+    assert_eq!(rig.json("/v1/leftovers")["leftovers"], json!([]));
     rig.stop().await;
 }
 

@@ -1,0 +1,36 @@
+//! What a node has kept of the topics and spaces that it has left.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{Hex, hex};
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Leftovers {
+    pub leftovers: Vec<Leftover>,
+}
+
+/// It may exist nowhere else. Joining again puts it back.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Leftover {
+    /// The topic, or the closed space.
+    pub id: Hex,
+    /// This node's pending and undelivered entries, and those of others that it had set aside.
+    pub entries: u64,
+    /// The space's recovery link, unless that had been erased.
+    #[schema(required = true)]
+    pub recovery_link: Option<String>,
+}
+
+impl Leftovers {
+    pub fn read(node: &osier::Osier) -> osier::Result<Self> {
+        let show = |leftover: osier::Leftover| Leftover {
+            id: hex(leftover.id),
+            entries: leftover.entries,
+            recovery_link: leftover.recovery_link.map(|link| link.to_string()),
+        };
+        Ok(Self {
+            leftovers: node.leftovers()?.into_iter().map(show).collect(),
+        })
+    }
+}

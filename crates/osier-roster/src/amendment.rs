@@ -1,0 +1,47 @@
+//! What a sequencer records on its own word in an upgraded space (`ROS-22`). None of it admits anybody. The order of
+//! variants and fields is the wire format.
+
+use std::collections::BTreeSet;
+
+use osier_core::{Cut, NodeId, RecordHash, TopicId};
+use serde::{Deserialize, Serialize};
+
+use crate::{grant::Grant, record::DeviceCut};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Amendment {
+    /// The sequencer holds more or less of some removed devices than it did.
+    Revise(Vec<Revision>),
+    /// A dropped record has removed these. They give nothing until the owner accepts its loss.
+    Suspend {
+        removal: RecordHash,
+        grants: BTreeSet<Grant>,
+        cuts: Vec<DeviceCut>,
+    },
+    /// A person has given up what the sequencer lacked of these topics at the record's time.
+    Loss {
+        topics: BTreeSet<TopicId>,
+        /// The replaced sequencer, which may still have it.
+        former: Option<NodeId>,
+    },
+    /// That node has handed over all of a topic.
+    Return { topic: TopicId, former: NodeId },
+    /// A listed node has connected with a release that cannot read this roster, or with one that can after that.
+    Release { node: NodeId, is_outdated: bool },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Revision {
+    pub topic: TopicId,
+    pub device: NodeId,
+    pub cut: Cut,
+    pub beyond: Option<Beyond>,
+}
+
+/// Entries that the sequencer has set aside, because nothing shows whether they precede their author's removal.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Beyond {
+    pub entries: u64,
+    /// The cut if an admin takes them.
+    pub cut: Cut,
+}

@@ -1,0 +1,353 @@
+//! What a sequencer makes good of a branch that a term has dropped (`ROS-23`).
+//!
+//! It *carries* joins, with the links and topics that they need. A removal may have been invented by whoever has the old
+//! server, so it only *suspends* what that has removed.
+
+use std::collections::BTreeSet;
+
+use osier_core::{EntryHash, NodeId, RecordHash, Seq, Timestamp, TopicId, WriteAccess};
+
+use super::{Chain, Log, Rejection};
+use crate::{
+    amendment::Amendment,
+    change::Change,
+    grant::Grant,
+    record::{Body, Record},
+    request::Request,
+    roster::{LinkKind, Topic},
+    sequencer::{CutOf, Sequencer, cuts_of},
+};
+
+/// A valid branch that loses against a log's own.
+#[derive(Debug, Clone)]
+pub struct Dropped {
+    chain: Chain,
+    /// Whether a [witness](Log::is_witness) has brought it. A stolen server can sign any number of branches, but cannot bring them.
+    is_witnessed: bool,
+}
+
+impl Dropped {
+    /// The entries that a dropped cut has kept. They precede the device's removal.
+    pub fn tips(&self, topic: TopicId, device: NodeId) -> Vec<(Seq, EntryHash)> {
+        match self.chain.roster.write_access(topic, device) {
+            WriteAccess::UpTo(cut) => cut.tips().collect(),
+            WriteAccess::All => Vec::new(),
+        }
+    }
+}
+
+impl Log {
+    /// The branches that this node has lost something with, each from where it parts.
+    pub fn dropped_branches(&self) -> impl Iterator<Item = &[Record]> {
+        let branches = self.losses.iter().map(super::Loss::records);
+        branches.filter(|records| !records.iter().all(|record| self.has_made_good(record)))
+    }
+
+    /// Whether the chain has what takes the place of a dropped record.
+    pub fn has_made_good(&self, dropped: &Record) -> bool {
+        let roster = self.roster();
+        let is_repeated = match dropped.body() {
+            Body::Change { request, .. } if *request.change() == Change::Upgrade => {
+                roster.is_upgraded()
+            }
+            Body::Change { request, .. } | Body::Carried { request, .. } => {
+                matches!(
+                    self.record_of(request).map(Record::body),
+                    Some(Body::Carried { .. })
+                )
+            }
+            Body::Amendment {
+                time,
+                amendment: Amendment::Loss { topics, .. },
+            } => self.unmarked(topics, *time).is_empty(),
+            Body::Amendment {
+                amendment: Amendment::Suspend { grants, .. },
+                ..
+            } => grants.is_empty(),
+            // A sequencer finds these out again.
+            Body::Amendment { .. } => true,
+            Body::Term(_) | Body::Expiry { .. } => false,
+        };
+        // A node that has had a removal waits for its suspension, also if that finds nothing left to suspend.
+        let is_awaited = self.losses.iter().any(|loss| loss.is_unsettled(dropped));
+        is_repeated && !is_awaited || roster.has_answered(dropped.hash())
+    }
+
+    /// Whether a node may hand over its entries as a former sequencer. One that was removed as a device may be in a thief's
+    /// hands.
+    pub fn takes_handover_from(&self, node: NodeId) -> bool {
+        let roster = self.roster();
+        let was_sequencer = self.was_sequencer(node)
+            || roster
+                .topics()
+                .values()
+                .any(|topic| topic.loss.awaits(node));
+        was_sequencer && roster.member_of(node) == roster.live_member_of(node)
+    }
+
+    /// Whether a node's word counts for what a removed device has asked on a dropped branch. The owner ends that for a former
+    /// sequencer by dismissing the loss.
+    pub fn is_witness(&self, node: NodeId) -> bool {
+        let is_awaited = |topic: &Topic| topic.loss.awaits(node) && topic.loss.before().is_some();
+        self.roster().lists(node)
+            || self.takes_handover_from(node) && self.roster().topics().values().any(is_awaited)
+    }
+
+    /// Replays consecutive records that [`Log::offer`] has rejected as superseded.
+    pub fn check_dropped(
+        &self,
+        records: &[Record],
+        is_witnessed: bool,
+    ) -> Result<Dropped, Rejection> {
+        let new = &records[records
+            .iter()
+            .take_while(|record| self.contains(record.hash()))
+            .count()..];
+        let parent = new
+            .first()
+            .and_then(Record::prev)
+            .and_then(|prev| self.chain.positions.get(&prev));
+        let trunk = &self.records()[..=*parent.ok_or(Rejection::Unconnected)?];
+        let mut chain = Chain::found(trunk[0].clone())?;
+        for record in trunk[1..].iter().chain(new) {
+            chain.push(record)?;
+        }
+        Ok(Dropped {
+            chain,
+            is_witnessed,
+        })
+    }
+
+    fn unmarked(&self, topics: &BTreeSet<TopicId>, time: Timestamp) -> BTreeSet<TopicId> {
+        let listed = self.roster().topics();
+        let is_unmarked = |id: &TopicId| {
+            listed
+                .get(id)
+                .is_some_and(|topic| !topic.loss.has_declaration(time))
+        };
+        topics.iter().copied().filter(is_unmarked).collect()
+    }
+}
+
+impl Sequencer<'_> {
+    /// The records that make good what they can of a branch, and the write access that they end. They must become
+    /// durable together, because one may admit a device that another suspends.
+    pub fn make_good(
+        &self,
+        dropped: &Dropped,
+        cut_of: CutOf<'_>,
+    ) -> (Vec<Record>, Vec<(TopicId, NodeId)>) {
+        let branch = &dropped.chain;
+        let mut repair = Repair {
+            sequencer: *self,
+            dropped,
+            shared: branch
+                .records
+                .iter()
+                .take_while(|record| self.log.contains(record.hash()))
+                .count(),
+            kept: branch.roster.grants().into_iter().collect(),
+            chain: self.log.chain.clone(),
+            writers: Vec::new(),
+        };
+        for (record, removed) in branch
+            .records
+            .iter()
+            .zip(&branch.removed)
+            .skip(repair.shared)
+        {
+            repair.carry(record);
+            if !removed.is_empty() {
+                repair.suspend(record, removed, cut_of);
+            }
+        }
+        (
+            repair.chain.records.split_off(self.log.records().len()),
+            repair.writers,
+        )
+    }
+}
+
+struct Repair<'a> {
+    sequencer: Sequencer<'a>,
+    dropped: &'a Dropped,
+    /// How many records the branches have in common.
+    shared: usize,
+    /// What the dropped branch grants at its end.
+    kept: BTreeSet<Grant>,
+    /// The present branch, with the new records.
+    chain: Chain,
+    writers: Vec<(TopicId, NodeId)>,
+}
+
+impl Repair<'_> {
+    /// What the present roster does not permit stays lost.
+    fn carry(&mut self, record: &Record) {
+        match record.body() {
+            Body::Change { time, request, .. } | Body::Carried { time, request }
+                if self.may_carry(request) =>
+            {
+                let carried = Record::of_carried(
+                    self.sequencer.secret,
+                    (self.head(), *time),
+                    request.clone(),
+                );
+                if self.chain.push(&carried).is_ok()
+                    && let Change::CreateTopic(topic) = request.change()
+                    && let Some(maker) = self.chain.roster.member_of(request.signer())
+                {
+                    // This node has none of its messages yet.
+                    let topics = [topic.id(self.chain.roster.space(), maker)].into();
+                    let former = Some(record.signer()).filter(|node| *node != carried.signer());
+                    self.amend(self.sequencer.now, Amendment::Loss { topics, former });
+                }
+            }
+            Body::Amendment {
+                time,
+                amendment: Amendment::Loss { topics, former },
+            } if self.dropped.is_witnessed => {
+                let topics = self.sequencer.log.unmarked(topics, *time);
+                let former = former.filter(|node| *node != self.chain.roster.sequencer());
+                self.amend(*time, Amendment::Loss { topics, former });
+            }
+            _ => {}
+        }
+    }
+
+    /// A removal on this branch could not close a link that was only on the other.
+    fn may_carry(&self, request: &Request) -> bool {
+        let roster = &self.chain.roster;
+        let maker = roster.member_of(request.signer());
+        match request.change() {
+            Change::Invite { .. } => !self.removed_here().any(|grant| {
+                matches!(grant, Grant::Member(_))
+                    || Some(grant) == maker.map(Grant::Admin)
+                    || grant == Grant::Device(request.signer())
+            }),
+            Change::OpenDeviceLink(_) => !self.removed_here().any(
+                |grant| matches!(grant, Grant::Device(node) if roster.member_of(node) == maker),
+            ),
+            // Its later removal might not be believed.
+            Change::Join { .. } | Change::AddDevice { .. } => {
+                self.dropped.is_witnessed || self.kept.contains(&Grant::Device(request.signer()))
+            }
+            Change::Retract { .. } => {
+                self.dropped.is_witnessed || roster.live_member_of(request.signer()).is_some()
+            }
+            change => change.can_be_carried(),
+        }
+    }
+
+    /// What this branch has taken away since they parted, other than for the dropped one.
+    fn removed_here(&self) -> impl Iterator<Item = Grant> {
+        let is_own = |record: &Record| !matches!(record.amendment(), Some(Amendment::Suspend { removal, .. }) if self.dropped.chain.has(*removal));
+        let since = self
+            .chain
+            .records
+            .iter()
+            .zip(&self.chain.removed)
+            .skip(self.shared);
+        since
+            .filter(move |(record, _)| is_own(record))
+            .flat_map(|(_, removed)| removed)
+            .copied()
+    }
+
+    fn suspend(&mut self, record: &Record, removed: &BTreeSet<Grant>, cut_of: CutOf<'_>) {
+        let roster = &self.chain.roster;
+        let mut grants = BTreeSet::new();
+        for grant in removed.difference(&self.kept) {
+            grants.extend(self.with_offspring(*grant));
+        }
+        grants = &grants & &roster.suspendable_grants();
+
+        let is_by_live_device = record
+            .request()
+            .is_some_and(|request| roster.live_member_of(request.signer()).is_some());
+        if !self.dropped.is_witnessed && !is_by_live_device {
+            return;
+        }
+        let writers = roster.writers_removed_by(&grants);
+        let cuts = cuts_of(&writers, cut_of);
+        if self.amend(
+            self.sequencer.now,
+            Amendment::Suspend {
+                removal: record.hash(),
+                grants,
+                cuts,
+            },
+        ) {
+            self.writers.extend(writers);
+        }
+    }
+
+    /// A grant, and the ways back in that its holder may have made on this branch.
+    fn with_offspring(&self, grant: Grant) -> BTreeSet<Grant> {
+        let roster = &self.chain.roster;
+        let mut grants = BTreeSet::from([grant]);
+        if let Grant::Member(member) = grant {
+            grants.extend(roster.all_of(member).unwrap_or_default());
+        }
+        let mut devices = BTreeSet::new();
+        let mut links = BTreeSet::new();
+        match grant {
+            Grant::Device(node) => _ = devices.insert(node),
+            Grant::Link(key) => _ = links.insert(key),
+            _ => {}
+        }
+        for record in &self.chain.records[self.shared..] {
+            // A carried request was known to whoever asked for the removal.
+            let Some(request) = record
+                .request()
+                .filter(|request| !self.dropped.chain.requests.contains_key(&request.hash()))
+            else {
+                continue;
+            };
+            match request.change() {
+                Change::OpenDeviceLink(key) if devices.contains(&request.signer()) => {
+                    _ = links.insert(*key);
+                }
+                // The removal has closed this invite, because the removed may know it.
+                Change::Join { .. } if request.link().map(Grant::Link) == Some(grant) => {
+                    let member = roster.member_of(request.signer());
+                    grants.extend(
+                        member
+                            .and_then(|member| roster.all_of(member).ok())
+                            .unwrap_or_default(),
+                    );
+                }
+                Change::AddDevice { .. }
+                    if request
+                        .link()
+                        .is_some_and(|key| links.contains(&key) && key != roster.owner_key()) =>
+                {
+                    devices.insert(request.signer());
+                }
+                _ => {}
+            }
+        }
+        for (key, link) in roster.links() {
+            if matches!(link.kind, LinkKind::Invite { device, .. } if devices.contains(&device) || grant == Grant::Admin(link.maker))
+            {
+                links.insert(*key);
+            }
+        }
+        grants.extend(
+            devices
+                .into_iter()
+                .flat_map(|node| [Grant::Device(node), Grant::Archive(node)]),
+        );
+        grants.extend(links.into_iter().map(Grant::Link));
+        grants
+    }
+
+    /// Returns whether the roster has taken it.
+    fn amend(&mut self, time: Timestamp, amendment: Amendment) -> bool {
+        let record = Record::of_amendment(self.sequencer.secret, (self.head(), time), amendment);
+        self.chain.push(&record).is_ok()
+    }
+
+    const fn head(&self) -> RecordHash {
+        self.chain.roster.head()
+    }
+}

@@ -1,0 +1,35 @@
+//! Offers: a node hands a sequencer entries that no session would bring it (`CLO-15`). The client learns only which of
+//! its own entries the sequencer lacks, so it need not be one that may read the topic.
+//!
+//! ```text
+//! client                        sequencer
+//!   | Hello (version 12 only)       |
+//!   | Offer, Entries or UploadEnd   |
+//!   |------------------------------>|  until UploadEnd
+//!   |                          Want |
+//!   |<------------------------------|
+//! ```
+
+mod client;
+mod provider;
+
+use osier_core::{EntryHash, NodeId, Seq};
+use serde::{Deserialize, Serialize};
+
+pub use self::{client::OfferClient, provider::OfferProvider};
+
+/// What a client offers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OfferScope {
+    /// The entries in quarantine whose author has a cut.
+    SetAside,
+    /// Its log too, because it was the sequencer.
+    Everything,
+}
+
+/// Some entries of one author. The field order is the wire format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Offer {
+    pub author: NodeId,
+    pub entries: Vec<(Seq, EntryHash)>,
+}

@@ -1,0 +1,348 @@
+//! A closed space whose server is put back from a copy or replaced.
+
+use osier_core::{EntryHash, MemberId, Timestamp};
+use osier_roster::{Change, NewTopic, Readers, Roster, Writers};
+use osier_session::Lsn;
+use osier_sim::{Action, NodeSpec, Person, SEC, World};
+
+use super::support::{entries, no_violation, running, write};
+
+/// It is also the owner's first device.
+const SERVER: usize = 0;
+const AUTHOR: usize = 1;
+const WITNESS: usize = 2;
+/// The owner's second device, which can be a server.
+const SPARE: usize = 3;
+const NEWCOMER: usize = 4;
+
+fn club(witness: NodeSpec) -> World {
+    let spare = NodeSpec {
+        person: Person::SameAs(SERVER),
+        ..NodeSpec::archive()
+    };
+    let newcomer = NodeSpec {
+        person: Person::Nobody,
+        ..NodeSpec::peer()
+    };
+    let mut world = running(&[NodeSpec::peer(), witness, spare, newcomer], |knobs| {
+        knobs.closed = 1;
+    });
+    world.stop(SPARE);
+    world.act(&Action::BackUp { node: SERVER });
+    world
+}
+
+fn stop_all(world: &mut World) {
+    for node in (0..world.node_count()).rev() {
+        if world.is_up(node) {
+            world.stop(node);
+        }
+    }
+}
+
+fn roll_back(world: &mut World) {
+    stop_all(world);
+    world.roll_back(SERVER);
+    world.start(SERVER);
+}
+
+/// The new server has nothing but the roster as it was founded.
+fn replace(world: &mut World) {
+    stop_all(world);
+    world.start(SPARE);
+    assert!(world.replace_server(SPARE, SPARE));
+}
+
+fn bring_back(world: &mut World, node: usize) {
+    world.start(node);
+    world.run_for(90 * SEC);
+    no_violation(world);
+}
+
+fn roster(world: &World, node: usize) -> &Roster {
+    world.roster(node).expect("it has joined").roster()
+}
+
+fn removal(world: &World, node: usize) -> Change {
+    Change::RemoveMember {
+        member: MemberId::from_bytes(*world.node_id(node).as_bytes()),
+        keeps_invites: false,
+    }
+}
+
+fn first_message(world: &World) -> EntryHash {
+    world.read_log(SERVER, 0, Lsn::START)[0].1
+}
+
+fn left_to_admins(world: &World, node: usize) -> u64 {
+    roster(world, node)
+        .set_aside(world.topic(0))
+        .map(|(_, count, _)| count)
+        .sum()
+}
+
+fn lost_before(world: &World, node: usize) -> Option<Timestamp> {
+    roster(world, node).topics()[&world.topic(0)].loss.before()
+}
+
+/// `CLO-16`.
+#[test]
+fn a_server_that_was_put_back_raises_a_cut_to_what_it_has_announced() {
+    for witness in [NodeSpec::peer(), NodeSpec::light(10)] {
+        let mut world = club(witness);
+        write(&mut world, AUTHOR, 5);
+        world.run_for(10 * SEC);
+        roll_back(&mut world);
+        world.remove_member(AUTHOR);
+        bring_back(&mut world, WITNESS);
+        assert_eq!([SERVER, WITNESS].map(|node| entries(&world, node)), [5, 5]);
+    }
+}
+
+/// `CLO-15`, `ROS-22`.
+#[test]
+fn the_history_of_a_lost_laptop_waits_for_an_admin_to_take_it() {
+    let mut world = club(NodeSpec::peer());
+    for _ in 0..3 {
+        world.publish(SERVER, 0, 400);
+    }
+    world.run_for(10 * SEC);
+    replace(&mut world);
+    world.change_roster(SPARE, Change::KeepDevices([world.node_id(SPARE)].into()));
+    bring_back(&mut world, WITNESS);
+    assert_eq!(
+        (entries(&world, WITNESS), left_to_admins(&world, WITNESS)),
+        (0, 1_200)
+    );
+
+    let (topic, device) = (world.topic(0), world.node_id(SERVER));
+    let take = |entries| Change::Settle {
+        topic,
+        device,
+        entries,
+        takes: true,
+    };
+    assert!(world.try_change(SPARE, take(1_199)).is_err());
+    assert!(world.try_change(WITNESS, take(1_200)).is_err());
+    world.change_roster(SPARE, take(1_200));
+    world.run_for(10 * SEC);
+    no_violation(&world);
+    assert_eq!(
+        [SPARE, WITNESS].map(|node| entries(&world, node)),
+        [1_200, 1_200]
+    );
+    assert_eq!(left_to_admins(&world, WITNESS), 0);
+}
+
+/// Returns a world whose server has two branches of the author, with three entries in all.
+fn with_forked_author(old_rules: u64) -> World {
+    let mut world = running(&[NodeSpec::peer(), NodeSpec::peer()], |knobs| {
+        knobs.closed = 1;
+        knobs.old_rules = old_rules;
+    });
+    world.stop(WITNESS);
+    world.act(&Action::BackUp { node: AUTHOR });
+    write(&mut world, AUTHOR, 2);
+    world.stop(AUTHOR);
+    world.roll_back(AUTHOR);
+    world.start(AUTHOR);
+    write(&mut world, AUTHOR, 1);
+    world
+}
+
+/// `ROS-12`.
+#[test]
+fn a_removal_keeps_both_branches_of_a_device_that_was_put_back() {
+    let mut world = with_forked_author(0);
+    world.remove_member(AUTHOR);
+    bring_back(&mut world, WITNESS);
+    assert_eq!([SERVER, WITNESS].map(|node| entries(&world, node)), [3, 3]);
+}
+
+/// `ROS-21`.
+#[test]
+fn a_removal_that_would_hide_a_message_waits_for_the_upgrade() {
+    let mut world = with_forked_author(1);
+    let refusal = world
+        .try_change(SERVER, removal(&world, AUTHOR))
+        .unwrap_err();
+    assert!(
+        refusal.to_string().contains("osier space upgrade"),
+        "{refusal}"
+    );
+    world.change_roster(SERVER, Change::Upgrade);
+    world.remove_member(AUTHOR);
+    bring_back(&mut world, WITNESS);
+    assert_eq!(entries(&world, WITNESS), 3);
+}
+
+/// `ROS-12`, `CLO-16`.
+#[test]
+fn a_removal_keeps_what_follows_a_gap_and_the_gap_fills_by_itself() {
+    let mut world = running(
+        &[NodeSpec::peer(), NodeSpec::peer(), NodeSpec::light(10)],
+        |knobs| knobs.closed = 1,
+    );
+    let phone = 3;
+    world.act(&Action::BackUp { node: SERVER });
+    write(&mut world, AUTHOR, 20);
+    world.stop(WITNESS);
+    write(&mut world, AUTHOR, 1);
+    world.run_for(30 * SEC);
+    stop_all(&mut world);
+    world.restore(SERVER);
+    world.start(SERVER);
+    bring_back(&mut world, phone);
+    assert!(world.replace_server(SERVER, SERVER));
+    let newest = entries(&world, SERVER);
+    assert!((1..20).contains(&newest), "{newest}");
+
+    world.remove_member(AUTHOR);
+    assert_eq!(entries(&world, SERVER), newest);
+    bring_back(&mut world, WITNESS);
+    assert_eq!(
+        [SERVER, WITNESS].map(|node| entries(&world, node)),
+        [21, 21]
+    );
+    assert!(lost_before(&world, phone).is_some());
+}
+
+/// `CLO-16`.
+#[test]
+fn a_retraction_counts_beyond_its_authors_cut_and_brings_nothing_with_it() {
+    let mut world = club(NodeSpec::peer());
+    write(&mut world, AUTHOR, 1);
+    let password = first_message(&world);
+    world.stop(SERVER);
+    write(&mut world, AUTHOR, 2);
+    world.retract(AUTHOR, 0, password);
+    world.run_for(30 * SEC);
+    stop_all(&mut world);
+    world.start(SERVER);
+    world.remove_member(AUTHOR);
+    bring_back(&mut world, WITNESS);
+    bring_back(&mut world, SPARE);
+    for node in [SERVER, WITNESS, SPARE] {
+        assert!(!world.has_text(node, world.topic(0), &password));
+        assert_eq!(
+            (entries(&world, node), left_to_admins(&world, node)),
+            (2, 2)
+        );
+    }
+}
+
+/// `ROS-23`.
+#[test]
+fn an_admins_retraction_outlives_its_server() {
+    let mut world = club(NodeSpec::peer());
+    write(&mut world, AUTHOR, 1);
+    world.act(&Action::BackUp { node: SERVER });
+    let (topic, message) = (world.topic(0), first_message(&world));
+    world.change_roster(SERVER, Change::Retract { topic, message });
+    world.run_for(SEC);
+    roll_back(&mut world);
+    assert!(world.replace_server(SERVER, SERVER));
+    assert!(world.has_text(SERVER, topic, &message));
+    bring_back(&mut world, WITNESS);
+    assert!(!world.has_text(SERVER, topic, &message));
+}
+
+/// `ROS-23`.
+#[test]
+fn a_join_and_a_topic_outlive_their_server() {
+    let mut world = club(NodeSpec::peer());
+    let invite = world.invite(SERVER, Some(10_000));
+    world.join(NEWCOMER, &invite);
+    let later = NewTopic {
+        nonce: [1; 16],
+        name: "later".to_owned(),
+        readers: Readers::All,
+        writers: Writers::Readers,
+    };
+    world.change_roster(SERVER, Change::CreateTopic(later));
+    write(&mut world, NEWCOMER, 0);
+    world.publish(NEWCOMER, 2, 4);
+    write(&mut world, NEWCOMER, 3);
+    roll_back(&mut world);
+    assert!(world.replace_server(SERVER, SERVER));
+
+    bring_back(&mut world, NEWCOMER);
+    assert_eq!(
+        [0, 2].map(|topic| world.state(SERVER, topic).unwrap().entries),
+        [3, 4]
+    );
+    let log = world.roster(NEWCOMER).unwrap();
+    assert_eq!((log.halt(), log.lost_records().len()), (None, 0));
+}
+
+/// `ROS-23`, `CLO-5`.
+#[test]
+fn a_lost_removal_suspends_its_member_until_the_owner_decides() {
+    for is_repeated in [true, false] {
+        let mut world = club(NodeSpec::peer());
+        write(&mut world, AUTHOR, 2);
+        world.stop(AUTHOR);
+        world.remove_member(AUTHOR);
+        world.run_for(SEC);
+        replace(&mut world);
+        bring_back(&mut world, WITNESS);
+        write(&mut world, WITNESS, 1);
+        bring_back(&mut world, AUTHOR);
+        assert_eq!(entries(&world, SPARE), 3);
+        let reads = |world: &World| {
+            world
+                .stamps(AUTHOR, 0)
+                .iter()
+                .any(|(author, _)| *author == world.node_id(WITNESS))
+        };
+        assert!(!reads(&world));
+
+        let lost = roster(&world, SPARE)
+            .suspensions()
+            .map(|(_, record)| record)
+            .collect();
+        let decision = if is_repeated {
+            removal(&world, AUTHOR)
+        } else {
+            Change::AcceptLoss(lost)
+        };
+        world.try_change(SPARE, decision).unwrap();
+        world.run_for(90 * SEC);
+        no_violation(&world);
+        assert_eq!(roster(&world, WITNESS).suspensions().count(), 0);
+        assert_eq!((entries(&world, SPARE), reads(&world)), (3, !is_repeated));
+    }
+}
+
+/// `CLO-11`, `CLO-15`.
+#[test]
+fn a_loss_is_public_until_the_old_server_has_handed_over() {
+    let mut world = club(NodeSpec::peer());
+    world.stop(WITNESS);
+    write(&mut world, AUTHOR, 5);
+    replace(&mut world);
+    bring_back(&mut world, WITNESS);
+    assert!(lost_before(&world, WITNESS).is_some());
+    bring_back(&mut world, SERVER);
+    assert_eq!(
+        (entries(&world, WITNESS), lost_before(&world, WITNESS)),
+        (5, None)
+    );
+}
+
+/// `CLO-6`.
+#[test]
+fn a_peer_gets_a_removal_before_any_later_message() {
+    let mut world = club(NodeSpec::peer());
+    bring_back(&mut world, SPARE);
+    world.stop(AUTHOR);
+    world.stop(WITNESS);
+    world.remove_member(AUTHOR);
+    world.run_for(SEC);
+    world.stop(SERVER);
+    world.start(AUTHOR);
+    world.start(WITNESS);
+    write(&mut world, SPARE, 50);
+    world.run_for(60 * SEC);
+    assert_eq!([AUTHOR, WITNESS].map(|node| entries(&world, node)), [0, 50]);
+}

@@ -1,0 +1,315 @@
+//! What the sequencer of an upgraded space records without a request (`CLO-16`).
+//!
+//! A chore stays until the roster has no more use for it, so one whose commit has failed is done again.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
+
+use osier_core::{Instant, NodeId, RecordHash, Timestamp, TopicId};
+use osier_roster::{
+    Amendment, Dropped, Log, Record, Rejection, Revision, Sequencer, Staged,
+    limit::RECORD_SPANS_MAX,
+};
+
+use super::{
+    CAN_SEQUENCE, Space, SpaceContext,
+    inbox::{Cutting, Effects, Item, Purpose},
+    office::{cut_among, sequencer},
+};
+use crate::{
+    cuts::CutQuestion,
+    limit::{
+        DISK_SLOW, DROPPED_BRANCHES_MAX, DROPPED_BRANCHES_SEEN_MAX, REVIEW_AFTER, REVIEW_WITHIN,
+    },
+    topic::closed::TopicNews,
+};
+
+#[derive(Debug, Default)]
+pub(super) struct Chores {
+    dropped: VecDeque<Arc<Dropped>>,
+    /// The last record of each branch that was queued in this term, and whether a witness has brought it.
+    seen: BTreeSet<(RecordHash, bool)>,
+    /// The term for which this node's own dropped branches were queued.
+    term: Option<RecordHash>,
+    declarations: BTreeMap<TopicId, Timestamp>,
+    returns: BTreeSet<(TopicId, NodeId)>,
+    /// Whether each listed node is outdated, where the roster says otherwise.
+    releases: BTreeMap<NodeId, bool>,
+    unreviewed: BTreeSet<TopicId>,
+    /// When the first and the last reason for the next review came.
+    review_since: Option<(Instant, Instant)>,
+    /// Set when the store has failed.
+    paused_until: Instant,
+}
+
+#[derive(Debug)]
+pub(super) enum Chore {
+    /// With the cuts that were read for it.
+    MakeGood(Arc<Dropped>, Vec<Revision>),
+    Amend(Amendment, Timestamp),
+    Review,
+    Revise(Vec<Revision>),
+}
+
+impl Chores {
+    /// Returns whether there was any.
+    pub(super) fn note_news(&mut self, topic: TopicId, news: &TopicNews, now: Instant) -> bool {
+        if news.needs_review {
+            self.plan_review([topic], now);
+        }
+        self.returns
+            .extend(news.returned_by.map(|former| (topic, former)));
+        self.declarations
+            .extend(news.declared.map(|time| (topic, time)));
+        *news != TopicNews::default()
+    }
+
+    pub(super) fn note_release(&mut self, log: &Log, node: NodeId, is_outdated: bool) {
+        if log.roster().lacks_release(node, is_outdated) {
+            self.releases.insert(node, is_outdated);
+        } else {
+            self.releases.remove(&node);
+        }
+    }
+
+    /// Queues records that lose against `log`. Returns whether their sender must bring them again, or has lied.
+    pub(super) fn refuses_branch(
+        &mut self,
+        log: &Log,
+        records: &[Record],
+        is_witnessed: bool,
+    ) -> bool {
+        self.begin_term(log);
+        let Some(name) = records
+            .last()
+            .map(|last| (last.hash(), is_witnessed))
+            .filter(|name| !self.seen.contains(name))
+        else {
+            return false;
+        };
+        if self.dropped.len() >= DROPPED_BRANCHES_MAX {
+            return true;
+        }
+        match log.check_dropped(records, is_witnessed) {
+            Ok(dropped) => self.dropped.push_back(Arc::new(dropped)),
+            Err(rejection) => return matches!(rejection, Rejection::Invalid { .. }),
+        }
+        if self.seen.len() >= DROPPED_BRANCHES_SEEN_MAX {
+            self.seen.clear();
+        }
+        self.seen.insert(name);
+        false
+    }
+
+    /// The term may have dropped what was made good, or records that this node has had.
+    fn begin_term(&mut self, log: &Log) {
+        let term = log.roster().last_term();
+        if self.term.replace(term) != Some(term) {
+            self.seen.clear();
+            let own = log
+                .dropped_branches()
+                .filter_map(|records| log.check_dropped(records, true).ok());
+            self.dropped.extend(own.map(Arc::new));
+        }
+    }
+
+    fn plan_review(&mut self, topics: impl IntoIterator<Item = TopicId>, now: Instant) {
+        self.unreviewed.extend(topics);
+        self.review_since = Some((self.review_since.map_or(now, |(first, _)| first), now));
+    }
+
+    fn review_at(&self) -> Option<Instant> {
+        let (first, last) = self.review_since?;
+        Some(first.after(REVIEW_WITHIN).min(last.after(REVIEW_AFTER)))
+    }
+
+    pub(super) fn deadlines(&self) -> impl Iterator<Item = Instant> {
+        self.review_at().into_iter().chain([self.paused_until])
+    }
+
+    fn next(&mut self, log: &Log, (now, wall): (Instant, Timestamp)) -> Option<Chore> {
+        self.begin_term(log);
+        let roster = log.roster();
+        let loss_of = |topic: &TopicId| Some(&roster.topics().get(topic)?.loss);
+        self.declarations
+            .retain(|topic, time| loss_of(topic).is_some_and(|loss| !loss.has_declaration(*time)));
+        self.returns
+            .retain(|(topic, former)| loss_of(topic).is_some_and(|loss| loss.awaits(*former)));
+        self.releases
+            .retain(|node, is_outdated| roster.lacks_release(*node, *is_outdated));
+
+        if let Some(dropped) = self.dropped.front() {
+            return Some(Chore::MakeGood(Arc::clone(dropped), Vec::new()));
+        }
+        if let Some((topic, time)) = self.declarations.first_key_value() {
+            return Some(Chore::Amend(
+                Amendment::Loss {
+                    topics: [*topic].into(),
+                    former: None,
+                },
+                *time,
+            ));
+        }
+        if self.review_at().is_some_and(|at| at <= now) {
+            return Some(Chore::Review);
+        }
+        // Some of what has returned may count only after the review.
+        if let Some(&(topic, former)) = self
+            .returns
+            .iter()
+            .find(|(topic, _)| !self.unreviewed.contains(topic))
+        {
+            return Some(Chore::Amend(Amendment::Return { topic, former }, wall));
+        }
+        let (&node, &is_outdated) = self.releases.first_key_value()?;
+        Some(Chore::Amend(Amendment::Release { node, is_outdated }, wall))
+    }
+}
+
+impl Space {
+    /// Returns whether the space has something to do.
+    pub(crate) fn note_news(&mut self, topic: TopicId, news: &TopicNews, now: Instant) -> bool {
+        CAN_SEQUENCE && self.chores.note_news(topic, news, now)
+    }
+
+    /// For the news that follow from the space's own directives.
+    pub(super) fn gather_news(&mut self, sx: &mut SpaceContext<'_>) {
+        for id in &self.topics {
+            if let Some(topic) = sx.topics.get_mut(id).filter(|_| CAN_SEQUENCE) {
+                self.chores.note_news(*id, &topic.take_news(), sx.cx.now);
+            }
+        }
+    }
+
+    /// Requests go first, so that a chore is alone in its commit and sees the durable roster.
+    pub(super) fn queue_chore(&mut self, sx: &SpaceContext<'_>) {
+        let now = sx.cx.now;
+        if self.inbox.is_empty()
+            && self.chores.paused_until <= now
+            && let Some(log) = self.log.as_ref().filter(|log| self.may_amend(log, sx))
+            && let Some(chore) = self.chores.next(log, (now, sx.cx.wall))
+        {
+            self.inbox.push_back(Item::Chore(Box::new(chore)));
+        }
+    }
+
+    fn may_amend(&self, log: &Log, sx: &SpaceContext<'_>) -> bool {
+        let roster = log.roster();
+        roster.is_upgraded()
+            && roster.sequencer() == sx.cx.me
+            && log.fork().is_none()
+            && !self.is_stopping
+            && self.require_office(log, sx).is_ok()
+    }
+
+    pub(super) fn pause_chores(&mut self, now: Instant) {
+        self.chores.paused_until = now.after(DISK_SLOW);
+        self.chores.plan_review(self.topics.iter().copied(), now);
+    }
+
+    /// Returns the chains to read first, if there are any.
+    pub(super) fn do_chore(
+        &mut self,
+        chore: Chore,
+        staged: &mut Staged<'_>,
+        effects: &mut Effects,
+        sx: &SpaceContext<'_>,
+    ) -> Option<Cutting> {
+        let Some(log) = staged.log().filter(|log| self.may_amend(log, sx)) else {
+            self.pause_chores(sx.cx.now);
+            return None;
+        };
+        let sequencer = sequencer(log, &sx.cx);
+        let (amendment, now) = match chore {
+            Chore::MakeGood(dropped, cuts) => {
+                return self.make_good((dropped, &cuts), staged, effects, sx);
+            }
+            Chore::Review => return self.begin_review(sx),
+            Chore::Revise(revisions) if revisions.is_empty() => return None,
+            Chore::Revise(revisions) => (
+                Amendment::Revise(self.fitting(revisions, sx.cx.now)),
+                sx.cx.wall,
+            ),
+            Chore::Amend(amendment, time) => (amendment, time),
+        };
+        if let Some(record) = (Sequencer { now, ..sequencer }).amend(amendment) {
+            effects.append(&[record], staged, sx.cx.wall);
+        } else {
+            // The roster is full.
+            self.chores.declarations.clear();
+            self.chores.returns.clear();
+            self.chores.releases.clear();
+        }
+        None
+    }
+
+    fn make_good(
+        &mut self,
+        (dropped, cuts): (Arc<Dropped>, &[Revision]),
+        staged: &mut Staged<'_>,
+        effects: &mut Effects,
+        sx: &SpaceContext<'_>,
+    ) -> Option<Cutting> {
+        let cut_of = |topic, device| {
+            cut_among(cuts, (topic, device))
+                .cloned()
+                .unwrap_or_default()
+        };
+        let (records, writers) = sequencer(staged.log()?, &sx.cx).make_good(&dropped, &cut_of);
+        if writers
+            .iter()
+            .any(|writer| cut_among(cuts, *writer).is_none())
+        {
+            let question = |(topic, device)| CutQuestion::New {
+                topic,
+                device,
+                known: dropped.tips(topic, device),
+            };
+            return Some(Cutting {
+                questions: writers.into_iter().map(question).collect(),
+                purpose: Purpose::MakeGood(dropped),
+            });
+        }
+        if records.is_empty() {
+            self.chores.dropped.pop_front();
+        }
+        effects
+            .cut_devices
+            .extend(writers.iter().map(|(_, device)| *device));
+        effects.append(&records, staged, sx.cx.wall);
+        None
+    }
+
+    fn begin_review(&mut self, sx: &SpaceContext<'_>) -> Option<Cutting> {
+        self.chores.review_since = None;
+        let topics = std::mem::take(&mut self.chores.unreviewed);
+        let reviews = topics
+            .iter()
+            .filter_map(|topic| sx.topics.get(topic)?.review(sx.cx.me));
+        let questions: Vec<CutQuestion> = reviews.map(CutQuestion::Review).collect();
+        (!questions.is_empty()).then_some(Cutting {
+            questions,
+            purpose: Purpose::Review,
+        })
+    }
+
+    /// Those that fit in a record. The others are found again by the next review.
+    fn fitting(&mut self, mut revisions: Vec<Revision>, now: Instant) -> Vec<Revision> {
+        let mut spans = 0;
+        revisions.retain(|revision| {
+            spans += 1
+                + revision.cut.spans().len()
+                + revision
+                    .beyond
+                    .as_ref()
+                    .map_or(0, |beyond| beyond.cut.spans().len());
+            if spans > RECORD_SPANS_MAX {
+                self.chores.plan_review([revision.topic], now);
+            }
+            spans <= RECORD_SPANS_MAX
+        });
+        revisions
+    }
+}

@@ -1,0 +1,79 @@
+//! Says what a lost record did, for a person.
+
+use osier_roster::{Amendment, Body, Change, Grant, Record, Roster};
+
+use super::LostChange;
+
+/// The ids are whole, so that a person can repeat the change.
+pub(super) fn describe(record: &Record) -> String {
+    let request = match record.body() {
+        Body::Term(term) => {
+            return format!("node {} became the server", term.draft().sequencer.node);
+        }
+        Body::Expiry { .. } => return "some links expired".to_owned(),
+        Body::Amendment {
+            amendment: Amendment::Suspend { .. },
+            ..
+        } => return "a removal that was lost earlier was enforced".to_owned(),
+        Body::Amendment { .. } => return "a loss was declared".to_owned(),
+        Body::Change { request, .. } | Body::Carried { request, .. } => request,
+    };
+    let signer = request.signer();
+    let (what, id): (&str, &dyn std::fmt::Display) = match request.change() {
+        Change::Join { .. } => ("a member joined, with device", &signer),
+        Change::AddDevice { .. } => ("a member added device", &signer),
+        Change::OpenDeviceLink(_) => ("a device link was made by", &signer),
+        Change::KeepDevices(_) => ("a member's devices were removed by", &signer),
+        Change::ReplaceRecovery(_) => ("a recovery link was replaced:", &signer),
+        Change::Leave => ("a member left, from device", &signer),
+        Change::Invite { key, .. } => ("an invite was made:", key),
+        Change::CloseInvite(key) => ("an invite was closed:", key),
+        Change::RemoveMember { member, .. } => ("a member was removed:", member),
+        Change::CreateTopic(topic) => ("a topic was created:", &topic.name),
+        Change::RenameTopic { name, .. } => ("a topic was renamed to", name),
+        Change::RemoveTopic(topic) => ("a topic was removed:", topic),
+        Change::AddReader { topic, member } => {
+            return format!("topic {topic} got the reader {member}");
+        }
+        Change::RemoveReader { topic, member } => {
+            return format!("topic {topic} lost the reader {member}");
+        }
+        Change::Retract { message, .. } => ("a message was retracted:", message),
+        Change::AddAdmin(member) => ("a member became an admin:", member),
+        Change::RemoveAdmin(member) => ("an admin became a member:", member),
+        Change::SetArchive(server) => ("an archive was added:", &server.node),
+        Change::RemoveArchive(node) => ("an archive was removed:", node),
+        Change::Upgrade => ("the space was upgraded by", &signer),
+        Change::Settle { device, .. } => ("an admin decided about the messages of", device),
+        Change::DismissLoss => ("a loss was dismissed by", &signer),
+        Change::AcceptLoss(_) => ("a loss was accepted with the key", &signer),
+    };
+    format!("{what} {id}")
+}
+
+/// `None` for a grant that goes with its suspended member.
+pub(super) fn suspension(roster: &Roster, grant: Grant) -> Option<LostChange> {
+    let (member, text) = match grant {
+        Grant::Member(member) => (None, format!("a member was removed: {member}")),
+        Grant::Archive(node) => (None, format!("an archive was removed: {node}")),
+        Grant::Topic(topic) => (None, format!("a topic was removed: {topic}")),
+        Grant::Device(node) => (
+            roster.member_of(node),
+            format!("a device was removed: {node}"),
+        ),
+        Grant::Link(key) => (
+            roster.links().get(&key).map(|link| link.maker),
+            format!("a recovery link was replaced: {key}"),
+        ),
+        Grant::Reader(topic, member) => (
+            Some(member),
+            format!("topic {topic} lost the reader {member}"),
+        ),
+        Grant::Admin(member) => (Some(member), format!("an admin became a member: {member}")),
+    };
+    let is_implied = member.is_some_and(|member| roster.is_suspended(Grant::Member(member)));
+    (!is_implied).then_some(LostChange {
+        text,
+        is_removal: true,
+    })
+}

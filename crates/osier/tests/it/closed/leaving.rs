@@ -1,0 +1,51 @@
+//! Leaving deletes nothing that exists nowhere else (`STO-231`).
+
+use osier::JoinOptions;
+
+use super::{Club, Person, shows};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pending_messages_outlast_leaving_and_are_delivered_after_a_return() {
+    for options in [JoinOptions::new(), JoinOptions::new().light()] {
+        let mut club = Club::found().await;
+        let member = club.admit("member").await;
+        let general = member.topic("general").await;
+        general.publish("delivered").await.unwrap();
+        shows(&general, &["delivered"]).await;
+        club.owner.node.shutdown().await;
+        club.server.shutdown().await;
+        general.publish("pending").await.unwrap();
+        member.space.leave().await.unwrap();
+
+        let kept = member.node.leftovers().unwrap();
+        assert_eq!(kept.iter().map(|leftover| leftover.entries).sum::<u64>(), 1);
+        let link = kept
+            .into_iter()
+            .find_map(|leftover| leftover.recovery_link)
+            .unwrap();
+        club.server = club.node("server").await;
+        let space = member.node.join_link_with(&link, options).await.unwrap();
+        let member = Person { space, ..member };
+        shows(&member.topic("general").await, &["delivered", "pending"]).await;
+        member.space.forget_recovery_link().await.unwrap();
+        assert!(member.node.leftovers().unwrap().is_empty());
+        club.close(&[&member.node]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leaving_delivers_first() {
+    let club = Club::found().await;
+    let member = club.admit("member").await;
+    member.space.forget_recovery_link().await.unwrap();
+    member
+        .topic("general")
+        .await
+        .publish("goodbye")
+        .await
+        .unwrap();
+    member.space.leave().await.unwrap();
+    assert!(member.node.leftovers().unwrap().is_empty());
+    shows(&club.owner.topic("general").await, &["goodbye"]).await;
+    club.close(&[&member.node]).await;
+}

@@ -1,0 +1,173 @@
+//! What one node forgets, the others keep: restores and replacements, followed by ordinary changes.
+
+use std::{thread::sleep, time::Duration};
+
+use super::closed::{Club, has, invite_of, publish, refusal, roster, token_of};
+use crate::support::{
+    files_have,
+    node::{Folder, Node, arg, is_complete, lines},
+    ok,
+    program::Program,
+    wait_until,
+};
+
+const TOPIC: &str = "general";
+
+/// An owner, and a light member that may write.
+fn granted_topic() -> (Node, Node) {
+    let owner = Node::start();
+    owner.ok(&["topic", "new", TOPIC, "--writing", "granted"]);
+    let member = Node::joined(&Program::present(), &owner.ticket(TOPIC), "light");
+    grant(&owner, &member);
+    (owner, member)
+}
+
+fn grant(owner: &Node, member: &Node) {
+    owner.ok(&["grant", TOPIC, &member.id(), "--role", "writer"]);
+    member.until_state(TOPIC, |state| state["may_write"] == true);
+}
+
+fn until_delivered(member: &Node) {
+    member.until_state(TOPIC, |state| state["status"]["pending"] == 0);
+}
+
+/// Has `writer` write so much that a light member evicts all that came before, except its grant and its last entry.
+fn bury(member: &Node, writer: &Node) {
+    until_delivered(member);
+    writer.publish_lines(TOPIC, &lines("later", 1_200));
+    member.until_state(TOPIC, |state| {
+        state["phase"] == "synced"
+            && !is_complete(state)
+            && state["entries"].as_u64() <= Some(1_202)
+    });
+}
+
+/// Restores a backup from before `meanwhile`.
+fn restored(archive: Node, meanwhile: impl FnOnce(&Node)) -> Node {
+    let elsewhere = tempfile::tempdir().expect("a folder");
+    let backup = arg(&elsewhere.path().join("backup.redb"));
+    archive.ok(&["backup", &backup]);
+    meanwhile(&archive);
+    let folder = archive.stop();
+    ok(&folder.path(), &["restore", &backup, "--replace"]);
+    Node::start_in(folder)
+}
+
+fn count(node: &Node, word: &str) -> usize {
+    node.ok(&["export", TOPIC]).matches(word).count()
+}
+
+/// LGT-17, LGT-18.
+#[test]
+fn a_light_members_writes_outlast_a_restore_and_its_revocation() {
+    let (owner, member) = granted_topic();
+    let password = member.ok(&["publish", TOPIC, "--text", "my password"]);
+    member.ok(&["value", "set", TOPIC, "profile", "name", "former name"]);
+    until_delivered(&member);
+    let owner = restored(owner, |owner| {
+        member.ok(&[
+            "retract",
+            TOPIC,
+            password.split_whitespace().last().unwrap(),
+        ]);
+        member.ok(&["value", "set", TOPIC, "profile", "name", "present name"]);
+        member.publish_lines(TOPIC, &lines("mine", 3));
+        bury(&member, owner);
+    });
+    wait_until("they are back", || count(&owner, "mine") == 3);
+    owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
+    assert!(!has(&owner, "my password"));
+    assert!(
+        owner
+            .ok(&["value", "list", TOPIC, "profile"])
+            .contains("present name")
+    );
+
+    member.publish_lines(TOPIC, &lines("mine too", 100));
+    until_delivered(&member);
+    owner.ok(&["revoke", TOPIC, &member.id()]);
+    assert_eq!(count(&owner, "mine"), 103);
+    member.ok(&["check"]);
+    assert!(!files_have(&member.stop().path(), "my password"));
+}
+
+/// LGT-9.
+#[test]
+fn a_new_grant_brings_a_light_members_messages_back() {
+    let (owner, member) = granted_topic();
+    member.publish_lines(TOPIC, &lines("mine", 25));
+    bury(&member, &owner);
+    owner.ok(&["revoke", TOPIC, &member.id(), "--after", "none"]);
+    member.until_state(TOPIC, |state| state["may_write"] == false);
+    grant(&owner, &member);
+    publish(&member, "mine again");
+    until_delivered(&member);
+    assert_eq!(count(&owner, "mine"), 26);
+}
+
+/// LGT-17, CLO-10.
+#[test]
+fn a_new_phone_after_a_restore_costs_no_message() {
+    let server = Node::start();
+    server.ok(&["space", "new", "club", "--closed"]);
+    server.ok(&["space", "topic", "club", TOPIC]);
+    let phone = Node::start();
+    phone.ok(&["space", "join", &invite_of(&server), "--role", "light"]);
+    let server = restored(server, |server| {
+        phone.publish_lines(TOPIC, &lines("mine", 2));
+        bury(&phone, server);
+    });
+    wait_until("the phone is back", || count(&server, "mine") > 0);
+    server.ok(&["topic", "declare-complete", "club", "--yes"]);
+    phone.publish_lines(TOPIC, &lines("mine too", 20));
+    until_delivered(&phone);
+
+    let next = Node::start();
+    let link = phone.ok(&["space", "device-link", "club"]);
+    next.ok(&["space", "join", link.trim(), "--role", "light"]);
+    next.ok(&["space", "keep-devices", "club"]);
+    assert_eq!(count(&server, "mine"), 22);
+}
+
+/// CLO-10.
+#[test]
+fn a_server_that_was_put_back_signs_no_expiry() {
+    let Club { server, owner } = Club::found();
+    owner.ok(&["space", "invite", "club", "--expires", "10s"]);
+    let folder = server.stop();
+    let earlier = Folder::copy_of(&folder.path());
+    let server = Node::start_in(folder);
+    owner.ok(&["space", "topic", "club", "later"]);
+    server.stop();
+    sleep(Duration::from_secs(10));
+
+    let server = Node::start_in(earlier);
+    wait_until("it has the lost record", || {
+        roster(&server)["topics"] == roster(&owner)["topics"]
+    });
+    assert_eq!(roster(&owner)["invites"], serde_json::json!([]));
+    publish(&owner, "nothing has halted");
+}
+
+/// CLO-11.
+#[test]
+fn a_move_with_a_wrong_link_makes_no_archive() {
+    let club = Club::found();
+    let wrong = club.admit().ok(&["space", "recovery-link", "club"]);
+    let target = Node::start();
+    let before = roster(&club.owner);
+    let error = refusal(
+        &club.owner,
+        &[
+            "space",
+            "move",
+            "club",
+            &token_of(&target),
+            "--recovery-link",
+            wrong.trim(),
+        ],
+    );
+    assert!(error.contains("owner's current recovery link"), "{error}");
+    assert_eq!(roster(&club.owner), before);
+    assert!(!target.ok(&["space", "ls"]).contains("club"));
+}

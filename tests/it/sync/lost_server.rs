@@ -1,0 +1,280 @@
+//! An owner replaces a lost server, and members bring it what it lacks.
+
+use serde_json::{Value, json};
+
+use super::closed::{Club, has, invite_of, publish, roster, token_of};
+use crate::support::{
+    files_have,
+    node::{Node, lines},
+    ok, run, wait_until,
+};
+
+const TOPIC: &str = "general";
+
+fn recovery_link(owner: &Node) -> String {
+    owner
+        .ok(&["space", "recovery-link", "club"])
+        .trim()
+        .to_owned()
+}
+
+/// Returns the new server.
+fn replace_server(owner: &Node) -> Node {
+    let next = Node::start();
+    owner.ok(&[
+        "space",
+        "replace-server",
+        &recovery_link(owner),
+        &token_of(&next),
+    ]);
+    next
+}
+
+fn page(node: &Node) -> Value {
+    serde_json::from_str(&node.get("/v1/topics/general/messages")).expect("it is JSON")
+}
+
+fn light_member(admin: &Node) -> Node {
+    let member = Node::start();
+    member.ok(&["space", "join", &invite_of(admin), "--role", "light"]);
+    member
+}
+
+/// CLO-15, ROS-22.
+#[test]
+fn the_owner_of_a_lost_laptop_takes_its_history_from_a_member() {
+    let lost = Node::start();
+    lost.ok(&["space", "new", "club", "--closed"]);
+    lost.ok(&["space", "topic", "club", TOPIC]);
+    let (recovery, friend, bot) = (recovery_link(&lost), light_member(&lost), Node::start());
+    bot.ok(&["space", "join", &invite_of(&lost)]);
+    let friend = friend.stop();
+    lost.publish_lines(TOPIC, &lines("history", 1_200));
+    bot.until_status(TOPIC, |status| status["entries"] == 1_200);
+    let bot = bot.stop();
+    drop(lost);
+
+    let (friend, laptop) = (Node::start_in(friend), Node::start());
+    laptop.ok(&["space", "replace-server", &recovery, &token_of(&friend)]);
+    laptop.ok(&["space", "keep-devices", "club"]);
+    let bot = Node::start_in(bot);
+    bot.ok(&[
+        "space",
+        "join",
+        laptop.ok(&["space", "ticket", "club"]).trim(),
+    ]);
+    wait_until("the owner is told", || {
+        roster(&laptop)["set_aside"][0]["entries"] == 1_200
+    });
+    assert!(!bot.ok(&["status", TOPIC]).contains("All of it is here"));
+
+    let status = laptop.ok(&["status"]);
+    let advice = status
+        .split('`')
+        .find(|part| part.contains("settle"))
+        .expect("a command");
+    laptop.ok(&advice.split_whitespace().skip(1).collect::<Vec<_>>());
+    for node in [&bot, &laptop] {
+        node.until_status(TOPIC, |status| status["entries"] == 1_200);
+        node.ok(&["check"]);
+    }
+}
+
+/// ROS-23, CLO-5. Nobody is given a new ticket.
+#[test]
+fn a_join_and_a_removal_outlive_their_server() {
+    let club = Club::found();
+    let [admin, removed] = [light_member(&club.owner), club.admit()];
+    club.owner
+        .ok(&["space", "role", "club", &admin.id(), "admin"]);
+    let removed_id = removed.id();
+    let [owner, removed] = [club.owner.stop(), removed.stop()];
+    let newcomer = light_member(&admin);
+    publish(&newcomer, "just joined");
+    admin.ok(&["space", "remove-member", "club", &removed_id]);
+    let away = [admin.stop(), newcomer.stop()];
+    drop(club.server);
+
+    let owner = Node::start_in(owner);
+    let next = replace_server(&owner);
+    let [admin, _newcomer] = away.map(Node::start_in);
+    wait_until("the newcomer is a member", || has(&next, "just joined"));
+    wait_until("the owner is told", || {
+        owner.ok(&["status"]).contains(&removed_id)
+    });
+    wait_until("the admin goes on", || {
+        roster(&admin)["suspended"] != json!([])
+    });
+    publish(&admin, "the secret plan");
+    wait_until("the server has the plan", || has(&next, "the secret plan"));
+
+    let removed = Node::start_in(removed);
+    wait_until("the removal stands", || {
+        roster(&removed)["membership"] == "removed"
+    });
+    assert!(!files_have(&removed.stop().path(), "the secret plan"));
+    owner.ok(&["space", "remove-member", "club", &removed_id]);
+    assert_eq!(roster(&owner)["suspended"], json!([]));
+}
+
+/// CLO-11, CLO-15.
+#[test]
+fn members_see_a_loss_until_the_old_server_has_handed_over() {
+    let club = Club::found();
+    let writer = club.admit();
+    let owner = club.owner.stop();
+    publish(&writer, "only on the old server");
+    wait_until("the server has it", || {
+        has(&club.server, "only on the old server")
+    });
+    drop(writer);
+    let old = club.server.stop();
+
+    let owner = Node::start_in(owner);
+    let _next = replace_server(&owner);
+    let member = light_member(&owner);
+    wait_until("the member is told", || {
+        let status = &page(&member)["status"];
+        status["lost_before"].is_u64()
+            && status["text"]
+                .as_str()
+                .is_some_and(|text| text.contains("may have been lost"))
+    });
+    assert!(member.ok(&["status"]).contains("may have been lost"));
+
+    let tail = run(&member.data(), &["log", TOPIC, "--tail", "5"]);
+    assert!(String::from_utf8_lossy(&tail.stderr).contains("may have been lost"));
+
+    let _old = Node::start_in(old);
+    wait_until("the loss is repaired", || {
+        member.state(TOPIC)["status"]["lost_before"].is_null()
+    });
+    wait_until("the member has all", || {
+        has(&member, "only on the old server")
+    });
+}
+
+/// CLO-16.
+#[test]
+fn a_removal_undoes_no_retraction() {
+    let club = Club::found();
+    let [author, peer] = [club.admit(), club.admit()];
+    let password = author.ok(&["publish", TOPIC, "--text", "my password"]);
+    wait_until("it has spread", || {
+        has(&club.server, "my password") && has(&peer, "my password")
+    });
+    let away = [club.server.stop(), club.owner.stop()];
+    author.ok(&[
+        "retract",
+        TOPIC,
+        password.split_whitespace().last().unwrap(),
+    ]);
+    wait_until("the peer has erased it", || !has(&peer, "my password"));
+    let id = author.id();
+    drop(author);
+    let peer = peer.stop();
+
+    let [server, owner] = away.map(Node::start_in);
+    owner.ok(&["space", "remove-member", "club", &id]);
+    let _peer = Node::start_in(peer);
+    wait_until("all have erased it", || {
+        !has(&server, "my password") && !has(&owner, "my password")
+    });
+}
+
+/// CMP-228, STO-231.
+#[test]
+fn a_removed_author_keeps_what_was_not_delivered() {
+    let club = Club::found();
+    for author in [club.admit(), light_member(&club.owner)] {
+        publish(&author, "in time");
+        author.until_state(TOPIC, |state| state["status"]["pending"] == 0);
+        let id = author.id();
+        let folder = author.stop();
+        ok(&folder.path(), &["publish", TOPIC, "--text", "too late"]);
+        club.owner.ok(&["space", "remove-member", "club", &id]);
+
+        let author = Node::start_in(folder);
+        author.until_state(TOPIC, |state| state["status"]["undelivered"] == 1);
+        let listed = author.ok(&["topic", "undelivered", TOPIC]);
+        assert!(
+            listed.contains("too late") && !listed.contains("in time"),
+            "{listed}"
+        );
+        author.ok(&["topic", "undelivered", TOPIC, "--discard"]);
+        assert_eq!(author.state(TOPIC)["status"]["undelivered"], 0);
+        author.ok(&["check"]);
+        assert!(!files_have(&author.stop().path(), "too late"));
+    }
+}
+
+/// STO-231.
+#[test]
+fn leaving_keeps_an_unsaved_recovery_link() {
+    let Club {
+        server: _server,
+        owner,
+    } = Club::found();
+    owner.ok(&["space", "leave", "club"]);
+    let listed = owner.ok(&["topic", "leftovers"]);
+    let link = listed.split_whitespace().last().expect("a link");
+    owner.ok(&["space", "join", link]);
+    assert_eq!(recovery_link(&owner), link);
+    owner.ok(&["space", "recovery-link", "club", "--forget"]);
+    assert!(!files_have(&owner.stop().path(), link));
+}
+
+/// ROS-23. Only the old server has the removal, and the device that asked for it is lost too.
+#[test]
+fn the_old_server_brings_the_removal_of_a_lost_device() {
+    let club = Club::found();
+    let [heir, removed] = [club.admit(), club.admit()];
+    let (id, recovery) = (removed.id(), recovery_link(&club.owner));
+    drop(removed);
+    let heir = heir.stop();
+    club.owner.ok(&["space", "remove-member", "club", &id]);
+    drop(club.owner);
+    let old = club.server.stop();
+
+    let (heir, laptop) = (Node::start_in(heir), Node::start());
+    laptop.ok(&["space", "replace-server", &recovery, &token_of(&heir)]);
+    laptop.ok(&["space", "keep-devices", "club"]);
+    let _old = Node::start_in(old);
+    wait_until("the member is suspended", || {
+        roster(&laptop)["suspended"].to_string().contains(&id)
+    });
+}
+
+/// CLO-15.
+#[test]
+fn a_move_takes_along_what_is_set_aside() {
+    let club = Club::found();
+    let author = club.admit();
+    let id = author.id();
+    let owner = club.owner.stop();
+    publish(&author, "only on the old server");
+    wait_until("the server has it", || {
+        has(&club.server, "only on the old server")
+    });
+    drop(author);
+    let first = club.server.stop();
+
+    let owner = Node::start_in(owner);
+    let _second = replace_server(&owner);
+    owner.ok(&["space", "remove-member", "club", &id]);
+    let first = Node::start_in(first);
+    wait_until("it is set aside", || {
+        roster(&owner)["set_aside"][0]["entries"] == 1
+    });
+    drop(first);
+
+    let third = Node::start();
+    let succeeds = |args: &[&str]| run(&owner.data(), args).status.success();
+    wait_until("it has moved", || {
+        succeeds(&["space", "move", "club", &token_of(&third)])
+    });
+    wait_until("it is taken", || {
+        succeeds(&["space", "settle", "club", TOPIC, &id, "--take", "1"])
+    });
+    wait_until("it counts", || has(&third, "only on the old server"));
+}
