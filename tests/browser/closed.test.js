@@ -1,4 +1,4 @@
-// Closed spaces in the dashboard: inviting, joining, roles and removal.
+// Closed spaces in the dashboard: inviting, joining, roles, removal and a lost server.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -8,6 +8,7 @@ import {
   audit, logIn, message, openSpace, openTab, openTopic, press, send,
 } from "./support/dashboard.js";
 import { Node } from "./support/node.js";
+import { until } from "./support/wait.js";
 
 let browser;
 before(async () => {
@@ -137,4 +138,93 @@ test("a halted space says why, and offers only what can end the halt", async (t)
   Object.assign(roster, { halt: "forked", text: "The roster has forked." });
   await page.getByRole("alert").getByText(roster.text).waitFor();
   assert.deepEqual(await controls(page), []);
+});
+
+test("a loss shows on the space and the topic, and an admin settles what is set aside", async (t) => {
+  const [{ owner: lost, path }, laptop, peer] = await Promise.all([
+    found(t), Node.start(t), Node.start(t),
+  ]);
+  const topic = "<i>news</i>";
+  const { id } = await lost.api("POST", `${path}/topics`, { name: topic });
+  const { link } = await lost.api("GET", `${path}/recovery-link`);
+  await peer.osier("space", "join", await lost.osier("space", "invite", NAME));
+  await laptop.osier("space", "join", link);
+  await laptop.end();
+  await lost.publish(id, ["one", "two"]);
+  await until("the peer has both", async () => (await peer.topic(id)).entries === 2);
+  await Promise.all([peer.end(), lost.end()]);
+  await laptop.run();
+  await laptop.osier("space", "replace-server", link, await laptop.osier("space", "server-token"));
+  await laptop.osier("space", "keep-devices", NAME);
+  await peer.run();
+  await peer.osier("space", "join", await laptop.osier("space", "ticket", NAME));
+
+  const loss = /Messages from before .*\d\d:\d\d:\d\d may have been lost/;
+  const page = await logIn(t, browser, laptop);
+  await openTopic(page, topic);
+  await page.locator("#verdict").getByText(loss).waitFor();
+  await page.locator("#strip-mid").getByText("all that is left").waitFor();
+  await page.getByText("No messages are here.").waitFor();
+  assert.equal(await page.isVisible("#topic-loss"), false);
+
+  const theirs = await logIn(t, browser, peer);
+  await openSpace(theirs, NAME);
+  await theirs.getByText(`2 entries in ${topic}`).waitFor();
+  assert.deepEqual(await controls(theirs), []);
+
+  await openSpace(page, NAME);
+  await page.locator("#space-loss").getByText(loss).waitFor();
+  const what = `2 entries in ${topic}, by ${lost.id.slice(0, 8)}`;
+  await press(page, `Dismiss: ${what}`);
+  await press(page, "Dismiss");
+  await page.locator("#set-aside").getByText("dismissed").waitFor();
+  await press(page, `Take: ${what}`);
+  await press(page, "Take");
+  await page.locator("#set-aside-card").waitFor({ state: "hidden" });
+  await openTopic(theirs, topic);
+  await message(theirs, "two").waitFor();
+
+  await laptop.osier("space", "dismiss-loss", NAME);
+  await page.locator("#space-loss").waitFor({ state: "hidden" });
+  await theirs.locator("#strip-mid").getByText("whole history").waitFor();
+});
+
+test("a removed light node counts and marks what was not delivered", async (t) => {
+  const [{ owner }, guest] = await Promise.all([found(t), Node.start(t)]);
+  await guest.osier("space", "join", await owner.osier("space", "invite", NAME), "--role", "light");
+  await guest.untilPhase("general", "synced");
+  await guest.end();
+  await guest.publish("general", ["too late"]);
+  await owner.osier("space", "remove-member", NAME, guest.id);
+  await guest.run();
+  const page = await logIn(t, browser, guest);
+  await page.locator("#spaces").getByRole("link", { name: /^general/ }).click();
+  await page.locator("#facts > *", { hasText: /not delivered\s*1\s*$/ }).waitFor();
+  await page.locator("#messages li", { hasText: "too late" }).getByText("not delivered").waitFor();
+  await audit(page, "closed-undelivered");
+});
+
+test("a space lists suspensions and outdated nodes, and only readers settle", async (t) => {
+  const { owner, path } = await found(t);
+  const real = await owner.api("GET", `${path}/roster`);
+  const other = "ab".repeat(32);
+  const topics = [...real.topics, { id: other, name: "staff", readers: [other], lost_before: 1e12 }];
+  const aside = { device: other, member: other, entries: 1, dismissed: false };
+  const roster = {
+    ...real,
+    topics,
+    suspended: [{ text: `removed <i>${other}</i>`, removal: true }],
+    set_aside: topics.map(({ id }) => ({ ...aside, topic: id })),
+    outdated: [other],
+  };
+  const page = await logIn(t, browser, owner, PHONE);
+  await page.route("**/roster/events", (route) =>
+    route.fulfill({ contentType: "text/event-stream", body: `data: ${JSON.stringify(roster)}\n\n` }),
+  );
+  await openSpace(page, NAME);
+  await page.locator("#suspended").getByText(roster.suspended[0].text).waitFor();
+  await page.locator("#outdated").getByText(other).waitFor();
+  await page.getByText("1 entry in staff").waitFor();
+  assert.deepEqual(await controls(page), ["Take", "Dismiss", "Make invite"]);
+  await audit(page, "closed-lost-server-phone");
 });

@@ -26,12 +26,24 @@ from ._core.messages import (
 from ._core.replay import ReplayStatus
 from ._core.values import ValuesSnapshot, ValueStatus
 from ._core.window import Snapshot, TimelineStatus
-from .schema import Entry, Message, Roster, RosterInvite, RosterMember, RosterTopic, Status, Topic
+from .schema import (
+    Entry,
+    Leftover,
+    Message,
+    Roster,
+    RosterInvite,
+    RosterMember,
+    RosterTopic,
+    SetAside,
+    Status,
+    Topic,
+)
 
 __all__ = [
     "Disconnected",
     "Entry",
     "EphemeralEvent",
+    "Leftover",
     "Message",
     "Osier",
     "OsierError",
@@ -44,6 +56,7 @@ __all__ = [
     "RosterMember",
     "RosterTopic",
     "Sent",
+    "SetAside",
     "Snapshot",
     "Space",
     "SpaceEvent",

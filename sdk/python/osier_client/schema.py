@@ -107,6 +107,12 @@ class LaggedEvent(TypedDict):
     type: Literal["lagged"]
 
 
+class Leftover(TypedDict):
+    entries: int
+    id: Hex
+    recovery_link: str | None
+
+
 class LostChange(TypedDict):
     removal: bool
     text: str
@@ -231,6 +237,14 @@ class RosterInvite(TypedDict):
 
 
 RosterRole: TypeAlias = Literal["member", "admin", "owner"]
+
+
+class SetAside(TypedDict):
+    device: Hex
+    dismissed: bool
+    entries: int
+    member: Hex
+    topic: Hex
 
 
 class SyncEndedEvent(TypedDict):
@@ -558,6 +572,7 @@ class RosterMember(TypedDict):
 
 class RosterTopic(TypedDict):
     id: Hex
+    lost_before: NotRequired[int]
     name: str
     readers: list[Hex] | None
     writing: Writing
@@ -570,12 +585,14 @@ class Status(TypedDict):
     complete: bool
     complete_until: int | None
     duplicate_key: bool
+    lost_before: NotRequired[int]
     missing: NotRequired[int | None]
     next_step: NextStep | None
     pending: int
     progress: NotRequired[Progress | None]
     recovering: bool
     text: str
+    undelivered: NotRequired[int]
     withheld_items: int
 
 
@@ -647,9 +664,13 @@ class Roster(TypedDict):
     me: Hex | None
     members: list[RosterMember]
     membership: Membership
+    outdated: NotRequired[list[Hex]]
     server: Hex
+    set_aside: NotRequired[list[SetAside]]
+    suspended: NotRequired[list[LostChange]]
     text: str
     topics: list[RosterTopic]
+    upgraded: NotRequired[bool]
 
 
 class Synced(TypedDict):

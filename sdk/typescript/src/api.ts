@@ -6,12 +6,14 @@ type Schemas = components["schemas"];
 
 export type Entry = Schemas["Entry"];
 export type Item = Schemas["Item"];
+export type Leftover = Schemas["Leftover"];
 export type Message = Schemas["Message"];
 export type Role = Schemas["Role"];
 export type Roster = Schemas["Roster"];
 export type RosterInvite = Schemas["RosterInvite"];
 export type RosterMember = Schemas["RosterMember"];
 export type RosterTopic = Schemas["RosterTopic"];
+export type SetAside = Schemas["SetAside"];
 export type Status = Schemas["Status"];
 export type Topic = Schemas["Topic"];
 export type Writing = Schemas["Writing"];
@@ -37,6 +39,7 @@ export interface RawTimelineMessage {
   future: boolean;
   /** Absent if the node is of an earlier release. */
   pending?: boolean;
+  undelivered?: boolean;
   values?: RawValue[];
   value_totals?: ValueTotals;
 }
@@ -50,6 +53,7 @@ export interface RawValue {
   time_ms: number;
   mark: string;
   pending: boolean;
+  undelivered?: boolean;
 }
 
 export interface ValueTotals {
@@ -124,6 +128,11 @@ export interface TimelineStatus {
   away: Schemas["Away"][];
   /** As in `ValueStatus`, if values were asked for. */
   withheld_labels?: number;
+  /**
+   * Messages from before this time, in milliseconds since 1970, may have been lost with a closed
+   * space's server. `proven` and `complete` then cover only what is left.
+   */
+  lost_before?: number;
   /** One line to show. */
   text: string;
 }

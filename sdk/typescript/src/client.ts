@@ -1,4 +1,4 @@
-import type { JoinRole, Message, Space, Status, Topic } from "./api.js";
+import type { JoinRole, Leftover, Message, Space, Status, Topic } from "./api.js";
 import type { Content } from "./content.js";
 import { type Disconnected, type FollowOptions, followTopic } from "./follow.js";
 import { Handle } from "./handle.js";
@@ -7,7 +7,7 @@ import { post, type ServerTokenOptions } from "./roster.js";
 import { awaitList, SpaceHandle } from "./space.js";
 import { wellFormed } from "./text.js";
 import { type CreateTopicOptions, type PublishOptions, publish, TopicHandle } from "./topic.js";
-import { spacePath, type Transport, topicPath } from "./transport.js";
+import { escapeValue, spacePath, type Transport, topicPath } from "./transport.js";
 
 export interface CreateSpaceOptions {
   /** Only invited members get its topics. Its archives can read them all. */
@@ -102,6 +102,18 @@ export class Client extends Handle {
   /** All of the node's spaces, each with its sync state. */
   async spaces(): Promise<Space[]> {
     return (await this.#transport.request<{ spaces: Space[] }>("GET", "/v1/spaces")).spaces;
+  }
+
+  /** What leaving has kept, because it may exist nowhere else. Joining again puts it back. */
+  async leftovers(): Promise<Leftover[]> {
+    type Listed = { leftovers: Leftover[] };
+    return (await this.#transport.request<Listed>("GET", "/v1/leftovers")).leftovers;
+  }
+
+  /** Deletes one of `leftovers` for good, by its whole id. */
+  async discardLeftover(id: string): Promise<void> {
+    const path = `/v1/leftovers/${escapeValue(id)}`;
+    await this.#writes.change(NODE_LANE, { method: "DELETE", path });
   }
 
   /** A secret with which somebody can put closed spaces on this node. It cannot be withdrawn. */

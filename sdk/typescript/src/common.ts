@@ -5,6 +5,7 @@ export type {
   GrantRole,
   Item,
   JoinRole,
+  Leftover,
   Message,
   Removal,
   Role,
@@ -12,6 +13,7 @@ export type {
   RosterInvite,
   RosterMember,
   RosterTopic,
+  SetAside,
   Space,
   SpaceMessage,
   SpaceStatus,
@@ -37,6 +39,7 @@ export type {
   RemoveOptions,
   RosterMessage,
   ServerTokenOptions,
+  SettleOptions,
 } from "./roster.js";
 export type { CreateSpaceTopicOptions, SpaceHandle } from "./space.js";
 export type { Timeline, TimelineOptions, TimelineView } from "./timeline.js";

@@ -38,6 +38,8 @@ export interface TimelineMessage extends TopicMessage {
   future: boolean;
   /** Whether this node wrote it, and no trusted archive is known to hold it yet. */
   pending: boolean;
+  /** Present if it stays `pending`, because this node lost write access before an archive had it. */
+  undelivered?: boolean;
   /** If values were asked for: the newest 200 of its author, as many of this node, and 50 others. */
   values?: Value[];
   /** Present with `values`. */
@@ -62,6 +64,7 @@ export interface Value {
   mark: string;
   /** Whether this node wrote it, and no trusted archive is known to hold it yet. */
   pending: boolean;
+  undelivered?: boolean;
 }
 
 /** An entry's text items, without binary items. Control and moderation records have none. */

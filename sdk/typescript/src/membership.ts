@@ -17,7 +17,10 @@ export interface RevokeOptions {
 }
 
 export interface LeaveOptions {
-  /** Confirms that an owner or an archive deletes history on which others may rely. */
+  /**
+   * Confirms that an owner or an archive deletes history on which others may rely. It also deletes
+   * the entries that would stay in the node's `leftovers`.
+   */
   deleteHistory?: boolean;
 }
 

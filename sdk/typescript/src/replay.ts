@@ -28,7 +28,10 @@ export type ReplayCallback = (message: ReplayMessage) => unknown;
 
 const OPENING_TEXT = "Waiting for this node to open the topic.";
 const READING_TEXT = "Reading the stored messages.";
-const COMPLETE_TEXT = "The whole history is here.";
+const LOSS_TEXT = "All that is left is here. Messages may have been lost with a server.";
+
+/** It does not say "whole", because no event tells of a loss that is declared later. */
+const COMPLETE_TEXT = "The history is up to date.";
 
 /** After these events, the history is not known to be complete. */
 const SETBACKS = ["disconnected", "behind", "diverged", "history_sync_failed"];
@@ -49,6 +52,7 @@ export class Replay extends Handle {
   #reject: (error: Error) => void = () => {};
   #status: ReplayStatus = { complete: false, text: OPENING_TEXT, error: null };
   #cursor = "start";
+  #completeText = COMPLETE_TEXT;
   #hasDelivered = false;
   #wasComplete = false;
 
@@ -106,11 +110,12 @@ export class Replay extends Handle {
       this.#hasDelivered = true;
       await this.#callback(message as ReplayMessage);
     } else if (event.type === "state") {
+      this.#completeText = event.status.lost_before ? LOSS_TEXT : COMPLETE_TEXT;
       // A state comes before the entries that it counts.
       this.#show(false, event.status.complete ? READING_TEXT : event.status.text);
     } else if (event.type === "history_synced") {
       const isComplete = event.coverage === "complete" && !event.as_of;
-      this.#show(isComplete, isComplete ? COMPLETE_TEXT : event.text);
+      this.#show(isComplete, isComplete ? this.#completeText : event.text);
     } else if (event.type === "gap" || event.type === "withdrawn") {
       if (!this.#hasDelivered) return;
       const hint = "discard what the replay has built, and call replay again";

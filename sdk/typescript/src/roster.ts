@@ -31,6 +31,11 @@ export interface RecoveryOptions {
   recoveryLink?: string;
 }
 
+export interface SettleOptions {
+  /** Shows the entries to all readers. With false they are dismissed, and can still be taken. */
+  take: boolean;
+}
+
 export type RosterMessage = { type: "roster" } & Roster;
 
 export type Fields = Record<string, string | number | boolean | readonly string[] | undefined>;

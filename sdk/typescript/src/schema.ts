@@ -550,6 +550,18 @@ export interface components {
             tone: components["schemas"]["Tone"];
             topic: components["schemas"]["Hex"];
         };
+        /** @description It may exist nowhere else. Joining again puts it back. */
+        Leftover: {
+            /**
+             * Format: int64
+             * @description This node's pending and undelivered entries, and those of others that it had set aside.
+             */
+            entries: number;
+            /** @description The topic, or the closed space. */
+            id: components["schemas"]["Hex"];
+            /** @description The space's recovery link, unless that had been erased. */
+            recovery_link: string | null;
+        };
         /** @description A change of the roster that was lost with a server. */
         LostChange: {
             /** @description Whether it is a reason for the halt `lost_removal`. */
@@ -766,12 +778,23 @@ export interface components {
             /** @description By id. */
             members: components["schemas"]["RosterMember"][];
             membership: components["schemas"]["Membership"];
+            /** @description The nodes that get nothing, because they still run that release. */
+            outdated?: components["schemas"]["Hex"][];
             /** @description The archive that every change needs. */
             server: components["schemas"]["Hex"];
+            /** @description What waits for `take_set_aside` or `dismiss_set_aside`. */
+            set_aside?: components["schemas"]["SetAside"][];
+            /**
+             * @description The removals that were lost with a server, and are enforced until they are repeated, or lifted by the owner's
+             *     `accept_losses`.
+             */
+            suspended?: components["schemas"]["LostChange"][];
             /** @description `membership` and `halt` in a sentence. */
             text: string;
             /** @description With the private ones that this member does not read. */
             topics: components["schemas"]["RosterTopic"][];
+            /** @description False for a space of release 0.3.0 before `upgrade`. */
+            upgraded?: boolean;
         };
         /**
          * @description Why a node of a closed space writes nothing.
@@ -817,11 +840,27 @@ export interface components {
         RosterTopic: {
             /** @description It stays when the topic is renamed. */
             id: components["schemas"]["Hex"];
+            /**
+             * Format: int64
+             * @description In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+             */
+            lost_before?: number;
             name: string;
             /** @description Null if all members read it. */
             readers: components["schemas"]["Hex"][] | null;
             /** @description `granted` if only the admins among its readers write. */
             writing: components["schemas"]["Writing"];
+        };
+        /** @description Entries of a device that reached the server only after its write access had ended. They are kept, and not shown. */
+        SetAside: {
+            /** @description Their author. */
+            device: components["schemas"]["Hex"];
+            /** @description Whether an admin has declined them. */
+            dismissed: boolean;
+            /** Format: int64 */
+            entries: number;
+            member: components["schemas"]["Hex"];
+            topic: components["schemas"]["Hex"];
         };
         /** @description A topic at one moment. */
         State: {
@@ -896,6 +935,11 @@ export interface components {
             duplicate_key: boolean;
             /**
              * Format: int64
+             * @description In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+             */
+            lost_before?: number;
+            /**
+             * Format: int64
              * @description At least this many entries are missing; null when unknown.
              */
             missing?: number | null;
@@ -910,6 +954,11 @@ export interface components {
             recovering: boolean;
             /** @description Full sentences, with commands in backticks. */
             text: string;
+            /**
+             * Format: int64
+             * @description How many of its messages and values no archive had when it lost write access. Only a light node also counts them as pending.
+             */
+            undelivered?: number;
             /**
              * Format: int64
              * @description Items that arrived without their text, which no archive has supplied.

@@ -1,4 +1,4 @@
-import type { Roster, Space, SpaceMessage, SpaceStatus, Topic, Unread } from "./api.js";
+import type { Roster, SetAside, Space, SpaceMessage, SpaceStatus, Topic, Unread } from "./api.js";
 import { hasStatus, OsierError } from "./error.js";
 import {
   type Disconnected,
@@ -25,6 +25,7 @@ import {
   type RemoveOptions,
   type RosterMessage,
   requireAccess,
+  type SettleOptions,
 } from "./roster.js";
 import { sleep } from "./sleep.js";
 import { wellFormed, withoutLineEnd } from "./text.js";
@@ -178,7 +179,7 @@ export class SpaceHandle extends Handle {
     return this.#writes.change(this.id, revoke(this.#path, node, {}));
   }
 
-  /** Leaves the space and its topics, and deletes this node's copy of them. */
+  /** Leaves the space and its topics, and deletes this node's copy of them, except `leftovers`. */
   async leave(options: LeaveOptions = {}): Promise<void> {
     await this.#writes.change(this.id, leave(this.#path, options));
   }
@@ -295,10 +296,30 @@ export class SpaceHandle extends Handle {
 
   /**
    * Goes on without the roster's `lost` changes: on this node, or with the link on all. A device
-   * whose removal was lost gets the topics again, so repeat that removal first.
+   * whose removal was lost gets the topics again, so repeat that removal first. The link also lifts
+   * all that is `suspended`.
    */
   acceptLosses({ recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
     return this.#change({ action: "accept_losses", recovery_link: recoveryLink });
+  }
+
+  /**
+   * As the owner, gives a space of release 0.3.0 the present rules. Nodes of that release then get
+   * nothing of it. With the recovery link, given or still here, they also stop serving each other.
+   */
+  upgrade({ recoveryLink }: RecoveryOptions = {}): Promise<Roster> {
+    return this.#change({ action: "upgrade", recovery_link: recoveryLink });
+  }
+
+  /** As an admin, decides about one of the roster's `set_aside`. Fails if its number has changed. */
+  settle({ topic, device, entries }: SetAside, { take }: SettleOptions): Promise<Roster> {
+    const action = take ? "take_set_aside" : "dismiss_set_aside";
+    return this.#change({ action, topic, node: device, entries });
+  }
+
+  /** As the owner, ends `lost_before` for all members. What turns up later is still taken. */
+  dismissLoss(): Promise<Roster> {
+    return this.#change({ action: "dismiss_loss" });
   }
 
   async #change(fields: Fields): Promise<Roster> {

@@ -89,6 +89,8 @@ export type EphemeralMessage = { type: "listening" } | ({ type: "ephemeral" } & 
 
 type RawEphemeral = { type: "listening" } | { type: "ephemeral"; item: Item };
 
+type Undelivered = { entries: Entry[] };
+
 /** A topic that the node has joined. */
 export class TopicHandle extends Handle {
   readonly id: string;
@@ -191,6 +193,18 @@ export class TopicHandle extends Handle {
     return { ...page, messages: page.messages.map(timelineMessage) };
   }
 
+  /** This node's messages and values that no archive had when it lost write access, oldest first. */
+  async undelivered(): Promise<Entry[]> {
+    return (await this.#transport.request<Undelivered>("GET", `${this.#path}/undelivered`)).entries;
+  }
+
+  /** Erases the content of `undelivered` on this node, and resolves with their number. */
+  async discardUndelivered(): Promise<number> {
+    const path = `${this.#path}/undelivered`;
+    const { entries } = await this.#writes.change<Undelivered>(this.id, { method: "DELETE", path });
+    return entries.length;
+  }
+
   /** Sends to the members that are online, and stores nothing. Returns whether it was sent. */
   async sendEphemeral(content: Content): Promise<boolean> {
     const path = `${this.#path}/ephemeral`;
@@ -241,7 +255,7 @@ export class TopicHandle extends Handle {
     return this.#writes.change(this.id, revoke(this.#path, node, options));
   }
 
-  /** Leaves the topic, and deletes this node's copy of it. */
+  /** Leaves the topic, and deletes this node's copy of it, except `leftovers`. */
   async leave(options: LeaveOptions = {}): Promise<void> {
     await this.#writes.change(this.id, leave(this.#path, options));
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Roster, SpaceHandle, TopicHandle } from "osier-client";
+import { type Roster, type SpaceHandle, type TopicHandle, texts } from "osier-client";
 import { LIMIT, next, shown, start, until } from "./support.js";
 
 test("people join a closed space, and are removed with all their devices", LIMIT, async (t) => {
@@ -124,6 +124,103 @@ test("the owner changes the servers, and hands the space over", LIMIT, async (t)
   assert.equal(roleOf(await replaced.handOver(joined.me, { recoveryLink }), joined.me), "owner");
 });
 
+test("members see a loss until the owner dismisses it", LIMIT, async (t) => {
+  const [host, node, laptop] = await Promise.all([start(t), start(t), start(t)]);
+  const club = await node.createSpace("club", { closed: true, server: await host.serverToken() });
+  const general = await club.createTopic("general");
+  const view = general.timeline();
+  const early = general.replay(() => {});
+  await early.complete;
+  await host.close();
+  await node.replaceServer(await savedLink(club), await node.serverToken());
+  await until("the open timeline is told", () => view.status.lost_before !== undefined);
+  const { lost_before } = view.status;
+  assert.equal((await general.status()).lost_before, lost_before);
+  assert.equal((await club.roster()).topics[0]?.lost_before, lost_before);
+
+  const late = general.replay(() => {});
+  await until("both replays are complete", () => early.status.complete && late.status.complete);
+  assert.doesNotMatch(early.status.text, /whole/);
+  assert.match(late.status.text, /may have been lost/);
+
+  const joined = await laptop.joinSpace(await club.invite(), { role: "light" });
+  const theirs = joined.topic("general").timeline();
+  assert.equal((await theirs.loaded()).status.lost_before, lost_before);
+  await assert.rejects(joined.dismissLoss(), { code: "not_permitted" });
+  assert.equal((await club.dismissLoss()).topics[0]?.lost_before, undefined);
+  await until("the notice ends", () => !view.status.lost_before && !theirs.status.lost_before);
+});
+
+test("an admin settles what a member brings of a removed device", LIMIT, async (t) => {
+  const [node, author, peer] = await Promise.all([start(t), start(t), start(t)]);
+  const founded = await node.createSpace("club", { closed: true });
+  await founded.createTopic("general");
+  const link = await founded.invite({ uses: 2 });
+  const [theirs, witness] = [await author.joinSpace(link), await peer.joinSpace(link)];
+  await theirs.topic("general").publish("in time");
+  for (const space of [founded, witness]) await untilShown(space.topic("general"), ["in time"]);
+  await node.close();
+  await theirs.topic("general").publish("late");
+  await until("the peer has it", async () => (await witness.topic("general").info()).entries === 2);
+  await Promise.all([author.close(), peer.close()]);
+
+  const club = await (await start(t, { dataDir: node.dataDir })).space("club");
+  await club.remove(theirs.me);
+  await (await start(t, { dataDir: peer.dataDir })).joinSpace(await club.ticket());
+  await until("it is set aside", async () => (await club.roster()).set_aside?.length === 1);
+  const setAside = (await club.roster()).set_aside?.[0] ?? assert.fail();
+  await assert.rejects(club.settle({ ...setAside, entries: 2 }, { take: true }));
+  const dismissed = await club.settle(setAside, { take: false });
+  assert.deepEqual(dismissed.set_aside, [{ ...setAside, dismissed: true }]);
+  assert.deepEqual((await club.settle(setAside, { take: true })).set_aside, []);
+  await untilShown(club.topic("general"), ["in time", "late"]);
+});
+
+for (const role of ["peer", "light"] as const) {
+  test(`a removed ${role} node keeps what was not delivered`, LIMIT, async (t) => {
+    const [node, laptop] = await Promise.all([start(t), start(t)]);
+    const founded = await node.createSpace("club", { closed: true });
+    await founded.createTopic("general");
+    const joined = await laptop.joinSpace(await founded.invite(), { role });
+    await untilShown(joined.topic("general"), []);
+    await node.close();
+    await joined.topic("general").publish("too late");
+    await laptop.close();
+    const server = await start(t, { dataDir: node.dataDir });
+    await (await server.space("club")).remove(joined.me);
+    await server.close();
+
+    // The timeline is open before the node learns of its removal.
+    const general = await (await start(t, { dataDir: laptop.dataDir })).topic("general");
+    const view = general.timeline();
+    await until("it is pending", () => view.messages[0]?.pending === true);
+    assert.equal(view.messages[0]?.undelivered, undefined);
+    await start(t, { dataDir: node.dataDir });
+    await until("it is counted", async () => (await general.status()).undelivered === 1);
+    await until("the timeline is told", () => view.messages.every((it) => it.undelivered));
+    const kept = role === "light" ? "too late" : "";
+    await until("only a light node shows it", () => shown(view).join() === kept);
+    assert.deepEqual((await general.undelivered()).flatMap(texts), ["too late"]);
+    assert.equal(await general.discardUndelivered(), 1);
+    assert.deepEqual(await general.undelivered(), []);
+  });
+}
+
+test("an upgrade takes the owner's link, and leaving keeps an unsaved one", LIMIT, async (t) => {
+  const [node, laptop] = await Promise.all([start(t), start(t)]);
+  const club = await node.createSpace("club", { closed: true });
+  await (await laptop.joinSpace(await club.invite())).leave();
+  const [leftover] = await laptop.leftovers();
+  assert.equal(leftover?.id, club.id);
+  await laptop.discardLeftover(club.id);
+  assert.deepEqual(await laptop.leftovers(), []);
+  await assert.rejects(laptop.discardLeftover(club.id), { code: "not_found" });
+
+  const recoveryLink = leftover.recovery_link ?? assert.fail("no link was kept");
+  await assert.rejects(club.upgrade({ recoveryLink }), { code: "not_permitted" });
+  assert.equal((await club.upgrade()).upgraded, true);
+});
+
 async function savedLink(space: SpaceHandle): Promise<string> {
   const saved: string[] = [];
   assert(await space.saveRecoveryLink((link) => saved.push(link)));
@@ -137,10 +234,10 @@ async function listed(space: SpaceHandle, name: string): Promise<TopicHandle> {
   return space.topic(name);
 }
 
-async function untilShown(topic: TopicHandle, texts: string[]): Promise<void> {
+async function untilShown(topic: TopicHandle, expected: string[]): Promise<void> {
   const view = topic.timeline({ newest: 50 });
-  await until("it is shown", () => view.status.proven && view.messages.length === texts.length);
-  assert.deepEqual(shown(view), texts);
+  await until("it is shown", () => view.status.proven && view.messages.length === expected.length);
+  assert.deepEqual(shown(view), expected);
   view.close();
 }
 

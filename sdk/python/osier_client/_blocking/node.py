@@ -11,7 +11,7 @@ from .._core.endpoint import Endpoint, resolve_data_dir
 from .._core.events import Disconnected, Space
 from .._core.process import NodeProcess
 from .._core.streams import TopicStream
-from ..schema import Message, Status, Topic, Writing
+from ..schema import Leftover, Message, Status, Topic, Writing
 from .space import SpaceHandle
 from .topic import TopicHandle
 from .transport import Transport
@@ -136,6 +136,14 @@ class Osier:
     def spaces(self) -> list[Space]:
         """All spaces of the node, each with its status."""
         return self._transport.run(space_calls.spaces())
+
+    def leftovers(self) -> list[Leftover]:
+        """What leaving has kept, because it may exist nowhere else. Joining again puts it back."""
+        return self._transport.run(calls.leftovers())
+
+    def discard_leftover(self, id: str) -> None:
+        """Deletes one of `leftovers` for good, by its whole id."""
+        self._transport.writer.write(calls.discard_leftover(id))
 
     def server_token(self, *, spaces: int | None = None, expires_in: str | None = None) -> str:
         """A secret with which somebody can put closed spaces on this node. It cannot be withdrawn.

@@ -9,7 +9,7 @@ from .._core.events import RosterEvent, Space, SpaceEvent
 from .._core.messages import Unread
 from .._core.roster_calls import AssignedRole
 from .._core.streams import RosterStream, SpaceStream
-from ..schema import Roster, Writing
+from ..schema import Roster, SetAside, Writing
 from .topic import TopicHandle
 from .transport import Transport
 
@@ -100,7 +100,10 @@ class SpaceHandle:
         self._transport.writer.write(space_calls.share_grants(self.id))
 
     def leave(self, *, delete_history: bool = False) -> None:
-        """Deletes this node's copy of all topics. An archive must confirm with `delete_history`."""
+        """Deletes this node's copy of all topics. An archive must confirm with `delete_history`.
+
+        Without that, entries that may exist nowhere else stay in the node's `leftovers`.
+        """
         self._transport.writer.write(calls.leave("spaces", self.id, delete_history))
 
     def roster(self) -> Roster:
@@ -201,8 +204,33 @@ class SpaceHandle:
         """Goes on without the roster's `lost` changes: here, or with the owner's link on all nodes.
 
         A device whose removal was lost gets the topics again, so repeat that removal first.
+        The link also lifts all that is `suspended`.
         """
         return self._change("accept_losses", recovery_link=recovery_link)
+
+    def upgrade(self, *, recovery_link: str | None = None) -> Roster:
+        """As the owner, gives a space of release 0.3.0 the present rules.
+
+        Nodes of that release then get nothing of it. With the recovery link, given or still here,
+        they also stop serving each other.
+        """
+        return self._change("upgrade", recovery_link=recovery_link)
+
+    def settle(self, set_aside: SetAside, *, take: bool) -> Roster:
+        """As an admin, decides about one of the roster's `set_aside`. Fails if its number changed.
+
+        `take` shows the entries to all readers. Dismissed ones can still be taken.
+        """
+        return self._change(
+            "take_set_aside" if take else "dismiss_set_aside",
+            topic=set_aside["topic"],
+            node=set_aside["device"],
+            entries=set_aside["entries"],
+        )
+
+    def dismiss_loss(self) -> Roster:
+        """As the owner, ends `lost_before` for all members. What turns up later is still taken."""
+        return self._change("dismiss_loss")
 
     def _change(self, action: str, **fields: object) -> Roster:
         change = roster_calls.change(self.id, action, **fields)

@@ -10,7 +10,7 @@ from .._core.replay import ReplayState, ReplayStatus
 from .._core.streams import EphemeralStream, TopicStream
 from .._core.values import ValuesState
 from .._core.window import Snapshot, Window
-from ..schema import Message, Status, Topic
+from ..schema import Entry, Message, Status, Topic
 from .replay import Replay
 from .timeline import Timeline
 from .transport import Transport
@@ -133,6 +133,15 @@ class TopicHandle:
         """
         return self._transport.run(calls.messages(self.id, limit, before, after, local, values))
 
+    def undelivered(self) -> list[Entry]:
+        """This node's messages and values that no archive had when it lost write access."""
+        return self._transport.run(calls.undelivered(self.id))
+
+    def discard_undelivered(self) -> int:
+        """Erases the content of `undelivered` on this node, and returns their number."""
+        reply = self._transport.writer.write(calls.discard_undelivered(self.id))
+        return len(reply["entries"])
+
     def status(self) -> Status:
         """Whether the history is `complete` right now. If not, `text` says why."""
         return self._transport.run(calls.topic_status(self.id))
@@ -175,5 +184,8 @@ class TopicHandle:
         return str(reply["text"])
 
     def leave(self, *, delete_history: bool = False) -> None:
-        """Deletes this node's copy. An archive must confirm that with `delete_history`."""
+        """Deletes this node's copy. An archive must confirm that with `delete_history`.
+
+        Without that, entries that may exist nowhere else stay in the node's `leftovers`.
+        """
         self._transport.writer.write(calls.leave("topics", self.id, delete_history))

@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NamedTuple, TypeAlias
 
-from ..schema import Status, Topic
+from ..schema import Entry, Leftover, Status, Topic
 from .error import OsierError
 from .messages import (
     TopicMessage,
@@ -86,6 +86,16 @@ def leave(collection: Collection, id: str, delete_history: bool) -> Write:
     return Write(id, Change(Request("DELETE", path(collection, id, delete_history=delete_history))))
 
 
+def leftovers() -> Steps[list[Leftover]]:
+    response = yield Request("GET", path("leftovers"))
+    listed: list[Leftover] = response["leftovers"]
+    return listed
+
+
+def discard_leftover(id: str) -> Write:
+    return Write(NODE_LANE, Change(Request("DELETE", path("leftovers", id))))
+
+
 def topics() -> Steps[list[Topic]]:
     response = yield Request("GET", path("topics"))
     listed: list[Topic] = response["topics"]
@@ -164,6 +174,16 @@ def messages(
     page = yield Request("GET", route)
     found = tuple(parse_timeline_message(message) for message in page["messages"])
     return Snapshot(found, parse_status(page["status"]), read_mark=page.get("read_mark"))
+
+
+def undelivered(topic: str) -> Steps[list[Entry]]:
+    response = yield Request("GET", path("topics", topic, "undelivered"))
+    listed: list[Entry] = response["entries"]
+    return listed
+
+
+def discard_undelivered(topic: str) -> Write:
+    return Write(topic, Change(Request("DELETE", path("topics", topic, "undelivered"))))
 
 
 def send_ephemeral(topic: str, content: str | bytes) -> Steps[bool]:

@@ -60,6 +60,7 @@ class Value:
     pending: bool
     member: str | None = None
     """In a closed space: the member whose device `author` is."""
+    undelivered: bool = False
 
     @property
     def text(self) -> str | None:
@@ -110,6 +111,8 @@ class TimelineMessage(TopicMessage):
     mark: str
     future: bool
     pending: bool = False
+    undelivered: bool = False
+    """It stays `pending`, because this node lost write access before an archive had it."""
     values: tuple[Value, ...] = ()
     """If asked for: the newest 200 of its author, as many of this node, and 50 of all others."""
     value_totals: ValueTotals | None = None
@@ -167,8 +170,9 @@ def parse_timeline_message(data: Mapping[str, Any]) -> TimelineMessage:
         removed=data["removed"],
         mark=data["mark"],
         future=data["future"],
-        # Earlier releases of the node do not send it.
+        # Earlier releases of the node do not send these.
         pending=data.get("pending", False),
+        undelivered=data.get("undelivered", False),
         values=tuple(parse_value(value) for value in data.get("values", ())),
         value_totals=None if totals is None else parse_fields(ValueTotals, totals),
     )

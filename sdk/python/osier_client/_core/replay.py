@@ -11,7 +11,10 @@ from .streams import Stream
 
 _OPENING_TEXT = "Waiting for this node to open the topic."
 _READING_TEXT = "Reading the stored messages."
-_COMPLETE_TEXT = "The whole history is here."
+_LOSS_TEXT = "All that is left is here. Messages may have been lost with a server."
+
+# It does not say "whole", because no event tells of a loss that is declared later.
+_COMPLETE_TEXT = "The history is up to date."
 
 # After these events, the history is not known to be complete.
 _SETBACKS = ("disconnected", "behind", "diverged", "history_sync_failed")
@@ -37,6 +40,7 @@ class ReplayState(Stream):
         super().__init__(path("topics", topic, "events", whole=True))
         self._topic = topic
         self._has_delivered = False
+        self._complete_text = _COMPLETE_TEXT
         self.status = ReplayStatus(False, _OPENING_TEXT)
         self.was_complete = False
 
@@ -54,9 +58,10 @@ class ReplayState(Stream):
             # A state comes before the entries that it counts.
             status = event["status"]
             self._show(False, _READING_TEXT if status["complete"] else status["text"])
+            self._complete_text = _LOSS_TEXT if "lost_before" in status else _COMPLETE_TEXT
         elif kind == "history_synced":
             is_complete = event["coverage"] == "complete" and not event.get("as_of")
-            self._show(is_complete, _COMPLETE_TEXT if is_complete else event["text"])
+            self._show(is_complete, self._complete_text if is_complete else event["text"])
         elif kind in ("gap", "withdrawn") and self._has_delivered:
             hint = "discard what the replay has built, and call replay again"
             raise OsierError(event["text"], hint, code="start_over")

@@ -44,6 +44,9 @@ class TimelineStatus:
     text: str
     withheld_labels: int = 0
     """As in `ValueStatus`, if values were asked for."""
+    lost_before: int | None = None
+    """Messages from before this time, in milliseconds since 1970, may have been lost with a closed
+    space's server. `proven` and `complete` then cover only what is left."""
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from .._core.endpoint import Endpoint, resolve_data_dir
 from .._core.events import Disconnected, Space
 from .._core.process import NodeProcess
 from .._core.streams import TopicStream
-from ..schema import Message, Status, Topic, Writing
+from ..schema import Leftover, Message, Status, Topic, Writing
 from ._space import SpaceHandle
 from ._topic import TopicHandle
 from ._transport import Transport
@@ -123,6 +123,14 @@ class Osier:
     async def spaces(self) -> list[Space]:
         """All spaces of the node, each with its status."""
         return await self._transport.run(space_calls.spaces())
+
+    async def leftovers(self) -> list[Leftover]:
+        """What leaving has kept, because it may exist nowhere else. Joining again puts it back."""
+        return await self._transport.run(calls.leftovers())
+
+    async def discard_leftover(self, id: str) -> None:
+        """Deletes one of `leftovers` for good, by its whole id."""
+        await self._transport.writer.write(calls.discard_leftover(id))
 
     async def server_token(
         self, *, spaces: int | None = None, expires_in: str | None = None
