@@ -324,3 +324,43 @@ test("the chat folds messages from the future into one line", LIMIT, async (t) =
     assert.equal(new URL(links[0]).hash, `#${await space.ticket()}`);
   });
 });
+
+test("a channel shows a declared loss with its time, and no beginning", LIMIT, async (t) => {
+  const { node } = await Archive.of(t, 0);
+  const dataDir = join(emptyDir(), "data");
+  const lost = await Osier.start({ dataDir, binary, listenP2p: "127.0.0.1:0" });
+  t.after(() => lost.close());
+  const club = await node.createSpace("club", { closed: true, server: await lost.serverToken() });
+  await club.createTopic("general");
+  await lost.close();
+  const token = await node.serverToken();
+  await club.saveRecoveryLink((link) => node.replaceServer(link, token));
+
+  const page = await openChat(await visitor(t), `${site.origin}/#${await club.invite()}`);
+  await page.getByText("Nothing earlier is left of #general.").waitFor();
+  const time = await page.evaluate(
+    (ms) => new Date(ms).toLocaleString(undefined, { dateStyle: "long", timeStyle: "short" }),
+    (await club.roster()).topics[0].lost_before,
+  );
+  await page.locator("#loss", { hasText: `from before ${time} may have been lost` }).waitFor();
+
+  await club.dismissLoss();
+  await page.getByText("This is the beginning of #general.").waitFor();
+  assert.equal(await page.textContent("#loss"), "");
+});
+
+test("a message that a removal has kept from the server is not delivered", LIMIT, async (t) => {
+  const archive = await Archive.start(1, 0, true);
+  t.after(() => archive.close());
+  const page = await openChat(await visitor(t), `${site.origin}/#${archive.ticket}`);
+  const marked = page.locator("#messages li:has(.undelivered:not([hidden])) .text");
+  archive.network.cut();
+  await say(page, "too late");
+  assert.deepEqual([await pending(page), await marked.count()], [1, 0]);
+
+  const { members } = await archive.space.roster();
+  await archive.space.remove(members.find(({ role }) => role === "member").id);
+  archive.network.mend();
+  await marked.waitFor();
+  assert.deepEqual([await pending(page), await marked.allTextContents()], [0, ["too late"]]);
+});

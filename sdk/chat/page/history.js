@@ -19,6 +19,8 @@ const END_PX = 4;
 /** A member's messages share one heading while they follow each other within this time. */
 const GROUP_MS = 5 * 60_000;
 
+const MOMENT = new Intl.DateTimeFormat(undefined, { dateStyle: "long", timeStyle: "short" });
+
 // The last message stays in view when a keyboard or a growing text box takes room from the list.
 let height = scroller.clientHeight;
 new ResizeObserver(() => {
@@ -100,15 +102,25 @@ export function showHistory(topic, timeline, me, signal) {
  * @param {TimelineStatus} status
  * @param {string} channel
  */
-function showKnowledge({ proven, loading, has_older, text }, channel) {
+function showKnowledge({ proven, loading, has_older, lost_before, text }, channel) {
   if (proven) showStatus("proven", text);
   else showStatus(loading ? "loading" : "unproven", text);
   // Only a proven window shows where the channel begins.
   let start = "There may be earlier messages.";
   if (loading) start = "Loading messages…";
-  else if (proven)
-    start = has_older ? "Earlier messages…" : `This is the beginning of #${channel}.`;
+  else if (proven && has_older) start = "Earlier messages…";
+  else if (proven && lost_before) start = `Nothing earlier is left of #${channel}.`;
+  else if (proven) start = `This is the beginning of #${channel}.`;
   find("#start", HTMLElement).textContent = start;
+  find("#loss", HTMLElement).textContent = lost_before ? describeLoss(lost_before) : "";
+}
+
+/** @param {number} before */
+function describeLoss(before) {
+  // The server states the time, and may state one that no calendar has.
+  const date = new Date(before);
+  const when = Number.isNaN(date.getTime()) ? "" : ` from before ${MOMENT.format(date)}`;
+  return `Messages${when} may have been lost with a server.`;
 }
 
 /**

@@ -19,7 +19,7 @@ const TIME = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
  * @param {string} me
  */
 export function createRow(topic, message, me) {
-  const { hash, time_ms, removed, values = [] } = message;
+  const { hash, time_ms, removed, pending, undelivered, values = [] } = message;
   const member = memberOf(message);
   // Anybody can set the key `edit`, and only that of the message's member counts.
   const edit = values.find((value) => value.key === "edit" && memberOf(value) === member);
@@ -37,7 +37,9 @@ export function createRow(topic, message, me) {
   const absent = removed ? `This message was ${removed}.` : "This message is not text.";
   find(".text", HTMLElement, row).textContent = text ?? absent;
   find(".edited", HTMLElement, row).hidden = !edit;
-  find(".pending", HTMLElement, row).hidden = !message.pending && !edit?.pending;
+  const isUndelivered = undelivered || edit?.undelivered;
+  find(".pending", HTMLElement, row).hidden = isUndelivered || !(pending || edit?.pending);
+  find(".undelivered", HTMLElement, row).hidden = !isUndelivered;
   find(".actions", HTMLElement, row).hidden = removed !== null;
   showReactions(row, topic, message, me);
 
