@@ -160,11 +160,13 @@ function draw() {
       [message.hash, index, message.removed, message.future, Object.keys(item)].join("/"),
     (row, { message, item }, isNew) => {
       if (isNew) fill(row, message, item);
+      text(find(row, ".undelivered"), message.undelivered ? "not delivered" : "");
     },
   );
   const isEmpty = status?.proven && !status.has_older && all.length === 0;
   const note = status?.text ?? view.problem;
-  prose(at("messages-note"), isEmpty ? `No messages yet. ${sentence(note)}` : note);
+  const none = status?.lost_before ? "No messages are here." : "No messages yet.";
+  prose(at("messages-note"), isEmpty ? `${none} ${sentence(note)}` : note);
 }
 
 /** @param {HTMLElement} row @param {TimelineMessage} message @param {Item} item */

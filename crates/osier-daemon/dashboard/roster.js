@@ -1,5 +1,6 @@
 // What a closed space's roster lets this node do. The server decides; this only hides controls.
 
+import { moment } from "./format.js";
 import * as node from "./node.js";
 
 export const SERVER_WAIT = "Waiting for the space's server…";
@@ -9,6 +10,10 @@ export const hasTrouble = (roster) => roster.halt !== null || isOutside(roster);
 
 /** Whether this node no longer learns of changes. @param {Roster} roster */
 export const isOutside = (roster) => ["removed", "unlisted"].includes(roster.membership);
+
+/** Empty if no loss is declared. @param {number} [before] */
+export const lossNotice = (before) =>
+  before ? `Messages from before ${moment(before)} may have been lost with a server.` : "";
 
 /** The role in which this node can change the roster now. @param {Roster} roster */
 function actingRole(roster) {
@@ -35,6 +40,11 @@ export function rights(roster) {
     remove(member) {
       if (member.role === "owner" || member.devices.includes(roster.server)) return false;
       return member.role === "admin" ? isOwner : isAdmin;
+    },
+    /** @param {RosterTopic} [topic] */
+    settle(topic) {
+      if (!topic || !isAdmin || roster.halt !== null) return false;
+      return topic.readers?.some((reader) => reader === roster.me) ?? true;
     },
   };
 }

@@ -1,9 +1,9 @@
 // The selected topic's state: its summary, and the providers and activity in the Sync tab.
 
 import { at, badge, facts, find, make, prose, rows, set, text } from "./dom.js";
-import { count, duration, moment, plural, ROLES, sentence, short } from "./format.js";
+import { count, duration, localTimes, moment, plural, ROLES, sentence, short } from "./format.js";
 import * as grouping from "./grouping.js";
-import { hasTrouble } from "./roster.js";
+import { hasTrouble, lossNotice } from "./roster.js";
 
 /** Lines kept in the activity list. */
 const ACTIVITY_MAX = 60;
@@ -25,11 +25,15 @@ export function show(topic) {
   at("badge-more").hidden = !(failing && topic.phase === "synced");
   badge(at("badge-more"), { kind: "degraded", text: `${plural(failing, "provider")} failing` });
   prose(at("verdict"), topic.status.text);
+  const loss = lossNotice(topic.status.lost_before);
+  // Only a synced topic says so in its own text.
+  at("topic-loss").hidden = !loss || localTimes(topic.status.text).includes(loss);
+  text(at("topic-loss"), loss);
   showSpace(topic);
   historyBar(topic.status);
   const forks = topic.forks.map((it) => `${short(it.author)} at entry ${count(it.seq)}`);
   if (topic.more_forks) forks.push(`${count(topic.more_forks)} more`);
-  const { pending, withheld_items: withheld } = topic.status;
+  const { pending, undelivered, withheld_items: withheld } = topic.status;
   const owner = topic.owned ? "this node" : short(topic.owner);
   facts(at("facts"), {
     authors: count(topic.authors),
@@ -38,6 +42,7 @@ export function show(topic) {
     "this node's role": ROLES[topic.role],
     "who can write": writers(topic),
     "own messages that no archive has confirmed": pending ? count(pending) : "",
+    "own messages that were not delivered": undelivered ? count(undelivered) : "",
     "items without their text": withheld ? count(withheld) : "",
     "bucket problems": topic.buckets.flatMap((bucket) => bucket.problem ?? []).join("; "),
     "declared complete": topic.declared_complete ? moment(topic.declared_complete) : "",
@@ -80,10 +85,10 @@ function showSpace(topic) {
 }
 
 /** @param {Topic["status"]} status */
-function historyBar({ complete, progress, missing, badge: { kind } }) {
+function historyBar({ complete, progress, missing, lost_before, badge: { kind } }) {
   let [absent, present, label] = [1, 0, "not confirmed"];
   if (complete) {
-    [absent, present, label] = [0, 1, "whole history"];
+    [absent, present, label] = [0, 1, lost_before ? "all that is left" : "whole history"];
   } else if (kind === "floor") {
     [absent, present, label] = [OLDER_SHARE, 1 - OLDER_SHARE, "recent part only"];
   } else if (progress) {

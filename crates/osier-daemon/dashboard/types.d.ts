@@ -32,6 +32,8 @@ interface Topic {
     progress: { received: number; expected: number } | null;
     missing: number | null;
     pending: number;
+    undelivered: number;
+    lost_before?: number;
     withheld_items: number;
   };
   entries: number;
@@ -90,11 +92,28 @@ interface Roster {
   text: string;
   members: RosterMember[];
   invites: RosterInvite[];
-  topics: (Named & { writing: Topic["writing"] })[];
+  topics: RosterTopic[];
   archives: string[];
   server: string;
   halt: "forked" | "lost_removal" | "superseded" | null;
   lost: { text: string }[];
+  suspended: { text: string }[];
+  set_aside: SetAside[];
+  outdated: string[];
+}
+
+interface RosterTopic extends Named {
+  writing: Topic["writing"];
+  readers: string[] | null;
+  lost_before?: number;
+}
+
+interface SetAside {
+  topic: string;
+  device: string;
+  member: string;
+  entries: number;
+  dismissed: boolean;
 }
 
 interface RosterMember {
@@ -148,12 +167,14 @@ interface TimelineMessage {
   mark: string;
   removed: string | null;
   future: boolean;
+  undelivered?: boolean;
 }
 
 interface TimelineStatus {
   proven: boolean;
   loading: boolean;
   has_older: boolean;
+  lost_before?: number;
   text: string;
 }
 
