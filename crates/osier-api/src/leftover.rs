@@ -15,8 +15,11 @@ pub struct Leftovers {
 pub struct Leftover {
     /// The topic, or the closed space.
     pub id: Hex,
-    /// This node's pending and undelivered entries, and those of others that it had set aside.
+    /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all.
     pub entries: u64,
+    /// To join again, if it has kept all of a topic outside a closed space.
+    #[schema(required = true)]
+    pub ticket: Option<String>,
     /// The space's recovery link, unless that had been erased.
     #[schema(required = true)]
     pub recovery_link: Option<String>,
@@ -27,6 +30,7 @@ impl Leftovers {
         let show = |leftover: osier::Leftover| Leftover {
             id: hex(leftover.id),
             entries: leftover.entries,
+            ticket: leftover.ticket.map(|ticket| ticket.to_string()),
             recovery_link: leftover.recovery_link.map(|link| link.to_string()),
         };
         Ok(Self {

@@ -200,6 +200,8 @@ tables! {
     space_note: Fixed<5> => Blob;
     /// The id of a topic that was left to what is kept of it.
     leftover: Fixed<32> => Blob;
+    /// That id and an index to one of those entries.
+    leftover_entry: Fixed<40> => Blob;
 }
 
 fn copy_table<K: Key + 'static, V: Value + 'static>(

@@ -1,6 +1,6 @@
 //! What leaving does not delete, because it may exist nowhere else (`STO-231`).
 
-use osier_core::{NodeId, Seq, SpaceLink, TopicId, WireEntry};
+use osier_core::{NodeId, Role, Seq, SpaceLink, Ticket, TopicId, WireEntry};
 use osier_session::{View, ViewError};
 use osier_sync::Archived;
 
@@ -12,8 +12,11 @@ use crate::{Error, Osier, Result, Space, Topic, page::blocking};
 pub struct Leftover {
     /// The topic, or the space.
     pub id: TopicId,
-    /// This node's pending and undelivered entries, and those of others that it had set aside.
+    /// This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive
+    /// keeps the whole history.
     pub entries: u64,
+    /// To join again, if the whole history of a topic outside a closed space is kept.
+    pub ticket: Option<Ticket>,
     /// The space's recovery link, unless [`Space::forget_recovery_link`] had been called.
     pub recovery_link: Option<SpaceLink>,
 }
@@ -40,7 +43,8 @@ impl Osier {
         let stored = self.inner.store()?.leftover(id)?;
         Ok(Leftover {
             id,
-            entries: stored.entries.len() as u64,
+            entries: stored.entries,
+            ticket: stored.ticket.map(|text| text.parse()).transpose()?,
             recovery_link: stored.recovery_link.map(|text| text.parse()).transpose()?,
         })
     }
@@ -51,7 +55,7 @@ impl Osier {
     /// If the store cannot be written.
     pub async fn discard_leftover(&self, id: TopicId) -> Result<()> {
         let store = self.inner.store()?;
-        blocking(move || Ok(store.set_leftover(id, &osier_store::Leftover::default())?)).await
+        blocking(move || Ok(store.discard_leftover(id)?)).await
     }
 }
 
@@ -59,18 +63,24 @@ impl Topic {
     /// Call it once the topic has stopped, so that no write follows.
     pub(crate) async fn keep_last_copies(&self) -> Result<()> {
         let archived = self.stored_archived().await.unwrap_or_default();
+        let keeps_log =
+            self.is_owned() || self.role() == Role::Archive || archived == Archived::everything();
         let me = self.inner.id();
-        let read = self.read(move |view| last_copies(view, me, &archived).map_err(Error::read));
+        let read =
+            self.read(move |view| last_copies(view, me, &archived, keeps_log).map_err(Error::read));
         // A topic that cannot be read must still be removable.
-        let entries = read.await.unwrap_or_default();
-        if entries.is_empty() {
+        let Ok(entries) = read.await else {
             return Ok(());
-        }
-        let (store, id) = (self.inner.store()?, self.id());
+        };
+        let (store, ticket) = (self.inner.store()?, Ticket::clone(&self.ticket));
         blocking(move || {
-            let mut leftover = store.leftover(id)?;
-            leftover.entries.extend(entries);
-            Ok(store.set_leftover(id, &leftover)?)
+            if keeps_log {
+                store.keep_log(&ticket)?;
+            }
+            if !entries.is_empty() {
+                store.keep_entries(ticket.topic(), &entries)?;
+            }
+            Ok(())
         })
         .await
     }
@@ -86,11 +96,7 @@ impl Space {
             return Ok(());
         };
         let (store, id) = (self.control().inner.store()?, self.id());
-        let leftover = osier_store::Leftover {
-            entries: Vec::new(),
-            recovery_link: Some(link.to_string()),
-        };
-        blocking(move || Ok(store.set_leftover(id, &leftover)?)).await
+        blocking(move || Ok(store.keep_recovery_link(id, link.to_string())?)).await
     }
 }
 
@@ -98,6 +104,7 @@ fn last_copies(
     view: &dyn View,
     me: NodeId,
     archived: &Archived,
+    keeps_log: bool,
 ) -> std::result::Result<Vec<WireEntry>, ViewError> {
     let mut entries = Vec::new();
     for author in view.quarantined_authors()? {
@@ -112,6 +119,9 @@ fn last_copies(
                 entries.extend(view.quarantined_entry(&place)?);
             }
         }
+    }
+    if keeps_log {
+        return Ok(entries);
     }
     let last_archived = Seq::new(archived.first_pending(Seq::FIRST).get() - 1);
     for (_, hash) in view.chain(&me, last_archived, usize::MAX)? {

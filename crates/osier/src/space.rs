@@ -31,6 +31,7 @@ pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 use self::completion::{Observed, PENDING, history_in};
 use crate::{
     error::{Error, Result},
+    leftover::LastCopies,
     node::{JoinPlan, Osier},
     topic::Topic,
 };
@@ -259,7 +260,7 @@ impl Space {
             let topic = space.node.join_planned(&ticket, JoinPlan::CREATE).await?;
             if let Err(error) = space.list(&topic).await {
                 // Nobody knows of the topic, and a second attempt would make a namesake.
-                let _ = space.node.leave(topic.id()).await;
+                let _ = space.node.leave_and(topic.id(), LastCopies::Delete).await;
                 return Err(error);
             }
             Ok(topic)

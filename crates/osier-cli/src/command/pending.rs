@@ -138,6 +138,12 @@ pub(super) fn leftovers(context: &Context, discard: Option<osier::TopicId>) -> R
             Some(link) => format!("{}  recovery link: {link}", leftover.id),
             None => format!("{}  entries: {}", leftover.id, leftover.entries),
         });
+        lines.extend(
+            leftover
+                .ticket
+                .iter()
+                .map(|ticket| format!("  ticket: {ticket}")),
+        );
     }
     if lines.is_empty() {
         lines.push("this node has kept nothing of what it has left".to_owned());

@@ -8,12 +8,25 @@ use osier_core::{
 use redb::ReadableTable;
 
 use crate::{
-    Batch, ControlRow, Store, StoreError, error::Cause, log, maintenance::scrub::UNSCRUBBED, schema,
+    Batch, ControlRow, Store, StoreError,
+    error::{Cause, Result},
+    log,
+    maintenance::scrub::UNSCRUBBED,
+    schema,
+    schema::{
+        Tables, key,
+        table::{Scan, remove_range},
+    },
 };
+
+/// A whole history returns in commits of this size, so that it need not fit in memory.
+const RESTORE_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug, Clone, Default)]
 pub struct Leftover {
-    pub entries: Vec<WireEntry>,
+    pub entries: u64,
+    /// Of a topic whose whole log is kept. Its owner may have it nowhere else.
+    pub ticket: Option<String>,
     /// Of a closed space whose member has not saved it.
     pub recovery_link: Option<String>,
 }
@@ -35,26 +48,83 @@ impl Store {
             let Some(row) = table.get(topic.as_bytes())? else {
                 return Ok(Leftover::default());
             };
-            let (entries, recovery_link) =
-                decode_canonical("leftover row", row.value(), usize::MAX)
-                    .map_err(Cause::invalid)?;
-            Ok(Leftover {
-                entries,
-                recovery_link,
+            Leftover::decode(row.value())
+        })
+    }
+
+    pub fn keep_recovery_link(&self, space: TopicId, link: String) -> Result<(), StoreError> {
+        self.change_leftover(space, |_, leftover| {
+            leftover.recovery_link = Some(link);
+            Ok(())
+        })
+    }
+
+    pub fn keep_entries(&self, topic: TopicId, entries: &[WireEntry]) -> Result<(), StoreError> {
+        self.change_leftover(topic, |tables, leftover| {
+            entries.iter().try_for_each(|entry| {
+                tables.leftover_entry.insert(
+                    &leftover.next_key(topic),
+                    encode_canonical(entry).as_slice(),
+                )?;
+                Ok(())
             })
         })
     }
 
+    /// Keeps all of the log that is on this disk. Offloaded entries stay in the bucket.
+    pub fn keep_log(&self, ticket: &Ticket) -> Result<(), StoreError> {
+        let topic = ticket.topic();
+        self.change_leftover(topic, |tables, leftover| {
+            let no = tables.number_or_unknown(&topic)?;
+            for lsn in tables.log.keys(key::prefix(no))? {
+                if let Some(entry) = tables.local_entry_at(no, lsn?)? {
+                    tables.leftover_entry.insert(
+                        &leftover.next_key(topic),
+                        encode_canonical(&entry).as_slice(),
+                    )?;
+                }
+            }
+            leftover.ticket = ticket.closed_space().is_none().then(|| ticket.to_string());
+            Ok(())
+        })
+    }
+
+    pub fn discard_leftover(&self, topic: TopicId) -> Result<(), StoreError> {
+        self.change_leftover(topic, |_, leftover| {
+            *leftover = Leftover::default();
+            Ok(())
+        })
+    }
+
     /// The next scrub clears what it replaces from the file.
-    pub fn set_leftover(&self, topic: TopicId, leftover: &Leftover) -> Result<(), StoreError> {
+    fn change_leftover(
+        &self,
+        topic: TopicId,
+        change: impl FnOnce(&mut Tables<'_>, &mut Leftover) -> Result<()>,
+    ) -> Result<(), StoreError> {
         self.write("keep part of a left topic in", |txn| {
             let tables = &mut txn.tables;
-            if tables.leftover.remove(topic.as_bytes())?.is_some() {
+            let before = tables
+                .leftover
+                .remove(topic.as_bytes())?
+                .map(|row| Leftover::decode(row.value()));
+            if before.is_some() {
                 tables.meta.insert(UNSCRUBBED, [].as_slice())?;
                 self.raise_retraction_flag();
             }
-            if !leftover.entries.is_empty() || leftover.recovery_link.is_some() {
-                let row = encode_canonical(&(&leftover.entries, &leftover.recovery_link));
+            let mut leftover = before.transpose()?.unwrap_or_default();
+            change(tables, &mut leftover)?;
+            let Leftover {
+                entries,
+                ticket,
+                recovery_link,
+            } = leftover;
+            remove_range(
+                &mut tables.leftover_entry,
+                entry_key(topic, entries)..=entry_key(topic, u64::MAX),
+            )?;
+            if entries > 0 || recovery_link.is_some() {
+                let row = encode_canonical(&(entries, ticket, recovery_link));
                 tables.leftover.insert(topic.as_bytes(), row.as_slice())?;
             }
             Ok(())
@@ -64,13 +134,48 @@ impl Store {
     /// Puts the entries back into a topic that was joined again, and is not syncing yet.
     pub fn restore_leftover(&self, ticket: &Ticket) -> Result<(), StoreError> {
         let topic = ticket.topic();
-        let mut leftover = self.leftover(topic)?;
-        if leftover.entries.is_empty() {
+        let mut restored = 0;
+        loop {
+            let entries = self.leftover_entries(topic, restored)?;
+            if entries.is_empty() {
+                break;
+            }
+            restored += entries.len() as u64;
+            self.restore_entries(ticket, entries)?;
+        }
+        if restored == 0 {
             return Ok(());
         }
+        self.change_leftover(topic, |_, leftover| {
+            leftover.entries = 0;
+            Ok(())
+        })
+    }
+
+    fn leftover_entries(&self, topic: TopicId, from: u64) -> Result<Vec<WireEntry>, StoreError> {
+        self.read("read what is kept of a left topic in", |txn| {
+            let table = txn.open_table(schema::leftover_entry)?;
+            let (mut entries, mut bytes) = (Vec::new(), 0);
+            for row in table.scan(entry_key(topic, from)..=entry_key(topic, u64::MAX))? {
+                let (_, row) = row?;
+                entries.push(
+                    decode_canonical("leftover_entry row", row.value(), usize::MAX)
+                        .map_err(Cause::invalid)?,
+                );
+                bytes += row.value().len();
+                if bytes >= RESTORE_BYTES {
+                    break;
+                }
+            }
+            Ok(entries)
+        })
+    }
+
+    fn restore_entries(&self, ticket: &Ticket, entries: Vec<WireEntry>) -> Result<(), StoreError> {
+        let topic = ticket.topic();
         let mut batch = Batch::new();
         let mut authors = BTreeSet::new();
-        for wire in std::mem::take(&mut leftover.entries) {
+        for wire in entries {
             let entry =
                 log::trusted(wire).map_err(|cause| self.error("restore a left topic in", cause))?;
             // The roster's access replaces this one when the topic opens, and releases what counts.
@@ -94,7 +199,31 @@ impl Store {
             batch.extend([entry]);
         }
         batch.keep_note(topic, Note::SetAside);
-        self.commit(&batch)?;
-        self.set_leftover(topic, &leftover)
+        self.commit(&batch).map(drop)
     }
+}
+
+impl Leftover {
+    fn decode(row: &[u8]) -> Result<Self> {
+        let (entries, ticket, recovery_link) =
+            decode_canonical("leftover row", row, usize::MAX).map_err(Cause::invalid)?;
+        Ok(Self {
+            entries,
+            ticket,
+            recovery_link,
+        })
+    }
+
+    /// Counts one more entry.
+    fn next_key(&mut self, topic: TopicId) -> [u8; 40] {
+        self.entries += 1;
+        entry_key(topic, self.entries - 1)
+    }
+}
+
+fn entry_key(topic: TopicId, index: u64) -> [u8; 40] {
+    let mut key = [0; 40];
+    key[..32].copy_from_slice(topic.as_bytes());
+    key[32..].copy_from_slice(&index.to_be_bytes());
+    key
 }

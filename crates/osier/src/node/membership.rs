@@ -276,7 +276,7 @@ impl Osier {
     /// holds back writes until it has fetched its entries.
     ///
     /// An archive in reach first gets up to ten seconds to confirm what is pending. What it has not stays in
-    /// [`Osier::leftovers`].
+    /// [`Osier::leftovers`]. So does the whole history on an owner or an archive, until [`Osier::discard_leftover`].
     ///
     /// # Errors
     /// If the topic is unknown, a space lists it, or the store cannot be written.
@@ -331,7 +331,7 @@ impl Osier {
             let remove = move || {
                 // A topic that cannot be read must still be removable.
                 let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
-                if !matches!(own, Ok(None)) || !store.leftover(id)?.entries.is_empty() {
+                if !matches!(own, Ok(None)) || store.leftover(id)?.entries > 0 {
                     node.remember_left(id)?;
                 }
                 Ok(store.remove_topic(id)?)

@@ -1,6 +1,6 @@
 //! Leaving deletes nothing that exists nowhere else (`STO-231`).
 
-use osier::JoinOptions;
+use osier::{JoinOptions, Role};
 
 use super::{Club, Person, shows};
 
@@ -48,4 +48,34 @@ async fn leaving_delivers_first() {
     assert!(member.node.leftovers().unwrap().is_empty());
     shows(&club.owner.topic("general").await, &["goodbye"]).await;
     club.close(&[&member.node]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_copy_of_a_history_stays_until_it_is_discarded() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = osier::Osier::builder()
+        .data_dir(dir.path())
+        .open()
+        .await
+        .unwrap();
+    let topic = node.create_topic("diary").await.unwrap();
+    // More than one commit brings back.
+    for page in 0..6 {
+        topic.publish(vec![page; 1_000_000]).await.unwrap();
+    }
+    let before = topic.info().await.unwrap().state_hash;
+    node.leave(topic.id()).await.unwrap();
+
+    let kept = node.leftovers().unwrap().remove(0);
+    assert_eq!(kept.entries, 6);
+    let ticket = kept.ticket.unwrap();
+    let topic = node.join_as(&ticket, Role::Archive).await.unwrap();
+    assert_eq!(topic.info().await.unwrap().state_hash, before);
+    assert!(node.leftovers().unwrap().is_empty());
+
+    node.leave(topic.id()).await.unwrap();
+    node.discard_leftover(topic.id()).await.unwrap();
+    let topic = node.join_as(&ticket, Role::Archive).await.unwrap();
+    assert_eq!(topic.info().await.unwrap().entries, 0);
+    node.shutdown().await;
 }
