@@ -10,6 +10,7 @@ mod kept;
 mod offered;
 mod recording;
 mod replay;
+mod revocation;
 mod space;
 mod upgrade;
 

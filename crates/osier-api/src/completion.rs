@@ -135,10 +135,13 @@ impl TopicContext {
             is_light: topic.is_light().unwrap_or(false),
             space: space.as_ref().map(osier::Space::id),
             revocable,
+            lost_before: access
+                .and_then(|access| access.lost_before)
+                .or(detail.lost_before),
             detail,
             relays: topic.relay_use(),
             sequencer: access.map(|access| access.sequencer),
-            lost_before: access.and_then(|access| access.lost_before),
+
             set_aside: access.map_or(0, |access| access.set_aside),
             undelivered: 0,
             no_access: access

@@ -39,6 +39,13 @@ pub struct Roster {
     /// False for a space of release 0.3.0 before `upgrade`.
     #[serde(default)]
     pub upgraded: bool,
+    /// Whether a replaced server has yet to hand over what it has.
+    #[serde(default)]
+    pub awaits_old_server: bool,
+    /// When the last change was made that the present server got from an earlier one, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub inherited_until: Option<u64>,
     /// The nodes that get nothing, because they still run that release.
     #[serde(default)]
     pub outdated: Vec<Hex>,
@@ -269,6 +276,8 @@ impl From<&osier::Roster> for Roster {
             suspended: roster.suspended.iter().map(lost).collect(),
             set_aside: roster.set_aside.iter().map(SetAside::new).collect(),
             upgraded: roster.is_upgraded,
+            awaits_old_server: roster.awaits_old_server,
+            inherited_until: roster.inherited_until.map(osier::Timestamp::as_millis),
             outdated: roster.outdated.iter().map(hex).collect(),
         }
     }

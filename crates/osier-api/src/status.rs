@@ -32,7 +32,7 @@ pub struct Status {
     /// How many of its messages and values no archive had when it lost write access. Only a light node also counts them as pending.
     #[serde(default)]
     pub undelivered: u64,
-    /// In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+    /// Messages from before this time, in milliseconds since 1970, may have been lost with a server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lost_before: Option<u64>,

@@ -111,7 +111,7 @@ pub struct TimelineStatus {
     /// message.
     #[serde(default)]
     pub withheld_labels: u64,
-    /// In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+    /// Messages from before this time, in milliseconds since 1970, may have been lost with a server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lost_before: Option<u64>,

@@ -67,6 +67,9 @@ pub struct Topic {
     /// The number of further forked authors.
     #[serde(default)]
     pub more_forks: u64,
+    /// What this node keeps of revoked writers, and does not count.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub set_aside: Vec<RevokedEntries>,
     /// The end of this node's log of it.
     pub position: String,
     /// How many entries this node itself has written.
@@ -75,6 +78,14 @@ pub struct Topic {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ticket: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct RevokedEntries {
+    pub author: Hex,
+    pub entries: u64,
+    /// The latest of them. The owner takes them by revoking `author` again, with this as `after`.
+    pub last: Hex,
 }
 
 impl Topic {
@@ -87,7 +98,13 @@ impl Topic {
             detail.pending_entries = topic.pending_entries().await?;
         }
         let context = TopicContext::new(topic, me, detail).with_undelivered(topic);
+        let set_aside = topic.set_aside()?.into_iter().map(|found| RevokedEntries {
+            author: hex(found.author),
+            entries: found.entries,
+            last: hex(found.last),
+        });
         Ok(Self {
+            set_aside: set_aside.collect(),
             closed: topic.is_closed().then_some(true),
             ..Self::new(&info, &context)
         })
@@ -107,6 +124,7 @@ impl Topic {
             writing: info.writing.into(),
             may_write: info.may_write,
             closed: None,
+            set_aside: Vec::new(),
             role: info.role.into(),
             light: context.is_light,
             light_members: context.detail.light_members,

@@ -181,7 +181,7 @@ pub(crate) enum Command {
         /// Node id, 64 hex digits
         node: String,
         /// In a granted topic: hash of the node's last valid entry, or `none`. Later entries are
-        /// removed everywhere [default: the last one stored here]
+        /// set aside everywhere, and `none` erases all. An entry that is set aside counts again [default: the last one stored here]
         #[arg(long, value_name = "HASH")]
         after: Option<String>,
     },

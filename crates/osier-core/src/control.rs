@@ -28,7 +28,7 @@ pub enum Control {
     /// Withdraws trust and write access.
     Revoke {
         node: NodeId,
-        /// The node's last entry that still counts in a granted topic. `None` excludes them all.
+        /// The node's last entry that still counts in a granted topic. `None` discards them all.
         last: Option<(Seq, EntryHash)>,
     },
     /// Makes this topic the control topic of a space.
@@ -42,7 +42,12 @@ pub enum Control {
     /// Says that this space shares its grants with its topics, and that the owner has copied all
     /// those that precede this record (`ENT-230`).
     GrantsShared,
+    /// Says exactly what the revocation in the owner's next entry keeps (`ENT-241`). Release 0.3.0 reads only that one.
+    Cut { node: NodeId, cut: Cut },
 }
+
+/// The last entry of a revocation that keeps nothing and discards nothing. No entry has this hash.
+const NO_ENTRY: (Seq, EntryHash) = (Seq::FIRST, EntryHash::MIN);
 
 /// The topics of a space. Each version replaces the whole list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -139,6 +144,26 @@ impl Control {
     /// With the role `peer`, this rank grants write access and no trust.
     pub const WRITER_RANK: u16 = u16::MAX;
 
+    /// The records that end a node's write access in a granted topic. They must be consecutive entries.
+    pub fn revocation(node: NodeId, cut: Cut) -> Vec<Self> {
+        let last = Some(cut.tips().max().unwrap_or(NO_ENTRY));
+        let revocation = Self::Revoke { node, last };
+        if cut.is_plain() {
+            vec![revocation]
+        } else {
+            vec![Self::Cut { node, cut }, revocation]
+        }
+    }
+
+    /// The cut that this record gives to the revocation after it. The owner's chain may have forked between the two.
+    pub fn cut_for(&self, revocation: &Self) -> Option<&Cut> {
+        let Self::Cut { node, cut } = self else {
+            return None;
+        };
+        let last = Some(cut.tips().max()?);
+        (*revocation == Self::Revoke { node: *node, last }).then_some(cut)
+    }
+
     /// The bytes of a control entry's only item.
     pub fn to_bytes(&self) -> Vec<u8> {
         encode_canonical(self)
@@ -159,7 +184,20 @@ impl Control {
     pub fn leave(&self) -> Option<(NodeId, WriteAccess)> {
         match self {
             Self::Grant { node, .. } => Some((*node, WriteAccess::All)),
-            Self::Revoke { node, last } => Some((*node, WriteAccess::UpTo(Cut::plain(*last)))),
+            Self::Revoke { node, last } => {
+                let last = last.filter(|last| *last != NO_ENTRY);
+                Some((*node, WriteAccess::UpTo(Cut::plain(last))))
+            }
+            Self::Space(_) | Self::Bucket { .. } | Self::GrantsShared | Self::Cut { .. } => None,
+        }
+    }
+
+    /// The node whose entries this record is about.
+    pub const fn writer(&self) -> Option<NodeId> {
+        match self {
+            Self::Grant { node, .. } | Self::Revoke { node, .. } | Self::Cut { node, .. } => {
+                Some(*node)
+            }
             Self::Space(_) | Self::Bucket { .. } | Self::GrantsShared => None,
         }
     }

@@ -60,6 +60,7 @@ pub fn routes() -> Routes {
         [topic::ticket]
         [topic::rule]
         [topic::declare_complete]
+        [topic::dismiss_loss]
         [entry::page, entry::publish]
         [event::stream]
         [message::page]

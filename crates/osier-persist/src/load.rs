@@ -36,6 +36,11 @@ pub fn load(
     }
     let light =
         light_setup(store, me, topic, record).map_err(failed("reading a topic's settings"))?;
+    if ticket.closed_space().is_none() {
+        store
+            .apply_unread_cuts(topic)
+            .map_err(failed("applying revocations"))?;
+    }
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
     let control = store.control(topic).map_err(failed("reading grants"))?;
     let access = AccessList::read(control.iter().map(ControlRow::parts));

@@ -1,8 +1,8 @@
 //! The combined effect of the owner's control records, independent of arrival order (`ENT-208`).
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
-use osier_core::{Control, EntryHash, Manifest, NodeId, Role, Seq, Ticket};
+use osier_core::{Control, EntryHash, Manifest, NodeId, Role, Seq, Ticket, WriteAccess};
 
 use crate::{
     limit,
@@ -61,7 +61,13 @@ impl AccessList {
                     Some(Standing { rank, role }),
                 )
             }
-            Control::Revoke { node, last } => {
+            // Only the store tells entries apart so finely.
+            Control::Cut { .. } => false,
+            Control::Revoke { node, .. } => {
+                let last = match control.leave() {
+                    Some((_, WriteAccess::UpTo(cut))) => cut.last(),
+                    _ => None,
+                };
                 keep_latest(&mut self.cuts, node, position, last.map(|(seq, _)| seq));
                 keep_latest(&mut self.standings, node, position, None)
             }
@@ -96,6 +102,18 @@ impl AccessList {
             .into_iter()
             .filter_map(|(node, _)| self.record_about(*node))
             .collect()
+    }
+
+    /// The latest record about each node that was ever revoked, newest first.
+    pub fn revocation_records(&self) -> impl Iterator<Item = EntryHash> {
+        let standings = self.cuts.keys().filter_map(|node| self.standings.get(node));
+        let mut positions: Vec<Position> = standings.map(|(position, _)| *position).collect();
+        positions.sort_unstable_by_key(|position| Reverse(*position));
+        positions.into_iter().map(|(_, hash)| hash)
+    }
+
+    pub fn has_revocations(&self) -> bool {
+        !self.cuts.is_empty()
     }
 
     /// The records that a light node needs: those, its own, and those of buckets and a space (`LGT-6`).

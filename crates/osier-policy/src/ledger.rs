@@ -53,6 +53,7 @@ use self::{
 };
 pub use self::{
     answers::Doubt,
+    compat::{state_declaration, stated_declaration},
     own_log::RunStart,
     recovery::Recovery,
     report::{Lack, TipsToCheck},

@@ -51,7 +51,7 @@ pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, ProviderWait};
 pub use fallback::{BucketFacts, Fallback, fallback};
 pub use ledger::{
     Account, Change, Doubt, Heard, Lack, Ledger, LedgerWrite, Recovery, RunStart, StoreKey,
-    StoredLedger, TextSource, TipsToCheck,
+    StoredLedger, TextSource, TipsToCheck, state_declaration, stated_declaration,
 };
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
 pub use plan::{next_to_ask, wake_at};

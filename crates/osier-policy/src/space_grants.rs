@@ -33,7 +33,7 @@ impl SpaceGrants {
                     grants.is_shared = true;
                     grants.replaced.clear();
                 }
-                Control::Space(_) | Control::Bucket { .. } => {}
+                Control::Cut { .. } | Control::Space(_) | Control::Bucket { .. } => {}
             }
         }
         grants

@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{LinkKey, NodeId, RecordHash, TopicId, WriteAccess};
+use osier_core::{LinkKey, NodeId, RecordHash, Timestamp, TopicId, WriteAccess};
 
 pub use self::{dropped::Dropped, position::Position};
 use self::{
@@ -210,6 +210,20 @@ impl Log {
             None => self.chain.terms.last().map(|at| &self.chain.records[*at]),
         };
         last.expect("both lists have terms")
+    }
+
+    /// The time of the last change that an earlier sequencer has recorded.
+    pub fn inherited_until(&self) -> Option<Timestamp> {
+        let sequencer = self.roster().sequencer();
+        let mut inherited = self
+            .records()
+            .iter()
+            .rev()
+            .skip_while(|record| record.signer() == sequencer);
+        inherited.find_map(|record| match record.body() {
+            Body::Change { time, .. } => Some(*time),
+            _ => None,
+        })
     }
 
     /// Whether any term of the chain names this node.

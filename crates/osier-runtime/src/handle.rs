@@ -278,6 +278,12 @@ impl Node {
         self.request(declare).await.map(|_| ())
     }
 
+    /// Stops telling the members of this node's declaration. Durable on return.
+    pub async fn dismiss_loss(&self, topic: TopicId) -> Result<(), NodeError> {
+        let dismiss = |command| Input::DismissLoss { command, topic };
+        self.request(dismiss).await.map(|_| ())
+    }
+
     /// Declares that this node's bucket and its members have all that is left of the history. Fails
     /// unless this is the only archive, and has read its bucket. Durable on return.
     pub async fn declare_restored(&self, topic: TopicId) -> Result<(), NodeError> {
@@ -294,6 +300,11 @@ impl Node {
     /// Reports that this node's bucket at `url` has entries or text that the store lacks.
     pub async fn bucket_ahead(&self, topic: TopicId, url: String) -> Result<(), NodeError> {
         self.apply(Input::BucketAhead { topic, url }).await
+    }
+
+    /// Reports that an upload has set entries aside, so that the node offers them.
+    pub async fn note_set_aside(&self, topic: TopicId) -> Result<(), NodeError> {
+        self.apply(Input::SetAside { topic }).await
     }
 
     /// Reports that a store check found possible data loss. The node stops claiming the full

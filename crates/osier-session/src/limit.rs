@@ -183,7 +183,7 @@ pub const EXCERPT_SIDE_BYTES: usize = 2 * 1024 * 1024;
 /// message. More is the provider's fault.
 pub const EXCERPT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// Control records in an excerpt. A newcomer learns of further providers from its first session.
+/// Records about providers in an excerpt. A newcomer learns of further providers from its first session.
 pub const EXCERPT_GRANTS_MAX: usize = 64;
 
 /// Holes in an excerpt's marker, which must fit an envelope. With more, the excerpt proves nothing.

@@ -1,6 +1,6 @@
 //! Random grants and revocations by the owner of a granted topic.
 
-use osier_core::{Control, EntryHash, NodeId, Role, Seq};
+use osier_core::{Control, Kind, NodeId, Role, Writing};
 use osier_sync::Revocation;
 
 use crate::{
@@ -84,23 +84,35 @@ impl World {
 
     /// Has the owner revoke a node, without the last `back` of its entries.
     pub fn revoke(&mut self, topic: usize, node: NodeId, back: usize) {
-        let Revocation {
-            last, retracted, ..
-        } = self.revocation(topic, node, back);
+        self.sign_revocation(topic, self.revocation(topic, node, back));
+    }
+
+    /// Has the owner take what its status lists as set aside.
+    pub fn take_set_aside(&mut self, topic: usize) {
+        let listed = self.nodes[0]
+            .storage
+            .store
+            .set_aside(self.topic(topic))
+            .expect("memory is read");
+        for (last, _) in listed {
+            let taken = Revocation::after(
+                &*self.view(0, topic),
+                Writing::Granted,
+                last.author,
+                last.hash,
+            );
+            if let Some(revocation) = taken.expect("memory is read") {
+                self.sign_revocation(topic, revocation);
+            }
+        }
+    }
+
+    fn sign_revocation(&mut self, topic: usize, Revocation { records, retracted }: Revocation) {
         for target in retracted {
             self.retract(0, topic, target);
         }
-        self.publish_control(0, topic, &Control::Revoke { node, last });
-    }
-
-    /// The last entry that [`World::revoke`] would keep.
-    pub fn revocation_point(
-        &self,
-        topic: usize,
-        author: NodeId,
-        back: usize,
-    ) -> Option<(Seq, EntryHash)> {
-        self.revocation(topic, author, back).last
+        let entries = records.iter().map(|record| vec![record.to_bytes().into()]);
+        self.write(0, topic, Kind::CONTROL, entries.collect());
     }
 
     /// An owner whose choice is refused names the entry before it.
@@ -115,7 +127,9 @@ impl World {
             .expect("memory is read");
         let mut choices = chain.iter().rev().skip(back);
         choices
-            .find_map(|(_, hash)| Revocation::after(&*view, writing, author, *hash).ok())
-            .unwrap_or_default()
+            .find_map(|(_, hash)| {
+                Revocation::after(&*view, writing, author, *hash).expect("memory is read")
+            })
+            .unwrap_or_else(|| Revocation::without_entries(author))
     }
 }

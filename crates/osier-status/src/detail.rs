@@ -11,6 +11,9 @@ pub struct CompletionDetail {
     pub complete_until: Option<Timestamp>,
     /// The archives whose entries are proven only up to a time before `complete_until`.
     pub away: Vec<Away>,
+    /// Entries from before this time may be lost: a person has declared an archive complete, or replaced a server. "Complete"
+    /// covers only what is left.
+    pub lost_before: Option<Timestamp>,
     /// Items that arrived without their text, which no archive has supplied so far. Deleted and
     /// replaced items count too, if they were dropped before they reached this node.
     pub withheld_items: u64,

@@ -7,14 +7,18 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `access` | who may write |
+//! | `spans` | the cut record of a revocation |
 //! | `walk` | which entries a cut links |
 //! | `quarantine` | entries outside the log |
 //! | `revoke` | removes the entries that a revocation excludes |
+//! | `set_aside` | lists those entries |
 //! | `undelivered` | this node's own among them |
 
 pub(crate) mod access;
 pub(crate) mod quarantine;
 pub(crate) mod revoke;
+pub(crate) mod set_aside;
+mod spans;
 mod undelivered;
 pub(crate) mod walk;
 
@@ -113,9 +117,7 @@ fn apply<'b>(
         }
     }
 
-    // A cut says what one server has, and is nobody's order to delete the rest (`CLO-7`).
-    let is_spared = |author| owner == NodeId::NOBODY || spared == Some(author);
-    let removed = revoke::remove(topic, &decision.revoked, is_spared, &erased)?;
+    let removed = revoke::remove(topic, &decision.revoked, &erased)?;
     for entry in &decision.withheld {
         if !erased.contains(&entry.signer()) {
             let entry = retraction::without_retracted_text(topic, entry)?;

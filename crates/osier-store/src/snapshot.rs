@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId, WireEntry,
+    Cut, Entry, EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, SubjectId, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
 use osier_view::{
@@ -389,6 +389,12 @@ impl View for Snapshot {
     fn revoked(&self, author: &NodeId) -> Result<Option<Revoked>, ViewError> {
         view("reading who may write", || {
             access::revoked(&self.tables, self.no, author)
+        })
+    }
+
+    fn cut(&self, author: &NodeId) -> Result<Option<Cut>, ViewError> {
+        view("reading who may write", || {
+            access::cut(&self.tables, self.no, author)
         })
     }
 

@@ -13,7 +13,7 @@ pub use self::{
     overwrite::Overwrite,
     replacement::{Replacement, ReplacementStep},
     restoration::Restoration,
-    revocation::{Revocation, RevocationError},
+    revocation::Revocation,
 };
 
 /// Whether a node can do without a link that names `record`. A link that is newer than the roster may be the way

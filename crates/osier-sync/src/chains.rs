@@ -1,103 +1,176 @@
-//! Which of an author's entries a revocation can end with (`ENT-241`).
-//!
-//! Below a missing entry, nobody can tell the preserved chain from a branch. A writer that has left such a gap
-//! could go on writing into it.
+//! The stretches of one author's chain that a node holds, from which cuts are made (`ENT-241`, `ROS-12`).
 
-use std::collections::BTreeSet;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
-use osier_core::{EntryHash, KeyCache, NodeId, Seq, SignedEntry, WireEntry};
+use osier_core::{
+    CutSpan, EntryHash, Head, KeyCache, NodeId, Retraction, Seq, SignedEntry, WireEntry,
+};
 use osier_session::{View, ViewError};
 
-/// An author's stored entries, divided by whether their chain has a gap.
-#[derive(Debug)]
-pub(crate) struct Chains {
+pub(crate) type Tip = (Seq, EntryHash);
+
+/// An author's entries in the log and in quarantine. The headers of offloaded ones are on this disk too.
+pub(crate) struct Held<'a> {
+    pub(crate) view: &'a dyn View,
     author: NodeId,
-    /// The highest entry without a gap below it.
-    last_gapless: Option<EntryHash>,
-    beyond_gap: BTreeSet<EntryHash>,
+    entries: BTreeMap<EntryHash, Link>,
 }
 
-impl Chains {
-    /// Reads the header of each of the author's entries. Those of offloaded entries are on this disk too.
-    pub(crate) fn read(view: &dyn View, author: NodeId) -> Result<Self, ViewError> {
-        let mut chains = Self {
-            author,
-            last_gapless: None,
-            beyond_gap: BTreeSet::new(),
-        };
-        let is_pruned = !view.summary().coverage.is_complete();
-        let mut gapless = BTreeSet::new();
+struct Link {
+    seq: Seq,
+    prev: Option<EntryHash>,
+    is_set_aside: bool,
+}
+
+impl<'a> Held<'a> {
+    pub(crate) fn read(view: &'a dyn View, author: NodeId) -> Result<Self, ViewError> {
+        let mut entries = BTreeMap::new();
+        for place in view.quarantined_chain(&author, Seq::FIRST)? {
+            let entry = view.quarantined_entry(&place)?.map(parse).transpose()?;
+            let prev = entry.and_then(|entry| entry.claimed_prev());
+            entries.insert(
+                place.hash,
+                Link {
+                    seq: place.seq,
+                    prev,
+                    is_set_aside: true,
+                },
+            );
+        }
         for (seq, hash) in view.chain(&author, None, usize::MAX)? {
-            if is_gapless(view, (seq, hash), &gapless, is_pruned)? {
-                gapless.insert((seq.get(), hash));
-                chains.last_gapless = Some(hash);
-            } else {
-                chains.beyond_gap.insert(hash);
+            entries.insert(
+                hash,
+                Link {
+                    seq,
+                    prev: view.prev(&hash)?,
+                    is_set_aside: false,
+                },
+            );
+        }
+        Ok(Self {
+            view,
+            author,
+            entries,
+        })
+    }
+
+    pub(crate) fn places(&self) -> impl Iterator<Item = Tip> {
+        self.entries.iter().map(|(hash, link)| (link.seq, *hash))
+    }
+
+    pub(crate) fn logged(&self) -> impl Iterator<Item = Tip> {
+        self.places().filter(|(_, hash)| !self.is_set_aside(hash))
+    }
+
+    pub(crate) fn is_set_aside(&self, hash: &EntryHash) -> bool {
+        self.entries.get(hash).is_some_and(|link| link.is_set_aside)
+    }
+
+    pub(crate) fn place_of(&self, hash: EntryHash) -> Option<Tip> {
+        Some((self.entries.get(&hash)?.seq, hash))
+    }
+
+    /// The author's own entry that this one retracts, if it is held.
+    pub(crate) fn retracted_by(&self, place: Tip) -> Result<Option<Tip>, ViewError> {
+        let record = self
+            .entry(place)?
+            .and_then(|entry| Retraction::of(&entry.trust_stored()));
+        Ok(record.and_then(|record| self.place_of(record.target())))
+    }
+
+    /// An entry and its predecessors, up to the first that is missing.
+    pub(crate) fn chain(&self, tip: Tip) -> impl Iterator<Item = Tip> {
+        let is_held =
+            |(seq, hash): &Tip| self.entries.get(hash).is_some_and(|link| link.seq == *seq);
+        std::iter::successors(Some(tip).filter(is_held), move |(seq, hash)| {
+            Seq::new(seq.get() - 1)
+                .zip(self.entries[hash].prev)
+                .filter(is_held)
+        })
+    }
+
+    pub(crate) fn has_all_of(&self, span: &CutSpan) -> bool {
+        self.chain(span.tip)
+            .take_while(|(seq, _)| seq.get() > span.above_seq)
+            .count() as u64
+            == span.entries()
+    }
+
+    /// The spans that keep these entries and all that they link to, and the entries in them.
+    pub(crate) fn spans_from(
+        &self,
+        tips: impl Iterator<Item = Tip>,
+    ) -> Result<(Vec<CutSpan>, BTreeSet<EntryHash>), ViewError> {
+        let mut spans = Vec::new();
+        let mut linked = BTreeSet::new();
+        for Reverse(tip) in tips.map(Reverse).collect::<BTreeSet<_>>() {
+            if linked.contains(&tip.1) || !self.may_be_tip(tip)? {
+                continue;
+            }
+            let entries = self
+                .chain(tip)
+                .take_while(|(_, hash)| linked.insert(*hash))
+                .count();
+            spans.push(CutSpan {
+                tip,
+                above_seq: tip.0.get() - entries as u64,
+                is_isolated: false,
+            });
+        }
+        Ok((spans, linked))
+    }
+
+    /// Spans for the other entries by which the device has retracted its own. Adds them to `counted`.
+    pub(crate) fn retractions(
+        &self,
+        counted: &mut BTreeSet<EntryHash>,
+    ) -> Result<Vec<CutSpan>, ViewError> {
+        let mut left = BTreeSet::new();
+        for place in self.places().filter(|(_, hash)| !counted.contains(hash)) {
+            if self.retracted_by(place)?.is_some() && self.may_be_tip(place)? {
+                left.insert(place);
             }
         }
-        Ok(chains)
+        counted.extend(left.iter().map(|(_, hash)| *hash));
+        let mut spans = Vec::new();
+        while let Some(tip) = left.last().copied() {
+            let entries = self
+                .chain(tip)
+                .take_while(|place| left.remove(place))
+                .count();
+            spans.push(CutSpan {
+                tip,
+                above_seq: tip.0.get() - entries as u64,
+                is_isolated: true,
+            });
+        }
+        Ok(spans)
     }
 
-    pub(crate) fn is_beyond_gap(&self, entry: EntryHash) -> bool {
-        self.beyond_gap.contains(&entry)
+    /// No successor authenticates a tip, so its own signature must (`ENT-10`).
+    pub(crate) fn may_be_tip(&self, place: Tip) -> Result<bool, ViewError> {
+        Ok(self
+            .entry(place)?
+            .is_none_or(|entry| entry.verify(&mut KeyCache::new()).is_ok()))
     }
 
-    pub(crate) fn count_beyond_gap(&self) -> usize {
-        self.beyond_gap.len()
-    }
-
-    /// The last entry of the longest chain that a revocation can preserve.
-    pub(crate) fn cut(&self, view: &dyn View) -> Result<Option<(Seq, EntryHash)>, ViewError> {
-        signed_from(view, self.author, self.last_gapless)
-    }
-}
-
-/// `gapless` has the entries of lower `seq` that are.
-fn is_gapless(
-    view: &dyn View,
-    (seq, hash): (Seq, EntryHash),
-    gapless: &BTreeSet<(u64, EntryHash)>,
-    is_pruned: bool,
-) -> Result<bool, ViewError> {
-    if seq == Seq::FIRST {
-        return Ok(true);
-    }
-    let below = seq.get() - 1;
-    let Some(prev) = view.prev(&hash)? else {
-        return Ok(is_pruned);
-    };
-    if gapless.contains(&(below, prev)) {
-        return Ok(true);
-    }
-    Ok(is_pruned && !view.holds(&prev)?)
-}
-
-/// Walks an author's chain back from `start` to the first entry with a valid signature of its own. Revoked
-/// successors can no longer authenticate it (`ENT-10`).
-pub(crate) fn signed_from(
-    view: &dyn View,
-    author: NodeId,
-    start: Option<EntryHash>,
-) -> Result<Option<(Seq, EntryHash)>, ViewError> {
-    let mut keys = KeyCache::new();
-    let mut at = start;
-    while let Some(hash) = at {
-        let Some(wire) = view.entry(&hash)? else {
-            return Ok(None);
+    pub(crate) fn entry(&self, (seq, hash): Tip) -> Result<Option<SignedEntry>, ViewError> {
+        let wire = match self.view.entry(&hash)? {
+            None => self.view.quarantined_entry(&Head {
+                author: self.author,
+                seq,
+                hash,
+            })?,
+            logged => logged,
         };
-        let signed = parse(wire)?;
-        if signed.claimed_author() != author {
-            return Ok(None);
-        }
-        at = signed.claimed_prev();
-        if let Ok(entry) = signed.verify(&mut keys) {
-            return Ok(Some((entry.header().seq(), hash)));
-        }
+        wire.map(parse).transpose()
     }
-    Ok(None)
 }
 
-pub(crate) fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
+fn parse(stored: WireEntry) -> Result<SignedEntry, ViewError> {
     SignedEntry::parse(stored).map_err(|error| ViewError {
         doing: "reading a chain",
         cause: error.to_string(),

@@ -38,7 +38,9 @@ impl Context<'_> {
     }
 
     pub(crate) fn reply(&mut self, command: CommandId, result: Result<Reply, CommandError>) {
-        self.push(Output::Reply { command, result });
+        if command != CommandId::INTERNAL {
+            self.push(Output::Reply { command, result });
+        }
     }
 
     pub(crate) fn notify(&mut self, key: SessionKey, notice: Notice) {

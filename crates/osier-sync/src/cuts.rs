@@ -3,22 +3,13 @@
 //! It keeps one invariant: it holds all of each span. A node that has drained it can then tell every entry of a span from
 //! one that the removed device has signed since.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{
-    Cut, CutSpan, EntryHash, Head, KeyCache, NodeId, Retraction, Seq, SignedEntry, TopicId,
-    WriteAccess, limit::CUT_SPANS_MAX,
-};
+use osier_core::{Cut, CutSpan, EntryHash, NodeId, TopicId, WriteAccess, limit::CUT_SPANS_MAX};
 use osier_roster::{Beyond, Log, Revision};
 use osier_session::{Source, View, ViewError};
 
-use crate::chains::parse;
-
-type Tip = (Seq, EntryHash);
+use crate::chains::{Held, Tip};
 
 #[derive(Debug, Clone)]
 pub(crate) enum CutQuestion {
@@ -134,12 +125,7 @@ impl Review {
         let (mut spans, mut counted) = held.spans_from(cut.tips().chain(announced))?;
         spans.extend(held.retractions(&mut counted)?);
         if !may_shorten {
-            counted.extend(
-                held.entries
-                    .iter()
-                    .filter(|(_, link)| !link.is_set_aside)
-                    .map(|(hash, _)| *hash),
-            );
+            counted.extend(held.logged().map(|(_, hash)| hash));
         }
 
         let revised = cut_of(spans);
@@ -163,144 +149,4 @@ fn may_lack_part(view: &dyn View, cut: &Cut) -> Result<bool, ViewError> {
         }
     }
     Ok(view.hole_count() > 0)
-}
-
-/// An author's entries in the log and in quarantine. The headers of offloaded ones are on this disk too.
-struct Held<'a> {
-    view: &'a dyn View,
-    author: NodeId,
-    entries: BTreeMap<EntryHash, Link>,
-}
-
-struct Link {
-    seq: Seq,
-    prev: Option<EntryHash>,
-    is_set_aside: bool,
-}
-
-impl<'a> Held<'a> {
-    fn read(view: &'a dyn View, author: NodeId) -> Result<Self, ViewError> {
-        let mut entries = BTreeMap::new();
-        for place in view.quarantined_chain(&author, Seq::FIRST)? {
-            let entry = view.quarantined_entry(&place)?.map(parse).transpose()?;
-            let prev = entry.and_then(|entry| entry.claimed_prev());
-            entries.insert(
-                place.hash,
-                Link {
-                    seq: place.seq,
-                    prev,
-                    is_set_aside: true,
-                },
-            );
-        }
-        for (seq, hash) in view.chain(&author, None, usize::MAX)? {
-            entries.insert(
-                hash,
-                Link {
-                    seq,
-                    prev: view.prev(&hash)?,
-                    is_set_aside: false,
-                },
-            );
-        }
-        Ok(Self {
-            view,
-            author,
-            entries,
-        })
-    }
-
-    fn places(&self) -> impl Iterator<Item = Tip> {
-        self.entries.iter().map(|(hash, link)| (link.seq, *hash))
-    }
-
-    /// An entry and its predecessors, up to the first that is missing.
-    fn chain(&self, tip: Tip) -> impl Iterator<Item = Tip> {
-        let is_held =
-            |(seq, hash): &Tip| self.entries.get(hash).is_some_and(|link| link.seq == *seq);
-        std::iter::successors(Some(tip).filter(is_held), move |(seq, hash)| {
-            Seq::new(seq.get() - 1)
-                .zip(self.entries[hash].prev)
-                .filter(is_held)
-        })
-    }
-
-    fn has_all_of(&self, span: &CutSpan) -> bool {
-        self.chain(span.tip)
-            .take_while(|(seq, _)| seq.get() > span.above_seq)
-            .count() as u64
-            == span.entries()
-    }
-
-    /// The spans that keep these entries and all that they link to, and the entries in them.
-    fn spans_from(
-        &self,
-        tips: impl Iterator<Item = Tip>,
-    ) -> Result<(Vec<CutSpan>, BTreeSet<EntryHash>), ViewError> {
-        let mut spans = Vec::new();
-        let mut linked = BTreeSet::new();
-        for Reverse(tip) in tips.map(Reverse).collect::<BTreeSet<_>>() {
-            if linked.contains(&tip.1) || !self.may_be_tip(tip)? {
-                continue;
-            }
-            let entries = self
-                .chain(tip)
-                .take_while(|(_, hash)| linked.insert(*hash))
-                .count();
-            spans.push(CutSpan {
-                tip,
-                above_seq: tip.0.get() - entries as u64,
-                is_isolated: false,
-            });
-        }
-        Ok((spans, linked))
-    }
-
-    /// Spans for the other entries by which the device has retracted its own. Adds them to `counted`.
-    fn retractions(&self, counted: &mut BTreeSet<EntryHash>) -> Result<Vec<CutSpan>, ViewError> {
-        let mut left = BTreeSet::new();
-        for place in self.places().filter(|(_, hash)| !counted.contains(hash)) {
-            let record = self
-                .entry(place)?
-                .and_then(|entry| Retraction::of(&entry.trust_stored()));
-            if record.is_some_and(|record| self.entries.contains_key(&record.target()))
-                && self.may_be_tip(place)?
-            {
-                left.insert(place);
-            }
-        }
-        counted.extend(left.iter().map(|(_, hash)| *hash));
-        let mut spans = Vec::new();
-        while let Some(tip) = left.last().copied() {
-            let entries = self
-                .chain(tip)
-                .take_while(|place| left.remove(place))
-                .count();
-            spans.push(CutSpan {
-                tip,
-                above_seq: tip.0.get() - entries as u64,
-                is_isolated: true,
-            });
-        }
-        Ok(spans)
-    }
-
-    /// No successor authenticates a tip, so its own signature must (`ENT-10`).
-    fn may_be_tip(&self, place: Tip) -> Result<bool, ViewError> {
-        Ok(self
-            .entry(place)?
-            .is_none_or(|entry| entry.verify(&mut KeyCache::new()).is_ok()))
-    }
-
-    fn entry(&self, (seq, hash): Tip) -> Result<Option<SignedEntry>, ViewError> {
-        let wire = match self.view.entry(&hash)? {
-            None => self.view.quarantined_entry(&Head {
-                author: self.author,
-                seq,
-                hash,
-            })?,
-            logged => logged,
-        };
-        wire.map(parse).transpose()
-    }
 }

@@ -312,6 +312,8 @@ impl Engine {
             | Input::AllowWrites { topic, .. }
             | Input::BucketAhead { topic, .. }
             | Input::Inspected { topic, .. }
+            | Input::Reviewed { topic, .. }
+            | Input::DismissLoss { topic, .. }
             | Input::SetRule { topic, .. }
             | Input::Demand { topic, .. }
             | Input::Timeline { topic, .. }
@@ -321,6 +323,7 @@ impl Engine {
             | Input::GossipLagged { topic }
             | Input::Forks { topic, .. }
             | Input::LossFound { topic }
+            | Input::SetAside { topic }
             | Input::Unreadable { topic, .. }
             | Input::TextLost { topic, .. }
             | Input::Close { topic } => *topic,
@@ -360,6 +363,7 @@ impl Engine {
             | Input::Demand { command, topic, .. }
             | Input::DeclareRestored { command, topic }
             | Input::AllowWrites { command, topic }
+            | Input::DismissLoss { command, topic }
             | Input::Roster {
                 command,
                 space: topic,

@@ -16,6 +16,7 @@ use osier_session::{
 use osier_status::CommandError;
 
 use crate::{
+    call::Revocation,
     inspection::Inspected,
     space::RosterCommand,
     timeline::{TimelineId, Wanted},
@@ -24,6 +25,11 @@ use crate::{
 /// Matches a command with its [`crate::Output::Reply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CommandId(pub u64);
+
+impl CommandId {
+    /// For a write of the engine's own, whose reply nobody awaits.
+    pub(crate) const INTERNAL: Self = Self(u64::MAX);
+}
 
 /// The local id of a session. Unlike the wire id, it exists before the session is granted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -122,7 +128,13 @@ pub enum Input {
         space: TopicId,
         what: Box<RosterCommand>,
     },
-    /// The other answer to [`crate::Output::Inspect`].
+    /// The answer to an owner's [`crate::Output::Inspect`]. `None` if the store could not be read.
+    Reviewed {
+        topic: TopicId,
+        id: u64,
+        revision: Option<Revocation>,
+    },
+    /// The answer to a sequencer's.
     Chains {
         space: TopicId,
         id: u64,
@@ -159,6 +171,10 @@ pub enum Input {
     /// The operator has restored the only archive from its bucket. It is complete once it has met
     /// its members. Answered once durable.
     DeclareRestored { command: CommandId, topic: TopicId },
+    /// An upload has put entries in quarantine (`TIE-203`).
+    SetAside { topic: TopicId },
+    /// Stops telling the members of this archive's declaration (`CMP-229`).
+    DismissLoss { command: CommandId, topic: TopicId },
     /// The operator lets a recovering node write, although that may fork its chain.
     AllowWrites { command: CommandId, topic: TopicId },
     /// An upload found entries or text in this node's bucket that the store lacks.

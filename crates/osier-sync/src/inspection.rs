@@ -1,5 +1,5 @@
 //! Reads the store for the engine, which cannot: the tips of checkpoints (`CMP-207`), and the chains that a
-//! sequencer cuts.
+//! sequencer or an owner cuts.
 
 use std::collections::BTreeSet;
 
@@ -8,6 +8,7 @@ use osier_policy::TipsToCheck;
 use osier_session::{Lsn, Source, View, ViewError, stored_entry};
 
 use crate::{
+    call::Revocation,
     cuts::{self, CutQuestion},
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
@@ -22,6 +23,10 @@ pub struct Inspection(pub(crate) Question);
 #[derive(Debug, Clone)]
 pub(crate) enum Question {
     Tips(TipsQuestion),
+    Revocations {
+        topic: TopicId,
+        id: u64,
+    },
     Chains {
         space: TopicId,
         /// Tells the answer from one that a reopened space did not ask for.
@@ -60,6 +65,18 @@ impl Inspection {
                     found: found.unwrap_or_default(),
                 }
             }
+            Question::Revocations { topic, id } => Input::Reviewed {
+                topic,
+                id,
+                revision: if CAN_SEQUENCE {
+                    source
+                        .view(topic)
+                        .and_then(|view| Revocation::review(&*view))
+                        .ok()
+                } else {
+                    None
+                },
+            },
             Question::Chains {
                 space,
                 id,

@@ -26,7 +26,8 @@
 //! | `topic::closed`, `audience`, `authors`, `cuts` | what a roster means for one topic |
 //! | `topic::bucket` | when to read a bucket, and what it proves |
 //! | `topic::wall_clock`, `sleep` | what to forget after a wrong clock or a suspension |
-//! | `call`, `chains` | the steps of a revocation, of overwriting a value and of replacing a server |
+//! | `chains`, `cuts`, `review` | which entries of a former writer count, and when that is looked at again |
+//! | `call` | the steps of a revocation, of overwriting a value and of replacing a server |
 //! | `reason` | the texts that explain an outcome to people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
@@ -51,6 +52,7 @@ mod own_chain;
 mod pace;
 mod proof;
 mod reason;
+mod review;
 mod routes;
 mod schedule;
 mod sequence;
@@ -66,8 +68,8 @@ mod unauthentic;
 pub use audience::{Audience, GossipFilter};
 pub use authors::Authors;
 pub use call::{
-    Overwrite, Replacement, ReplacementStep, Restoration, Revocation, RevocationError,
-    change_to_add_archive, has_joined,
+    Overwrite, Replacement, ReplacementStep, Restoration, Revocation, change_to_add_archive,
+    has_joined,
 };
 pub use engine::{BucketStatement, Engine, EngineConfig, Now};
 pub use input::{
@@ -83,7 +85,7 @@ pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver,
 pub use sleep::has_slept;
 pub use space::{RosterCommand, TermPlan, further_devices};
 pub use timeline::{
-    Composer, Composition, Message, Messages, News, Removal, Scope, TimelineId, TimelineState,
-    TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted, horizon,
+    Composer, Composition, Message, Messages, News, Removal, RevokedWriters, Scope, TimelineId,
+    TimelineState, TimelineVerdict, Unproven, Value, Values, ValuesDue, Wanted, horizon,
 };
 pub use trickle::Trickle;

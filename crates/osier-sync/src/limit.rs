@@ -530,6 +530,15 @@ pub const DROPPED_BRANCHES_MAX: usize = 16;
 /// The dropped branches that a sequencer remembers, so that it replays each once and not for every member.
 pub const DROPPED_BRANCHES_SEEN_MAX: usize = 1_024;
 
+/// The least pause before a light node asks again for a topic that a provider did not know. A person must add it there.
+pub const UNKNOWN_TOPIC_RETRY_MS: u64 = 15_000;
+
+/// The latest revocations that come with an excerpt. The other archives are in reach, so they can lack only the last few.
+pub const EXCERPT_REVOCATIONS: usize = 8;
+
+/// The same while one is not. They take at most half a megabyte.
+pub const EXCERPT_REVOCATIONS_MAX: usize = 1024;
+
 /// The offers that a sequencer takes at once. Each holds a batch in memory.
 pub const OFFERS_SERVED_MAX: usize = 64;
 

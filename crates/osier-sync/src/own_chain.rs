@@ -115,6 +115,16 @@ impl OwnChain {
         !self.waiting.is_empty()
     }
 
+    /// Whether a control record is queued, or a write of the engine's own is not durable yet.
+    pub(crate) fn has_waiting_record(&self) -> bool {
+        let mut in_flight = self.in_flight.iter().flat_map(|commit| &commit.commands);
+        in_flight.any(|(command, _)| *command == CommandId::INTERNAL)
+            || self
+                .waiting
+                .iter()
+                .any(|write| write.kind == Kind::CONTROL || write.command == CommandId::INTERNAL)
+    }
+
     /// Signs the queued writes, unless a commit is in flight. `date` gives the time of each kind.
     pub(crate) fn next_commit(
         &mut self,

@@ -39,8 +39,10 @@ pub(crate) enum TopicTimer {
     Refusal,
     /// A light node's next delivery is due.
     Delivery,
-    /// The next offer to a sequencer is due.
+    /// The next offer is due.
     Offer,
+    /// The owner looks at what it has set aside.
+    Review,
     /// The deadline of the look at this node's own bucket.
     OwnBucket,
     /// Writes have waited long enough for a recovery.

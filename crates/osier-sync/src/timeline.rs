@@ -124,6 +124,22 @@ pub struct TimelineState {
     pub first_undelivered: Option<Seq>,
     /// The store has applied this roster.
     pub authors: Authors,
+    pub revoked: RevokedWriters,
+    /// When an archive has declared a loss that no roster records.
+    pub lost_before: Option<Timestamp>,
+}
+
+/// The last entry that counts of each writer that one of a timeline's providers has revoked. Another may not know yet.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RevokedWriters(pub(crate) BTreeMap<NodeId, Option<Seq>>);
+
+impl RevokedWriters {
+    pub fn excludes(&self, entry: &Entry) -> bool {
+        let header = entry.header();
+        self.0
+            .get(&header.author())
+            .is_some_and(|last| Some(header.seq()) > *last)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,6 +13,7 @@ mod light;
 mod live;
 mod local;
 mod message_clock;
+mod offer;
 pub(crate) mod peers;
 mod pending;
 mod refusal;
@@ -51,6 +52,7 @@ use self::{
     light::Light,
     live::Live,
     message_clock::MessageClock,
+    offer::Offers,
     peers::{compare::Comparisons, peer::Peer},
     pending::Pending,
     refusal::Refusal,
@@ -64,8 +66,10 @@ use crate::{
     limit::{LIGHT_DEPS_MAX, PEERS_PER_TOPIC_MAX, ROSTER_RETRY_MS},
     output::Output,
     own_chain::{OwnChain, Write},
+    review::Reviews,
     schedule::TopicTimer,
     sequence::Sequencer,
+    space::CAN_SEQUENCE,
     tips::OwnTips,
     topic::closed::{Closed, Directive},
     trickle::Trickle,
@@ -111,6 +115,8 @@ pub(crate) struct Topic {
     trust: TrustList,
     access: AccessList,
     closed: Option<Box<Closed>>,
+    offers: Offers,
+    reviews: Reviews,
     tokens: BTreeMap<NodeId, Token>,
     /// Boxed, because a map allocates for 11 values at once and most topics have few peers.
     peers: BTreeMap<NodeId, Box<Peer>>,
@@ -235,6 +241,8 @@ impl Topic {
             access: setup.access,
             closed,
             own,
+            offers: Offers::new(setup.notes.has_set_aside),
+            reviews: Reviews::default(),
             pending: Pending::new(is_evictable),
             keys,
             role: setup.role,
@@ -331,6 +339,7 @@ impl Topic {
                 | TopicTimer::Swarm
                 | TopicTimer::Space
                 | TopicTimer::Offer
+                | TopicTimer::Review
                 | TopicTimer::Delivery,
             ) => {}
             TopicEvent::Timer(TopicTimer::Refusal) => self.expire_refusal(cx.now),
@@ -352,7 +361,11 @@ impl Topic {
         self.ask_about_pending(has_news, cx);
         self.evaluate_timelines(cx);
         self.tend_light(cx);
-        self.tend_closed(cx);
+        self.make_offer(cx);
+        if CAN_SEQUENCE {
+            self.watch_office(cx.me);
+            self.review_revocations(cx);
+        }
         self.advance_subscribers(has_news, cx);
         self.store_ledger(cx);
     }
@@ -399,6 +412,8 @@ impl Topic {
             Input::AllowWrites { command, .. } => self.allow_writes(command, cx),
             Input::BucketAhead { url, .. } => self.on_bucket_ahead(url, cx),
             Input::Inspected { found, .. } => self.on_inspected(found),
+            Input::Reviewed { id, revision, .. } => self.on_reviewed(id, revision, cx),
+            Input::DismissLoss { command, .. } => self.dismiss_loss(command, cx),
             Input::Slept { .. } => self.on_wake(cx),
             Input::Replaced { peer } => self.connection_replaced(peer, cx),
             Input::SetRule { rule, .. } => {
@@ -429,6 +444,7 @@ impl Topic {
             Input::Durable { batch, result } => self.durable(batch, result, cx),
             Input::Pruned(report) => self.pruned(&report),
             Input::Forks { forks, .. } => self.forks = forks,
+            Input::SetAside { .. } => self.on_set_aside(cx.now),
             Input::LossFound { .. } => self.on_loss(cx),
             Input::Unreadable { is_unreadable, .. } => {
                 self.facts_changed |= self.is_unreadable != is_unreadable;
@@ -469,6 +485,9 @@ impl Topic {
 
     fn start(&mut self, cx: &mut Context<'_>) {
         self.start_closed(cx);
+        if self.offers.has_set_aside() {
+            self.reviews.plan(cx.now);
+        }
         match self.loss.take() {
             Some(Loss::Entries) => self.on_loss(cx),
             Some(Loss::Everything) => self.begin_recovery(cx),
@@ -556,8 +575,9 @@ impl Topic {
     /// would prune its own writes at once, so it stamps them above its floor and its newest entry.
     fn stamp(&self, wall: Timestamp) -> Timestamp {
         let floor = match self.held.summary.coverage {
-            // A cache keeps its writes below its floor, which may lie in the future.
-            _ if self.is_light() => return wall,
+            // A cache keeps its writes below its floor, which may lie in the future. Until its first refresh,
+            // a light node's store prunes like any other.
+            _ if self.is_stored_as_cache() || self.is_light() && self.is_whole() => return wall,
             Coverage::From { floor } => floor.time,
             Coverage::Complete if self.role == Role::Replay => Timestamp::default(),
             Coverage::Complete => return wall,

@@ -1,7 +1,7 @@
 //! The read-only store interface that sessions use.
 
 use osier_core::{
-    Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId, SubjectId,
+    Cut, Entry, EntryHash, Head, NodeId, OrderKey, Seq, SignedEntry, Slot, StoreId, SubjectId,
     Timestamp, TopicId, WireEntry,
 };
 use osier_reconcile::{Item, Storage};
@@ -226,6 +226,11 @@ pub trait View: Send {
 
     /// `None` for an author that may write, or of whom the store has no record.
     fn revoked(&self, _author: &NodeId) -> Result<Option<Revoked>, ViewError> {
+        Ok(None)
+    }
+
+    /// Which entries of such an author still count.
+    fn cut(&self, _author: &NodeId) -> Result<Option<Cut>, ViewError> {
         Ok(None)
     }
 

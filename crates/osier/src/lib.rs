@@ -182,6 +182,7 @@ pub use self::{
     key::NodeKey,
     leftover::Leftover,
     node::{CheckReport, Osier, TOPICS_MAX},
+    owner::RevokedEntries,
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     space::{

@@ -3,16 +3,28 @@
 use std::slice;
 
 use bytes::Bytes;
-use osier_core::{Control, EntryHash, Kind, NodeId, Role, Seq, Writing};
+use osier_core::{Control, EntryHash, Kind, NodeId, Role, Writing};
 use osier_policy::{Access, AccessList, Rank, Standing};
 use osier_store::ControlRow;
-use osier_sync::{Revocation, RevocationError};
+use osier_sync::Revocation;
 
 use crate::{
     error::{Error, Result},
     page::blocking,
     topic::Topic,
 };
+
+/// Entries of a revoked writer that a node keeps, and neither counts nor shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RevokedEntries {
+    /// The writer.
+    pub author: NodeId,
+    /// How many there are.
+    pub entries: u64,
+    /// The latest of them, for [`Topic::revoke_after`].
+    pub last: EntryHash,
+}
 
 impl Topic {
     /// Makes all members trust a node, and lets it write. Only the topic's owner can grant.
@@ -58,7 +70,7 @@ impl Topic {
     /// If this node does not own the topic, or the disk fails.
     pub async fn grant(&self, node: NodeId, rank: Rank, role: Role) -> Result<EntryHash> {
         let rank = rank.get();
-        self.publish_access(Control::Grant { node, rank, role }, None)
+        self.publish_access(vec![Control::Grant { node, rank, role }], None)
             .await
     }
 
@@ -81,8 +93,7 @@ impl Topic {
     }
 
     /// Revokes a grant. In a granted topic, the node's entries so far stay valid. So the call first waits
-    /// until this node has all that the archives have. If one of the entries is missing even then, those after it
-    /// are removed, because the node could otherwise go on writing into the gap.
+    /// until this node has all that the archives have. Entries that turn up later are [set aside](Topic::set_aside).
     ///
     /// The node can still read the topic, and in an open topic it can still write.
     ///
@@ -93,8 +104,8 @@ impl Topic {
         if let Some(space) = self.as_space()? {
             space.await_entries_of(node).await?;
         }
-        let record = self.record_for(node, Access::Revoked).await?;
-        self.publish_access(record, None).await
+        let records = self.records_for(node, Access::Revoked).await?;
+        self.publish_access(records, None).await
     }
 
     /// Waits until a revocation would keep all that the other archives have of a node.
@@ -105,18 +116,22 @@ impl Topic {
         Ok(())
     }
 
-    /// The record that gives a node this access. A revocation keeps the entries that are held here.
-    pub(crate) async fn record_for(&self, node: NodeId, access: Access) -> Result<Control> {
+    /// The records that give a node this access. A revocation keeps the entries that are held here.
+    pub(crate) async fn records_for(&self, node: NodeId, access: Access) -> Result<Vec<Control>> {
         if let Access::Granted(Standing { rank, role }) = access {
             let rank = rank.get();
-            return Ok(Control::Grant { node, rank, role });
+            return Ok(vec![Control::Grant { node, rank, role }]);
         }
         self.await_entries_of(node).await?;
-        let last = match self.ticket.writing() {
-            Writing::Open => None,
-            Writing::Granted => self.cut_before_gap(node).await?,
+        let revocation = match self.ticket.writing() {
+            Writing::Open => Revocation::without_entries(node),
+            Writing::Granted => {
+                self.read(move |view| Revocation::at_end(view, node).map_err(Error::read))
+                    .await?
+            }
         };
-        Ok(Control::Revoke { node, last })
+        self.publish_retractions(&revocation.retracted).await?;
+        Ok(revocation.records)
     }
 
     /// Revokes a grant in a granted topic, and removes the node's entries after `last` (all for
@@ -124,25 +139,32 @@ impl Topic {
     /// their author. What the
     /// node has retracted stays so. With `None`, the call does not wait for the archives.
     ///
+    /// If `last` is [set aside](Topic::set_aside), it and the entries that lead to it count again, and none is removed.
+    ///
     /// On the control topic of a space that shares its grants, `None` removes the node's entries from
     /// the space's granted topics.
     ///
     /// # Errors
-    /// As [`Topic::revoke`], or if the entry is not held here, is not the node's, or follows a gap in its chain.
+    /// As [`Topic::revoke`], or if the entry is not held here, or is not the node's.
     pub async fn revoke_after(&self, node: NodeId, last: Option<EntryHash>) -> Result<EntryHash> {
         self.require_owner()?;
         // Its later entries may retract earlier ones.
         if last.is_some() {
             self.await_entries_of(node).await?;
         }
-        let last = match last {
-            None => None,
-            Some(entry) => self.cut_at(node, entry).await?,
+        let revocation = match last {
+            None => Revocation::without_entries(node),
+            Some(entry) => {
+                let writing = self.ticket.writing();
+                let read = self.read(move |view| {
+                    Revocation::after(view, writing, node, entry).map_err(Error::read)
+                });
+                read.await?.ok_or(Error::NotItsEntry { node, entry })?
+            }
         };
+        self.publish_retractions(&revocation.retracted).await?;
         let erased = last.is_none().then_some(node);
-        let hash = self
-            .publish_access(Control::Revoke { node, last }, erased)
-            .await?;
+        let hash = self.publish_access(revocation.records, erased).await?;
         if last.is_none()
             && let Some(space) = self.as_space()?
         {
@@ -151,12 +173,38 @@ impl Topic {
         Ok(hash)
     }
 
+    /// What this node has *set aside* of other writers, because their revocations leave it out. Members offer such entries to
+    /// the owner, who can take them with [`Topic::revoke_after`]. They may have been written after the revocation.
+    ///
+    /// A closed space lists them in [its roster](crate::Roster::set_aside) instead.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn set_aside(&self) -> Result<Vec<RevokedEntries>> {
+        if self.is_closed() || self.ticket.writing() == Writing::Open {
+            return Ok(Vec::new());
+        }
+        let found = self.inner.store()?.set_aside(self.id())?.into_iter();
+        let of_others = found.filter(|(last, _)| last.author != self.inner.id());
+        Ok(of_others
+            .map(|(last, entries)| RevokedEntries {
+                author: last.author,
+                entries,
+                last: last.hash,
+            })
+            .collect())
+    }
+
     /// Publishes a grant or a revocation. A space passes it on to its topics, where the node `erased` keeps
     /// none of its entries.
-    async fn publish_access(&self, record: Control, erased: Option<NodeId>) -> Result<EntryHash> {
+    async fn publish_access(
+        &self,
+        records: Vec<Control>,
+        erased: Option<NodeId>,
+    ) -> Result<EntryHash> {
         match self.as_space()? {
-            Some(space) => space.publish_access(record, erased).await,
-            None => self.publish_control(&record).await,
+            Some(space) => space.publish_access(records, erased).await,
+            None => self.publish_together(&records).await,
         }
     }
 
@@ -173,36 +221,14 @@ impl Topic {
         blocking(move || topic.is_granted(me)).await
     }
 
-    /// The end of the node's chain, or its last entry before a gap (`ENT-241`).
-    async fn cut_before_gap(&self, node: NodeId) -> Result<Option<(Seq, EntryHash)>> {
-        let read = self.read(move |view| Revocation::at_end(view, node).map_err(Error::read));
-        let revocation = read.await?;
-        if revocation.beyond_gap > 0 {
-            tracing::warn!(
-                topic = self.name(),
-                %node,
-                entries = revocation.beyond_gap,
-                "the revocation removes the entries that follow a gap in the node's chain"
-            );
-        }
-        self.publish_retractions(&revocation.retracted).await?;
-        Ok(revocation.last)
-    }
-
-    async fn cut_at(&self, node: NodeId, entry: EntryHash) -> Result<Option<(Seq, EntryHash)>> {
-        let writing = self.ticket.writing();
-        let read = self.read(move |view| {
-            Revocation::after(view, writing, node, entry)
-                .map_err(|error| cut_refusal(error, node, entry))
-        });
-        let revocation = read.await?;
-        self.publish_retractions(&revocation.retracted).await?;
-        Ok(revocation.last)
-    }
-
     pub(crate) async fn publish_control(&self, control: &Control) -> Result<EntryHash> {
-        let hashes = self.publish_controls(slice::from_ref(control)).await?;
-        hashes.first().copied().ok_or(Error::Stopped)
+        self.publish_together(slice::from_ref(control)).await
+    }
+
+    /// Returns the entry of the last record.
+    pub(crate) async fn publish_together(&self, records: &[Control]) -> Result<EntryHash> {
+        let hashes = self.publish_controls(records).await?;
+        hashes.last().copied().ok_or(Error::Stopped)
     }
 
     /// Writes the records atomically, one entry for each.
@@ -237,23 +263,6 @@ impl Topic {
     pub(crate) fn access_list(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
         Ok(AccessList::read(rows.iter().map(ControlRow::parts)))
-    }
-}
-
-fn cut_refusal(error: RevocationError, node: NodeId, entry: EntryHash) -> Error {
-    match error {
-        RevocationError::NotItsEntry => Error::NotItsEntry { node, entry },
-        RevocationError::Read(error) => Error::read(error),
-        RevocationError::BeyondGap { last_possible } => {
-            let advice = match last_possible {
-                Some(last) => format!("the last entry that can stay is {last}"),
-                None => "none of its entries can stay".to_owned(),
-            };
-            Error::invalid(format!(
-                "the entry {entry} follows a gap in its author's chain, into which the author could go on \
-                 writing; {advice}"
-            ))
-        }
     }
 }
 

@@ -597,6 +597,25 @@ impl Topic {
         Ok(node.declare_complete(self.id).await?)
     }
 
+    /// Forgets this archive's declaration, so that members stop showing [the loss](crate::CompletionDetail::lost_before).
+    /// The history stays complete. On a space's control topic, it covers the space's topics too.
+    ///
+    /// # Errors
+    /// If another archive has declared the loss, or the disk fails. A closed space has
+    /// [`Space::dismiss_loss`](crate::Space::dismiss_loss) instead.
+    pub async fn dismiss_loss(&self) -> Result<()> {
+        let mut topics = vec![self.clone()];
+        if let Some(space) = self.as_space()? {
+            topics.extend(space.joined_topics()?);
+        }
+        let node = self.inner.node().await?;
+        let mut result = Ok(());
+        for topic in topics {
+            result = result.and(node.dismiss_loss(topic.id).await);
+        }
+        Ok(result?)
+    }
+
     /// Lets a node write before it has recovered the entries that it lost (`STO-214`). If one of
     /// those is its own, the next write forks its chain for good. Lasts until the recovery ends.
     ///

@@ -111,6 +111,7 @@ class Leftover(TypedDict):
     entries: int
     id: Hex
     recovery_link: str | None
+    ticket: str | None
 
 
 class LostChange(TypedDict):
@@ -220,6 +221,12 @@ Reason: TypeAlias = Reason2 | Reason3 | Reason4 | Reason5 | Reason6 | Reason7 | 
 class RetractedEvent(TypedDict):
     hash: Hex
     type: Literal["retracted"]
+
+
+class RevokedEntries(TypedDict):
+    author: Hex
+    entries: int
+    last: Hex
 
 
 Role: TypeAlias = Literal["archive", "replay", "peer"]
@@ -658,7 +665,9 @@ class HistoryTruncatedMessage(HistoryTruncatedEvent):
 
 class Roster(TypedDict):
     archives: list[Hex]
+    awaits_old_server: NotRequired[bool]
     halt: RosterHalt | None
+    inherited_until: NotRequired[int]
     invites: list[RosterInvite]
     lost: list[LostChange]
     me: Hex | None
@@ -713,6 +722,7 @@ class Topic(TypedDict):
     role: Role
     rule: str
     search_ms: NotRequired[int | None]
+    set_aside: NotRequired[list[RevokedEntries]]
     state_hash: Hex
     status: Status
     synced: NotRequired[Synced | None]

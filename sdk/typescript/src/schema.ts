@@ -554,13 +554,15 @@ export interface components {
         Leftover: {
             /**
              * Format: int64
-             * @description This node's pending and undelivered entries, and those of others that it had set aside.
+             * @description This node's pending and undelivered entries, and those of others that it had set aside. An owner or an archive keeps all.
              */
             entries: number;
             /** @description The topic, or the closed space. */
             id: components["schemas"]["Hex"];
             /** @description The space's recovery link, unless that had been erased. */
             recovery_link: string | null;
+            /** @description To join again, if it has kept all of a topic outside a closed space. */
+            ticket: string | null;
         };
         /** @description A change of the roster that was lost with a server. */
         LostChange: {
@@ -763,13 +765,27 @@ export interface components {
             tone: components["schemas"]["Tone"];
             topic: components["schemas"]["Hex"];
         };
+        RevokedEntries: {
+            author: components["schemas"]["Hex"];
+            /** Format: int64 */
+            entries: number;
+            /** @description The latest of them. The owner takes them by revoking `author` again, with this as `after`. */
+            last: components["schemas"]["Hex"];
+        };
         /** @enum {string} */
         Role: "archive" | "replay" | "peer";
         /** @description Who may do what in a closed space, as far as this node knows. */
         Roster: {
             /** @description The nodes that keep every topic, and can read it. */
             archives: components["schemas"]["Hex"][];
+            /** @description Whether a replaced server has yet to hand over what it has. */
+            awaits_old_server?: boolean;
             halt: components["schemas"]["RosterHalt"] | null;
+            /**
+             * Format: int64
+             * @description When the last change was made that the present server got from an earlier one, in milliseconds since 1970.
+             */
+            inherited_until?: number;
             /** @description Those that are open. */
             invites: components["schemas"]["RosterInvite"][];
             /** @description The changes that this node has shown, and that were lost with a server. */
@@ -935,7 +951,7 @@ export interface components {
             duplicate_key: boolean;
             /**
              * Format: int64
-             * @description In a closed space: messages from before this time, in milliseconds since 1970, may have been lost with a server.
+             * @description Messages from before this time, in milliseconds since 1970, may have been lost with a server.
              */
             lost_before?: number;
             /**
@@ -1109,6 +1125,8 @@ export interface components {
              * @description Time left to find a provider; null when not searching.
              */
             search_ms?: number | null;
+            /** @description What this node keeps of revoked writers, and does not count. */
+            set_aside?: components["schemas"]["RevokedEntries"][];
             state_hash: components["schemas"]["Hex"];
             status: components["schemas"]["Status"];
             synced?: components["schemas"]["Synced"] | null;

@@ -5,7 +5,8 @@ use std::{thread::sleep, time::Duration};
 use super::closed::{Club, has, invite_of, publish, refusal, roster, token_of};
 use crate::support::{
     files_have,
-    node::{Folder, Node, arg, is_complete, lines},
+    network::Network,
+    node::{Folder, Node, arg, is_complete, lines, reaches},
     ok,
     program::Program,
     wait_until,
@@ -53,6 +54,16 @@ fn restored(archive: Node, meanwhile: impl FnOnce(&Node)) -> Node {
     Node::start_in(folder)
 }
 
+/// Runs the command with this word that the node's status names.
+pub(super) fn follow_advice(node: &Node, word: &str) {
+    let status = node.ok(&["status"]);
+    let advice = status
+        .split('`')
+        .find(|part| part.starts_with("osier ") && part.contains(word))
+        .expect("a command");
+    node.ok(&advice.split_whitespace().skip(1).collect::<Vec<_>>());
+}
+
 fn count(node: &Node, word: &str) -> usize {
     node.ok(&["export", TOPIC]).matches(word).count()
 }
@@ -89,6 +100,128 @@ fn a_light_members_writes_outlast_a_restore_and_its_revocation() {
     assert_eq!(count(&owner, "mine"), 103);
     member.ok(&["check"]);
     assert!(!files_have(&member.stop().path(), "my password"));
+}
+
+/// ENT-242, CMP-229.
+#[test]
+fn the_owner_takes_what_a_restore_and_a_revocation_have_left_with_a_member() {
+    let (owner, light) = granted_topic();
+    let light = light.stop();
+    let [writer, keeper] =
+        [(); 2].map(|()| Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer"));
+    grant(&owner, &writer);
+    grant(&owner, &keeper);
+    let writer_id = writer.id();
+    let mut away = None;
+    let owner = restored(owner, |_| {
+        writer.publish_lines(TOPIC, &lines("history", 1_200));
+        wait_until("a member has it", || count(&keeper, "history") == 1_200);
+        away = Some(keeper.stop());
+        drop(writer);
+    });
+    owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
+    owner.ok(&["revoke", TOPIC, &writer_id]);
+
+    let [keeper, light] = [away.unwrap(), light].map(Node::start_in);
+    owner.until_state(TOPIC, |state| state["set_aside"][0]["entries"] == 1_200);
+    for member in [&keeper, &light] {
+        wait_until("it is told", || {
+            member
+                .get("/v1/topics/general/messages")
+                .contains("may have been lost")
+        });
+        assert!(member.ok(&["status"]).contains("may have been lost"));
+    }
+    follow_advice(&owner, "revoke");
+    wait_until("it is back", || count(&keeper, "history") == 1_200);
+    follow_advice(&owner, "dismiss-loss");
+    for node in [&owner, &keeper, &light] {
+        node.until_state(TOPIC, |state| {
+            state["phase"] == "synced" && state["status"]["lost_before"].is_null()
+        });
+        node.ok(&["check"]);
+    }
+}
+
+/// POL-219.
+#[test]
+fn a_light_member_asks_again_for_a_topic_that_its_archive_has_lacked() {
+    let owner = Node::start();
+    let ticket = owner.new_topic(TOPIC);
+    owner.ok(&["topic", "leave", TOPIC]);
+    let member = Node::joined(&Program::present(), &ticket, "light");
+    member.until_state(TOPIC, |state| state["phase"] == "failed");
+    owner.join_as(&ticket, "archive");
+    owner.ok(&["topic", "declare-complete", TOPIC, "--yes"]);
+    member.until_state(TOPIC, |state| state["phase"] == "synced");
+}
+
+/// TIE-203.
+#[test]
+fn an_upload_sets_aside_the_offloaded_entries_that_a_revocation_leaves_out() {
+    let bucket = tempfile::tempdir().unwrap();
+    let url = arg(bucket.path());
+    let owner = Node::start_with(Folder::new(), &[("OSIER_LIMITS_REPLAY_ENTRIES", "10")]);
+    owner.ok(&["topic", "new", TOPIC, "--writing", "granted"]);
+    let writer = Node::joined(&Program::present(), &owner.ticket(TOPIC), "peer");
+    grant(&owner, &writer);
+    let first = writer.ok(&["publish", TOPIC, "--text", "mine"]);
+    writer.publish_lines(TOPIC, &lines("mine", 299));
+    wait_until("they arrive", || count(&owner, "mine") == 300);
+    let writer_id = writer.id();
+    drop(writer);
+    owner.ok(&["archive", TOPIC, &url]);
+    owner.ok(&[
+        "topic",
+        "join",
+        &owner.ticket(TOPIC),
+        "--role",
+        "replay",
+        "--delete-history",
+    ]);
+    owner.until_offloaded();
+
+    owner.ok(&[
+        "revoke",
+        TOPIC,
+        &writer_id,
+        "--after",
+        first.split_whitespace().last().unwrap(),
+    ]);
+    owner.ok(&["archive", TOPIC, &url]);
+    assert_eq!(owner.state(TOPIC)["set_aside"][0]["entries"], 299);
+    follow_advice(&owner, "revoke");
+    assert_eq!(count(&owner, "mine"), 300);
+}
+
+/// TML-18.
+#[test]
+#[ignore = "needs root"]
+fn a_page_drops_a_revoked_writer_while_two_archives_differ() {
+    let network = Network::new();
+    let owner = Node::start_of(&network.host(1), Folder::new());
+    owner.ok(&["topic", "new", TOPIC, "--writing", "granted"]);
+    owner.publish_lines(TOPIC, &lines("earlier", 1_200));
+    let join = |host, role| Node::joined(&network.host(host), &owner.ticket(TOPIC), role);
+    let [second, writer] = [join(2, "archive"), join(3, "peer")];
+    owner.ok(&["grant", TOPIC, &second.id(), "--role", "archive"]);
+    let writer_id = writer.id();
+    owner.ok(&["grant", TOPIC, &writer_id, "--role", "writer"]);
+    writer.until_status(TOPIC, |status| status["may_write"] == true);
+    publish(&writer, "spam");
+    wait_until("both have it", || {
+        has(&owner, "spam") && has(&second, "spam")
+    });
+    writer.stop();
+    let light = join(4, "light");
+    light.until_status(TOPIC, |status| reaches(status, &second.id()));
+    let page = || light.ok(&["log", TOPIC, "--tail", "5"]);
+    assert!(page().contains("spam"));
+
+    network.cut(&[1], &[2]);
+    owner.ok(&["revoke", TOPIC, &writer_id, "--after", "none"]);
+    wait_until("it leaves the page", || !page().contains("spam"));
+    assert!(has(&second, "spam"));
 }
 
 /// LGT-9.

@@ -2,10 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::closed::{Club, has, invite_of, publish, roster, token_of};
+use super::{
+    closed::{Club, has, invite_of, publish, roster, token_of},
+    conservation::follow_advice,
+};
 use crate::support::{
     files_have,
-    node::{Node, lines},
+    node::{Node, lines, reaches},
     ok, run, wait_until,
 };
 
@@ -68,12 +71,7 @@ fn the_owner_of_a_lost_laptop_takes_its_history_from_a_member() {
     });
     assert!(!bot.ok(&["status", TOPIC]).contains("All of it is here"));
 
-    let status = laptop.ok(&["status"]);
-    let advice = status
-        .split('`')
-        .find(|part| part.contains("settle"))
-        .expect("a command");
-    laptop.ok(&advice.split_whitespace().skip(1).collect::<Vec<_>>());
+    follow_advice(&laptop, "settle");
     for node in [&bot, &laptop] {
         node.until_status(TOPIC, |status| status["entries"] == 1_200);
         node.ok(&["check"]);
@@ -119,7 +117,7 @@ fn a_join_and_a_removal_outlive_their_server() {
 
 /// CLO-11, CLO-15.
 #[test]
-fn members_see_a_loss_until_the_old_server_has_handed_over() {
+fn the_old_server_hands_over_and_the_owner_ends_the_notice() {
     let club = Club::found();
     let writer = club.admit();
     let owner = club.owner.stop();
@@ -146,7 +144,14 @@ fn members_see_a_loss_until_the_old_server_has_handed_over() {
     assert!(String::from_utf8_lossy(&tail.stderr).contains("may have been lost"));
 
     let _old = Node::start_in(old);
-    wait_until("the loss is repaired", || {
+    wait_until("the owner is told", || {
+        owner
+            .ok(&["status"])
+            .contains("No old server has anything left")
+    });
+    assert!(owner.state(TOPIC)["status"]["lost_before"].is_u64());
+    owner.ok(&["space", "dismiss-loss", "club"]);
+    wait_until("the notice ends", || {
         member.state(TOPIC)["status"]["lost_before"].is_null()
     });
     wait_until("the member has all", || {
@@ -277,4 +282,42 @@ fn a_move_takes_along_what_is_set_aside() {
         succeeds(&["space", "settle", "club", TOPIC, &id, "--take", "1"])
     });
     wait_until("it counts", || has(&third, "only on the old server"));
+}
+
+/// CLO-5. Neither the old server nor the owner is left to tell it.
+#[test]
+fn a_member_that_has_missed_a_move_learns_of_it_from_another() {
+    let club = Club::found();
+    let [absent, present] = [club.admit(), club.admit()];
+    absent.until_state(TOPIC, |state| reaches(state, &present.id()));
+    let absent = absent.stop();
+    let next = Node::start();
+    club.owner.ok(&["space", "move", "club", &token_of(&next)]);
+    wait_until("a member knows", || roster(&present)["server"] == next.id());
+    drop(club);
+
+    let absent = Node::start_in(absent);
+    wait_until("the other knows", || roster(&absent)["server"] == next.id());
+    publish(&absent, "found it");
+    wait_until("the new server has it", || has(&next, "found it"));
+}
+
+/// CLO-6.
+#[test]
+fn a_peer_that_has_missed_a_removal_passes_no_later_message_on() {
+    let club = Club::found();
+    let [stale, removed] = [club.admit(), club.admit()];
+    let removed_id = removed.id();
+    stale.until_state(TOPIC, |state| reaches(state, &removed_id));
+    let away = [removed.stop(), stale.stop()];
+    club.owner
+        .ok(&["space", "remove-member", "club", &removed_id]);
+    drop(club.server);
+
+    let [removed, stale] = away.map(Node::start_in);
+    wait_until("the peer gets messages", || {
+        publish(&club.owner, "the secret plan");
+        has(&stale, "the secret plan")
+    });
+    assert!(!files_have(&removed.stop().path(), "the secret plan"));
 }

@@ -287,21 +287,40 @@ impl TopicBuckets {
         audit: Audit,
     ) -> Result<Uploaded> {
         for _ in 0..ATTEMPTS_MAX {
-            let source = Arc::clone(&self.buckets);
+            let set_aside = self.store()?.set_aside(self.id())?;
             let upload = Upload {
-                log: Log::new(source, self.id(), self.buckets.sources(self.id())),
+                log: self.log(),
                 statement: self.statement().await?,
                 revocations: self.revocations()?,
                 audit,
             };
             // After the statement, so that the roster has all that its entries depend on.
             self.save_roster(to).await?;
-            match uploader.upload(&self.buckets.secret, upload).await {
+            let result = uploader.upload(&self.buckets.secret, upload).await;
+            if self.store()?.set_aside(self.id())? != set_aside {
+                self.node().await?.note_set_aside(self.id()).await?;
+            }
+            match result {
                 Err(BucketError::Changed) => {}
                 result => return Ok(result?),
             }
         }
         Err(BucketError::Changed.into())
+    }
+
+    fn log(&self) -> Log {
+        let (buckets, id) = (Arc::clone(&self.buckets), self.id());
+        let log = Log::new(Arc::clone(&buckets) as _, id, buckets.sources(id));
+        log.with_keeper(Arc::new(move |entries| {
+            let kept = buckets
+                .store()
+                .and_then(|store| Ok(store.set_aside_uploaded(id, entries)?));
+            let are_revoked = kept.map_err(|error| ViewError {
+                doing: "setting revoked entries aside",
+                cause: error.to_string(),
+            })?;
+            are_revoked.then_some(()).ok_or(BucketError::Changed)
+        }))
     }
 
     fn uploader<'a>(&self, to: &Destination, sent: &'a mut Sent) -> Result<&'a mut Uploader> {
@@ -330,27 +349,24 @@ impl TopicBuckets {
     /// The revocations that no later grant has taken back, or the cuts of a closed topic. Only they
     /// remove entries (`ENT-40`, `CLO-7`).
     fn revocations(&self) -> Result<Arc<[Revocation]>> {
-        let mut in_force = BTreeMap::new();
+        let mut latest = BTreeMap::new();
         if self.ticket.closed_space().is_some() {
-            for (author, access) in self.store()?.notes(self.id())?.access {
-                if let WriteAccess::UpTo(cut) = access {
-                    let last = cut.last().map(|(_, hash)| hash);
-                    in_force.insert(author, Revocation { author, last });
-                }
-            }
+            latest = self.store()?.notes(self.id())?.access;
         } else if self.ticket.writing() == Writing::Granted {
-            for row in self.store()?.control(self.id())? {
-                match Control::parse(&row.bytes) {
-                    Ok(Control::Revoke { node, last }) => {
-                        let last = last.map(|(_, hash)| hash);
-                        in_force.insert(node, Revocation { author: node, last })
-                    }
-                    Ok(Control::Grant { node, .. }) => in_force.remove(&node),
-                    _ => None,
-                };
-            }
+            let rows = self.store()?.control(self.id())?;
+            latest.extend(
+                rows.iter()
+                    .filter_map(|row| Control::parse(&row.bytes).ok()?.leave()),
+            );
         }
-        Ok(in_force.into_values().collect())
+        let in_force = latest.into_iter().filter_map(|(author, access)| {
+            let WriteAccess::UpTo(cut) = access else {
+                return None;
+            };
+            let last = cut.last().map(|(_, hash)| hash);
+            Some(Revocation { author, last })
+        });
+        Ok(in_force.collect())
     }
 
     async fn records(&self, to: &Destination) -> Result<Records> {

@@ -5,7 +5,7 @@
 use std::{fmt, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{OrderKey, SetSum, TopicId};
+use osier_core::{Entry, OrderKey, SetSum, TopicId, Verified};
 use osier_session::{LogRow, Lsn, Source, View};
 
 use crate::{
@@ -21,12 +21,17 @@ use crate::{
 /// Lost entries per placeholder: as many as a segment of the smallest ones has.
 const PLACEHOLDER_ENTRIES_MAX: usize = 65_536;
 
+/// It blocks on the disk.
+type Keeper = dyn Fn(&[Verified<Entry>]) -> Result<()> + Send + Sync;
+
 /// One topic's log, and the copies that have its offloaded entries.
 #[derive(Clone)]
 pub struct Log {
     source: Arc<dyn Source>,
     topic: TopicId,
     sources: Arc<OffloadSources>,
+    /// Takes the revoked entries that leave the bucket.
+    keeper: Option<Arc<Keeper>>,
 }
 
 /// The positions greater than `after`, up to and including `last`.
@@ -51,7 +56,23 @@ impl Log {
             source,
             topic,
             sources,
+            keeper: None,
         }
+    }
+
+    #[must_use]
+    pub(crate) fn with_keeper(self, keeper: Arc<Keeper>) -> Self {
+        Self {
+            keeper: Some(keeper),
+            ..self
+        }
+    }
+
+    pub(super) async fn set_aside(&self, entries: Vec<Verified<Entry>>) -> Result<()> {
+        let Some(keeper) = self.keeper.clone().filter(|_| !entries.is_empty()) else {
+            return Ok(());
+        };
+        blocking(move || keeper(&entries)).await
     }
 
     /// Builds the first segment of a range, unless the range is empty. If it begins with entries

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::atomic::Ordering};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, future::BoxFuture, stream};
-use osier_core::{EntryHash, Head, SignedEntry};
+use osier_core::{Entry, EntryHash, Head, SignedEntry, Verified};
 use osier_session::{LogRow, Lsn, View};
 
 use super::{Job, Revocation, log::LogRange, publish::Published};
@@ -24,6 +24,8 @@ pub(super) struct Holding {
     pub(super) offloaded: BTreeSet<Lsn>,
     /// The service says that there is no such object, so nothing was compared.
     pub(super) is_missing: bool,
+    /// The entries of the last block that have left the history.
+    revoked: Vec<Verified<Entry>>,
 }
 
 impl Job<'_> {
@@ -122,6 +124,9 @@ impl Job<'_> {
                 Ok(holding)
             };
             holding = self.log.read(compare).await?;
+            self.log
+                .set_aside(std::mem::take(&mut holding.revoked))
+                .await?;
             if holding.lacking.is_some() {
                 break;
             }
@@ -192,7 +197,9 @@ impl Holding {
     fn add(&mut self, view: &dyn View, entry: SignedEntry, revoked: &[Revocation]) -> Result<()> {
         let hash = entry.hash();
         let Some(row) = view.row(&hash)? else {
-            if !was_revoked(view, &entry, revoked)? {
+            if was_revoked(view, &entry, revoked)? {
+                self.revoked.push(entry.trust_stored());
+            } else {
                 self.lacking.get_or_insert(hash);
             }
             return Ok(());

@@ -64,6 +64,11 @@ pub(crate) enum TopicCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Stop telling members that messages may have been lost, on the node that was declared complete
+    DismissLoss {
+        /// Topic or space: name, id or id prefix
+        topic: String,
+    },
     /// Print this node's messages that no archive had when it lost write access
     Undelivered {
         /// Topic: name, id or id prefix

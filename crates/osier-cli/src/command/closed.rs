@@ -252,7 +252,7 @@ fn replace_server(context: &Context, recovery_link: String, token: String) -> Re
     let node = context.connect_running()?;
     context
         .out
-        .note("the new server collects the history from the nodes in reach; this takes a while");
+        .note("the new server collects the history from the nodes in reach; this takes a while. If it is interrupted, run it again");
     let space: Space = node.post_slow("/v1/replace-server", &request)?;
     let roster: Roster = node.get(&(space::path(space.id.as_str()) + "/roster"))?;
     let id = space.id.short();
@@ -261,6 +261,9 @@ fn replace_server(context: &Context, recovery_link: String, token: String) -> Re
         space::title(&space),
         roster.members.len()
     )];
+    if let Some(until) = roster.inherited_until {
+        lines.push(format!("The last change that it has of the old server is from {}. Repeat any later removal now.", osier_api::time(until)));
+    }
     if roster.upgraded {
         lines.push("Messages, joins and removals that it lacks are taken whenever a member or the old server brings them.".to_owned());
     } else {

@@ -2,7 +2,8 @@
 
 use indicatif::HumanBytes;
 use osier_api::{
-    Coverage, IrohRelayNumbers, NextAction, Phase, Problem, Provider, Relay, Space, Spaces, Topic,
+    Coverage, IrohRelayNumbers, NextAction, Phase, Problem, Provider, Relay, RevokedEntries, Space,
+    Spaces, Topic,
 };
 use serde_json::json;
 
@@ -256,12 +257,57 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         ("bucket", bucket),
         ("away", away),
         ("declared", declared),
+        ("loss", loss(topic)),
         ("forks", forks),
         ("next", next),
     ]
     .into_iter()
     .filter_map(|(label, text)| Some((label, text?)))
     .chain(warnings)
+    .chain(
+        topic
+            .set_aside
+            .iter()
+            .map(|found| ("aside", set_aside(topic, found))),
+    )
+}
+
+fn set_aside(topic: &Topic, found: &RevokedEntries) -> String {
+    let RevokedEntries {
+        author,
+        entries,
+        last,
+    } = found;
+    let fact = format!(
+        "entries of the revoked writer {} that are kept and not shown: {entries}",
+        author.short()
+    );
+    if !topic.owned {
+        return fact;
+    }
+    format!(
+        "{fact}. If you trust them, run `osier revoke {} {author} --after {last}`",
+        topic.id.short()
+    )
+}
+
+/// A closed space says it once for all its topics.
+fn loss(topic: &Topic) -> Option<String> {
+    let before = topic
+        .status
+        .lost_before
+        .filter(|_| topic.closed.is_none())?;
+    let fact = format!(
+        "messages from before {} may have been lost",
+        osier_api::time(before)
+    );
+    if topic.declared_complete.is_none() {
+        return Some(fact);
+    }
+    Some(format!(
+        "{fact}. Members see this until you run `osier topic dismiss-loss {}`",
+        topic.id.short()
+    ))
 }
 
 fn provider_table(out: Output, topic: &Topic) -> String {

@@ -57,6 +57,10 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
         TopicCommand::DeclareComplete { topic, yes, .. } => {
             declare_complete::run(context, topic.as_deref(), yes)
         }
+        TopicCommand::DismissLoss { topic } => {
+            let path = format!("{}/dismiss-loss", topic_path(&topic));
+            status::show_topic(out, &context.connect()?.post(&path, &())?)
+        }
         TopicCommand::Undelivered { topic, discard } => {
             pending::undelivered(context, &topic, discard)
         }

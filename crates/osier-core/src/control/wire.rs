@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::{Control, Manifest, SpaceTopic};
 use crate::{
     coverage::Role,
+    cut::Cut,
     entry::Seq,
     id::{EntryHash, NodeId},
     ticket::TopicSecret,
@@ -36,6 +37,10 @@ pub(super) enum Record {
         url: Option<String>,
     },
     GrantsShared,
+    Cut {
+        node: NodeId,
+        cut: Cut,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -66,6 +71,7 @@ impl From<Control> for Record {
             },
             Control::Bucket { writer, url } => Self::Bucket { writer, url },
             Control::GrantsShared => Self::GrantsShared,
+            Control::Cut { node, cut } => Self::Cut { node, cut },
             Control::Space(Manifest { version, topics }) => {
                 let all_open = topics.iter().all(|topic| topic.writing == Writing::Open);
                 if !all_open {
@@ -101,6 +107,7 @@ impl TryFrom<Record> for Control {
             }
             Record::Bucket { writer, url } => Self::Bucket { writer, url },
             Record::GrantsShared => Self::GrantsShared,
+            Record::Cut { node, cut } => Self::Cut { node, cut },
             Record::Space(List { version, topics }) => {
                 let any = |topic: OpenTopic| SpaceTopic {
                     owner: topic.owner,

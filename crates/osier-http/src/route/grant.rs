@@ -107,6 +107,14 @@ async fn revoke_in(
     query: &RevokeQuery,
 ) -> ApiResult<Distrusted> {
     let was_granted = topic.is_granted(node)?;
+    let count = || -> osier::Result<u64> {
+        let listed = topic
+            .set_aside()?
+            .into_iter()
+            .find(|found| found.author == node);
+        Ok(listed.map_or(0, |found| found.entries))
+    };
+    let set_aside_before = count()?;
     match query.after.as_deref() {
         None => topic.revoke(node).await?,
         Some("none") => topic.revoke_after(node, None).await?,
@@ -125,6 +133,9 @@ async fn revoke_in(
     {
         text.push_str(match after {
             "none" => " Where writing needs a grant, all of its entries are removed.",
+            _ if count()? < set_aside_before => {
+                " That entry counts now, and so do those that lead to it."
+            }
             _ => " Where writing needs a grant, its later entries are removed.",
         });
     }

@@ -186,6 +186,17 @@ pub(crate) async fn rule(
     ))
 }
 
+/// Ends `lost_before` for all members, on the archive whose history was declared complete. A space includes its topics.
+#[utoipa::path(post, path = "/v1/topics/{t}/dismiss-loss", tag = "topics",
+    responses((status = 200, body = osier_api::Topic)))]
+pub(crate) async fn dismiss_loss(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+) -> ApiResult<Json<osier_api::Topic>> {
+    topic.dismiss_loss().await?;
+    Ok(Json(describe(&shared, &topic).await?))
+}
+
 /// Declares the local history complete after other copies were lost. Other nodes will believe it.
 #[utoipa::path(post, path = "/v1/topics/{t}/declare-complete", tag = "topics",
     responses((status = 200, body = osier_api::Topic)))]

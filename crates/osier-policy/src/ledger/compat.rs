@@ -12,6 +12,7 @@ mod stand_in;
 
 use osier_core::StoreId;
 
+pub use self::covers::{state_declaration, stated_declaration};
 pub(super) use self::{
     covers::{Listing, read},
     formats::{Record, decode},

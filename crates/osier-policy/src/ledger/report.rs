@@ -90,6 +90,11 @@ impl Ledger {
             || self.announcements.owed(&self.vector).next().is_some()
     }
 
+    /// The node of each known store.
+    pub fn signers(&self) -> impl Iterator<Item = NodeId> {
+        self.stores.newest().map(|newest| newest.node)
+    }
+
     /// Whether a node has signed any checkpoint that is known here.
     pub fn has_signed(&self, node: NodeId) -> bool {
         let mut stores = self.stores.of(node);

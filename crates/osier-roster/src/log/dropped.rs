@@ -88,9 +88,9 @@ impl Log {
     /// Whether a node's word counts for what a removed device has asked on a dropped branch. The owner ends that for a former
     /// sequencer by dismissing the loss.
     pub fn is_witness(&self, node: NodeId) -> bool {
-        let is_awaited = |topic: &Topic| topic.loss.awaits(node) && topic.loss.before().is_some();
+        let is_named = |topic: &Topic| topic.loss.names(node);
         self.roster().lists(node)
-            || self.takes_handover_from(node) && self.roster().topics().values().any(is_awaited)
+            || self.takes_handover_from(node) && self.roster().topics().values().any(is_named)
     }
 
     /// Replays consecutive records that [`Log::offer`] has rejected as superseded.

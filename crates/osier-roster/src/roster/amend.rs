@@ -36,14 +36,25 @@ pub struct DeclaredLoss {
     declarations: BTreeSet<Timestamp>,
     /// The replaced sequencers that have yet to hand the topic over, also after a dismissal.
     awaited: BTreeSet<NodeId>,
-    /// Those that are neither repaired nor dismissed, each with the node that could repair it.
-    outstanding: Vec<(Timestamp, Option<NodeId>)>,
+    /// The latest that is not dismissed. A handover does not end it, because an older copy of a server cannot tell that it is one.
+    outstanding: Option<Timestamp>,
+    /// The sequencers that were replaced since the last dismissal.
+    replaced: BTreeSet<NodeId>,
 }
 
 impl DeclaredLoss {
     /// Messages from before this time may be missing.
-    pub fn before(&self) -> Option<Timestamp> {
-        self.outstanding.iter().map(|(time, _)| *time).max()
+    pub const fn before(&self) -> Option<Timestamp> {
+        self.outstanding
+    }
+
+    /// It outlasts the handover, because the node's dropped records may come after its entries.
+    pub(crate) fn names(&self, former: NodeId) -> bool {
+        self.replaced.contains(&former)
+    }
+
+    pub fn awaits_any(&self) -> bool {
+        !self.awaited.is_empty()
     }
 
     pub fn awaits(&self, former: NodeId) -> bool {
@@ -55,7 +66,8 @@ impl DeclaredLoss {
     }
 
     pub(super) fn dismiss(&mut self) {
-        self.outstanding.clear();
+        self.replaced.clear();
+        self.outstanding = None;
     }
 }
 
@@ -95,7 +107,8 @@ impl Roster {
                     let loss = &mut self.topic_mut(*topic).loss;
                     loss.declarations.insert(time);
                     loss.awaited.extend(former);
-                    loss.outstanding.push((time, *former));
+                    loss.replaced.extend(former);
+                    loss.outstanding = loss.outstanding.max(Some(time));
                 }
                 self.last_amendment = place;
             }
@@ -105,10 +118,6 @@ impl Roster {
                     .get_mut(topic)
                     .ok_or(Refusal::UnknownTopic(*topic))?;
                 require_effect(listed.loss.awaited.remove(former))?;
-                listed
-                    .loss
-                    .outstanding
-                    .retain(|(_, holder)| *holder != Some(*former));
             }
             Amendment::Release { node, is_outdated } => {
                 require_effect(self.lacks_release(*node, *is_outdated))?;

@@ -16,7 +16,7 @@ use super::{
 use crate::{
     channel::Channel,
     fault::{Fault, Violation},
-    limit::{EXCERPT_GRANTS_MAX, EXCERPT_HOLES_MAX},
+    limit::EXCERPT_HOLES_MAX,
     liveness::Moved,
     marker::FailureReason,
     message::{Hello, Message, Refuse},
@@ -70,7 +70,7 @@ impl ExcerptProvider {
         let client = self.config.client;
         let mut entries = VecDeque::new();
         if query.with_grants() {
-            for hash in self.config.records.iter().take(EXCERPT_GRANTS_MAX) {
+            for hash in &self.config.records {
                 entries.extend(view.entry(hash)?);
             }
         }

@@ -37,7 +37,12 @@ impl OfferClient {
         let view = config.source.view(config.topic)?;
         let mut authors = BTreeSet::new();
         for author in view.quarantined_authors()? {
-            authors.extend(view.revoked(&author)?.map(|_| author));
+            if view
+                .revoked(&author)?
+                .is_some_and(|revoked| revoked.discarded_at.is_none())
+            {
+                authors.insert(author);
+            }
         }
         if scope == OfferScope::Everything {
             authors.extend(view.heads(None, usize::MAX)?.iter().map(|head| head.author));

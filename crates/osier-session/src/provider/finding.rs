@@ -185,8 +185,8 @@ impl ProviderSession {
         for record in records {
             let entry = self.stored(&record)?;
             let is_unseen = unseen.contains(&entry.signer());
-            let about = Control::of(&entry).and_then(|record| record.leave());
-            let is_wanted = is_unseen || about.is_some_and(|(node, _)| differing.contains(&node));
+            let about = Control::of(&entry).and_then(|record| record.writer());
+            let is_wanted = is_unseen || about.is_some_and(|node| differing.contains(&node));
             if is_wanted && !window::contains(Some(&window.floor), &entry.order_key()) {
                 low.insert(record);
             }

@@ -23,7 +23,9 @@ impl World {
     /// These entries have stopped counting on a node.
     pub(crate) fn check_removed(&mut self, node: NodeIndex, topic: TopicId, removed: &[EntryHash]) {
         let mut owed = removed.to_vec();
-        owed.retain(|hash| !self.checks.is_discarded(hash));
+        owed.retain(|hash| {
+            !self.checks.is_discarded(hash) && !self.has_offloaded_copy(node, *hash)
+        });
         self.require_set_aside(node, topic, &owed);
     }
 

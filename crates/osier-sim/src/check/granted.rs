@@ -17,14 +17,35 @@ type ChainPosition = (Seq, EntryHash);
 
 /// The latest control record per author on one node's disk.
 #[derive(Debug, Default)]
-pub(crate) struct Grants(BTreeMap<NodeId, (ChainPosition, WriteAccess)>);
+pub(crate) struct Grants {
+    latest: BTreeMap<NodeId, (ChainPosition, Control)>,
+    cuts: BTreeMap<ChainPosition, Control>,
+}
 
 impl Grants {
     fn note(&mut self, place: ChainPosition, control: &Control) {
-        if let Some((node, leave)) = control.leave()
-            && self.0.get(&node).is_none_or(|(before, _)| *before < place)
+        if matches!(control, Control::Cut { .. }) {
+            self.cuts.insert(place, control.clone());
+        } else if let Some(node) = control.writer()
+            && self
+                .latest
+                .get(&node)
+                .is_none_or(|(before, _)| *before < place)
         {
-            self.0.insert(node, (place, leave));
+            self.latest.insert(node, (place, control.clone()));
+        }
+    }
+
+    fn access(&self, author: NodeId) -> Option<WriteAccess> {
+        let ((at, _), record) = self.latest.get(&author)?;
+        let mut before = self
+            .cuts
+            .iter()
+            .rev()
+            .filter(|((seq, _), _)| seq.next() == Some(*at));
+        match before.find_map(|(_, cut)| cut.cut_for(record)) {
+            Some(cut) => Some(WriteAccess::UpTo(cut.clone())),
+            None => Some(record.leave()?.1),
         }
     }
 }
@@ -74,7 +95,7 @@ impl Checks {
             None => self
                 .grants
                 .get(&(node, entry.topic))
-                .and_then(|grants| Some(grants.0.get(&entry.author)?.1.clone())),
+                .and_then(|grants| grants.access(entry.author)),
         };
         match access {
             Some(WriteAccess::All) => true,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use osier_core::{Completeness, Note, Role, RosterStep};
+use osier_core::{Completeness, EntryHash, Note, Role, RosterStep};
 use osier_session::{BucketMarker, Lsn, ReadEvent, View};
 use osier_store::Batch;
 use osier_sync::{
@@ -52,6 +52,7 @@ impl World {
             }
             return;
         }
+        let has_set_aside = self.set_aside_uploaded(index, &*view);
         self.note_uploaded(index, &checkpoint);
         let marker = BucketMarker::of(topic, &*view, completeness, now.wall);
         let upload = Upload {
@@ -91,6 +92,41 @@ impl World {
             .offload_step(topic)
             .expect("the bucket answers")
         {}
+        if has_set_aside {
+            self.push_input(index, Input::SetAside { topic });
+            self.settle();
+        }
+    }
+
+    /// Returns whether any entry leaves the bucket.
+    fn set_aside_uploaded(&self, index: NodeIndex, view: &dyn View) -> bool {
+        let stored = self
+            .buckets
+            .get(&index)
+            .map(Bucket::entries)
+            .unwrap_or_default();
+        let leaving = stored
+            .iter()
+            .filter(|entry| !view.holds(&entry.hash()).expect("memory can be read"));
+        let leaving: Vec<_> = leaving.cloned().collect();
+        if leaving.is_empty() {
+            return false;
+        }
+        self.nodes[index]
+            .storage
+            .store
+            .set_aside_uploaded(self.topic(0), &leaving)
+            .expect("memory can be written");
+        true
+    }
+
+    pub(crate) fn has_offloaded_copy(&self, index: NodeIndex, hash: EntryHash) -> bool {
+        let stored = self
+            .buckets
+            .get(&index)
+            .map(Bucket::entries)
+            .unwrap_or_default();
+        self.offloads(index) && stored.iter().any(|entry| entry.hash() == hash)
     }
 
     /// Whether a node is an archive that keeps only the newest entries of the first topic on its disk.

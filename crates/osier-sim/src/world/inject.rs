@@ -195,6 +195,13 @@ impl World {
         self.command(index, topic, input);
     }
 
+    pub fn dismiss_loss(&mut self, index: NodeIndex, topic: usize) {
+        self.command(index, topic, |command, topic| Input::DismissLoss {
+            command,
+            topic,
+        });
+    }
+
     /// Issues a command, which the checkers expect to be answered exactly once.
     pub(crate) fn command(
         &mut self,

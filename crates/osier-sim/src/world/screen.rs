@@ -5,14 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{EntryHash, TopicId};
+use osier_core::{Entry, EntryHash, TopicId};
 use osier_session::{Lsn, Mark, is_message, stored_entry};
 use osier_status::{EntryPhase, SyncEvent};
 use osier_sync::{Composer, Composition, News, TimelineId, TimelineVerdict, horizon};
 
 use super::{World, timeline::Reader};
 use crate::{
-    check::value::WrongValue,
+    check::{exemption::Exemption, value::WrongValue},
     clock::{SEC, Time},
     disk::read_log,
     event::NodeIndex,
@@ -212,7 +212,9 @@ impl World {
                         found.insert(Difference::ShowsTextRetractedAt(*archive, entry.hash()));
                     }
                     // No node shows a placeholder that is dated in the future (`TML-9`).
-                    None if entry.has_all_text() || mark < horizon => {
+                    None if (entry.has_all_text() || mark < horizon)
+                        && !self.is_revoked_at_a_provider(reader, entry) =>
+                    {
                         found.insert(Difference::LacksMessageOf(*archive, entry.hash()));
                     }
                     _ => {}
@@ -232,6 +234,26 @@ impl World {
             }
         }
         found
+    }
+
+    /// Another provider may still count it (`TML-18`).
+    pub(super) fn is_revoked_at_a_provider(&self, reader: &Reader, entry: &Entry) -> bool {
+        // A shortcut. The disks decide.
+        if !reader
+            .state
+            .iter()
+            .any(|state| state.revoked.excludes(entry))
+        {
+            return false;
+        }
+        let header = entry.header();
+        let has_revoked = |provider| {
+            let access = self.access_at(&[provider], reader.topic);
+            access.grant(header.author()) == Some(false)
+                && Some(header.seq()) > access.revoked_after(header.author())
+        };
+        self.trusted_providers(reader).into_iter().any(has_revoked)
+            && self.checks.excuses(Exemption::Withdrawn)
     }
 
     fn has_any_provider(&self, reader: &Reader, hash: &EntryHash) -> bool {

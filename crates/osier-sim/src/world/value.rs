@@ -175,7 +175,9 @@ impl World {
         };
         let mut entries: Vec<Verified<Entry>> = sources.iter().flat_map(log_of).collect();
         let authorship = self.authorship(reader.node, reader.topic);
-        let required = ValueLog::of(authorship, entries.iter());
+        let mut counted = entries.clone();
+        counted.retain(|entry| !self.is_revoked_at_a_provider(reader, entry));
+        let required = ValueLog::of(authorship, counted.iter());
         entries.extend(self.trusted_providers(reader).iter().flat_map(log_of));
         let is_subscribed = reader
             .state

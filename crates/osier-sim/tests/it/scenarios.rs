@@ -33,6 +33,7 @@ mod removal;
 mod replay;
 mod restart;
 mod retention;
+mod revocation;
 mod runs;
 mod scale;
 mod situation;

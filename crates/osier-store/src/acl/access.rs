@@ -9,7 +9,7 @@ use osier_core::{
 use osier_view::Revoked;
 use redb::ReadableTable;
 
-use super::walk::Walk;
+use super::{spans, walk::Walk};
 use crate::{
     commit::batch::TopicBatch,
     error::{Result, StoreError},
@@ -101,23 +101,25 @@ pub(crate) fn revoked(tables: &ReadTables, no: TopicNo, node: &NodeId) -> Result
     let Some(row) = read(tables, no, node)?.filter(|row| row.revoked.is_some()) else {
         return Ok(None);
     };
-    let (seq, hash) = row.record;
-    let mut revoked = Revoked {
-        last: None,
-        discarded_at: None,
-    };
-    match row.control(tables, no)? {
-        Some(Control::Revoke {
-            last: Some((last, _)),
-            ..
-        }) => revoked.last = Some(last),
-        Some(_) => {
-            let record = tables.find_header(no, &hash)?;
-            revoked.discarded_at = record.map(|header| header.time());
-        }
-        None => revoked.last = Seq::new(seq),
+    let mut discarded_at = None;
+    if keeps_nothing(tables, no, node)? {
+        let record = tables.find_header(no, &row.record.1)?;
+        discarded_at = record.map(|header| header.time());
     }
-    Ok(Some(revoked))
+    let last = row.plain_cut(tables, no)?.last().map(|(seq, _)| seq);
+    Ok(Some(Revoked { last, discarded_at }))
+}
+
+/// See [`osier_view::View::cut`].
+pub(crate) fn cut(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    node: &NodeId,
+) -> Result<Option<Cut>> {
+    let Some(row) = read(tables, no, node)? else {
+        return Ok(None);
+    };
+    Ok(Walk::read(tables, no, node, &row)?.map(|walk| walk.cut().clone()))
 }
 
 /// Whether the node's latest entry that a revocation excluded is neither in the log nor in quarantine.
@@ -154,6 +156,15 @@ pub(crate) fn apply_batch(
     let mut changed = Vec::new();
     for row in &batch.controls {
         changed.extend(apply_control(tables, no, row)?);
+    }
+    for row in &batch.controls {
+        if let Some(node) = Control::parse(&row.bytes)
+            .ok()
+            .and_then(|record| record.writer())
+            && spans::apply(tables, no, &node)?
+        {
+            changed.push(node);
+        }
     }
     for note in &batch.notes {
         let Note::Access(node, access) = note else {
@@ -219,7 +230,11 @@ impl AccessRow {
     }
 
     /// `None` in a topic of a closed space.
-    fn control(&self, tables: &TableSet<impl Transaction>, no: TopicNo) -> Result<Option<Control>> {
+    pub(super) fn control(
+        &self,
+        tables: &TableSet<impl Transaction>,
+        no: TopicNo,
+    ) -> Result<Option<Control>> {
         let (seq, hash) = self.record;
         let Some(seq) = Seq::new(seq) else {
             return Ok(None);
@@ -235,10 +250,12 @@ impl AccessRow {
         no: TopicNo,
     ) -> Result<Cut> {
         let (seq, hash) = self.record;
-        Ok(Cut::plain(match self.control(tables, no)? {
-            Some(Control::Revoke { last, .. }) => last,
-            _ => Seq::new(seq).map(|seq| (seq, hash)),
-        }))
+        Ok(
+            match self.control(tables, no)?.and_then(|record| record.leave()) {
+                Some((_, WriteAccess::UpTo(cut))) => cut,
+                _ => Cut::plain(Seq::new(seq).map(|seq| (seq, hash))),
+            },
+        )
     }
 
     fn access(
@@ -252,16 +269,6 @@ impl AccessRow {
             WriteAccess::UpTo(walk.cut().clone())
         }))
     }
-}
-
-/// Whether an author with a cut has entries in quarantine. `access` is that of [`of_roster`].
-pub(crate) fn has_set_aside(
-    tables: &ReadTables,
-    no: TopicNo,
-    access: &BTreeMap<NodeId, WriteAccess>,
-) -> Result<bool> {
-    let has_cut = |author: &NodeId| matches!(access.get(author), Some(WriteAccess::UpTo(_)));
-    Ok(super::quarantine::authors(tables, no)?.iter().any(has_cut))
 }
 
 /// Applies a control record and returns the node whose access changed.
@@ -279,6 +286,7 @@ fn apply_control(
         }
         row.last_withheld = old.last_withheld;
     }
+    tables.cut.remove(&key::node(no, &node))?;
     write(tables, no, &node, &row)?;
     Ok(Some(node))
 }

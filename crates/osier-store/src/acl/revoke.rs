@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{EntryHash, NodeId};
 use osier_view::Lsn;
 
-use super::{access, quarantine, quarantine::QUARANTINE_PER_AUTHOR_MAX};
+use super::{access, quarantine};
 use crate::{
     commit::topic_txn::TopicTxn,
     error::Result,
@@ -23,11 +23,11 @@ use crate::{
 };
 
 /// Removes the entries, given in seq order per author, and returns their hashes. Those of the `erased`
-/// authors are not quarantined, and those of the spared ones are beyond the limits.
+/// authors are not set aside.
 pub(super) fn remove(
     topic: &mut TopicTxn<'_, '_>,
     revoked: &BTreeMap<NodeId, Vec<Lsn>>,
-    is_spared: impl Fn(NodeId) -> bool,
+
     erased: &BTreeSet<NodeId>,
 ) -> Result<Vec<EntryHash>> {
     let no = topic.no;
@@ -36,21 +36,14 @@ pub(super) fn remove(
         if erased.contains(author) {
             continue;
         }
-        let is_spared = is_spared(*author);
-        // One more than fits, so that the overflow is recorded.
-        let most = if is_spared {
-            lsns.len()
-        } else {
-            QUARANTINE_PER_AUTHOR_MAX as usize + 1
-        };
-        for &lsn in lsns.iter().take(most) {
+        for &lsn in lsns {
             match tables
                 .local_entry_at(no, lsn)?
                 .map(log::trusted)
                 .transpose()?
             {
-                Some(entry) if is_spared => quarantine::set_aside(tables, no, &entry)?,
-                Some(entry) => quarantine::put(tables, no, &entry)?,
+                Some(entry) => quarantine::set_aside(tables, no, &entry)?,
+
                 None => quarantine::record_missed(tables, no)?,
             }
         }

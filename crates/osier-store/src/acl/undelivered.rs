@@ -2,7 +2,7 @@
 
 use osier_core::{Entry, NodeId, Retraction, Seq, TopicId, Verified};
 
-use super::{access, quarantine, walk::Walk};
+use super::{access, quarantine};
 use crate::{
     Store, StoreError,
     commit::topic_txn::TopicTxn,
@@ -41,19 +41,14 @@ fn read(
     no: TopicNo,
     me: NodeId,
 ) -> Result<Vec<Verified<Entry>>> {
-    let row = access::read(tables, no, &me)?;
-    let Some(walk) = row
-        .map(|row| Walk::read(tables, no, &me, &row))
-        .transpose()?
-        .flatten()
-    else {
+    let Some(cut) = access::cut(tables, no, &me)? else {
         return Ok(Vec::new());
     };
     // A cache has delivered entries in its quarantine, and undelivered ones in its log.
     let mut stored = Vec::new();
     let is_whole = tables.cache_floor(no)?.is_none() && tables.stats(no)?.floor.is_none();
     for place in quarantine::chain(tables, no, me, Seq::FIRST)? {
-        let is_outside = is_whole || !walk.cut().covers(place.seq, place.hash);
+        let is_outside = is_whole || !cut.covers(place.seq, place.hash);
         if is_outside && tables.find(no, &place.hash)?.is_none() {
             stored.extend(quarantine::get(tables, no, &place)?);
         }
@@ -63,7 +58,7 @@ fn read(
     {
         for row in tables.chain(no, head.number, 0..=u64::MAX)? {
             let (seq, lsn) = row?;
-            if !walk.cut().covers(seq, tables.hash_at(no, lsn)?) {
+            if !cut.covers(seq, tables.hash_at(no, lsn)?) {
                 stored.push(tables.entry_at(no, lsn)?);
             }
         }

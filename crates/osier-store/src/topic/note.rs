@@ -16,7 +16,7 @@ use osier_view::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
 use redb::ReadableTable;
 
 use crate::{
-    acl::access,
+    acl::{access, set_aside},
     error::{Cause, Result, StoreError},
     schema::{
         ReadTables, Tables, codec,
@@ -114,7 +114,7 @@ pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
         Default::default()
     };
     Ok(TopicNotes {
-        has_set_aside: is_closed && access::has_set_aside(tables, no, &access)?,
+        has_set_aside: !set_aside::read(tables, no)?.is_empty(),
         access,
         partial_chains,
         retracted,

@@ -1,103 +1,164 @@
-//! Where the owner of a topic cuts a writer's chain, and what it must sign before that (`ENT-241`, `RET-5`).
+//! What the owner of a topic signs to end a writer's access, and to revise that (`ENT-241`, `ENT-242`, `RET-5`).
 
-use osier_core::{EntryHash, NodeId, Retraction, Seq, SubjectId, Writing};
+use std::collections::BTreeSet;
+
+use osier_core::{
+    Control, Cut, EntryHash, NodeId, Retraction, SubjectId, Writing, limit::CUT_SPANS_MAX,
+};
 use osier_session::{View, ViewError, stored_entry};
 
-use crate::chains::{Chains, signed_from};
+use crate::chains::{Held, Tip};
 
-/// By default, none of the writer's entries stays.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Revocation {
-    /// The last entry that stays.
-    pub last: Option<(Seq, EntryHash)>,
-    /// What the writer has retracted after that. The owner retracts it first, or its text would return.
+    /// What the writer has retracted by entries that do not count. The owner retracts it first, or its text would return.
     pub retracted: Vec<EntryHash>,
-    /// How many entries are removed only because they follow a gap.
-    pub beyond_gap: usize,
-}
-
-#[derive(Debug)]
-pub enum RevocationError {
-    /// The store has no such entry with a valid signature of the writer.
-    NotItsEntry,
-    /// The writer could go on writing into the gap.
-    BeyondGap {
-        last_possible: Option<EntryHash>,
-    },
-    Read(ViewError),
+    /// To be written as consecutive entries.
+    pub records: Vec<Control>,
 }
 
 impl Revocation {
-    /// Keeps the writer's chain in a granted topic, up to its end or its first gap.
-    pub fn at_end(view: &dyn View, writer: NodeId) -> Result<Self, ViewError> {
-        let chains = Chains::read(view, writer)?;
-        let last = chains.cut(view)?;
-        let beyond_gap = chains.count_beyond_gap();
-        let retracted = match last {
-            Some((seq, _)) if beyond_gap > 0 => retracted_after(view, writer, seq)?,
-            _ => Vec::new(),
-        };
-        Ok(Self {
-            last,
-            retracted,
-            beyond_gap,
-        })
+    /// In a granted topic, it discards all of the writer's entries. In an open one, it ends only trust.
+    pub fn without_entries(node: NodeId) -> Self {
+        Self {
+            retracted: Vec::new(),
+            records: vec![Control::Revoke { node, last: None }],
+        }
     }
 
-    /// Keeps the writer's chain up to `entry`. In an open topic, a revocation removes nothing.
+    /// Keeps all of the writer's entries that count here, in a granted topic.
+    pub fn at_end(view: &dyn View, writer: NodeId) -> Result<Self, ViewError> {
+        if view
+            .revoked(&writer)?
+            .is_some_and(|revoked| revoked.discarded_at.is_some())
+        {
+            return Ok(Self::without_entries(writer));
+        }
+        let held = Held::read(view, writer)?;
+        let present = view.cut(&writer)?.unwrap_or_default();
+        Ok(Self::of(writer, extend(&held, &present, held.logged())?))
+    }
+
+    /// Keeps the writer's chain up to `entry`. If that is set aside, the chain joins what counts already.
+    ///
+    /// `None` if the store has no such entry with a valid signature of the writer.
     pub fn after(
         view: &dyn View,
         writing: Writing,
         writer: NodeId,
         entry: EntryHash,
-    ) -> Result<Self, RevocationError> {
-        let last = signed_from(view, writer, Some(entry))?.filter(|(_, found)| *found == entry);
-        let (seq, _) = last.ok_or(RevocationError::NotItsEntry)?;
-        let mut revocation = Self {
-            last,
-            ..Self::default()
+    ) -> Result<Option<Self>, ViewError> {
+        let held = Held::read(view, writer)?;
+        let Some(tip) = held.place_of(entry) else {
+            return Ok(None);
         };
+        if !held.may_be_tip(tip)? {
+            return Ok(None);
+        }
         if writing == Writing::Open {
-            return Ok(revocation);
+            let records = Control::revocation(writer, Cut::plain(Some(tip)));
+            return Ok(Some(Self {
+                retracted: Vec::new(),
+                records,
+            }));
         }
-        let chains = Chains::read(view, writer)?;
-        if chains.is_beyond_gap(entry) {
-            let last_possible = chains.cut(view)?.map(|(_, hash)| hash);
-            return Err(RevocationError::BeyondGap { last_possible });
+        let kept = if held.is_set_aside(&entry) {
+            extend(&held, &view.cut(&writer)?.unwrap_or_default(), [tip])?
+        } else {
+            let (lowest, _) = held.chain(tip).last().unwrap_or(tip);
+            let below_gap = held.logged().filter(|(seq, _)| *seq < lowest);
+            extend(&held, &Cut::default(), below_gap.chain([tip]))?
+        };
+        Ok(Some(Self::of(writer, kept)))
+    }
+
+    /// Takes in the entries that were set aside, and that need no decision: those that a counted entry links, and retractions.
+    pub(crate) fn review(view: &dyn View) -> Result<Self, ViewError> {
+        let mut revision = Self::default();
+        for writer in view.quarantined_authors()? {
+            let Some(present) = view.cut(&writer)?.filter(|cut| !cut.spans().is_empty()) else {
+                continue;
+            };
+            let kept = extend(&Held::read(view, writer)?, &present, [])?;
+            for target in kept.retracted {
+                if let Some(entry) = stored_entry(view, &target)?
+                    && !view.is_retracted(&entry)?
+                {
+                    revision.retracted.push(target);
+                }
+            }
+            if kept.has_set_aside && kept.cut != present {
+                revision
+                    .records
+                    .extend(Control::revocation(writer, kept.cut));
+            }
         }
-        revocation.retracted = retracted_after(view, writer, seq)?;
-        Ok(revocation)
+        Ok(revision)
+    }
+
+    fn of(writer: NodeId, kept: Kept) -> Self {
+        Self {
+            retracted: kept.retracted,
+            records: Control::revocation(writer, kept.cut),
+        }
     }
 }
 
-impl From<ViewError> for RevocationError {
-    fn from(error: ViewError) -> Self {
-        Self::Read(error)
-    }
+struct Kept {
+    cut: Cut,
+    /// Whether the cut has entries that are set aside now.
+    has_set_aside: bool,
+    retracted: Vec<EntryHash>,
 }
 
-fn retracted_after(
-    view: &dyn View,
-    writer: NodeId,
-    last: Seq,
+/// Adds `tips` to a cut, and all held entries that it then links.
+fn extend(
+    held: &Held<'_>,
+    cut: &Cut,
+    tips: impl IntoIterator<Item = Tip>,
+) -> Result<Kept, ViewError> {
+    let (mut spans, linked) = held.spans_from(cut.tips().chain(tips))?;
+    // An owner that prunes cannot tell a gap from what it has dropped.
+    if !held.view.summary().coverage.is_complete()
+        && let Some(highest) = spans.first_mut()
+    {
+        highest.above_seq = 0;
+        let last = highest.tip;
+        let forks: BTreeSet<_> = held.chain(last).map(|(seq, _)| seq).collect();
+        spans.retain(|span| forks.contains(&span.tip.0));
+    }
+    // Members may have what the owner lacks of a span.
+    for partial in cut.spans().iter().filter(|span| !held.has_all_of(span)) {
+        spans.retain(|span| span.tip != partial.tip);
+        spans.push(*partial);
+    }
+    let cut = Cut::new(spans, CUT_SPANS_MAX);
+    Ok(Kept {
+        has_set_aside: linked.iter().any(|hash| held.is_set_aside(hash)),
+        retracted: retracted_outside(held, &cut, &linked)?,
+        cut,
+    })
+}
+
+fn retracted_outside(
+    held: &Held<'_>,
+    cut: &Cut,
+    linked: &BTreeSet<EntryHash>,
 ) -> Result<Vec<EntryHash>, ViewError> {
-    let mut targets = Vec::new();
-    for (_, hash) in view.chain(&writer, Some(last), usize::MAX)? {
-        let Some(record) = stored_entry(view, &hash)?.and_then(|entry| Retraction::of(&entry))
-        else {
+    let mut targets = BTreeSet::new();
+    for place in held.places().filter(|(_, hash)| !linked.contains(hash)) {
+        let Some((seq, target)) = held.retracted_by(place)? else {
             continue;
         };
-        let Some(target) = stored_entry(view, &record.target())? else {
-            continue;
-        };
+        let entry = held.entry((seq, target))?;
+        let is_retractable = entry
+            .is_some_and(|entry| Retraction::is_retractable(entry.trust_stored().header().kind()));
         // The values of others stay, even if the message leaves too.
-        if target.signer() == writer
-            && (target.header().seq() <= last || has_values(view, target.hash())?)
-        {
-            targets.push(target.hash());
+        if is_retractable && (cut.covers(seq, target) || has_values(held.view, target)?) {
+            targets.insert(target);
         }
     }
-    Ok(targets)
+    Ok(Vec::from_iter(targets))
 }
 
 fn has_values(view: &dyn View, message: EntryHash) -> Result<bool, ViewError> {

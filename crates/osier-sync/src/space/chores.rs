@@ -20,9 +20,8 @@ use super::{
 };
 use crate::{
     cuts::CutQuestion,
-    limit::{
-        DISK_SLOW, DROPPED_BRANCHES_MAX, DROPPED_BRANCHES_SEEN_MAX, REVIEW_AFTER, REVIEW_WITHIN,
-    },
+    limit::{DISK_SLOW, DROPPED_BRANCHES_MAX, DROPPED_BRANCHES_SEEN_MAX},
+    review::ReviewTimer,
     topic::closed::TopicNews,
 };
 
@@ -38,8 +37,7 @@ pub(super) struct Chores {
     /// Whether each listed node is outdated, where the roster says otherwise.
     releases: BTreeMap<NodeId, bool>,
     unreviewed: BTreeSet<TopicId>,
-    /// When the first and the last reason for the next review came.
-    review_since: Option<(Instant, Instant)>,
+    review: ReviewTimer,
     /// Set when the store has failed.
     paused_until: Instant,
 }
@@ -117,16 +115,11 @@ impl Chores {
 
     fn plan_review(&mut self, topics: impl IntoIterator<Item = TopicId>, now: Instant) {
         self.unreviewed.extend(topics);
-        self.review_since = Some((self.review_since.map_or(now, |(first, _)| first), now));
-    }
-
-    fn review_at(&self) -> Option<Instant> {
-        let (first, last) = self.review_since?;
-        Some(first.after(REVIEW_WITHIN).min(last.after(REVIEW_AFTER)))
+        self.review.note_reason(now);
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Instant> {
-        self.review_at().into_iter().chain([self.paused_until])
+        self.review.due_at().into_iter().chain([self.paused_until])
     }
 
     fn next(&mut self, log: &Log, (now, wall): (Instant, Timestamp)) -> Option<Chore> {
@@ -152,7 +145,7 @@ impl Chores {
                 *time,
             ));
         }
-        if self.review_at().is_some_and(|at| at <= now) {
+        if self.review.due_at().is_some_and(|at| at <= now) {
             return Some(Chore::Review);
         }
         // Some of what has returned may count only after the review.
@@ -283,7 +276,7 @@ impl Space {
     }
 
     fn begin_review(&mut self, sx: &SpaceContext<'_>) -> Option<Cutting> {
-        self.chores.review_since = None;
+        self.chores.review = ReviewTimer::default();
         let topics = std::mem::take(&mut self.chores.unreviewed);
         let reviews = topics
             .iter()

@@ -14,7 +14,7 @@ use osier_session::{
 };
 
 use super::{
-    Messages, Scope, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon,
+    Messages, RevokedWriters, Scope, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon,
     message::{Message, Removal, Unproven},
     stored::{NEW_ENTRIES_MAX, Stored, stored_message},
     value::Values,
@@ -56,6 +56,8 @@ pub struct Composer {
     authors: Authors,
     /// Whether the roster has changed the store since the last composition, which leaves no trace in the log.
     is_roster_new: bool,
+    revoked: RevokedWriters,
+    lost_before: Option<Timestamp>,
     pub wanted: Wanted,
     /// Where the anchor stands, once it is known. Never set for the newest messages.
     place: Option<Mark>,
@@ -88,9 +90,9 @@ pub struct Composer {
 }
 
 impl Composer {
-    /// By the roster of the last composition.
+    /// As of the last composition.
     pub fn lost_before(&self, topic: TopicId) -> Option<Timestamp> {
-        self.authors.lost_before(topic)
+        self.authors.lost_before(topic).or(self.lost_before)
     }
 
     pub fn new(me: NodeId, authors: Authors, wanted: Wanted) -> Self {
@@ -98,6 +100,8 @@ impl Composer {
             me,
             authors,
             is_roster_new: false,
+            revoked: RevokedWriters::default(),
+            lost_before: None,
             wanted,
             place: None,
             stored: None,
@@ -174,7 +178,9 @@ impl Composer {
         state: Option<&TimelineState>,
     ) -> Result<bool, ViewError> {
         if let Some(state) = state {
-            if state.excerpts != self.excerpts {
+            self.lost_before = state.lost_before;
+            if state.excerpts != self.excerpts || state.revoked != self.revoked {
+                self.revoked = state.revoked.clone();
                 self.adopt(view, &state.excerpts)?;
             }
             self.archived.clone_from(&state.archived);
@@ -305,6 +311,7 @@ impl Composer {
             fetched: &self.subjects,
             own: self.own(),
             authors: &self.authors,
+            revoked: &self.revoked,
             is_subscribed: self.is_subscribed,
         };
         let mut composed = stored.compose(&lookups, &sources)?.into_iter();
@@ -413,6 +420,9 @@ impl Composer {
                 && let Some(next) = entry.header().seq().next()
             {
                 self.own_awaited = self.own_awaited.max(next);
+            }
+            if self.revoked.excludes(entry) {
+                continue;
             }
             // Excerpts come from trusted providers only.
             merge(&mut self.fetched, Message::new(entry.clone(), true));

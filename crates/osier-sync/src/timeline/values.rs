@@ -11,6 +11,7 @@ use osier_policy::Archived;
 use osier_session::{Labelled, Lookup, Lsn, Mark, Subjects, ValueSet, View, ViewError};
 
 use super::{
+    RevokedWriters,
     stored::NEW_ENTRIES_MAX,
     value::{Value, Values},
 };
@@ -22,6 +23,7 @@ pub(super) struct Sources<'a> {
     pub(super) fetched: &'a [Arc<Subjects>],
     pub(super) own: OwnEntries<'a>,
     pub(super) authors: &'a Authors,
+    pub(super) revoked: &'a RevokedWriters,
     /// Whether the archives decide which values count, so that the store supplies only pending ones.
     pub(super) is_subscribed: bool,
 }
@@ -124,7 +126,9 @@ fn combine(
     }
     let mut all = lookup.nothing();
     for value in answers.iter().flat_map(|set| set.slots.values()) {
-        all.merge(value.clone());
+        if !sources.revoked.excludes(value.entry()) {
+            all.merge(value.clone());
+        }
     }
     // What one answer leaves out, another may list. So their counts cannot be added.
     let partial = answers.iter().filter(|set| set.omitted > 0);

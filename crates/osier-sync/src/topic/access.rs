@@ -1,14 +1,20 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
-use osier_core::{Control, Entry, NodeId, Role, Seq, Verified, WriteAccess, Writing};
+use osier_core::{
+    Control, Entry, Kind, NodeId, Retraction, Role, Seq, Verified, WriteAccess, Writing,
+};
 use osier_policy::{Outcome, Rank, TrustList};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause};
 
 use super::{Topic, ingest::Origin};
 use crate::{
+    call::Revocation,
     context::Context,
     input::CommandId,
-    output::{ControlRecord, Reply},
+    inspection::{Inspection, Question},
+    output::{ControlRecord, Output, Reply},
+    own_chain::Write,
+    schedule::TopicTimer,
 };
 
 /// A row of the local trust list. `None` distrusts the node.
@@ -137,13 +143,79 @@ impl Topic {
                 if is_revocation {
                     self.timelines.revoked_at = Some(cx.now);
                 }
+                // A cache keeps its own entries in quarantine, and no commit reports that.
+                if is_revocation && (is_about_me || self.offers.has_set_aside()) {
+                    self.on_set_aside(cx.now);
+                }
             }
         }
         if changed {
+            self.reviews.note_access_changed();
             let before = self.trust.clone();
             self.trust.set_grants(self.access.grants());
             self.update_buckets(cx);
             self.trust_changed(&before, cx);
+        }
+    }
+
+    /// An owner that may lack one of its own records could undo that by a revision (`ENT-242`).
+    fn may_revise(&self, me: NodeId) -> bool {
+        self.revokes(me)
+            && self.completion.is_synced()
+            && !self.holds_writes()
+            && !self.is_light()
+            && !self.stopping
+            && !self.own.has_waiting_record()
+            && !self.is_storing_records()
+    }
+
+    /// Runs after every event.
+    pub(super) fn review_revocations(&mut self, cx: &mut Context<'_>) {
+        let Some(at) = self.reviews.due_at().filter(|_| self.may_revise(cx.me)) else {
+            return;
+        };
+        if cx.now < at {
+            return cx.wake_at(TopicTimer::Review, at);
+        }
+        let id = cx.random_u64();
+        self.reviews.begin(id);
+        cx.push(Output::Inspect(Inspection(Question::Revocations {
+            topic: cx.topic,
+            id,
+        })));
+    }
+
+    pub(super) fn on_reviewed(
+        &mut self,
+        id: u64,
+        revision: Option<Revocation>,
+        cx: &mut Context<'_>,
+    ) {
+        let is_current = self.reviews.end(id) && self.may_revise(cx.me);
+        let Some(Revocation { retracted, records }) = revision.filter(|_| is_current) else {
+            return self.reviews.plan(cx.now);
+        };
+        let retractions: Vec<_> = retracted
+            .into_iter()
+            .map(|target| Retraction::new(target).to_bytes())
+            .collect();
+        let records = records.iter().map(Control::to_bytes).collect();
+        for (kind, items) in [(Kind::RETRACTION, retractions), (Kind::CONTROL, records)] {
+            if items.is_empty() {
+                continue;
+            }
+            let entries = items.into_iter().map(|item| vec![item.into()]).collect();
+            self.publish(
+                Write {
+                    command: CommandId::INTERNAL,
+                    kind,
+                    entries,
+                    key: None,
+                },
+                cx,
+            );
+            // The next review repeats a write that has failed.
+            self.reviews.plan(cx.now);
         }
     }
 

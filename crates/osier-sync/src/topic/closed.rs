@@ -8,13 +8,12 @@
 //! | `doubt` | when its store may count entries that are beyond a cut |
 //! | `guard` | whom it serves and asks |
 //! | `intake` | whose entries it takes, and what the store must be told |
-//! | `offer`, `collect` | how entries that no session brings get to the sequencer |
+//! | `collect` | how the sequencer gets entries that no session brings |
 
 mod collect;
 mod doubt;
 mod guard;
 mod intake;
-mod offer;
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -25,7 +24,7 @@ use osier_status::{BehindCause, RosterError};
 
 pub(crate) use self::collect::TopicNews;
 pub(super) use self::intake::Screening;
-use self::{collect::Collection, doubt::Doubt, intake::Intake, offer::Offers};
+use self::{collect::Collection, doubt::Doubt, intake::Intake};
 use crate::{
     audience::Audience,
     authors::Authors,
@@ -33,7 +32,6 @@ use crate::{
     input::TopicSetup,
     output::Output,
     reason,
-    space::CAN_SEQUENCE,
     timeline::TimelineVerdict,
     topic::{Topic, completion::completeness::Declaration, sessions::result::SessionResult},
 };
@@ -50,7 +48,6 @@ pub(crate) struct Closed {
     is_ahead_of_applications: bool,
     intake: Intake,
     doubt: Doubt,
-    offers: Offers,
     collection: Collection,
 }
 
@@ -89,7 +86,6 @@ impl Closed {
             narrowed_at: now,
             is_ahead_of_applications: false,
             intake: Intake::new(&mut setup.notes),
-            offers: Offers::new(setup.notes.has_set_aside),
             collection: Collection::default(),
             doubt: Doubt::new(std::mem::take(&mut setup.notes.partial_chains), now),
         }))
@@ -175,23 +171,7 @@ impl Topic {
         }
     }
 
-    /// Runs after every event.
-    pub(super) fn tend_closed(&mut self, cx: &mut Context<'_>) {
-        self.make_offer(cx);
-        if CAN_SEQUENCE {
-            self.watch_office(cx.me);
-        }
-    }
-
-    /// A commit has put entries in quarantine.
-    pub(super) fn on_set_aside(&mut self) {
-        if let Some(closed) = &mut self.closed {
-            closed.offers.note_set_aside();
-            closed.collection.note_set_aside();
-        }
-    }
-
-    fn upgraded_log(&self) -> Option<&Arc<Log>> {
+    pub(super) fn upgraded_log(&self) -> Option<&Arc<Log>> {
         self.closed
             .as_ref()?
             .log

@@ -133,7 +133,12 @@ impl Topic {
             Origin::Declared(_, record, what) => {
                 notes.extend(self.declaration_notes(*record, *what));
             }
-            Origin::Offered(_) => notes.push(Note::SetAside),
+            // Anybody with the ticket can make an offer, also the revoked writer.
+            Origin::Offered((client, _)) => {
+                let is_unlimited =
+                    self.closed.is_some() || self.access.grant(*client) == Some(true);
+                notes.extend(is_unlimited.then_some(Note::SetAside));
+            }
             Origin::Edit(_, edit) => cache = Some(edit.clone()),
             Origin::BucketRead(..) | Origin::Subscription(..) | Origin::Roster => {}
             Origin::Notes | Origin::Ledger => notes.push(Note::Completeness(self.completeness)),
@@ -217,6 +222,10 @@ impl Topic {
             .values()
             .map(|batch| batch.links.len() as u64)
             .sum()
+    }
+
+    pub(super) fn is_storing_records(&self) -> bool {
+        self.batches.values().any(|batch| !batch.control.is_empty())
     }
 
     pub(super) fn is_storing_roster(&self) -> bool {
@@ -314,7 +323,7 @@ impl Topic {
             // What was neither appended nor withheld was already here, or lies below the floor.
             known = sent.saturating_sub((report.appended.len() + report.withheld.len()) as u64);
             if !report.withheld.is_empty() || !report.removed.is_empty() {
-                self.on_set_aside();
+                self.on_set_aside(cx.now);
             }
             withheld.append(&mut report.withheld);
             if matches!(pending.origin, Origin::Own(_)) {

@@ -36,7 +36,10 @@ use crate::{
     limit::LAGGING_ARCHIVE_WAIT,
     output::Output,
     schedule::TopicTimer,
-    timeline::{Scope, TimelineId, TimelineState, TimelineVerdict, ValuesDue, Wanted, horizon},
+    timeline::{
+        RevokedWriters, Scope, TimelineId, TimelineState, TimelineVerdict, ValuesDue, Wanted,
+        horizon,
+    },
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -197,7 +200,25 @@ impl Topic {
             archived: self.archived(cx.me),
             first_undelivered: self.first_undelivered(cx.me),
             authors: self.authors(),
+            revoked: self.revoked_writers(timeline),
+            lost_before: self.lost_before(),
         }
+    }
+
+    /// A revocation counts only while a provider shows it: a cache does not hear of every later grant (`TML-18`).
+    fn revoked_writers(&self, timeline: &Timeline) -> RevokedWriters {
+        let sent = timeline
+            .evidence()
+            .flat_map(|evidence| &evidence.revocations);
+        let in_force = sent.filter(|(writer, record)| {
+            self.access.record_about(*writer) == Some(*record)
+                && self.write_denial(*writer).is_some()
+        });
+        RevokedWriters(
+            in_force
+                .map(|(writer, _)| (*writer, self.access.revoked_after(*writer)))
+                .collect(),
+        )
     }
 
     /// Whether no provider of a timeline leaves it to the store to supply new messages.

@@ -7,7 +7,7 @@ use osier_core::{
 use osier_session::Source;
 use osier_store::Batch;
 
-use crate::{ErrorKind, Osier, Topic, page};
+use crate::{Osier, Topic, page};
 
 struct Owner {
     _dir: tempfile::TempDir,
@@ -71,18 +71,30 @@ async fn a_revoked_writer_cannot_write_into_a_gap_that_it_has_left() {
     let entries = owner.chain(b"honest", 6);
     owner.receive([0, 1, 4, 5].map(|at| &entries[at]));
 
-    let named = owner.topic.revoke_after(writer(), Some(entries[5].hash()));
-    let refusal = named.await.unwrap_err();
-    assert_eq!(refusal.kind(), ErrorKind::InvalidInput);
-    let advice = entries[1].hash().to_string();
-    assert!(refusal.to_string().contains(&advice), "{refusal}");
-    assert!(owner.topic.is_granted(writer()).unwrap());
-
-    assert_eq!(owner.revoke().await, Some(2));
+    assert_eq!(owner.revoke().await, Some(6));
     let later = owner.chain(b"after the revocation", 3);
     owner.receive(&later);
     assert!(!later.iter().any(|entry| owner.counts(entry)));
-    assert!(owner.counts(&entries[1]) && !owner.counts(&entries[5]));
+    let counted = || [0, 1, 4, 5].map(|at| owner.counts(&entries[at]));
+    assert_eq!(counted(), [true; 4]);
+
+    owner
+        .topic
+        .revoke_after(writer(), Some(entries[4].hash()))
+        .await
+        .unwrap();
+    assert_eq!(counted(), [true, true, true, false]);
+    let [listed] = &owner.topic.set_aside().unwrap()[..] else {
+        panic!("one writer is revoked");
+    };
+    assert_eq!((listed.entries, listed.last), (4, entries[5].hash()));
+    owner
+        .topic
+        .revoke_after(writer(), Some(listed.last))
+        .await
+        .unwrap();
+    assert_eq!(counted(), [true; 4]);
+    assert!(!later.iter().any(|entry| owner.counts(entry)));
     owner.osier.shutdown().await;
 }
 
@@ -101,7 +113,11 @@ async fn a_link_that_skips_a_number_is_a_gap() {
         items: vec!["ninth".into()],
     };
     owner.receive(entries.iter().chain([&skipping.sign(&secret(5)).unwrap()]));
-    assert_eq!(owner.revoke().await, Some(2));
+    assert_eq!(owner.revoke().await, Some(9));
+    let later = owner.chain(b"after the revocation", 7);
+    owner.receive(&later);
+    assert!(entries.iter().all(|entry| owner.counts(entry)));
+    assert!(!later.iter().any(|entry| owner.counts(entry)));
     owner.osier.shutdown().await;
 }
 
@@ -112,7 +128,7 @@ async fn text_that_was_retracted_beyond_a_gap_stays_retracted() {
     let regretted = chain.next(b"regretted");
     chain.next(b"lost");
     owner.receive([&regretted, &chain.retract(regretted.hash())]);
-    assert_eq!(owner.revoke().await, Some(1));
+    assert_eq!(owner.revoke().await, Some(3));
     let view = owner.osier.store().unwrap().view(owner.topic.id()).unwrap();
     assert!(view.is_retracted(&regretted).unwrap());
     drop(view);

@@ -157,13 +157,13 @@ impl Space {
     /// Publishes a grant or a revocation in the control topic, and copies it if the space shares them.
     pub(crate) async fn publish_access(
         &self,
-        record: Control,
+        records: Vec<Control>,
         erased: Option<NodeId>,
     ) -> Result<EntryHash> {
         self.as_owner(move |space| async move {
             // If a copy is unfinished already, so is the task that retries it.
             let is_retried = space.grants()?.is_copy_unfinished();
-            let hash = space.control.publish_control(&record).await?;
+            let hash = space.control.publish_together(&records).await?;
             let copied = space.finish_copy(erased).await;
             if copied.is_err() && !is_retried {
                 space.retry_copy();
@@ -309,11 +309,16 @@ async fn copy_into(topic: &Topic, grants: Arc<SpaceGrants>, erased: Option<NodeI
         if erased == Some(node) && access == Access::Revoked {
             records.push(Control::Revoke { node, last: None });
         } else {
-            records.push(topic.record_for(node, access).await?);
+            records.extend(topic.records_for(node, access).await?);
+        }
+        if records.len() >= BATCH_RECORDS_MAX {
+            topic
+                .publish_controls(&std::mem::take(&mut records))
+                .await?;
         }
     }
-    for batch in records.chunks(BATCH_RECORDS_MAX) {
-        topic.publish_controls(batch).await?;
+    if !records.is_empty() {
+        topic.publish_controls(&records).await?;
     }
     Ok(())
 }

@@ -50,7 +50,7 @@ pub struct TimelineStatus {
     /// The topic's values that a member has passed on without their label, so that nobody knows what they are
     /// about. Counted only if values were asked for.
     pub withheld_labels: u64,
-    /// In a closed space: messages from before this time may have been lost with a server. No proof covers those.
+    /// Messages from before this time may have been lost with a server. No proof covers those.
     pub lost_before: Option<Timestamp>,
 }
 

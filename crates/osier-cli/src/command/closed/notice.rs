@@ -59,7 +59,14 @@ pub(super) fn of_roster(space: &str, roster: &Roster) -> Vec<String> {
             osier_api::time(before)
         ));
         if role == RosterRole::Owner {
-            notices.push(format!("Members see this until the old server has handed over a whole history, or you run `osier space dismiss-loss {space}`."));
+            let outlook = if roster.awaits_old_server {
+                "The old server has not handed over its history; start it if you can."
+            } else {
+                "No old server has anything left to hand over, unless you have started an older copy of one."
+            };
+            notices.push(format!(
+                "{outlook} Members see the notice until you run `osier space dismiss-loss {space}`."
+            ));
         }
     }
     if role == RosterRole::Member {

@@ -45,6 +45,10 @@ fn shown(control: &Control) -> Value {
         }),
         Control::Bucket { writer, url } => json!({ "bucket": writer.to_string(), "url": url }),
         Control::GrantsShared => json!({ "grants_shared": true }),
+        Control::Cut { node, cut } => json!({
+            "cut": node.to_string(),
+            "spans": cut.spans().iter().map(|span| [span.above_seq, span.tip.0.get()]).collect::<Value>(),
+        }),
         Control::Space(manifest) => json!({
             "version": manifest.version(),
             "topics": manifest
@@ -90,6 +94,17 @@ fn revoke_after() -> Fields {
         .field("node", node(2).as_bytes())
         .field("after_seq", [9])
         .field("head", [8; 32])
+}
+
+fn cut() -> Fields {
+    Fields::default()
+        .field("cut", [7])
+        .field("node", node(2).as_bytes())
+        .field("spans", [1])
+        .field("tip seq", [9])
+        .field("tip", [8; 32])
+        .field("above", [4])
+        .field("isolated", [0])
 }
 
 fn space_of_any() -> Fields {
@@ -188,7 +203,9 @@ fn controls() -> Vec<Value> {
             &grant().with("rank", [0x80, 0x80, 0x04]),
         ),
         vector("a role that there is not", &grant().with("role", [3])),
-        vector("a word of a later version", &revoke().with("revoke", [7])),
+        vector("a word of a later version", &revoke().with("revoke", [8])),
+        vector("a cut", &cut()),
+        vector("a span that ends above its tip", &cut().with("above", [10])),
         vector(
             "shared grants",
             &Fields::default().field("grants shared", [6]),

@@ -6,7 +6,8 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Cover, Point, RunId, RunRow, Sequel, StoreId, Timestamp, Version, limit::CHECKPOINT_COVERS_MAX,
+    Checkpoint, Cover, Point, RunId, RunRow, Sequel, StoreId, Timestamp, Version,
+    limit::CHECKPOINT_COVERS_MAX,
 };
 
 use super::{from_halves, halves, unrecorded_run};
@@ -70,6 +71,21 @@ fn run_cover(prefix: u64, run: RunId, position: u64, sequel: Sequel) -> Cover {
         time: Timestamp::default(),
         sequel,
     }
+}
+
+/// States in a checkpoint when a person has declared its store complete (`CMP-229`). No earlier release reads that time.
+pub fn state_declaration(checkpoint: &mut Checkpoint, time: Timestamp) {
+    if let Some(own_point) = checkpoint.covers.first_mut() {
+        own_point.time = time;
+    }
+}
+
+pub fn stated_declaration(checkpoint: &Checkpoint) -> Option<Timestamp> {
+    let own_point = checkpoint
+        .covers
+        .first()
+        .filter(|cover| halves(cover.store).0 == ROW)?;
+    Some(own_point.time).filter(|time| *time > Timestamp::default())
 }
 
 /// Reads a checkpoint of any release.

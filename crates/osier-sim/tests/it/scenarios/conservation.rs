@@ -1,10 +1,10 @@
 //! What one node forgets, the others keep.
 
-use osier_core::{Control, EntryHash, Role};
+use osier_core::{Control, EntryHash, Role, testing::secret};
 use osier_session::Lsn;
 use osier_sim::{Action, NodeSpec, SEC, World};
 
-use super::support::{no_violation, publish_grant, running, write};
+use super::support::{made, no_violation, publish_grant, running, write};
 
 const SERVER: usize = 0;
 const MEMBER: usize = 1;
@@ -232,4 +232,48 @@ fn a_server_that_was_put_back_forks_nothing_by_an_expiry() {
         before,
         "the next change closes the expired one"
     );
+}
+
+/// `LGT-17`. Only a peer has answered, so its store is no cache yet.
+#[test]
+fn a_newcomer_with_a_slow_clock_keeps_what_it_writes_before_it_meets_an_archive() {
+    let mut world = made(
+        vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::light(10)],
+        &[SERVER, MEMBER],
+        |knobs| knobs.relays = 1,
+    );
+    world.start(SERVER);
+    world.start(MEMBER);
+    write(&mut world, SERVER, 20);
+    // Grants come beside a screen, so the peer sends more entries than the store keeps.
+    for number in 50..55 {
+        let node = secret(number).node_id();
+        world.publish_control(
+            SERVER,
+            0,
+            &Control::Grant {
+                node,
+                rank: 100,
+                role: Role::Peer,
+            },
+        );
+        world.run_for(SEC);
+    }
+    world.stop(SERVER);
+    world.act(&Action::WallJump {
+        node: OTHER,
+        by_ms: -50_000,
+    });
+    world.start(OTHER);
+    world.run_for(10 * SEC);
+
+    world.stop(MEMBER);
+    for _ in 0..3 {
+        world.publish(OTHER, 0, 1);
+        world.run_for(SEC);
+    }
+    world.start(SERVER);
+    world.run_for(90 * SEC);
+    no_violation(&world);
+    assert_eq!(written_by(&world, OTHER), 3);
 }

@@ -152,8 +152,7 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     agree(&mut world, &[0, 1, 2, 3], 7);
     // Node 3 is away while the owner takes the last four back.
     world.stop(3);
-    let last = world.revocation_point(0, world.node_id(2), 4);
-    revoke(&mut world, 2, last);
+    world.revoke(0, world.node_id(2), 4);
     world.run_for(3 * SEC);
     world.publish(2, 0, 1);
     agree(&mut world, &[0, 1, 2], 4);

@@ -316,7 +316,7 @@ fn a_lost_removal_suspends_its_member_until_the_owner_decides() {
 
 /// `CLO-11`, `CLO-15`.
 #[test]
-fn a_loss_is_public_until_the_old_server_has_handed_over() {
+fn a_loss_is_public_until_the_owner_dismisses_it() {
     let mut world = club(NodeSpec::peer());
     world.stop(WITNESS);
     write(&mut world, AUTHOR, 5);
@@ -324,6 +324,17 @@ fn a_loss_is_public_until_the_old_server_has_handed_over() {
     bring_back(&mut world, WITNESS);
     assert!(lost_before(&world, WITNESS).is_some());
     bring_back(&mut world, SERVER);
+    assert!(
+        !roster(&world, WITNESS).topics()[&world.topic(0)]
+            .loss
+            .awaits_any()
+    );
+    assert!(
+        lost_before(&world, WITNESS).is_some(),
+        "it may have been an older copy"
+    );
+    world.try_change(SPARE, Change::DismissLoss).unwrap();
+    world.run_for(10 * SEC);
     assert_eq!(
         (entries(&world, WITNESS), lost_before(&world, WITNESS)),
         (5, None)
@@ -345,4 +356,32 @@ fn a_peer_gets_a_removal_before_any_later_message() {
     write(&mut world, SPARE, 50);
     world.run_for(60 * SEC);
     assert_eq!([AUTHOR, WITNESS].map(|node| entries(&world, node)), [0, 50]);
+}
+
+/// `CLO-15`.
+#[test]
+fn a_handover_ends_when_its_recipient_is_replaced() {
+    let host = NodeSpec {
+        person: Person::Nobody,
+        ..NodeSpec::archive()
+    };
+    let mut world = club(host);
+    world.publish(SERVER, 0, 3_000);
+    world.run_for(20 * SEC);
+    stop_all(&mut world);
+    world.start(SPARE);
+    world.start(WITNESS);
+    assert!(world.replace_server(SPARE, WITNESS));
+    world.limit_uplink(SERVER, 20);
+    world.start(SERVER);
+    assert!(world.run_while(90 * SEC, |world| entries(world, WITNESS) == 0));
+
+    assert!(
+        world.replace_server(SPARE, SPARE),
+        "{:?}",
+        world.violation()
+    );
+    world.run_for(90 * SEC);
+    no_violation(&world);
+    assert!(world.stored_count(WITNESS, 0) < 3_000);
 }

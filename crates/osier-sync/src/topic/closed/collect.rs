@@ -3,8 +3,10 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use osier_core::{NodeId, RecordHash, Role, Timestamp};
-use osier_session::{Hello, ProviderEnd, RefuseReason};
+use osier_roster::Halt;
+use osier_session::{Hello, OfferScope, ProviderEnd, RefuseReason};
 
+use super::Closed;
 use crate::{
     context::Context,
     cuts::Review,
@@ -39,18 +41,56 @@ pub(crate) struct TopicNews {
     pub(crate) needs_review: bool,
     /// A former sequencer has handed over the whole topic.
     pub(crate) returned_by: Option<NodeId>,
-    /// When a person has declared the topic complete here, if the roster may not say so.
+    /// When a person has declared the topic complete on any archive, if the roster may not say so.
     pub(crate) declared: Option<Timestamp>,
 }
 
-impl Collection {
-    pub(super) const fn note_set_aside(&mut self) {
-        self.news.needs_review |= self.office.is_some();
+impl Closed {
+    pub(in crate::topic) const fn note_set_aside(&mut self) {
+        self.collection.news.needs_review |= self.collection.office.is_some();
+    }
+
+    /// The sequencer, what it takes from this node, and its term.
+    pub(in crate::topic) fn wanted_offer(
+        &self,
+        me: NodeId,
+    ) -> Option<(NodeId, OfferScope, Option<RecordHash>)> {
+        let topic = self.audience.topic();
+        let log = self
+            .log
+            .as_ref()
+            .filter(|log| topic != self.space && log.fork().is_none())?;
+        let roster = log.roster();
+        let sequencer = log.latest_sequencer().node;
+        // One that is no longer listed gets no record that would tell it.
+        let may_be_awaited = if roster.lists(me) && log.halt() != Some(Halt::Superseded) {
+            roster
+                .topics()
+                .get(&topic)
+                .is_some_and(|topic| topic.loss.awaits(me))
+        } else {
+            log.was_sequencer(me)
+        };
+        let scope = if may_be_awaited {
+            OfferScope::Everything
+        } else if roster.is_upgraded() && self.audience.admits(sequencer) {
+            OfferScope::SetAside
+        } else {
+            return None;
+        };
+        Some((sequencer, scope, Some(log.latest_term().hash())))
+    }
+
+    pub(in crate::topic) fn sequencer_addresses(&self) -> Vec<String> {
+        self.log
+            .as_ref()
+            .map(|log| log.latest_sequencer().addresses.clone())
+            .unwrap_or_default()
     }
 }
 
 impl Topic {
-    pub(super) fn watch_office(&mut self, me: NodeId) {
+    pub(in crate::topic) fn watch_office(&mut self, me: NodeId) {
         let office = self
             .upgraded_log()
             .filter(|_| self.decides_cuts(me))
@@ -58,7 +98,7 @@ impl Topic {
                 last_exclusion: log.roster().last_exclusion(),
                 last_term: log.roster().last_term(),
                 vouches: self.vouches_for_itself(me),
-                declared: self.completeness.declared,
+                declared: self.last_declaration(),
             });
         if let Some(collection) = self.closed.as_mut().map(|closed| &mut closed.collection)
             && collection.office != office
@@ -86,7 +126,7 @@ impl Topic {
             .cut_devices()
             .next()
             .is_some();
-        (has_cuts || self.closed.as_ref()?.offers.has_set_aside()).then(|| Review {
+        (has_cuts || self.offers.has_set_aside()).then(|| Review {
             topic: self.id(),
             log: Arc::clone(log),
             announced: self.ledger.own_lost_tips(),
@@ -121,6 +161,10 @@ impl Topic {
         named: Option<RecordHash>,
         cx: &Context<'_>,
     ) -> Option<RefuseReason> {
+        let is_busy = self.stopping || cx.routes.count(Side::Collector, None) >= OFFERS_SERVED_MAX;
+        if CAN_SEQUENCE && self.ticket.owner() == cx.me && !self.is_light() {
+            return is_busy.then_some(RefuseReason::Overloaded);
+        }
         let Some(log) = self
             .upgraded_log()
             .filter(|_| CAN_SEQUENCE && self.decides_cuts(cx.me))
@@ -132,7 +176,7 @@ impl Topic {
             Some(RefuseReason::NotProvider)
         } else if !is_former && !self.may_serve(cx.me, client, named) {
             Some(RefuseReason::Roster)
-        } else if self.stopping || cx.routes.count(Side::Collector, None) >= OFFERS_SERVED_MAX {
+        } else if is_busy {
             Some(RefuseReason::Overloaded)
         } else {
             None
@@ -148,11 +192,12 @@ impl Topic {
         if let SessionEvent::Ingest { entries, .. } = event {
             return self.commit(entries, Origin::Offered((client, key)), cx);
         }
-        let Some(closed) = self.closed.as_mut().filter(|_| event.is_end()) else {
+        if !event.is_end() {
             return;
-        };
+        }
         cx.routes.forget_session(key);
-        if closed.collection.returning.remove(&key)
+        if let Some(closed) = &mut self.closed
+            && closed.collection.returning.remove(&key)
             && matches!(event, SessionEvent::ProviderEnded(ProviderEnd::Answered))
         {
             closed.collection.news.returned_by = Some(client);

@@ -7,7 +7,7 @@ use osier_session::{ClientEnd, FailureReason};
 use crate::{
     context::Context,
     input::{Input, SessionEvent},
-    limit::{ROSTER_REFUSAL_GRACE, ROSTER_RETRY_MS},
+    limit::{ROSTER_REFUSAL_GRACE, ROSTER_RETRY_MS, UNKNOWN_TOPIC_RETRY_MS},
     output::Output,
     routes::Side,
     topic::{Topic, TopicEvent, sessions::result::SessionResult},
@@ -108,15 +108,19 @@ impl Topic {
     }
 
     /// A node opens a closed topic a moment after it gets the record. So that it does not know the topic is no final
-    /// answer, as it is elsewhere (`POL-219`).
-    pub(crate) const fn expect_topic_soon(&self, event: &mut SessionEvent) {
-        if self.closed.is_some()
+    /// answer, as it is elsewhere (`POL-219`). Nor is it for a light node, which no provider tells when it has joined.
+    pub(crate) fn expect_topic_soon(&self, event: &mut SessionEvent) {
+        if (self.closed.is_some() || self.is_light())
             && let SessionEvent::ClientEnded(ClientEnd::Refused {
                 reason: RefuseReason::UnknownTopic,
                 retry_after_ms,
             }) = event
         {
-            *retry_after_ms = ROSTER_RETRY_MS;
+            *retry_after_ms = if self.closed.is_some() {
+                ROSTER_RETRY_MS
+            } else {
+                UNKNOWN_TOPIC_RETRY_MS
+            };
         }
     }
 

@@ -6,7 +6,7 @@ use osier_core::{
     Checkpoint, Completeness, Currency, Instant, NodeId, NodeSecret, Sequel, Signed, Timestamp,
     limit::CHECKPOINT_TIPS_MAX,
 };
-use osier_policy::Heard;
+use osier_policy::{Heard, state_declaration};
 use osier_session::{Checkpoints, Gossip, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
 use osier_status::BehindCause;
 
@@ -37,8 +37,8 @@ pub(crate) struct Run {
     gossiped: Option<(Instant, News)>,
 }
 
-/// What a checkpoint says of this node's completeness, and of the other stores.
-pub(crate) type Standing = (Currency, Vec<Sequel>);
+/// What a checkpoint says of this node's completeness, of the other stores, and of a declaration.
+pub(crate) type Standing = (Currency, Vec<Sequel>, Option<Timestamp>);
 
 /// What makes a checkpoint worth gossiping at once: its position, revision and standing.
 type News = (u64, u64, Standing);
@@ -126,7 +126,7 @@ impl Topic {
         } else {
             self.complete_until()
         };
-        Checkpoint {
+        let mut checkpoint = Checkpoint {
             topic: self.id(),
             store: self.ledger.store(),
             run: self.ledger.run().run,
@@ -142,7 +142,11 @@ impl Topic {
             currency: currency(completeness),
             complete_until,
             covers: self.ledger.covers(self.answers_as_archive(me)),
+        };
+        if let Some(declared) = self.completeness.declared {
+            state_declaration(&mut checkpoint, declared);
         }
+        checkpoint
     }
 
     pub(crate) fn bucket_statement(&mut self, secret: &NodeSecret, now: Now) -> BucketStatement {
@@ -213,7 +217,7 @@ impl Topic {
     pub(crate) fn announced_standing(&self, completeness: &Completeness) -> Standing {
         let covers = self.ledger.store_covers();
         let sequels = covers.iter().map(|cover| cover.sequel).collect();
-        (currency(completeness), sequels)
+        (currency(completeness), sequels, self.completeness.declared)
     }
 
     /// Handles the checkpoints of a session that began at `opened`, and returns the peer's own.

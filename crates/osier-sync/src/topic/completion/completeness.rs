@@ -6,7 +6,7 @@ use osier_core::{
     Away, Completeness, CompletenessRecord, Currency, Instant, KnownPeer, NodeId, Note, Role,
     SetSum, StateHash, Timestamp, limit::AWAY_LISTED_MAX,
 };
-use osier_policy::{Facts, Heard, ProviderWait};
+use osier_policy::{Facts, Heard, ProviderWait, stated_declaration};
 use osier_session::Summary;
 use osier_status::{BehindCause, CommandError};
 
@@ -29,6 +29,8 @@ pub(crate) enum Declaration {
     Complete,
     /// Its own bucket and its members have all that is left.
     Restored,
+    /// The members need no longer be told of an earlier declaration.
+    Dismissed,
 }
 
 impl Topic {
@@ -282,6 +284,42 @@ impl Topic {
         }
     }
 
+    /// The latest declaration that this node or a trusted archive states.
+    pub(crate) fn last_declaration(&self) -> Option<Timestamp> {
+        let stated = self
+            .ledger
+            .signers()
+            .filter(|node| self.is_archive(*node) && self.peers.contains_key(node))
+            .filter_map(|node| stated_declaration(self.ledger.latest(node)?));
+        stated.max().max(self.completeness.declared)
+    }
+
+    /// The loss to show, unless a roster records it (`CMP-229`). A public topic begins with a declaration, which is none.
+    pub(crate) fn lost_before(&self) -> Option<Timestamp> {
+        let is_public = self.closed.is_none() && self.ticket.owner() == NodeId::NOBODY;
+        if is_public || self.upgraded_log().is_some() {
+            return None;
+        }
+        self.last_declaration()
+    }
+
+    pub(crate) fn dismiss_loss(&mut self, command: CommandId, cx: &mut Context<'_>) {
+        let refusal = if self.upgraded_log().is_some() {
+            "a loss in a closed space is dismissed for the whole space, by its owner"
+        } else if self.completeness.declared.is_none() && self.lost_before().is_some() {
+            "another archive has declared this loss; dismiss it there"
+        } else {
+            let mut record = self.completeness;
+            record.declared = None;
+            return self.commit(
+                Vec::new(),
+                Origin::Declared(Some(command), record, Declaration::Dismissed),
+                cx,
+            );
+        };
+        cx.reply(command, Err(CommandError::Invalid(refusal.to_owned())));
+    }
+
     /// The notes that make a declaration durable.
     pub(crate) fn declaration_notes(
         &self,
@@ -304,7 +342,13 @@ impl Topic {
         what: Declaration,
         cx: &mut Context<'_>,
     ) {
-        self.completeness = record;
+        if what == Declaration::Dismissed {
+            self.completeness.declared = None;
+        } else {
+            self.completeness = record;
+        }
+        // The next checkpoint tells the members.
+        self.reset_trickle(cx);
         if what == Declaration::Complete
             && let Some(now) = record.declared
         {

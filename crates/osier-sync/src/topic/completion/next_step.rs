@@ -24,6 +24,7 @@ impl Topic {
         let mut detail = CompletionDetail::default();
         detail.complete_until = complete_until;
         detail.away = away;
+        detail.lost_before = self.lost_before().or(self.authors().lost_before(self.id()));
         detail.withheld_items = self.held.missing_text.items;
         detail.is_recovering = self.is_recovering();
         if self.account(me) == Account::Ahead

@@ -56,6 +56,12 @@ impl Topic {
         }
     }
 
+    pub(crate) fn is_stored_as_cache(&self) -> bool {
+        self.light
+            .as_ref()
+            .is_some_and(|light| light.cache.is_stored)
+    }
+
     pub(crate) fn on_refreshed(
         &mut self,
         (node, key): (NodeId, SessionKey),

@@ -3,8 +3,8 @@
 //! Such a request compares no histories. So it neither replaces a session with the same node nor
 //! yields to one, and its client is not remembered.
 
-use osier_core::{NodeId, Role, SessionId};
-use osier_session::{Checkpoints, Hello, RefuseReason};
+use osier_core::{Completeness, EntryHash, NodeId, Role, SessionId, Writing};
+use osier_session::{Checkpoints, Hello, RefuseReason, limit::EXCERPT_GRANTS_MAX};
 
 use crate::{
     context::Context,
@@ -92,7 +92,7 @@ impl Topic {
                 if hello.asks_query() && hello.role == Role::Replay {
                     checkpoints.own = self.sign_short_checkpoint(&completeness, cx);
                 }
-                (Some(checkpoints), self.access.provider_records())
+                (Some(checkpoints), self.excerpt_records(&completeness))
             }
         };
         cx.push(Output::AdmitSession(AdmitSession {
@@ -113,6 +113,30 @@ impl Topic {
         if side == Side::Publisher {
             self.add_subscriber(client, key, cx);
         }
+    }
+
+    /// Whether a window may unite the answers of providers that know different revocations (`TML-18`).
+    pub(crate) fn may_differ_in_revocations(&self) -> bool {
+        self.closed.is_none()
+            && self.ticket.writing() == Writing::Granted
+            && self.trust.entries().len() > 1
+    }
+
+    fn excerpt_records(&self, completeness: &Completeness) -> Vec<EntryHash> {
+        let mut records = self.access.provider_records();
+        records.truncate(EXCERPT_GRANTS_MAX);
+        if self.may_differ_in_revocations() {
+            let is_level = completeness.is_complete() && completeness.away().is_empty();
+            let most = if is_level {
+                limit::EXCERPT_REVOCATIONS
+            } else {
+                limit::EXCERPT_REVOCATIONS_MAX
+            };
+            let latest = self.access.revocation_records().take(most);
+            let further: Vec<_> = latest.filter(|record| !records.contains(record)).collect();
+            records.extend(further);
+        }
+        records
     }
 
     pub(crate) fn on_responder_event(

@@ -183,7 +183,8 @@ impl Topic {
         // A cache's refresh has brought them, and a whole space is counted at once.
         let has_grants = self.timelines.consulted.contains(&node)
             || matches!(query, Query::Unread { .. }) && self.timelines.feeds_cache(node);
-        if !has_grants {
+        let is_count = matches!(query, Query::Unread { .. });
+        if !has_grants || !is_count && self.may_differ_in_revocations() {
             query.ask_for_grants();
         }
         let open = OpenSession {

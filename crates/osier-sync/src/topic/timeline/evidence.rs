@@ -1,8 +1,8 @@
 //! The messages of a range as one provider has them: its excerpts, and what it has appended since.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{Entry, Instant, Retraction, Timestamp, Verified};
+use osier_core::{Control, Entry, EntryHash, Instant, NodeId, Retraction, Timestamp, Verified};
 use osier_policy::Heard;
 use osier_session::{
     Anchor, Appended, Excerpt, Extent, LogEnd, LogPrefix, Mark, MarkRange, Summary, UnreadCount,
@@ -35,6 +35,8 @@ pub(super) struct Evidence {
     pub(super) values: Option<ValueEvidence>,
     pub(super) unread: Option<UnreadCount>,
     pub(super) upkeep: Upkeep,
+    /// The revocations that the provider has sent, each with its writer. Their size counts like that of messages.
+    pub(super) revocations: BTreeSet<(NodeId, EntryHash)>,
     /// How far the subscription has brought it.
     pub(super) followed_to: Option<LogEnd>,
     /// [`Self::certain_to`] before the last update.
@@ -76,6 +78,7 @@ impl Evidence {
             checkpoint,
             upkeep,
             followed_to: None,
+            revocations: excerpt.controls().iter().filter_map(revocation).collect(),
             was_certain_to: None,
             // The provider may have changed while the excerpt was on its way.
             stale_since: (upkeep == Upkeep::Interrupted).then_some(request.began),
@@ -149,6 +152,9 @@ impl Evidence {
             values.append(entries, follower);
         }
         for record in entries {
+            if revocation(record).is_some_and(|found| self.revocations.insert(found)) {
+                self.bytes += record.size();
+            }
             let Some(target) = Retraction::of(record).map(|found| found.target()) else {
                 continue;
             };
@@ -254,5 +260,12 @@ impl Evidence {
             (_, Some(until)) if newer > 0 => Some((Purpose::Newer, extent(until, 0, newer))),
             _ => None,
         }
+    }
+}
+
+fn revocation(entry: &Verified<Entry>) -> Option<(NodeId, EntryHash)> {
+    match Control::of(entry)? {
+        Control::Revoke { node, .. } => Some((node, entry.hash())),
+        _ => None,
     }
 }

@@ -44,6 +44,10 @@ pub struct Roster {
     pub is_upgraded: bool,
     /// The nodes that get nothing, because they still run that release.
     pub outdated: Vec<NodeId>,
+    /// Whether a replaced server has yet to hand over what it has.
+    pub awaits_old_server: bool,
+    /// When the last change was made that the present server got from an earlier one as it took over.
+    pub inherited_until: Option<Timestamp>,
 }
 
 /// Entries of a device that reached the server only after its write access had ended. Nobody can tell whether they were written
@@ -129,8 +133,7 @@ pub struct RosterTopic {
     pub readers: Option<Vec<MemberId>>,
     /// [`Writing::Granted`] if only the admins among its readers write.
     pub writing: Writing,
-    /// Messages from before this time may have been lost with a server. It ends once that server has handed them over, or with
-    /// [`Space::dismiss_loss`].
+    /// Messages from before this time may have been lost with a server. It ends with [`Space::dismiss_loss`].
     pub lost_before: Option<Timestamp>,
 }
 
@@ -248,6 +251,11 @@ impl Roster {
                 .collect(),
             set_aside: SetAside::all(roster),
             is_upgraded: roster.is_upgraded(),
+            awaits_old_server: roster
+                .topics()
+                .values()
+                .any(|topic| topic.loss.awaits_any()),
+            inherited_until: log.inherited_until(),
             outdated: roster.outdated().collect(),
         }
     }

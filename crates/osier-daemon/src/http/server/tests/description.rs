@@ -50,6 +50,12 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
     ),
     (
         "post",
+        "/v1/topics/{t}/dismiss-loss",
+        "/v1/topics/lobby/dismiss-loss",
+        None,
+    ),
+    (
+        "post",
         "/v1/topics/{t}/rule",
         "/v1/topics/lobby/rule",
         Some(r#"{"rule": "quorum:2:archive"}"#),
