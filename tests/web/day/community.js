@@ -59,6 +59,9 @@ export class Community {
     this.members.push(this.owner);
     const token = await server.node.serverToken();
     this.space = await this.owner.node.createSpace("club", { closed: true, server: token });
+    await this.space.saveRecoveryLink((link) => {
+      this.recoveryLink = link;
+    });
     await this.space.addArchive(await second.node.serverToken());
     for (const name of CHANNELS) this.topics.set(name, (await this.space.createTopic(name)).id);
     await this.admit(this.owner, "peer");
@@ -72,11 +75,12 @@ export class Community {
    * @template {NativeMember | BrowserMember} M
    * @param {M} member
    * @param {string} role
+   * @param {string} [link] By default, a new invite.
    * @returns {Promise<M>}
    */
-  async admit(member, role) {
+  async admit(member, role, link) {
     if (!this.members.includes(member)) this.members.push(member);
-    Object.assign(member, await member.call("join", await this.space.invite(), role));
+    Object.assign(member, await member.call("join", link ?? (await this.space.invite()), role));
     await member.show(this.pick(CHANNELS));
     member.isUp = true;
     return member;
@@ -87,8 +91,7 @@ export class Community {
   }
 
   /** One member writes, edits, retracts or looks at another channel. */
-  async act() {
-    const member = this.pick(this.#present);
+  async act(member = this.pick(this.#present)) {
     const { channel } = member;
     const { messages } = await member.call("screen");
     const own = messages.slice(-30).filter(({ hash, author }) => {
@@ -224,6 +227,12 @@ export class Community {
       return (await member.call("roster")).membership === "removed";
     });
     this.oracle.removed.set(member.id, Date.now());
+  }
+
+  /** @param {Server} next The second archive. */
+  async replaceServer(next) {
+    await this.owner.node.replaceServer(this.recoveryLink, await next.node.serverToken());
+    this.servers.reverse();
   }
 
   /** @returns {Promise<string[]>} The acknowledged writes that an archive or the bot lacks. */

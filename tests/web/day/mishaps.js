@@ -80,6 +80,36 @@ export const MISHAPS = {
   sleeps: (day) => nap(day, day.community.pick([day.community.laptop, day.community.bot])),
   "is in the background": (day) => nap(day, day.community.browser),
 
+  "is replaced, and returns as an archive": async (day) => {
+    const { community } = day;
+    const [lost, next] = community.servers;
+    await day.alone(() => lost.kill());
+    await outage(day);
+    await day.alone(() => community.replaceServer(next));
+    await outage(day);
+    await day.alone(async () => {
+      await lost.start();
+      await community.space.addArchive(await lost.node.serverToken());
+    });
+    return lost.name;
+  },
+
+  "is lost": async (day) => {
+    const { community } = day;
+    const space = await community.laptop.node.space("club");
+    const phone = await new NativeMember("phone").start("127.0.0.1:0");
+    await community.admit(phone, "light", await space.deviceLink());
+    await day.alone(() => community.act(phone));
+    await outage(day);
+    await day.alone(async () => {
+      community.members.splice(community.members.indexOf(phone), 1);
+      await phone.close();
+      await space.keepDevices([]);
+      community.oracle.removed.set(phone.id, Date.now());
+    });
+    return phone.name;
+  },
+
   "joins and is removed": async (day) => {
     const { community } = day;
     // The last guest has gone on running since its removal, so that the oracle could look at its screen.
