@@ -210,7 +210,7 @@ fn a_page_drops_a_revoked_writer_while_two_archives_differ() {
     writer.until_status(TOPIC, |status| status["may_write"] == true);
     publish(&writer, "spam");
     wait_until("both have it", || {
-        has(&owner, "spam") && has(&second, "spam")
+        count(&owner, "spam") == 1 && count(&second, "spam") == 1
     });
     writer.stop();
     let light = join(4, "light");
@@ -221,7 +221,7 @@ fn a_page_drops_a_revoked_writer_while_two_archives_differ() {
     network.cut(&[1], &[2]);
     owner.ok(&["revoke", TOPIC, &writer_id, "--after", "none"]);
     wait_until("it leaves the page", || !page().contains("spam"));
-    assert!(has(&second, "spam"));
+    assert_eq!(count(&second, "spam"), 1);
 }
 
 /// LGT-9.
