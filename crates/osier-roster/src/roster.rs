@@ -12,6 +12,7 @@
 mod access;
 mod admission;
 mod amend;
+mod carry;
 mod enact;
 mod manage;
 mod own;
@@ -72,6 +73,8 @@ pub struct Roster {
     removed_topics: BTreeSet<TopicId>,
     /// Dropped records that the owner has given up.
     accepted_losses: BTreeSet<RecordHash>,
+    /// The members that the owner has ever made admins, also on a dropped branch.
+    appointed: BTreeSet<MemberId>,
     /// Dropped records for which there has been a suspension.
     answered_removals: BTreeSet<RecordHash>,
     suspensions: BTreeMap<Grant, Suspension>,
@@ -212,11 +215,7 @@ impl Roster {
                 self.expire(*time)?;
                 BTreeSet::new()
             }
-            Body::Carried { time, request } => {
-                let permit = self.permit_carried(request, *time)?;
-                self.enact(request, &permit, &[], (place, *time));
-                permit.removals
-            }
+            Body::Carried { time, request } => self.carry(request, (place, *time))?,
             Body::Amendment { time, amendment } => self.amend(amendment, (place, *time))?,
         };
         if !removals.is_empty() {
@@ -238,26 +237,6 @@ impl Roster {
     pub(crate) fn permit(&self, request: &Request, time: Timestamp) -> Result<Permit, Refusal> {
         let signer = self.signer(request.signer(), request.change())?;
         if request.base() != self.base_of(signer) {
-            return Err(Refusal::Stale);
-        }
-        self.permit_from(signer, request, time)
-    }
-
-    /// Its base was on another branch. The [`Log`](crate::Log) sees to it that it applies only once.
-    fn permit_carried(&self, request: &Request, time: Timestamp) -> Result<Permit, Refusal> {
-        let signer = match (request.change(), self.member_of(request.signer())) {
-            // The device is often lost together with the server.
-            (Change::Retract { .. }, Some(member))
-                if self.members.contains_key(&member) && self.is_admin(member) =>
-            {
-                Signer::Manager(member)
-            }
-            (change, _) => self.signer(request.signer(), change)?,
-        };
-        // It may have been removed since it signed this.
-        let is_known_device =
-            matches!(signer, Signer::Newcomer(device) if self.devices.contains_key(&device));
-        if !request.change().can_be_carried() || is_known_device {
             return Err(Refusal::Stale);
         }
         self.permit_from(signer, request, time)

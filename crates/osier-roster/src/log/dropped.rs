@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, NodeId, RecordHash, Seq, Timestamp, TopicId, WriteAccess};
+use osier_core::{EntryHash, MemberId, NodeId, RecordHash, Seq, Timestamp, TopicId, WriteAccess};
 
 use super::{Chain, Log, Rejection};
 use crate::{
@@ -49,6 +49,9 @@ impl Log {
         let is_repeated = match dropped.body() {
             Body::Change { request, .. } if *request.change() == Change::Upgrade => {
                 roster.is_upgraded()
+            }
+            Body::Change { request, .. } if matches!(request.change(), Change::AddAdmin(_)) => {
+                false
             }
             Body::Change { request, .. } | Body::Carried { request, .. } => {
                 matches!(
@@ -232,10 +235,25 @@ impl Repair<'_> {
                 self.dropped.is_witnessed || self.kept.contains(&Grant::Device(request.signer()))
             }
             Change::Retract { .. } => {
-                self.dropped.is_witnessed || roster.live_member_of(request.signer()).is_some()
+                self.dropped.is_witnessed
+                    || roster
+                        .live_member_of(request.signer())
+                        .is_some_and(|member| roster.is_admin(member))
             }
+            Change::AddAdmin(member) => self.dropped.is_witnessed && self.has_retracted(*member),
             change => change.can_be_carried(),
         }
+    }
+
+    fn has_retracted(&self, member: MemberId) -> bool {
+        let branch = &self.dropped.chain;
+        let mut requests = branch.records[self.shared..]
+            .iter()
+            .filter_map(Record::request);
+        requests.any(|request| {
+            matches!(request.change(), Change::Retract { .. })
+                && branch.roster.member_of(request.signer()) == Some(member)
+        })
     }
 
     /// What this branch has taken away since they parted, other than for the dropped one.

@@ -72,7 +72,7 @@ impl Roster {
         self.is_party(Recipient::Node(node), &|_| true)
     }
 
-    pub(super) fn is_admin(&self, member: MemberId) -> bool {
+    pub(crate) fn is_admin(&self, member: MemberId) -> bool {
         self.members[&member].role >= MemberRole::Admin && !self.is_suspended(Grant::Admin(member))
     }
 

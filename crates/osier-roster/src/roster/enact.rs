@@ -111,7 +111,10 @@ impl Roster {
             Change::Retract { topic, message } => {
                 self.topic_mut(*topic).retracted.insert(*message);
             }
-            Change::AddAdmin(member) => self.member_mut(*member).role = MemberRole::Admin,
+            Change::AddAdmin(member) => {
+                self.member_mut(*member).role = MemberRole::Admin;
+                self.appointed.insert(*member);
+            }
             Change::SetArchive(server) => {
                 self.archives.insert(server.node, server.addresses.clone());
             }

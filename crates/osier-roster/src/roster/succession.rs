@@ -50,6 +50,7 @@ impl Roster {
             former_archives: BTreeMap::new(),
             topics: BTreeMap::new(),
             removed_topics: BTreeSet::new(),
+            appointed: BTreeSet::new(),
             accepted_losses: BTreeSet::new(),
             answered_removals: BTreeSet::new(),
             suspensions: BTreeMap::new(),

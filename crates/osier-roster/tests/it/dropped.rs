@@ -151,13 +151,20 @@ fn a_hostile_sequencer_carries_no_removed_device_no_role_and_nothing_of_its_own_
     moved.add_device(STRANGER, recovery_of(BOB)).unwrap();
     moved.does(BOB, keep(&[BOB]));
     let held_back = moved.request(ADMIN, invite(NEW_LINK, 1));
+    let (topic, (_, message)) = (moved.topic("general"), last_entry(&moved.log));
     for request in [
         of_old_term,
         held_back,
-        old.request(OWNER, Change::AddAdmin(member(EVE))),
+        old.request(EVE, Change::Retract { topic, message }),
+        old.request(ADMIN, Change::AddAdmin(member(EVE))),
     ] {
         assert!(!carries(&mut moved, request));
     }
+    assert!(carries(
+        &mut moved,
+        old.request(OWNER, Change::AddAdmin(member(EVE)))
+    ));
+    assert!(moved.ask(EVE, invite(NEW_LINK, 1)).is_err());
 }
 
 /// `ROS-21`, `ROS-22`.

@@ -58,8 +58,6 @@ pub enum Exemption {
     AccessInTransit,
 
     // Known faults. Each has a scenario in `tests/it/scenarios/known_fault.rs`, which its fix must change.
-    /// An admin's retraction that was lost with a server stays lost once its signer is no admin, or nobody else has it.
-    LostRetraction,
     /// While archives differ, a count is that of one of them, and not that of all that they have.
     OneArchivesCount,
     /// Among the values that a page leaves out, those of one member's devices are counted separately.

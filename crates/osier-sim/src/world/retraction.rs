@@ -1,12 +1,12 @@
 //! Retracts messages, and checks that their text leaves every node (`RET-5`, `VAL-5`).
 
-use osier_core::{Entry, EntryHash, Kind, Label, Retraction};
+use osier_core::{EntryHash, Kind, Retraction};
 use osier_session::Lsn;
 use osier_sync::CommandId;
 
 use super::World;
 use crate::{
-    check::{exemption::Exemption, value::ValueLog},
+    check::value::ValueLog,
     disk::{read_log, read_quarantine},
     event::NodeIndex,
 };
@@ -42,27 +42,6 @@ impl World {
         }
     }
 
-    fn has_lost_retraction(&self, node: NodeIndex, topic: usize, entry: &Entry) -> bool {
-        let topic = self.topic(topic);
-        let notes = self.nodes[node]
-            .storage
-            .store
-            .notes(topic)
-            .expect("memory can be read");
-        let listed = self
-            .roster(node)
-            .and_then(|log| log.roster().topics().get(&topic));
-        let message = Label::of(entry).and_then(|label| label.message());
-        let mut targets = message
-            .map(|(hash, _)| hash)
-            .into_iter()
-            .chain([entry.hash()]);
-        targets.any(|target| {
-            notes.retracted.contains(&target)
-                && listed.is_some_and(|listed| !listed.retracted.contains(&target))
-        })
-    }
-
     /// Says which of `nodes` has text that is retracted at another, which it trusts as an archive.
     pub fn unerased(&self, nodes: &[NodeIndex], topic: usize) -> Option<String> {
         for node in nodes {
@@ -83,14 +62,8 @@ impl World {
                     .values()
                     .filter(|entry| view.holds(&entry.hash()).expect("memory can be read"));
                 for entry in log.values().chain(known) {
-                    // A store remembers a record that the roster has lost.
-                    let is_excused = || {
-                        self.checks.rosters.has_lost_server()
-                            && self.has_lost_retraction(archive, topic, entry)
-                            && self.checks.excuses(Exemption::LostRetraction)
-                    };
                     if values.retracts(entry)
-                        || view.is_retracted(entry).expect("memory can be read") && !is_excused()
+                        || view.is_retracted(entry).expect("memory can be read")
                     {
                         let hash = entry.hash();
                         return Some(format!("n{node} keeps {hash:?}, retracted at n{archive}"));

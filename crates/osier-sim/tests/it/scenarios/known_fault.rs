@@ -1,10 +1,9 @@
 //! Each test asserts a result that is wrong, and names the [`osier_sim::Exemption`] that hides it from the seeds, if a
 //! check would see it. A fix changes the assertion, and deletes the exemption.
 
-use osier_core::{MemberId, Role};
-use osier_roster::Change;
-use osier_session::{Lsn, ReadMark};
-use osier_sim::{Action, Knobs, NodeSpec, Person, SEC, World};
+use osier_core::Role;
+use osier_session::ReadMark;
+use osier_sim::{Knobs, NodeSpec, Person, SEC, World};
 
 use super::support::{running, write};
 
@@ -23,33 +22,6 @@ fn proven_count(world: &mut World, node: usize) -> u32 {
     let shown = world.screen(view);
     assert_eq!(shown.unproven, None);
     shown.unread.count
-}
-
-/// `LostRetraction`. The text should be erased again.
-#[test]
-fn a_lost_retraction_stays_lost_once_its_admin_is_removed() {
-    let mut world = running(&[NodeSpec::peer(), NodeSpec::peer()], |knobs| {
-        knobs.closed = 1;
-    });
-    write(&mut world, MEMBER, 1);
-    let admin = MemberId::from_bytes(*world.node_id(OTHER).as_bytes());
-    world.change_roster(SERVER, Change::AddAdmin(admin));
-    world.act(&Action::BackUp { node: SERVER });
-    let (_, message) = world.read_log(SERVER, 0, Lsn::START)[0];
-    let topic = world.topic(0);
-    world.change_roster(OTHER, Change::Retract { topic, message });
-    world.run_for(SEC);
-    for node in [MEMBER, OTHER, SERVER] {
-        world.stop(node);
-    }
-    world.roll_back(SERVER);
-    world.start(SERVER);
-    assert!(world.replace_server(SERVER, SERVER));
-    world.remove_member(OTHER);
-    world.start(MEMBER);
-    world.run_for(10 * SEC);
-    let has_text = [SERVER, MEMBER].map(|node| world.has_text(node, topic, &message));
-    assert_eq!(has_text, [true, false]);
 }
 
 /// `OneArchivesCount`. It should be 305, or not proven.

@@ -249,6 +249,32 @@ fn an_admins_retraction_outlives_its_server() {
 
 /// `ROS-23`.
 #[test]
+fn a_lost_retraction_outlives_its_admin() {
+    for is_appointment_lost in [false, true] {
+        let mut world = club(NodeSpec::peer());
+        write(&mut world, SERVER, 1);
+        world.act(&Action::BackUp { node: SERVER });
+        world.change_roster(
+            SERVER,
+            Change::AddAdmin(MemberId::from_bytes(*world.node_id(AUTHOR).as_bytes())),
+        );
+        if !is_appointment_lost {
+            world.act(&Action::BackUp { node: SERVER });
+        }
+        let (topic, message) = (world.topic(0), first_message(&world));
+        world.change_roster(AUTHOR, Change::Retract { topic, message });
+        world.run_for(SEC);
+        roll_back(&mut world);
+        assert!(world.replace_server(SERVER, SERVER));
+        world.remove_member(AUTHOR);
+        assert!(world.has_text(SERVER, topic, &message));
+        bring_back(&mut world, WITNESS);
+        assert!(!world.has_text(SERVER, topic, &message));
+    }
+}
+
+/// `ROS-23`.
+#[test]
 fn a_join_and_a_topic_outlive_their_server() {
     let mut world = club(NodeSpec::peer());
     let invite = world.invite(SERVER, Some(10_000));
