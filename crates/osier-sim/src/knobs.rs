@@ -62,8 +62,8 @@ knobs! {
     lost_servers: 0,
     /// Times that it is made to fork the roster.
     forks: 0,
-/// 1 if a closed space keeps the rules of release 0.3.0 until somebody upgrades it.
-old_rules: 0,
+    /// 1 if a closed space keeps the rules of release 0.3.0 until somebody upgrades it.
+    old_rules: 0,
     /// What people do in a closed space: see [`crate::Deed`].
     deeds: 0,
     /// Crashes, each followed by a restart.
@@ -77,6 +77,8 @@ old_rules: 0,
     absent: 0,
     /// Restores from an earlier backup.
     restores: 0,
+    /// Losses of a server's data in a row, after each of which its owner goes on without waiting for the members.
+    losses: 0,
     /// Restores from the first node's bucket.
     bucket_restores: 0,
     /// Nodes with a bucket that the first ticket names, starting with the owner.
@@ -230,6 +232,10 @@ impl Knobs {
         }
         if rng.chance(30) {
             knobs.counts = rng.range(2, 10);
+        }
+        if rng.chance(45) {
+            knobs.losses = rng.range(4, 5).div_ceil(knobs.rounds);
+            knobs.fault_s = knobs.fault_s.max(8 * knobs.losses);
         }
         knobs
     }

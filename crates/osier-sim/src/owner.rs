@@ -18,6 +18,8 @@ pub enum AccessChange {
     Revoke {
         back: usize,
     },
+    /// Of all authors.
+    TakeSetAside,
 }
 
 /// Alternates grants and revocations for most honest nodes and hostile authors.
@@ -53,6 +55,16 @@ pub(crate) fn plan_access(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(
                 at += rng.below(span / 2);
             }
         }
+        for _ in 0..knobs.losses / 2 {
+            plan.push((
+                rng.range(span / 2, span),
+                Action::ChangeAccess {
+                    topic,
+                    author_index: 0,
+                    change: AccessChange::TakeSetAside,
+                },
+            ));
+        }
     }
     plan
 }
@@ -79,6 +91,7 @@ impl World {
                 self.publish_control(0, topic, &Control::Grant { node, rank, role });
             }
             AccessChange::Revoke { back } => self.revoke(topic, node, back),
+            AccessChange::TakeSetAside => self.take_set_aside(topic),
         }
     }
 

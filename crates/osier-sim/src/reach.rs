@@ -68,6 +68,7 @@ pub enum Setting {
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
     faults: BTreeSet<Fault>,
+    pub(crate) losses: u64,
     pairs: BTreeSet<(Feature, Fault)>,
 }
 
@@ -135,6 +136,10 @@ impl Setting {
 impl Reach {
     pub(crate) fn met(&mut self, fault: Fault) {
         self.faults.insert(fault);
+        self.losses += u64::from(matches!(
+            fault,
+            Fault::LostDisk | Fault::Restore | Fault::BucketRestore | Fault::Rollback
+        ));
     }
 
     pub(crate) fn used(&mut self, feature: Feature) {

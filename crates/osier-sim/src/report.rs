@@ -8,6 +8,7 @@ use osier_sim::{Knobs, Outcome, ReachTable, SEC, Shrunk, command};
 pub(crate) struct Totals {
     seeds: u64,
     virtual_s: u64,
+    with_three_losses: u64,
     events: u64,
     drained: u64,
     undrained: u64,
@@ -19,6 +20,7 @@ pub(crate) struct Totals {
 impl Totals {
     pub(crate) fn add(&mut self, seed: u64, outcome: Outcome) {
         self.seeds += 1;
+        self.with_three_losses += u64::from(outcome.losses >= 3);
         self.reach.add(&outcome.reach);
         self.virtual_s += outcome.virtual_time / SEC;
         self.events += outcome.event_count;
@@ -44,7 +46,7 @@ impl fmt::Display for Totals {
         write!(
             f,
             "{} seeds run, violations {}, virtual time {} s, real time {:.1} s; {} sessions \
-             drained, {} did not; {} events",
+             drained, {} did not; {} events; {} runs had three or more losses",
             self.seeds,
             self.failures.len(),
             self.virtual_s,
@@ -52,6 +54,7 @@ impl fmt::Display for Totals {
             self.drained,
             self.undrained,
             self.events,
+            self.with_three_losses,
         )
     }
 }

@@ -39,6 +39,8 @@ pub struct Outcome {
     /// Client sessions that drained, and those that did not.
     pub sessions: (u64, u64),
     pub reach: ReachTable,
+    /// How often a disk was lost, restored or rolled back.
+    pub losses: u64,
 }
 
 /// A panic during the run counts as a violation.
@@ -67,6 +69,7 @@ pub(crate) fn run(mut world: World, story: impl FnOnce(&mut World)) -> Outcome {
             .table(setting, world.checks.applied_exemptions()),
         violation: world.violation().cloned(),
         virtual_time: world.now(),
+        losses: world.reach.losses,
         event_count: world.event_count,
         digest: world.trace.digest(),
         sessions: (world.checks.drained, world.checks.undrained),

@@ -152,6 +152,8 @@ pub enum Mishap {
         span: Time,
     },
     RestoreFromBucket,
+    /// An operator who is tired of waiting declares the history complete, or replaces the server.
+    GiveUp,
     /// The owner grants the node its role, whether or not either is running.
     Grant,
     Trust {
@@ -334,6 +336,7 @@ pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     });
     plan.extend(plan_buckets(knobs, rng));
     plan.extend(plan_mishaps(knobs, rng));
+    plan.extend(plan_loss_series(knobs, rng));
     plan
 }
 
@@ -448,6 +451,50 @@ fn plan_losses(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
         plan.push((at, Action::BackUp { node }));
         let span = duration(rng);
         plan.push((rng.range(at, end), Action::Restore { node, span }));
+    }
+    plan
+}
+
+/// Some members are away during each loss, with what the server has forgotten.
+fn plan_loss_series(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let nodes = usize::try_from(knobs.nodes).expect("few nodes");
+    let servers = usize::try_from(knobs.servers().max(1)).expect("few nodes");
+    let mut plan = Vec::new();
+    for loss in 0..knobs.losses {
+        let period = knobs.fault_s * SEC / knobs.losses;
+        let at = loss * period + rng.range(period / 3, period / 2);
+        let node = rng.index(servers).min(rng.index(servers));
+        let span = rng.range(10, 1_000) * MS;
+        let befall = |mishap| Action::Mishap { node, mishap };
+        if loss == 0 || rng.chance(70) {
+            plan.push((rng.below(at), Action::BackUp { node }));
+        }
+        for member in (0..nodes).filter(|member| *member != node) {
+            if rng.chance(40) {
+                plan.push((
+                    at,
+                    Action::Stop {
+                        node: member,
+                        span: rng.range(period / 4, period),
+                    },
+                ));
+            }
+        }
+        let kinds = [
+            Action::Restore { node, span },
+            befall(Mishap::RollBack { span }),
+            Action::Crash {
+                node,
+                wipe: true,
+                span,
+            },
+        ];
+        plan.push((at - MS, Action::Start { node }));
+        plan.push((at, kinds[*rng.pick(&[0, 0, 0, 1, 2])].clone()));
+        plan.push((
+            at + span + rng.range(MS, period / 4),
+            befall(Mishap::GiveUp),
+        ));
     }
     plan
 }

@@ -12,6 +12,7 @@ use crate::{
     disk::read_log,
     event::NodeIndex,
     node::{NodeSpec, Sleep},
+    people::Deed,
     reach::Fault,
     workload::{Action, Mishap},
 };
@@ -41,6 +42,7 @@ impl World {
                 self.crash(node);
                 self.restore_from_bucket(node);
             }
+            Mishap::GiveUp if self.is_awake(node) => self.give_up(node),
             Mishap::Grant if self.space.is_some() => self.appoint(node),
             Mishap::Grant => {
                 let id = self.node_id(node);
@@ -62,6 +64,21 @@ impl World {
             }
             Mishap::DropText { choice } if self.is_awake(node) => _ = self.drop_text(node, choice),
             _ => {}
+        }
+    }
+
+    fn give_up(&mut self, node: NodeIndex) {
+        if self.space.is_some() {
+            return self.perform(node, Deed::ReplaceServer);
+        }
+        for topic in 0..self.topics.len() {
+            if self.nodes[node].spec.role == Role::Archive
+                && self
+                    .detail(node, topic)
+                    .is_some_and(|detail| detail.is_recovering)
+            {
+                self.declare_complete(node, topic);
+            }
         }
     }
 
