@@ -1,7 +1,9 @@
 //! Retracting a message (`specs/14-retraction.md`).
 
-use osier_core::{Entry, EntryHash, Kind, Label, NodeId, Retraction, Role};
-use osier_session::{Mark, stored_entry};
+use osier_core::{
+    Entry, EntryHash, Head, Kind, Label, NodeId, Retraction, Role, Seq, SignedEntry, Verified,
+};
+use osier_session::{Mark, View, ViewError, stored_entry};
 
 use crate::{
     error::{Error, Result},
@@ -43,7 +45,13 @@ impl Topic {
     /// # }
     /// ```
     pub async fn retract(&self, hash: EntryHash) -> Result<EntryHash> {
-        let target = self.entry(hash).await?.ok_or(Error::UnknownEntry(hash))?;
+        let target = match self
+            .read(move |view| set_aside_entry(view, hash).map_err(Error::read))
+            .await?
+        {
+            Some(entry) => entry,
+            None => self.entry(hash).await?.ok_or(Error::UnknownEntry(hash))?,
+        };
         let entry = target.hash();
         let header = target.header();
         if header.kind() == Kind::NOSTR {
@@ -140,13 +148,19 @@ impl Topic {
         let store = self.inner.store()?;
         self.read(move |view| {
             let mut standing = Vec::new();
-            for (_, hash) in view.chain(&author, None, usize::MAX).map_err(Error::read)? {
-                let Some(entry) = stored_entry(view, &hash).map_err(Error::read)? else {
+            let logged = view.chain(&author, None, usize::MAX).map_err(Error::read)?;
+            let set_aside = view
+                .quarantined_chain(&author, Seq::FIRST)
+                .map_err(Error::read)?;
+            let logged = logged.iter().map(|(_, hash)| stored_entry(view, hash));
+            for entry in logged.chain(set_aside.iter().map(|place| quarantined_entry(view, place)))
+            {
+                let Some(entry) = entry.map_err(Error::read)? else {
                     continue;
                 };
                 let has_content = entry.header().kind() == Kind::APPLICATION || is_value(&entry);
                 if has_content && !store.is_retracted(&entry)? {
-                    standing.push(hash);
+                    standing.push(entry.hash());
                 }
             }
             Ok(standing)
@@ -185,6 +199,34 @@ impl Topic {
         }
         Ok(records)
     }
+}
+
+fn set_aside_entry(view: &dyn View, hash: EntryHash) -> Result<Option<Verified<Entry>>, ViewError> {
+    if view.holds(&hash)? {
+        return Ok(None);
+    }
+    for author in view.quarantined_authors()? {
+        if let Some(place) = view
+            .quarantined_chain(&author, Seq::FIRST)?
+            .iter()
+            .find(|place| place.hash == hash)
+        {
+            return quarantined_entry(view, place);
+        }
+    }
+    Ok(None)
+}
+
+fn quarantined_entry(view: &dyn View, place: &Head) -> Result<Option<Verified<Entry>>, ViewError> {
+    let parsed = view
+        .quarantined_entry(place)?
+        .map(SignedEntry::parse)
+        .transpose();
+    let entry = parsed.map_err(|error| ViewError {
+        doing: "reading an entry that is set aside",
+        cause: error.to_string(),
+    })?;
+    Ok(entry.map(SignedEntry::trust_stored))
 }
 
 fn is_value(entry: &Entry) -> bool {
