@@ -71,7 +71,7 @@ fn join(parts: impl IntoIterator<Item = String>, separator: &str) -> String {
 
 fn behind(cause: BehindCause, lag: u64) -> String {
     let cause = match cause {
-        BehindCause::GossipLagged => "live messages arrived too fast",
+        BehindCause::GossipLagged => "some live messages were missed",
         BehindCause::LinkLost => "the connection to its provider was lost",
         BehindCause::NewProvider => "another provider may hold more",
         BehindCause::Gap => "an entry arrived without its predecessor",

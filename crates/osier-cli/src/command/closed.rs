@@ -167,6 +167,13 @@ pub(super) fn run(context: &Context, command: ClosedCommand) -> Result {
     if change.action == Action::KeepDevices {
         devices = own_devices(&node.get(&path)?).to_vec();
     }
+    if change.action == Action::AcceptLosses && change.recovery_link.is_some() {
+        for removal in node.get::<Roster>(&path)?.suspended {
+            context
+                .out
+                .note(one_line(&format!("giving up that {}", removal.text)));
+        }
+    }
     let roster: Roster = node.post_slow(&path, &change)?;
     context.out.print(
         &roster,

@@ -59,7 +59,9 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
         }
         TopicCommand::DismissLoss { topic } => {
             let path = format!("{}/dismiss-loss", topic_path(&topic));
-            status::show_topic(out, &context.connect()?.post(&path, &())?)
+            let topic = context.connect()?.post(&path, &())?;
+            out.note("this archive no longer tells members of a loss; what turns up later is still taken");
+            status::show_topic(out, &topic)
         }
         TopicCommand::Undelivered { topic, discard } => {
             pending::undelivered(context, &topic, discard)
