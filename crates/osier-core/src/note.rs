@@ -54,6 +54,8 @@ pub enum Note {
     DropUnlinked,
     /// Its entries that do not count are set aside, whatever their number (`CLO-15`).
     SetAside,
+    /// Its order to erase all entries of this writer only sets them aside (`ENT-212`).
+    Spare(NodeId),
     /// An admin has retracted this entry in that roster.
     Retracted(EntryHash),
     /// For the control topic of a closed space.

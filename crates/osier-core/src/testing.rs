@@ -158,6 +158,7 @@ impl TopicNotes {
             | Note::Access(..)
             | Note::DropUnlinked
             | Note::SetAside
+            | Note::Spare(_)
             | Note::Retracted(_)
             | Note::Roster(_) => {}
             Note::Runs(changes) => {

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use osier_core::{Head, NodeId, Role, Ticket, TopicId, limit::CHECKPOINT_TIPS_MAX};
+use osier_core::{
+    Head, NodeId, Role, Ticket, Timestamp, TopicId, Writing, limit::CHECKPOINT_TIPS_MAX,
+};
 use osier_roster::Log;
 use osier_session::{Keep, Source, View, ViewError};
 use osier_store::{ControlRow, Retention, Store, StoreError, TopicRecord};
-use osier_sync::{AccessList, LightSetup, Rule, TopicSetup};
+use osier_sync::{AccessList, LightSetup, Rule, TopicSetup, latest_record_time};
 
 use crate::trust::trust_entry;
 
@@ -36,7 +38,7 @@ pub fn load(
     }
     let light =
         light_setup(store, me, topic, record).map_err(failed("reading a topic's settings"))?;
-    if ticket.closed_space().is_none() {
+    if ticket.closed_space().is_none() && ticket.writing() == Writing::Granted {
         store
             .apply_unread_cuts(topic)
             .map_err(failed("applying revocations"))?;
@@ -53,6 +55,10 @@ pub fn load(
         .cut_off_tip(topic, me)
         .map_err(failed("reading revoked entries"))?;
     let heads = read_heads(&view).map_err(LoadError::Unusable)?;
+    let mut latest_record = Timestamp::default();
+    if ticket.owner() == me {
+        latest_record = latest_record_time(&view, me).map_err(LoadError::Unusable)?;
+    }
     let mut roster = None;
     if ticket.closed_space() == Some(topic) {
         roster = stored_roster(store, topic)?;
@@ -69,6 +75,7 @@ pub fn load(
         trust: trust.into_iter().map(trust_entry).collect(),
         tokens,
         access,
+        latest_record,
         summary: view.summary(),
         point: view.point(),
         holes: view.hole_count(),

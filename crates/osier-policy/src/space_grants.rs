@@ -16,6 +16,9 @@ pub struct SpaceGrants {
     latest: BTreeMap<NodeId, Access>,
     /// The nodes with a record after the last finished copy, and what those records replaced.
     replaced: BTreeMap<NodeId, Vec<Access>>,
+    /// What the records before that copy replaced.
+    replaced_earlier: BTreeMap<NodeId, Vec<Access>>,
+    is_forked: bool,
 }
 
 impl SpaceGrants {
@@ -31,12 +34,34 @@ impl SpaceGrants {
                 Control::Revoke { node, .. } => grants.note(node, Access::Revoked),
                 Control::GrantsShared => {
                     grants.is_shared = true;
-                    grants.replaced.clear();
+                    for (node, replaced) in std::mem::take(&mut grants.replaced) {
+                        grants
+                            .replaced_earlier
+                            .entry(node)
+                            .or_default()
+                            .extend(replaced);
+                    }
                 }
                 Control::Cut { .. } | Control::Space(_) | Control::Bucket { .. } => {}
             }
         }
         grants
+    }
+
+    /// The owner's chain has forked. The topics of one branch have missed the copies of the other, so a revocation
+    /// replaces all that the space has ever granted the node (`ENT-243`).
+    pub fn note_fork(&mut self) {
+        self.is_forked = true;
+        for (node, replaced) in &mut self.replaced {
+            if self.latest.get(node) == Some(&Access::Revoked) {
+                replaced.extend(self.replaced_earlier.get(node).into_iter().flatten());
+            }
+        }
+    }
+
+    /// Whether a topic may lack a copy that was finished on another branch.
+    pub fn has_forked_copies(&self) -> bool {
+        self.is_shared && self.is_forked
     }
 
     fn note(&mut self, node: NodeId, access: Access) {

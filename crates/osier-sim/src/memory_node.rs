@@ -102,6 +102,7 @@ impl MemoryNode {
             point: view.point(),
             holes: view.hole_count(),
             newest: log.values().map(|entry| entry.order_key()).max(),
+            latest_record: osier_core::Timestamp::default(),
             own_tip: tip(&view, self.spec.secret.node_id()),
             notes: self.notes.clone(),
             forks: Forks::default(),

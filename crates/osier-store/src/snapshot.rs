@@ -308,6 +308,13 @@ impl View for Snapshot {
         view("looking an entry up", || self.tables.find(self.no, hash))
     }
 
+    fn control_entries(&self) -> Result<Vec<EntryHash>, ViewError> {
+        let rows = view("reading control entries", || {
+            control::rows(&self.tables, self.no)
+        })?;
+        Ok(rows.iter().map(|row| row.hash).collect())
+    }
+
     fn control_below(&self, floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
         let mut below = view("reading control entries", || {
             let mut below = Vec::new();

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use osier_core::{
     Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, RecordHash, Role, Seq,
-    SessionId, Ticket, TopicId, TopicNotes, Verified, WriteKey,
+    SessionId, Ticket, Timestamp, TopicId, TopicNotes, Verified, WriteKey,
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_roster::{Exchange, Log, Revision};
@@ -16,8 +16,8 @@ use osier_session::{
 use osier_status::CommandError;
 
 use crate::{
-    call::Revocation,
     inspection::Inspected,
+    review::Reviewed,
     space::RosterCommand,
     timeline::{TimelineId, Wanted},
 };
@@ -132,7 +132,7 @@ pub enum Input {
     Reviewed {
         topic: TopicId,
         id: u64,
-        revision: Option<Revocation>,
+        revision: Option<Reviewed>,
     },
     /// The answer to a sequencer's.
     Chains {
@@ -208,6 +208,8 @@ pub struct TopicSetup {
     pub tokens: Vec<(NodeId, Token)>,
     /// The owner's control records known so far (`ENT-33`).
     pub access: AccessList,
+    /// See [`crate::latest_record_time`]. Only the owner needs it.
+    pub latest_record: Timestamp,
     pub summary: Summary,
     pub point: StorePoint,
     pub holes: u64,

@@ -3,16 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use osier_core::{EntryHash, SetSum, TopicId};
+use osier_core::{EntryHash, NodeId, SetSum, TopicId, Writing};
 use osier_policy::TipsToCheck;
 use osier_session::{Lsn, Source, View, ViewError, stored_entry};
 
 use crate::{
-    call::Revocation,
     cuts::{self, CutQuestion},
     input::Input,
     limit::{HOLES_INSPECTED_MAX, WALK_ENTRIES_MAX},
     log::read_log,
+    review::Reviewed,
     space::CAN_SEQUENCE,
 };
 
@@ -23,8 +23,10 @@ pub struct Inspection(pub(crate) Question);
 #[derive(Debug, Clone)]
 pub(crate) enum Question {
     Tips(TipsQuestion),
-    Revocations {
+    Records {
         topic: TopicId,
+        owner: NodeId,
+        writing: Writing,
         id: u64,
     },
     Chains {
@@ -65,13 +67,18 @@ impl Inspection {
                     found: found.unwrap_or_default(),
                 }
             }
-            Question::Revocations { topic, id } => Input::Reviewed {
+            Question::Records {
+                topic,
+                owner,
+                writing,
+                id,
+            } => Input::Reviewed {
                 topic,
                 id,
                 revision: if CAN_SEQUENCE {
                     source
                         .view(topic)
-                        .and_then(|view| Revocation::review(&*view))
+                        .and_then(|view| Reviewed::read(&*view, owner, writing))
                         .ok()
                 } else {
                     None

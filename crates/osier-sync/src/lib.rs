@@ -37,6 +37,7 @@
 
 mod audience;
 mod authors;
+mod branches;
 mod budget;
 mod call;
 mod chains;
@@ -67,6 +68,7 @@ mod unauthentic;
 
 pub use audience::{Audience, GossipFilter};
 pub use authors::Authors;
+pub use branches::latest_record_time;
 pub use call::{
     Overwrite, Replacement, ReplacementStep, Restoration, Revocation, change_to_add_archive,
     has_joined,
@@ -77,6 +79,7 @@ pub use input::{
     TopicReport, TopicSetup,
 };
 pub use inspection::{Inspected, Inspection};
+pub use review::Reviewed;
 // The driver and the application's library name these without depending on the policy.
 pub use osier_policy::{AccessList, Archived};
 pub use osier_policy::{Rank, Rule, RuleTextInvalid};

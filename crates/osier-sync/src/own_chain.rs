@@ -51,6 +51,8 @@ pub(crate) struct OwnChain {
     tip: Option<(Seq, EntryHash)>,
     /// The last entry known to be stored on another node.
     replicated: Option<Seq>,
+    /// No control record is dated earlier (`ENT-243`).
+    latest_record: Timestamp,
     waiting: VecDeque<Write>,
     in_flight: Option<InFlight>,
     /// The latest entry of each other author, most recent last.
@@ -60,13 +62,18 @@ pub(crate) struct OwnChain {
 }
 
 impl OwnChain {
-    pub(crate) fn new(topic: TopicId, tip: Option<(Seq, EntryHash)>) -> Self {
+    pub(crate) fn new(
+        topic: TopicId,
+        tip: Option<(Seq, EntryHash)>,
+        latest_record: Timestamp,
+    ) -> Self {
         let waiting = VecDeque::new();
         let deps = VecDeque::new();
         Self {
             topic,
             tip,
             replicated: None,
+            latest_record,
             waiting,
             in_flight: None,
             deps,
@@ -76,6 +83,10 @@ impl OwnChain {
 
     pub(crate) fn last(&self) -> Option<Seq> {
         self.tip.map(|(seq, _)| seq)
+    }
+
+    pub(crate) const fn date_records_from(&mut self, time: Timestamp) {
+        self.latest_record = time;
     }
 
     /// Records that another node stores the chain up to `upto`.
@@ -141,7 +152,10 @@ impl OwnChain {
             && let Some(write) = self.waiting.pop_front()
         {
             let key = write.key;
-            let time = date(write.kind);
+            let mut time = date(write.kind);
+            if write.kind == Kind::CONTROL {
+                time = time.max(self.latest_record);
+            }
             match self.sign(write, &mut tip, secret, time) {
                 Ok((command, entries)) => {
                     let hashes: Vec<_> = entries.iter().map(|entry| entry.hash()).collect();
@@ -271,7 +285,7 @@ mod tests {
 
     #[test]
     fn queued_writes_share_a_commit_and_a_failure_leaves_no_gap() {
-        let mut chain = OwnChain::new(topic(), None);
+        let mut chain = OwnChain::new(topic(), None, Timestamp::default());
         chain.queue(write(1)).unwrap();
         assert_eq!(commit(&mut chain), [1]);
         chain.queue(write(2)).unwrap();
@@ -287,7 +301,7 @@ mod tests {
     /// A node that was restored writes, and hears of its own later entries before that is on disk.
     #[test]
     fn a_commit_does_not_rewind_a_tip_learned_from_a_peer() {
-        let mut chain = OwnChain::new(topic(), None);
+        let mut chain = OwnChain::new(topic(), None, Timestamp::default());
         chain.queue(write(1)).unwrap();
         assert_eq!(commit(&mut chain), [1]);
         chain.advance_tip(Seq::new(50).unwrap(), EntryHash::MIN);
@@ -299,7 +313,7 @@ mod tests {
     /// GRP-8.
     #[test]
     fn an_entry_that_arrives_late_does_not_replace_a_later_dependency() {
-        let mut chain = OwnChain::new(topic(), None);
+        let mut chain = OwnChain::new(topic(), None, Timestamp::default());
         let head = |seq: u8| Head {
             author: secret(2).node_id(),
             seq: Seq::new(seq.into()).unwrap(),
@@ -314,7 +328,7 @@ mod tests {
 
     #[test]
     fn an_entry_without_items_is_refused_alone() {
-        let mut chain = OwnChain::new(topic(), None);
+        let mut chain = OwnChain::new(topic(), None, Timestamp::default());
         chain
             .queue(Write {
                 entries: vec![vec![]],

@@ -1,8 +1,13 @@
-//! When a sequencer or an owner looks again at what it has set aside (`CLO-16`, `ENT-242`).
+//! When a sequencer or an owner looks again at what it has set aside or got back (`CLO-16`, `ENT-242`, `ENT-243`).
 
-use osier_core::Instant;
+use osier_core::{Instant, NodeId, Timestamp, Writing};
+use osier_session::{View, ViewError};
 
-use crate::limit::{REVIEW_AFTER, REVIEW_WITHIN};
+use crate::{
+    branches::Branches,
+    call::Revocation,
+    limit::{REVIEW_AFTER, REVIEW_WITHIN},
+};
 
 /// When the first and the last reason for the next review came.
 #[derive(Debug, Default)]
@@ -19,7 +24,38 @@ impl ReviewTimer {
     }
 }
 
-/// The reviews of a granted topic's owner. One runs at a time.
+/// What an owner's review has found to sign.
+#[derive(Debug, Clone)]
+pub struct Reviewed {
+    pub(crate) revision: Revocation,
+    pub(crate) latest_record: Timestamp,
+}
+
+impl Reviewed {
+    pub(crate) fn read(
+        view: &dyn View,
+        owner: NodeId,
+        writing: Writing,
+    ) -> Result<Self, ViewError> {
+        let branches = Branches::read(view, owner)?;
+        let records = branches.repeats(writing)?;
+        // A repeat may replace a cut, so the cuts wait for the next review.
+        let revision = if records.is_empty() {
+            Revocation::review(view)?
+        } else {
+            Revocation {
+                retracted: Vec::new(),
+                records,
+            }
+        };
+        Ok(Self {
+            revision,
+            latest_record: branches.latest_time(),
+        })
+    }
+}
+
+/// The reviews of a topic's owner. One runs at a time.
 #[derive(Debug, Default)]
 pub(crate) struct Reviews {
     timer: ReviewTimer,

@@ -222,7 +222,7 @@ impl Topic {
         let store = setup.notes.restored_id.unwrap_or(setup.point.store);
         let stored = stored.flatten().unwrap_or_else(|| StoredLedger::new(store));
         let ledger = stored.open(setup.notes.runs, me, run, now.wall);
-        let mut own = OwnChain::new(keys.topic(), setup.own_tip);
+        let mut own = OwnChain::new(keys.topic(), setup.own_tip, setup.latest_record);
         for head in setup.heads.iter().filter(|head| head.author != me) {
             own.add_dependency(*head);
         }
@@ -485,7 +485,7 @@ impl Topic {
 
     fn start(&mut self, cx: &mut Context<'_>) {
         self.start_closed(cx);
-        if self.offers.has_set_aside() {
+        if self.offers.has_set_aside() || self.may_have_branches(cx.me) {
             self.reviews.plan(cx.now);
         }
         match self.loss.take() {

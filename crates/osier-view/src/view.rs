@@ -213,6 +213,11 @@ pub trait View: Send {
         Ok(None)
     }
 
+    /// The entries of the owner's control records, in chain order. Some may have been pruned.
+    fn control_entries(&self) -> Result<Vec<EntryHash>, ViewError> {
+        Ok(Vec::new())
+    }
+
     /// The owner's control entries below `floor` in chain order, and then the entries there that have
     /// moderation records (`SES-209`).
     fn control_below(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {

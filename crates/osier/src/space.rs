@@ -10,7 +10,10 @@ mod membership;
 mod messages;
 mod watch;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 pub(crate) use closed::check_closed_ticket;
 pub use closed::{
@@ -93,6 +96,8 @@ pub(crate) struct SpaceTasks {
     /// What the topics of each closed space were last brought in line with: the roster's last decision, and whether it
     /// listed this node. A join of another member changes neither.
     followed: parking_lot::Mutex<BTreeMap<TopicId, (osier_core::RecordHash, bool)>>,
+    /// The spaces for which a task is about to copy grants.
+    copying: parking_lot::Mutex<BTreeSet<TopicId>>,
     /// The task of [`Space::follow`], for each space.
     followers: parking_lot::Mutex<BTreeMap<TopicId, AbortHandle>>,
 }

@@ -143,6 +143,72 @@ fn the_owner_takes_what_a_restore_and_a_revocation_have_left_with_a_member() {
     }
 }
 
+/// ENT-243.
+#[test]
+fn a_restored_space_gets_its_lost_topic_back_without_a_writer_that_it_has_revoked_since() {
+    let owner = Node::start();
+    let new_topic =
+        |owner: &Node, name| owner.ok(&["space", "topic", "club", name, "--writing", "granted"]);
+    owner.ok(&["space", "new", "club"]);
+    let member = Node::start();
+    let id = member.id();
+    owner.ok(&["grant", "club", &id, "--role", "writer"]);
+    member.ok(&[
+        "space",
+        "join",
+        owner.ok(&["space", "ticket", "club"]).trim(),
+    ]);
+    let mut away = None;
+    let owner = restored(owner, |owner| {
+        new_topic(owner, TOPIC);
+        wait_until("it is listed", || {
+            member.ok(&["topic", "ls"]).contains(TOPIC)
+        });
+        member.until_state(TOPIC, |state| state["may_write"] == true);
+        publish(&member, "mine");
+        until_delivered(&member);
+        away = Some(member.stop());
+    });
+    owner.ok(&["topic", "declare-complete", "club", "--yes"]);
+    new_topic(&owner, "later");
+    owner.ok(&["revoke", "club", &id]);
+
+    let member = Node::start_in(away.unwrap());
+    wait_until("both are listed", || {
+        let listed = owner.get("/v1/spaces/club");
+        listed.contains(TOPIC) && listed.contains("later")
+    });
+    wait_until("it is joined", || {
+        owner.ok(&["topic", "ls"]).contains(TOPIC)
+    });
+    wait_until("it is back", || count(&owner, "mine") == 1);
+    owner.ok(&["topic", "declare-complete", "club", "--yes"]);
+    member.until_state(TOPIC, |state| state["may_write"] == false);
+    assert_eq!(count(&owner, "mine"), 1);
+}
+
+/// RET-6.
+#[test]
+fn the_owner_retracts_messages_that_are_set_aside() {
+    let (owner, member) = granted_topic();
+    let [first, second, _] = ["hello", "one secret", "another secret"].map(|text| {
+        member
+            .ok(&["publish", TOPIC, "--text", text])
+            .split_whitespace()
+            .last()
+            .unwrap()
+            .to_owned()
+    });
+    until_delivered(&member);
+    owner.ok(&["revoke", TOPIC, &member.id(), "--after", &first]);
+    owner.ok(&["retract", TOPIC, &second]);
+    owner.ok(&["retract", TOPIC, "--author", &member.id()]);
+    let folder = owner.stop();
+    assert!(
+        !files_have(&folder.path(), "one secret") && !files_have(&folder.path(), "another secret")
+    );
+}
+
 /// POL-219.
 #[test]
 fn a_light_member_asks_again_for_a_topic_that_its_archive_has_lacked() {

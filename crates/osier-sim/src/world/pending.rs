@@ -156,7 +156,7 @@ impl World {
     }
 
     /// What the records on these disks say together.
-    pub(crate) fn access_at(&self, nodes: &[NodeIndex], topic: TopicId) -> AccessList {
+    pub fn access_at(&self, nodes: &[NodeIndex], topic: TopicId) -> AccessList {
         let mut rows = Vec::new();
         for node in nodes {
             let store = &self.nodes[*node].storage.store;

@@ -1,6 +1,7 @@
 //! Scripted simulator runs.
 
 mod audit;
+mod branches;
 mod bucket;
 mod cache;
 mod canary;

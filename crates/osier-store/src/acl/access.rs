@@ -9,7 +9,7 @@ use osier_core::{
 use osier_view::Revoked;
 use redb::ReadableTable;
 
-use super::{spans, walk::Walk};
+use super::{quarantine, spans, walk::Walk};
 use crate::{
     commit::batch::TopicBatch,
     error::{Result, StoreError},
@@ -90,10 +90,7 @@ pub(super) fn keeps_nothing(
     let Some(row) = read(tables, no, node)?.filter(|row| row.revoked.is_some()) else {
         return Ok(false);
     };
-    Ok(matches!(
-        row.control(tables, no)?,
-        Some(Control::Revoke { last: None, .. })
-    ))
+    Ok(row.orders_erasure(tables, no)? && !tables.cut.contains(&key::node(no, node))?)
 }
 
 /// See [`osier_view::View::revoked`].
@@ -157,6 +154,14 @@ pub(crate) fn apply_batch(
     for row in &batch.controls {
         changed.extend(apply_control(tables, no, row)?);
     }
+    for node in &changed {
+        if batch.notes.contains(&Note::Spare(*node))
+            && keeps_nothing(tables, no, node)?
+            && has_entries(tables, no, node)?
+        {
+            Walk::new(Cut::default()).write_cut_row(tables, no, node)?;
+        }
+    }
     for row in &batch.controls {
         if let Some(node) = Control::parse(&row.bytes)
             .ok()
@@ -195,6 +200,10 @@ pub(crate) fn apply_batch(
     Ok(changed)
 }
 
+fn has_entries(tables: &Tables<'_>, no: TopicNo, author: &NodeId) -> Result<bool> {
+    Ok(tables.head(no, author)?.is_some() || quarantine::usage(tables, no, author)?.entries > 0)
+}
+
 pub(super) fn all(tables: &ReadTables, no: TopicNo) -> Result<Vec<(NodeId, AccessRow)>> {
     tables.writer.rows(no, |node, row: &[u8; 121]| {
         Ok((node, AccessRow::decode(row)?))
@@ -227,6 +236,17 @@ pub(crate) fn partial_chains(
 impl AccessRow {
     pub(super) fn is_chain_partial(&self) -> bool {
         self.revoked.is_some_and(|point| point.next().0 > 0)
+    }
+
+    pub(super) fn orders_erasure(
+        &self,
+        tables: &TableSet<impl Transaction>,
+        no: TopicNo,
+    ) -> Result<bool> {
+        Ok(matches!(
+            self.control(tables, no)?,
+            Some(Control::Revoke { last: None, .. })
+        ))
     }
 
     /// `None` in a topic of a closed space.

@@ -168,8 +168,7 @@ pub(crate) fn is_revoked_tip(tables: &ReadTables, no: TopicNo, hash: &EntryHash)
         if row.revoked.is_none() || row.is_chain_partial() {
             continue;
         }
-        let is_dropped =
-            row.last_withheld.1 == *hash && access::keeps_nothing(tables, no, &author)?;
+        let is_dropped = row.last_withheld.1 == *hash && row.orders_erasure(tables, no)?;
         if is_dropped || quarantine::holds_chain(tables, no, author, hash)? {
             return Ok(true);
         }

@@ -1,6 +1,7 @@
 //! How far a store has followed the spans of a cut, from their tips down (`ENT-210`).
 //!
-//! A plain cut fits in its row of `writer`. Any other has a row in `cut`.
+//! A plain cut fits in its row of `writer`. Any other has a row in `cut`. So has the empty cut of a writer whose
+//! entries are spared from an order to erase them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -66,14 +67,24 @@ impl Walk {
         author: &NodeId,
     ) -> Result<RevocationPoint> {
         if !self.cut.is_plain() {
-            format::raise(tables, format::WITH_SPANS)?;
-            let row = encode_canonical(&(&self.cut, &self.points));
-            tables.cut.insert(&key::node(no, author), row.as_slice())?;
+            self.write_cut_row(tables, no, author)?;
         }
         Ok(self
             .unfinished()
             .next()
             .map_or(RevocationPoint::new(None), |(point, _)| point))
+    }
+
+    pub(super) fn write_cut_row(
+        &self,
+        tables: &mut Tables<'_>,
+        no: TopicNo,
+        author: &NodeId,
+    ) -> Result<()> {
+        format::raise(tables, format::WITH_SPANS)?;
+        let row = encode_canonical(&(&self.cut, &self.points));
+        tables.cut.insert(&key::node(no, author), row.as_slice())?;
+        Ok(())
     }
 
     pub(crate) const fn cut(&self) -> &Cut {

@@ -161,6 +161,7 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
         | Note::Access(..)
         | Note::DropUnlinked
         | Note::SetAside
+        | Note::Spare(_)
         | Note::Retracted(_) => {}
         Note::Roster(step) => super::roster::put(tables, no, step)?,
         Note::Runs(changes) => {

@@ -116,6 +116,7 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
                 | Note::Access(..)
                 | Note::DropUnlinked
                 | Note::SetAside
+                | Note::Spare(_)
                 | Note::Retracted(_)
                 | Note::Roster(_) => return None,
             };

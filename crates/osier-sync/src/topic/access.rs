@@ -1,7 +1,7 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
 use osier_core::{
-    Control, Entry, Kind, NodeId, Retraction, Role, Seq, Verified, WriteAccess, Writing,
+    Control, Entry, Kind, NodeId, Note, Retraction, Role, Seq, Verified, WriteAccess, Writing,
 };
 use osier_policy::{Outcome, Rank, TrustList};
 use osier_status::{CommandError, NotGranted, NotGrantedBecause};
@@ -14,7 +14,9 @@ use crate::{
     inspection::{Inspection, Question},
     output::{ControlRecord, Output, Reply},
     own_chain::Write,
+    review::Reviewed,
     schedule::TopicTimer,
+    space::CAN_SEQUENCE,
 };
 
 /// A row of the local trust list. `None` distrusts the node.
@@ -131,6 +133,9 @@ impl Topic {
 
     /// Applies grants and revocations, which also affect running sessions (`POL-202`).
     pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
+        if !records.is_empty() && self.may_have_branches(cx.me) {
+            self.reviews.plan(cx.now);
+        }
         let mut changed = false;
         for record in records {
             let is_revocation = matches!(record.control, Control::Revoke { .. });
@@ -158,9 +163,29 @@ impl Topic {
         }
     }
 
+    /// Whether this node's control records may be on several branches (`ENT-243`). A gap can hide the fork.
+    pub(super) fn may_have_branches(&self, me: NodeId) -> bool {
+        CAN_SEQUENCE && self.ticket.owner() == me && (self.has_forks || self.held.holes > 0)
+    }
+
+    /// An order to erase that was lost for a while may meet entries that were delivered since (`ENT-212`).
+    pub(super) fn spared_writers(&self, arriving: &[Verified<Entry>], me: NodeId) -> Vec<Note> {
+        let owner = self.ticket.owner();
+        let mut notes = Vec::new();
+        for entry in arriving.iter().filter(|entry| entry.signer() == owner) {
+            if let Some(Control::Revoke { node, last: None }) = Control::of(entry)
+                && node != me
+                && (owner == me || self.last_declaration() > Some(entry.header().time()))
+            {
+                notes.push(Note::Spare(node));
+            }
+        }
+        notes
+    }
+
     /// An owner that may lack one of its own records could undo that by a revision (`ENT-242`).
     fn may_revise(&self, me: NodeId) -> bool {
-        self.revokes(me)
+        (self.revokes(me) || self.may_have_branches(me))
             && self.completion.is_synced()
             && !self.holds_writes()
             && !self.is_light()
@@ -179,8 +204,10 @@ impl Topic {
         }
         let id = cx.random_u64();
         self.reviews.begin(id);
-        cx.push(Output::Inspect(Inspection(Question::Revocations {
+        cx.push(Output::Inspect(Inspection(Question::Records {
             topic: cx.topic,
+            owner: cx.me,
+            writing: self.ticket.writing(),
             id,
         })));
     }
@@ -188,13 +215,15 @@ impl Topic {
     pub(super) fn on_reviewed(
         &mut self,
         id: u64,
-        revision: Option<Revocation>,
+        revision: Option<Reviewed>,
         cx: &mut Context<'_>,
     ) {
         let is_current = self.reviews.end(id) && self.may_revise(cx.me);
-        let Some(Revocation { retracted, records }) = revision.filter(|_| is_current) else {
+        let Some(reviewed) = revision.filter(|_| is_current) else {
             return self.reviews.plan(cx.now);
         };
+        self.own.date_records_from(reviewed.latest_record);
+        let Revocation { retracted, records } = reviewed.revision;
         let retractions: Vec<_> = retracted
             .into_iter()
             .map(|target| Retraction::new(target).to_bytes())

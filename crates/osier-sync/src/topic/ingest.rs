@@ -167,6 +167,9 @@ impl Topic {
             _ => false,
         };
         let control = self.control_records(&entries);
+        if !control.is_empty() && !matches!(origin, Origin::Own(_)) {
+            notes.extend(self.spared_writers(&entries, cx.me));
+        }
         let may_revoke = !control.is_empty() || cache.is_some() || !screening.notes.is_empty();
         notes.extend(screening.notes.iter().cloned());
         let live = match origin {
@@ -408,13 +411,13 @@ impl Topic {
         self.ledger.advance(report.last.get());
         self.set_store_state(report.summary, report.holes);
         self.newest = self.newest.max(pending.newest);
+        self.has_forks |= !report.forked.is_empty();
         let has_removed = !report.removed.is_empty();
         if has_removed {
             self.own.forget_deps();
             // The entries before the removed ones are tips now, and only the store knows them.
             self.tips = OwnTips::new(&report.heads, report.last);
         } else {
-            self.has_forks |= !report.forked.is_empty();
             let is_linear = report.holes == 0 && !self.has_forks;
             self.tips
                 .append(&pending.links, &report.appended, is_linear);

@@ -70,6 +70,7 @@ pub(crate) fn setup(owner: u64, role: Role) -> TopicSetup {
         },
         holes: 0,
         newest: None,
+        latest_record: Timestamp::default(),
         own_tip: None,
         notes: TopicNotes::default(),
         forks: Forks::default(),

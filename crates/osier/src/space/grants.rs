@@ -151,7 +151,11 @@ impl Space {
         let records = rows
             .iter()
             .filter_map(|row| Control::parse(&row.bytes).ok());
-        Ok(SpaceGrants::read(records))
+        let mut grants = SpaceGrants::read(records);
+        if rows.windows(2).any(|pair| pair[0].seq == pair[1].seq) {
+            grants.note_fork();
+        }
+        Ok(grants)
     }
 
     /// Publishes a grant or a revocation in the control topic, and copies it if the space shares them.
@@ -161,11 +165,9 @@ impl Space {
         erased: Option<NodeId>,
     ) -> Result<EntryHash> {
         self.as_owner(move |space| async move {
-            // If a copy is unfinished already, so is the task that retries it.
-            let is_retried = space.grants()?.is_copy_unfinished();
             let hash = space.control.publish_together(&records).await?;
             let copied = space.finish_copy(erased).await;
-            if copied.is_err() && !is_retried {
+            if copied.is_err() {
                 space.retry_copy();
             }
             copied.map(|()| hash)
@@ -212,7 +214,7 @@ impl Space {
 
     async fn finish_copy(&self, erased: Option<NodeId>) -> Result<()> {
         let grants = self.grants()?;
-        if !grants.is_copy_unfinished() {
+        if !grants.is_copy_unfinished() && !grants.has_forked_copies() {
             return Ok(());
         }
         self.copy_grants(grants, erased).await
@@ -246,9 +248,20 @@ impl Space {
         Ok(topics)
     }
 
+    /// The engine repeats records after a fork, and knows nothing of the listed topics (`ENT-243`).
+    pub(super) fn copy_after_fork(&self) -> Result<()> {
+        if self.control.is_owned() && self.grants()?.has_forked_copies() {
+            self.retry_copy();
+        }
+        Ok(())
+    }
+
     /// Finishes the copy in the background, and reports a problem for as long as that fails.
     fn retry_copy(&self) {
         let id = self.id();
+        if !self.node.inner.spaces.copying.lock().insert(id) {
+            return;
+        }
         let health = self.node.inner.problems.health("space", Some(id), "grants");
         // Weak, so that the task does not keep the node running.
         let node = Arc::downgrade(&self.node.inner);
@@ -259,6 +272,12 @@ impl Space {
                     Err(error) => health.fail(format_args!(
                         "the space's latest grants have not reached all its topics: {error}"
                     )),
+                }
+                let is_only_task = node
+                    .upgrade()
+                    .is_some_and(|node| node.spaces.copying.lock().insert(id));
+                if !is_only_task {
+                    return;
                 }
                 sleep(RETRY_DELAY).await;
             }
@@ -280,7 +299,10 @@ impl Osier {
 
 async fn repair(node: &Weak<Inner>, id: TopicId) -> Result<()> {
     let inner = node.upgrade().ok_or(Error::Stopped)?;
-    let space = Osier { inner }.space(id)?;
+    let node = Osier { inner };
+    // A record that comes during this attempt needs another.
+    node.inner.spaces.copying.lock().remove(&id);
+    let space = node.space(id)?;
     space
         .as_owner(|space| async move {
             // A node that has lost entries may yet learn that the copy was finished, or overridden.

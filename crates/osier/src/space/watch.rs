@@ -110,6 +110,7 @@ pub struct SpaceMember {
 enum Change {
     History(TopicId, TopicHistory),
     Manifest,
+    Revocation(TopicId),
     /// For a stream with messages, with its topic and the resume point after it.
     Update(TopicId, Cursor, Box<SpaceUpdate>),
     Broken(Error),
@@ -344,7 +345,12 @@ impl SpaceWatch {
                     self.space.introduce_archives(id).await?;
                 }
             }
-            Change::Manifest => self.read_manifest().await?,
+            Change::Manifest => {
+                self.read_manifest().await?;
+                self.space.copy_after_fork()?;
+            }
+            Change::Revocation(id) if id == self.space.id() => self.space.copy_after_fork()?,
+            Change::Revocation(_) => {}
             Change::Update(id, cursor, update) if self.is_listed(id) => {
                 self.delivered.set(id, cursor);
                 if let (Some(retractions), SpaceUpdate::Message(message)) =
@@ -557,7 +563,11 @@ async fn change_in(topic: &Topic, at: Cursor, event: Event) -> Option<Change> {
                 };
             }
             // Reading the list again for each of a thousand grants would take quadratic time.
-            matches!(Control::of(&entry), Some(Control::Space(_))).then_some(Change::Manifest)
+            match Control::of(&entry)? {
+                Control::Space(_) => Some(Change::Manifest),
+                Control::Revoke { .. } => Some(Change::Revocation(topic.id())),
+                _ => None,
+            }
         }
         Event::Sync(event) => Some(Change::History(topic.id(), history_after(&event)?)),
         Event::Broken(error) => Some(Change::Broken(error)),
