@@ -14,6 +14,8 @@ use crate::{access_list::AccessList, limit};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustList {
     own: BTreeMap<NodeId, LocalTrust>,
+    /// The nodes of `own` that a closed space does not admit.
+    barred: BTreeSet<NodeId>,
     grants: BTreeMap<NodeId, Standing>,
     owner: Option<NodeId>,
 }
@@ -23,6 +25,7 @@ impl TrustList {
     pub fn new(owner: NodeId) -> Self {
         Self {
             own: BTreeMap::new(),
+            barred: BTreeSet::new(),
             grants: BTreeMap::new(),
             owner: (owner != NodeId::NOBODY).then_some(owner),
         }
@@ -57,6 +60,7 @@ impl TrustList {
     pub fn trusted(&self, node: NodeId) -> Option<Standing> {
         match (self.own.get(&node), self.grants.get(&node)) {
             (Some(LocalTrust::Distrust), _) => None,
+            _ if self.barred.contains(&node) => None,
             (Some(LocalTrust::Trust(standing)), _) | (None, Some(standing)) => Some(*standing),
             // Ownership comes last, so an owner can grant itself another rank and role.
             (None, None) => (self.owner == Some(node)).then_some(Standing::OWNER),
@@ -88,6 +92,17 @@ impl TrustList {
         }
         self.own.insert(node, mark);
         Ok(())
+    }
+
+    /// Lets the local list count only for these nodes, and returns whether that has changed anything.
+    pub fn confine(&mut self, admits: impl Fn(NodeId) -> bool) -> bool {
+        let barred = self
+            .own
+            .keys()
+            .copied()
+            .filter(|node| !admits(*node))
+            .collect();
+        std::mem::replace(&mut self.barred, barred) != self.barred
     }
 
     /// Whether [`Self::mark`] would succeed.

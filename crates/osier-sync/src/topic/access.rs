@@ -99,6 +99,7 @@ impl Topic {
         let before = self.trust.clone();
         let changed = self.trust.mark(edit.0, edit.1.into());
         self.trust_changed(&before, cx);
+        self.confine_trust(cx);
         cx.reply(
             id,
             changed.map(|()| Reply::Done).map_err(|_| list_full_error()),

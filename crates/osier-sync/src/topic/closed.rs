@@ -167,6 +167,7 @@ impl Topic {
         if let Some(closed) = &self.closed {
             cx.push(Output::Audience(closed.audience.clone()));
             self.locate_archives(cx);
+            self.confine_trust(cx);
             self.apply_roster(cx);
         }
     }
@@ -242,6 +243,7 @@ impl Topic {
             self.locate_archives(cx);
             self.timelines.retry_refused(cx.now);
         }
+        self.confine_trust(cx);
         if has_new_archives {
             self.trust_archives(cx);
         }
@@ -255,6 +257,17 @@ impl Topic {
         }
         self.apply_roster(cx);
         self.refetch_turned_away(cx);
+    }
+
+    /// A node that is trusted locally, and then removed, would be waited for and never asked.
+    pub(super) fn confine_trust(&mut self, cx: &mut Context<'_>) {
+        let Some(closed) = &self.closed else {
+            return;
+        };
+        let before = self.trust.clone();
+        if self.trust.confine(|node| closed.audience.admits(node)) {
+            self.trust_changed(&before, cx);
+        }
     }
 
     fn trust_archives(&mut self, cx: &mut Context<'_>) {

@@ -277,3 +277,30 @@ fn a_newcomer_with_a_slow_clock_keeps_what_it_writes_before_it_meets_an_archive(
     no_violation(&world);
     assert_eq!(written_by(&world, OTHER), 3);
 }
+
+/// `LGT-17`.
+#[test]
+fn a_light_node_keeps_what_it_has_delivered_in_a_refresh_that_it_could_not_store() {
+    let mut world = made(
+        vec![NodeSpec::archive(), NodeSpec::light(5)],
+        &[SERVER],
+        |knobs| {
+            knobs.relays = 1;
+        },
+    );
+    world.start(MEMBER);
+    write(&mut world, MEMBER, 1);
+    world.act(&Action::DiskFull {
+        node: MEMBER,
+        span: 60 * SEC,
+    });
+    world.start(SERVER);
+    world.run_for(50 * SEC);
+    assert_eq!(world.stored_count(SERVER, 0), 1);
+    world.stop(SERVER);
+    world.run_for(20 * SEC);
+    for _ in 0..10 {
+        write(&mut world, MEMBER, 1);
+    }
+    assert_eq!(world.read_log(MEMBER, 0, Lsn::START).len(), 11);
+}

@@ -1,9 +1,10 @@
 //! A closed space whose server is put back from a copy or replaced.
 
-use osier_core::{EntryHash, MemberId, Timestamp};
+use osier_core::{EntryHash, MemberId, Role, Timestamp};
 use osier_roster::{Change, NewTopic, Readers, Roster, Writers};
 use osier_session::Lsn;
 use osier_sim::{Action, NodeSpec, Person, SEC, World};
+use osier_status::NextStep;
 
 use super::support::{entries, no_violation, running, write};
 
@@ -410,4 +411,24 @@ fn a_handover_ends_when_its_recipient_is_replaced() {
     world.run_for(90 * SEC);
     no_violation(&world);
     assert!(world.stored_count(WITNESS, 0) < 3_000);
+}
+
+#[test]
+fn local_trust_ends_with_a_removal() {
+    let mut world = club(NodeSpec::archive());
+
+    write(&mut world, WITNESS, 1);
+    world.trust(SERVER, 0, WITNESS, Some((100, Role::Archive)));
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: SERVER });
+    world.remove_member(WITNESS);
+    world.run_for(10 * SEC);
+    world.stop(SERVER);
+    world.restore(SERVER);
+    bring_back(&mut world, SERVER);
+    let step = world.detail(SERVER, 0).unwrap().next_step;
+    assert!(
+        !matches!(step, Some(NextStep::ReachArchives(_))),
+        "{step:?}"
+    );
 }

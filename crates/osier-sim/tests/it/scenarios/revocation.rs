@@ -92,6 +92,59 @@ fn a_gap_takes_what_was_lost_and_nothing_else() {
     assert_eq!(counted(&world), [9; 3]);
 }
 
+/// Losses can leave the owner with any subset of a chain, and the revoked writer can go on from any entry.
+#[test]
+#[ignore = "takes long"]
+fn after_any_losses_a_cut_keeps_the_past_and_takes_nothing_new() {
+    const LENGTH: usize = 4;
+    for subset in 0_usize..1 << LENGTH {
+        for shared in 0..=LENGTH {
+            let mut world = two_peers();
+            let honest = chain(&world, b"honest", LENGTH);
+            let mut thief = Chain::in_topic(WRITER, world.topic(0));
+            let forged: Vec<_> = (0..=LENGTH)
+                .map(|index| thief.next(if index < shared { b"honest" } else { b"forged" }))
+                .collect();
+            let held: Vec<_> = (0..LENGTH)
+                .filter(|index| subset >> index & 1 == 1)
+                .collect();
+            let proven = held.last().map_or(0, |last| last + 1);
+            leave_with(&mut world, MEMBER, &honest);
+            revoke_with(
+                &mut world,
+                &held
+                    .iter()
+                    .map(|index| honest[*index].clone())
+                    .collect::<Vec<_>>(),
+            );
+            for node in [OTHER, OWNER] {
+                world.deliver(node, forged[shared..].to_vec());
+            }
+            settle(&mut world);
+            assert_eq!(
+                counted(&world),
+                [held.len(), LENGTH, held.len()],
+                "{held:?}, {shared}"
+            );
+
+            bring_back(&mut world, MEMBER);
+            assert_eq!(counted(&world), [proven; 3], "{held:?}, {shared}");
+            let logged = world.read_log(OWNER, 0, Lsn::START);
+            let set_aside = world.set_aside(OWNER, 0);
+            assert!(
+                honest[..proven]
+                    .iter()
+                    .all(|entry| logged.iter().any(|(_, hash)| *hash == entry.hash()))
+            );
+            assert!(
+                honest[proven..]
+                    .iter()
+                    .all(|entry| set_aside.contains(entry))
+            );
+        }
+    }
+}
+
 /// `ENT-241`.
 #[test]
 fn both_branches_of_a_fork_stay() {
